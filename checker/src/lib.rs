@@ -58,6 +58,7 @@ mod evidence;
 pub mod finding;
 mod formats;
 pub mod history;
+pub mod linearizability;
 mod lock;
 
 pub use analysis::Analysis;

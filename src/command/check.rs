@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 use fencepost_checker::jsonl;
+use fencepost_checker::linearizability::lock_events;
 use fencepost_linear::engine::Budget;
 use fencepost_linear::event::{Event, Value};
 use fencepost_linear::formats::{ReadError, Reader, write_edn, write_jsonl};
@@ -213,7 +214,7 @@ fn export(histories: &[PathBuf], to: &Path) -> anyhow::Result<()> {
     };
     let open = || File::open(from).map(BufReader::new);
     let all: Result<Vec<Event>, ReadError> =
-        if own::is_saved(from) { own::events(open()?)?.collect() } else { Reader::new(open()?)?.collect() };
+        if own::is_saved(from) { lock_events(open()?)?.collect() } else { Reader::new(open()?)?.collect() };
     let mut text = Vec::new();
     write(&all.with_context(|| from.display().to_string())?, &mut text)?;
     whole_file::write(to, |file| file.write_all(&text)).with_context(|| format!("--export {}", to.display()))
@@ -264,7 +265,7 @@ fn of<R: BufRead>(mut open: impl FnMut() -> io::Result<R>, question: &Question) 
     let mut first = String::new();
     let is_own = open()?.take(4_096).read_line(&mut first).is_ok() && own::is_header(&first);
     let judged = if is_own {
-        judge(|| own::events(open()?), question)
+        judge(|| lock_events(open()?), question)
     } else {
         judge(|| Reader::new(open()?), question)
     };

@@ -1,0 +1,83 @@
+//! Checks the client-visible operations of a history for linearizability.
+//!
+//! [`analyse`](crate::analyse) also reads what the lock service and the resource recorded. This module reads only
+//! what clients did and saw, and passes that to `fencepost-linear`. The two results constrain each other: see
+//! [`disagreement`] and `docs/linearizability.md`.
+
+mod export;
+mod ledger;
+mod lock;
+
+use crate::analysis::{Analysis, Line};
+use crate::history::{Entry, Header};
+
+pub use export::lock_events;
+
+/// The result of one linearizability check, ordered from best to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// The operations are linearizable.
+    Ok,
+    /// No operation succeeded, or the search reached its limit.
+    #[default]
+    Unknown,
+    /// The operations are not linearizable.
+    Illegal,
+}
+
+/// The verdicts on the two objects of a history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Linearizability {
+    /// The lock, as a mutex whose grants may expire and whose tokens increase.
+    pub lock: Verdict,
+    /// The ledger, as a register on which each debit is an atomic read-modify-write.
+    pub ledger: Verdict,
+    /// Whether every write and charge has a known outcome.
+    all_writes_determinate: bool,
+}
+
+impl Linearizability {
+    /// Returns the verdict on the whole history: the worse of the two, since linearizability is compositional.
+    pub fn overall(self) -> Verdict {
+        self.lock.max(self.ledger)
+    }
+}
+
+/// Checks the lock and ledger operations of a history.
+pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
+    let registers = ledger::Registers::of(entries);
+    Linearizability {
+        lock: lock::check(header, entries),
+        ledger: registers.check(),
+        all_writes_determinate: registers.all_writes_determinate(),
+    }
+}
+
+/// Returns the implication between the two checkers that their results for one history violate, if any. That
+/// indicates a bug in a checker or in what a model records.
+pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'static str> {
+    let Analysis { counts, contract, .. } = analysis;
+    let bad_tokens = counts.token_faults > 0 || contract.tokens == Line::Broken;
+    let service_kept = [contract.exclusion, contract.tenure, contract.truth] == [Line::Kept; 3];
+    let resource_broken = contract.resource == Line::Broken;
+    let wrong_debits = counts.lost_debits + counts.double_debits;
+    let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
+    let overlap = result.lock == Verdict::Illegal && !bad_tokens;
+    if overlap && counts.double_holders == 0 {
+        Some("a non-linearizable lock implies a double holder or a token fault")
+    } else if overlap && service_kept {
+        Some("a non-linearizable lock implies a broken contract")
+    } else if result.ledger == Verdict::Illegal && anomalies == 0 && !resource_broken {
+        Some("a non-linearizable ledger implies a data anomaly or a faulty resource")
+    } else if result.ledger == Verdict::Ok
+        && wrong_debits > 0
+        && result.all_writes_determinate
+        && !resource_broken
+    {
+        Some("a lost or double debit among determinate writes implies a non-linearizable ledger")
+    } else {
+        None
+    }
+}

@@ -1,0 +1,120 @@
+//! The ledger as compare-and-set registers.
+//!
+//! The lock exists to make each read-modify-write atomic, so a write is specified as a compare-and-set from the debits
+//! that its client read to those debits plus its own. Each invoice is a separate register, which a charge sets from
+//! empty to one debit.
+
+use std::collections::BTreeMap;
+use std::slice;
+use std::time::Duration;
+
+use fencepost_linear::engine::{self, Answer, Budget};
+use fencepost_linear::event::{self, Process};
+use fencepost_linear::models::Register;
+use fencepost_linear::operation::{Moment, Operation, Outcome};
+use rustc_hash::FxHashMap;
+
+use super::Verdict;
+use crate::history::{DebitId, Entry, Event, F, JobId, Op, OpId, ResourceId, Value};
+
+/// Memory is the effective limit, so that a verdict does not depend on the speed of the machine.
+const BUDGET: Budget = Budget { time: Duration::from_secs(86_400), memory: 16 << 20 };
+
+/// A resource and one of its invoices, or `None` for its whole record.
+type Key = (Option<ResourceId>, Option<JobId>);
+
+/// The operations that may have taken effect, by register.
+pub(super) struct Registers(BTreeMap<Key, Vec<Operation>>);
+
+/// Interns lists of debits as register values. The empty list is 0.
+#[derive(Default)]
+struct Interner<'h>(FxHashMap<&'h [DebitId], i64>);
+
+impl<'h> Interner<'h> {
+    fn value(&mut self, debits: &'h [DebitId]) -> event::Value {
+        let next = if debits.is_empty() { 0 } else { self.0.len() as i64 + 1 };
+        event::Value::Int(*self.0.entry(debits).or_insert(next))
+    }
+
+    fn cas(&mut self, from: &'h [DebitId], to: &'h [DebitId]) -> (event::F, event::Value) {
+        (event::F::Cas, event::Value::List([self.value(from), self.value(to)].into()))
+    }
+}
+
+impl Registers {
+    pub(super) fn of(entries: &[Entry]) -> Self {
+        let (mut registers, mut values) = (BTreeMap::<Key, Vec<Operation>>::new(), Interner::default());
+        for Call { op, invoked, completed } in calls(entries) {
+            let (invoice, (f, value)) = match &op.value {
+                Some(Value::Record(record)) => (None, (event::F::Read, values.value(&record.debits))),
+                Some(Value::Charged(read)) => {
+                    (Some(read.invoice), (event::F::Read, values.value(&read.debits)))
+                }
+                Some(Value::Write(write)) => {
+                    let read = write.debits.strip_suffix(&[write.debit.id]).unwrap_or(&write.debits);
+                    (None, values.cas(read, &write.debits))
+                }
+                Some(Value::Charge(charge)) => {
+                    (Some(charge.debit.invoice), values.cas(&[], slice::from_ref(&charge.debit.id)))
+                }
+                // A read without a response constrains nothing.
+                None => continue,
+            };
+            let outcome = completed.map(|at| Outcome { value: value.clone(), at });
+            let (process, key) = (Process::Client(op.op.0 as i64), event::Value::Nil);
+            let operation = Operation { process, f, key, input: value, invoked, outcome };
+            registers.entry((op.resource, invoice)).or_default().push(operation);
+        }
+        Registers(registers)
+    }
+
+    pub(super) fn all_writes_determinate(&self) -> bool {
+        self.0.values().flatten().all(|operation| operation.outcome.is_some())
+    }
+
+    pub(super) fn check(&self) -> Verdict {
+        let register = Register { initial: event::Value::Int(0) };
+        let observed = self.0.values().filter(|operations| operations.iter().any(|it| it.outcome.is_some()));
+        let verdicts = observed.map(|operations| {
+            match engine::check(&register, operations, BUDGET).expect("registers support read and cas") {
+                Answer::Linearizable => Verdict::Ok,
+                Answer::Illegal(_) => Verdict::Illegal,
+                Answer::Unknown(_) => Verdict::Unknown,
+            }
+        });
+        verdicts.max().unwrap_or(Verdict::Unknown)
+    }
+}
+
+/// A read, write or charge that did not fail.
+struct Call<'h> {
+    /// The entry that carries the value: the completion of a read, otherwise the invocation.
+    op: &'h Op,
+    invoked: Moment,
+    /// `None` if the outcome is indeterminate.
+    completed: Option<Moment>,
+}
+
+fn calls(entries: &[Entry]) -> impl Iterator<Item = Call<'_>> {
+    let mut calls: BTreeMap<OpId, Call<'_>> = BTreeMap::new();
+    for entry in entries {
+        let at = Moment { index: entry.index, line: 0, time_ns: None };
+        match &entry.event {
+            Event::Invoke(op @ Op { f: F::Read | F::Write | F::Charge, .. }) => {
+                calls.insert(op.op, Call { op, invoked: at, completed: None });
+            }
+            Event::Ok(op) => {
+                let Some(call) = calls.get_mut(&op.op) else { continue };
+                call.completed.get_or_insert(at);
+                if op.f == F::Read {
+                    call.op = op;
+                }
+            }
+            Event::Fail(op) => {
+                calls.remove(&op.op);
+            }
+            _ => {}
+        }
+    }
+    calls.into_values()
+}

@@ -1,0 +1,127 @@
+//! The lock as a mutex with expiry.
+//!
+//! Clients cannot observe when a lease ends. Each grant therefore gets an indeterminate release, invoked at the
+//! earliest instant at which the grant may end: when the lease of its last acknowledged request expires, or when its
+//! holder releases it, abandons it or crashes. A paused holder that outlives its lease is thus linearizable.
+
+use std::collections::BTreeMap;
+
+use fencepost_linear::event::{self, Kind, Name, Process, Value};
+use fencepost_linear::models::Locks;
+use fencepost_linear::monitor::{self, Monitor};
+
+use super::Verdict;
+use crate::history::{Entry, Event, F, Header, Hold, Lock, LockId, Nemesis, Op, TokenOrigin, WorkerId};
+
+/// True time in nanoseconds, with the entry index to break ties.
+type Instant = (u64, u64);
+
+/// An acknowledged acquire.
+struct Grant {
+    lock: LockId,
+    token: Option<u64>,
+    acknowledged: Instant,
+    expires_ns: u64,
+    relinquished: Option<Instant>,
+}
+
+impl Grant {
+    fn earliest_end(&self) -> Instant {
+        let expiry = (self.expires_ns, 0);
+        self.relinquished.map_or(expiry, |at| at.min(expiry))
+    }
+}
+
+pub(super) fn check(header: &Header, entries: &[Entry]) -> Verdict {
+    let mut grants = grants(header, entries);
+    // A lease that may have expired before its response arrived excludes no other client.
+    grants.retain(|grant| grant.acknowledged < grant.earliest_end());
+    if grants.is_empty() {
+        return Verdict::Unknown;
+    }
+    let is_fenced = header.locks.iter().all(|lock| lock.tokens == TokenOrigin::WithGrant)
+        && grants.iter().all(|grant| grant.token.is_some());
+    // The best linearization point of an acquire is just before its response, so its invocation time is irrelevant.
+    let mut steps = Vec::new();
+    for (owner, grant) in (0..).zip(&grants) {
+        steps.push((grant.acknowledged, event::F::Acquire, Kind::Ok, owner, grant));
+        steps.push((grant.earliest_end(), event::F::Release, Kind::Info, owner, grant));
+    }
+    steps.sort_by_key(|(at, ..)| *at);
+    let mut monitor = Monitor::new(if is_fenced { Locks::FENCED } else { Locks::OWNER });
+    for (_, f, completion, owner, grant) in steps {
+        let (lock, token) = (Name::Int(grant.lock.0.into()), grant.token.map(|token| token as i64));
+        let value = Value::Lock(event::Lock { lock, token, owner: None, ttl_ns: None });
+        let process = Process::Client(owner);
+        let invocation = event::Event {
+            process,
+            kind: Kind::Invoke,
+            f,
+            key: None,
+            value,
+            error: None,
+            time_ns: None,
+            line: 0,
+        };
+        monitor.push(&invocation).expect("each process acquires once and then releases once");
+        monitor.push(&event::Event { kind: completion, ..invocation }).expect("it was just invoked");
+    }
+    match monitor.finish() {
+        monitor::Verdict::Linearizable => Verdict::Ok,
+        monitor::Verdict::Illegal(_) => Verdict::Illegal,
+        monitor::Verdict::Undecided(_) => Verdict::Unknown,
+    }
+}
+
+fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
+    let mut invoked_ns = BTreeMap::new();
+    let mut held: BTreeMap<(WorkerId, Hold), Grant> = BTreeMap::new();
+    let mut ended = Vec::new();
+    for entry in entries {
+        let now = (entry.time_ns, entry.index);
+        let relinquish = |grant| Grant { relinquished: Some(now), ..grant };
+        match &entry.event {
+            Event::Invoke(Op { op, f: F::Acquire | F::Renew, .. }) => {
+                invoked_ns.insert(*op, entry.time_ns);
+            }
+            Event::Ok(op @ Op { f: F::Acquire | F::Renew, lock: Some(lock), hold: Some(hold), .. }) => {
+                let sent_ns = op.sent_ns.or(invoked_ns.remove(&op.op));
+                let Some((declared, sent_ns)) = header.locks.get(lock.0 as usize).zip(sent_ns) else {
+                    continue;
+                };
+                let expires_ns = sent_ns.saturating_add(guaranteed_lease_ns(declared));
+                if let Some(grant) = held.get_mut(&(op.worker, *hold)) {
+                    grant.expires_ns = grant.expires_ns.max(expires_ns);
+                } else if op.f == F::Acquire {
+                    let grant = Grant {
+                        lock: *lock,
+                        token: op.token,
+                        acknowledged: now,
+                        expires_ns,
+                        relinquished: None,
+                    };
+                    held.insert((op.worker, *hold), grant);
+                }
+            }
+            Event::Invoke(Op { f: F::Release, worker, hold: Some(hold), .. }) => {
+                ended.extend(held.remove(&(*worker, *hold)).map(relinquish));
+            }
+            Event::Cease(cease) => ended.extend(held.remove(&(cease.worker, cease.hold)).map(relinquish)),
+            Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
+                let runs_there =
+                    |id: WorkerId| header.workers.get(id.0 as usize).is_some_and(|it| it.node == *node);
+                let crashed: Vec<_> =
+                    held.keys().copied().filter(|(worker, _)| runs_there(*worker)).collect();
+                ended.extend(crashed.iter().filter_map(|key| held.remove(key)).map(relinquish));
+            }
+            _ => {}
+        }
+    }
+    ended.extend(held.into_values());
+    ended
+}
+
+/// Returns the declared TTL less the declared clock tolerance. Without a service, nothing expires.
+fn guaranteed_lease_ns(lock: &Lock) -> u64 {
+    crate::lock::promises::promised_until(lock, 0, lock.service.then_some(lock.ttl_ns))
+}

@@ -5,12 +5,14 @@
 //! `digest` must be taken out then, since the history will be another one.
 
 mod history;
+mod stored;
 
 use std::fs;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::{Digest, jsonl};
+use fencepost_models::catalogue::LOCKS;
 use fencepost_models::config::RunConfig;
 use fencepost_models::run::RunOutput;
 use fencepost_sim::fault::Fault;
@@ -24,14 +26,19 @@ use crate::scenario::{Row, SEEDS_MAX, Scenario, applies, fence_name};
 use crate::whole_file;
 
 pub use history::{HistoryMismatch, history_of, is_history_of};
+pub use stored::{StoredHistory, StoredHistoryError};
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.run/1";
 
+/// The revision of the simulator and the built-in models. Within one revision, a scenario text, row and seed always
+/// produce the same history. `tests/revision.rs` fails if a history changes while this number does not.
+pub const MODEL_REVISION: u32 = 1;
+
 /// What `run.json` holds: all that the run depends on.
 #[expect(missing_docs, reason = "a field that is named after its type needs no words")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "RunFile")]
 pub struct SavedRun {
     /// [`SCHEMA`].
     pub schema: String,
@@ -47,6 +54,40 @@ pub struct SavedRun {
     /// The digest of its history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<Digest>,
+}
+
+/// The layout of `run.json`: a [`SavedRun`], whose fields are fixed by the public API, and its model revision.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RunFile {
+    schema: String,
+    version: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    model_revision: Option<u32>,
+    scenario: SavedScenario,
+    lock: String,
+    fence: String,
+    workload: String,
+    seed: u64,
+    faults: Vec<Fault>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    digest: Option<Digest>,
+}
+
+impl From<RunFile> for SavedRun {
+    fn from(file: RunFile) -> Self {
+        let RunFile { schema, version, scenario, lock, fence, workload, seed, faults, digest, .. } = file;
+        SavedRun { schema, version, scenario, lock, fence, workload, seed, faults, digest }
+    }
+}
+
+impl From<SavedRun> for RunFile {
+    fn from(run: SavedRun) -> Self {
+        let SavedRun { schema, version, scenario, lock, fence, workload, seed, faults, digest } = run;
+        // The code of an outside lock can change at any time, so no revision describes it.
+        let model_revision = LOCKS.iter().any(|it| it.name == lock).then_some(MODEL_REVISION);
+        RunFile { schema, version, model_revision, scenario, lock, fence, workload, seed, faults, digest }
+    }
 }
 
 /// The scenario of a saved run.
@@ -107,9 +148,9 @@ pub enum SavedError {
     /// It is of another format.
     #[error("{path}: the schema is {found:?}, expected {SCHEMA:?}")]
     Schema { path: String, found: String },
-    /// Another version made it: its runs may differ.
+    /// Another version wrote it, in a form that this one cannot read.
     #[error(
-        "{path}: this run was saved by version {found}, and this is version {ours}: the models may have changed, so the run may not be the same\ninstall version {found}, or run the scenario anew"
+        "{path}: this run was saved by version {found}, in a form that version {ours} cannot read\ninstall version {found}, or run the scenario again"
     )]
     Version {
         path: String,
@@ -181,7 +222,7 @@ impl SavedRun {
             jsonl::write(&output.header, &output.entries, file)
         })?;
         write_whole(&folder.join("run.json"), |file| {
-            serde_json::to_writer_pretty(&mut *file, self)?;
+            serde_json::to_writer_pretty(&mut *file, &RunFile::from(self.clone()))?;
             file.write_all(b"\n")
         })?;
         Ok(folder)
@@ -201,6 +242,14 @@ impl SavedRun {
     /// # Errors
     /// [`SavedError`].
     pub fn read(path: &Path) -> Result<SavedRun, SavedError> {
+        Self::read_with_revision(path).map(|(run, _)| run)
+    }
+
+    /// Reads a run and the [`MODEL_REVISION`] that produced it, or `None` if that was not recorded.
+    ///
+    /// # Errors
+    /// [`SavedError`].
+    pub fn read_with_revision(path: &Path) -> Result<(SavedRun, Option<u32>), SavedError> {
         let (path, text) = text_of(path)?;
         // Schema and version first: a file of another version may have other fields.
         #[derive(Deserialize)]
@@ -212,10 +261,12 @@ impl SavedRun {
         if made.schema != SCHEMA {
             return Err(SavedError::Schema { path, found: made.schema });
         }
-        if made.version != env!("CARGO_PKG_VERSION") {
-            return Err(SavedError::Version { path, found: made.version, ours: env!("CARGO_PKG_VERSION") });
+        let ours = env!("CARGO_PKG_VERSION");
+        match parsed(&path, &text) {
+            Ok(file @ RunFile { model_revision, .. }) => Ok((file.into(), model_revision)),
+            Err(_) if made.version != ours => Err(SavedError::Version { path, found: made.version, ours }),
+            Err(error) => Err(error),
         }
-        parsed(&path, &text)
     }
 
     /// The scenario, the row and the run that it describes; `path` is where it comes from.

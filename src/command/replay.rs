@@ -2,11 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use clap::Args;
+use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Digest};
+use fencepost_models::catalogue;
 use fencepost_models::config::RunConfig;
 use fencepost_models::run::{self, RunOutput};
+use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::page::picture;
 use fencepost_reports::perfetto;
 use fencepost_reports::story::{Story, listed};
@@ -14,9 +17,9 @@ use fencepost_reports::terminal;
 use fencepost_scenarios::command_line::STDIN;
 use fencepost_scenarios::fault::telling::schedule_in_words;
 use fencepost_scenarios::runner::{self, RunError};
-use fencepost_scenarios::saved::{SavedRun, history_of, is_history_of};
+use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, history_of, is_history_of};
 use fencepost_scenarios::selection::{Selection, Wanted};
-use fencepost_scenarios::{Exit, Row, Scenario, fence_name};
+use fencepost_scenarios::{Exit, Row, Scenario};
 
 use super::example::worth_telling;
 use super::output::Output;
@@ -63,8 +66,8 @@ pub(super) struct Arguments {
     perfetto: Option<PathBuf>,
 }
 
-/// A run to tell.
-struct Told {
+/// A run to simulate.
+struct Simulation {
     scenario: Scenario,
     row: Row,
     config: RunConfig,
@@ -72,60 +75,123 @@ struct Told {
     digest: Option<Digest>,
     /// Where its history was saved.
     history: Option<PathBuf>,
+    /// Whether the current models produced that digest, so that a mismatch is an internal error.
+    is_current: bool,
+}
+
+/// A checked history to narrate.
+struct Replay<'a> {
+    heading: String,
+    workload: &'a WorkloadInfo,
+    header: &'a Header,
+    entries: &'a [Entry],
+    analysis: &'a Analysis,
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let path = Path::new(&arguments.run);
     let is_saved = path.extension().is_some_and(|it| it == "json") || path.join("run.json").is_file();
-    let told = if is_saved { saved(arguments, path)? } else { named(arguments, screen)? };
-    let trace = arguments.trace.as_ref().map(|path| Output::of("--trace", path)).transpose()?;
-    let to_picture = arguments.picture.as_ref().map(|path| Output::of("--picture", path)).transpose()?;
-    let to_perfetto = arguments.perfetto.as_ref().map(|path| Output::of("--perfetto", path)).transpose()?;
-    let is_told = !trace.as_ref().is_some_and(Output::is_instead_of_text);
-    if arguments.step {
-        can_step(&told, is_told)?;
+    if !is_saved {
+        return simulate(&named(arguments, screen)?, arguments, screen);
     }
-    let output = run_traced(&told.config, trace.as_ref(), screen)?;
-    let (row, seed) = (told.row, told.config.seed);
-    let contradicts = |contradiction| RunError::Contradiction { row, seed, contradiction };
-    let result = runner::judge(&told.config, &output).map_err(contradicts)?;
-    let again = runner::run_seed(&told.config).map_err(contradicts)?.digest;
-
-    let RunOutput { workload, header, entries, .. } = &output;
-    if let Some(file) = to_picture {
-        file.write(&picture(workload, header, entries, &result.analysis), screen)?;
-    }
-    if let Some(file) = to_perfetto {
-        file.write(&perfetto::trace(header, entries, &result.analysis), screen)?;
-    }
-    let story = match arguments.finding {
-        None => Story::new(workload, header, entries, &result.analysis),
-        Some(number) => {
-            is_there(number, &result.analysis)?;
-            Story::of_finding(workload, header, entries, &result.analysis, number)
+    reject_row_flags(arguments, path)?;
+    let (run, revision) = SavedRun::read_with_revision(path)?;
+    let (is_current, history) = (revision == Some(MODEL_REVISION), history_of(path));
+    // A trace is not stored, so it takes a simulation.
+    if let Some(digest) = run.digest.filter(|_| !is_current && arguments.trace.is_none() && history.is_file())
+    {
+        let StoredHistory { header, entries, analysis, .. } = &StoredHistory::read(&history, digest)?;
+        let workload = catalogue::workload(&run.workload)
+            .with_context(|| format!("{}: there is no workload {:?}", path.display(), run.workload))?;
+        let revision = revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
+        screen.note(&format!(
+            "model revision {revision} (current: {MODEL_REVISION}): replaying the stored history"
+        ));
+        let replay = Replay { heading: heading(&run, screen.width), workload, header, entries, analysis };
+        let parts = render(&replay, arguments, screen)?;
+        if narrate(&parts, arguments, screen)? {
+            screen.print(&format!("\ndigest {} (stored history, verified)\n", digest.short()))?;
         }
-    };
-    let check = match told.digest {
-        Some(digest) if digest == result.digest => as_saved(&told, &output, screen)?,
+        return Ok(0);
+    }
+    let (scenario, row, config) = run.restore(path)?;
+    let simulation =
+        Simulation { scenario, row, config, digest: run.digest, history: Some(history), is_current };
+    simulate(&simulation, arguments, screen)
+}
+
+fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
+    let Simulation { scenario, row, config, .. } = simulation;
+    let trace = arguments.trace.as_ref().map(|path| Output::of("--trace", path)).transpose()?;
+    let is_narrated = !trace.as_ref().is_some_and(Output::is_instead_of_text);
+    if arguments.step {
+        can_step(simulation, is_narrated)?;
+    }
+    let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
+    let first = runner::run_seed(config).map_err(contradicts)?.digest;
+    if !simulation.is_current && simulation.digest.is_some_and(|saved| saved != first) {
+        bail!(
+            "{}: the current models do not reproduce this run, which another model revision saved\n\
+             replay it with its history.jsonl and without --trace, or remove `digest` to simulate it again",
+            arguments.run
+        );
+    }
+    let output = run_traced(config, trace.as_ref(), screen)?;
+    let result = runner::judge(config, &output).map_err(contradicts)?;
+    let RunOutput { workload, header, entries, .. } = &output;
+    let heading = heading(&SavedRun::new(scenario, *row, config, first), screen.width);
+    let parts = render(
+        &Replay { heading, workload, header, entries, analysis: &result.analysis },
+        arguments,
+        screen,
+    )?;
+    let check = match simulation.digest {
+        Some(digest) if digest == result.digest => as_saved(simulation, &output, screen)?,
         Some(_) => "not as saved",
-        None => the_same(&told, screen),
+        None => the_same(simulation, screen),
     };
-    // A fault of ours is said even if nobody reads the story to its end.
-    let mut parts = terminal::story::parts(&story, screen.width, screen.colour);
-    parts[0].insert_str(0, &head(&told, screen.width));
-    let printed = match (is_told, arguments.step) {
-        (false, _) => Ok(false),
-        (true, true) => steps::tell(&parts, None, screen),
-        (true, false) => screen.print(&parts.concat()).map(|()| true),
-    };
-    if let Some(fault) = difference(result.digest, again, told.digest) {
-        screen.error(&fault);
+    // An internal error is reported even if stdout is closed.
+    let printed = if is_narrated { narrate(&parts, arguments, screen) } else { Ok(false) };
+    if let Some(error) = difference(result.digest, first, simulation.digest) {
+        screen.error(&error);
         return Ok(Exit::OurFault.code());
     }
     if printed? {
         screen.print(&format!("\ndigest {} ({check})\n", result.digest.short()))?;
     }
     Ok(0)
+}
+
+/// Writes the requested timeline files and returns the narrative, one part for each step.
+fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<Vec<String>> {
+    let Replay { heading, workload, header, entries, analysis } = replay;
+    let to_picture = arguments.picture.as_ref().map(|path| Output::of("--picture", path)).transpose()?;
+    let to_perfetto = arguments.perfetto.as_ref().map(|path| Output::of("--perfetto", path)).transpose()?;
+    if let Some(file) = to_picture {
+        file.write(&picture(workload, header, entries, analysis), screen)?;
+    }
+    if let Some(file) = to_perfetto {
+        file.write(&perfetto::trace(header, entries, analysis), screen)?;
+    }
+    let story = match arguments.finding {
+        None => Story::new(workload, header, entries, analysis),
+        Some(number) => {
+            is_there(number, analysis)?;
+            Story::of_finding(workload, header, entries, analysis, number)
+        }
+    };
+    let mut parts = terminal::story::parts(&story, screen.width, screen.colour);
+    parts[0].insert_str(0, heading);
+    Ok(parts)
+}
+
+/// Prints the narrative. Returns `false` if the user quit before its end.
+fn narrate(parts: &[String], arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<bool> {
+    if arguments.step {
+        steps::tell(parts, None, screen)
+    } else {
+        screen.print(&parts.concat()).map(|()| true)
+    }
 }
 
 /// Runs, and writes every step of the simulation down for whoever wants to see them.
@@ -137,13 +203,13 @@ fn run_traced(config: &RunConfig, trace: Option<&Output>, screen: &mut Screen) -
 }
 
 /// Whether there is a story to go through, and somebody's keys to go by.
-fn can_step(told: &Told, is_told: bool) -> anyhow::Result<()> {
-    if told.scenario.argument == STDIN {
+fn can_step(simulation: &Simulation, is_narrated: bool) -> anyhow::Result<()> {
+    if simulation.scenario.argument == STDIN {
         bail!(
             "--step reads from stdin when to go on, and the scenario came from there: name its file instead"
         );
     }
-    if !is_told {
+    if !is_narrated {
         bail!("--trace - takes the place of the story that --step tells: give it the name of a file");
     }
     Ok(())
@@ -164,8 +230,8 @@ fn difference(digest: Digest, again: Digest, saved: Option<Digest>) -> Option<St
 }
 
 /// What can be said of a run with the digest that was saved: its history was saved, too.
-fn as_saved(told: &Told, output: &RunOutput, screen: &Screen) -> anyhow::Result<&'static str> {
-    match &told.history {
+fn as_saved(simulation: &Simulation, output: &RunOutput, screen: &Screen) -> anyhow::Result<&'static str> {
+    match &simulation.history {
         Some(path) if !is_history_of(path, output)? => {
             screen.note(&format!("{} is missing: only the digest was compared", path.display()));
             Ok("that of run.json, and again on a second run; history.jsonl is missing")
@@ -175,14 +241,14 @@ fn as_saved(told: &Told, output: &RunOutput, screen: &Screen) -> anyhow::Result<
 }
 
 /// What can be said of a run that has no digest to compare with.
-fn the_same(told: &Told, screen: &Screen) -> &'static str {
-    if let Some(path) = told.history.as_ref().filter(|path| path.symlink_metadata().is_ok()) {
+fn the_same(simulation: &Simulation, screen: &Screen) -> &'static str {
+    if let Some(path) = simulation.history.as_ref().filter(|path| path.symlink_metadata().is_ok()) {
         screen.note(&format!("{} was not compared: the run has no digest", path.display()));
     }
     "the same on a second run"
 }
 
-fn saved(arguments: &Arguments, path: &Path) -> anyhow::Result<Told> {
+fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
     let Arguments { seed, lock, fence, workload, set, .. } = arguments;
     let given = [
         ("--seed", seed.is_some()),
@@ -201,12 +267,10 @@ fn saved(arguments: &Arguments, path: &Path) -> anyhow::Result<Told> {
             path.display()
         );
     }
-    let run = SavedRun::read(path)?;
-    let (scenario, row, config) = run.restore(path)?;
-    Ok(Told { scenario, row, config, digest: run.digest, history: Some(history_of(path)) })
+    Ok(())
 }
 
-fn named(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Told> {
+fn named(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulation> {
     let scenario = load(&arguments.run, &arguments.set, screen)?;
     let list = |given: &Option<String>| given.iter().cloned().collect();
     let seed = arguments.seed.unwrap_or(0);
@@ -230,7 +294,7 @@ fn named(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Told> {
         bail!("--lock {lock} names several locks, and one run has one: {}", locks.join(", "));
     }
     let config = scenario.run_config(row, seed);
-    Ok(Told { scenario, row, config, digest: None, history: None })
+    Ok(Simulation { scenario, row, config, digest: None, history: None, is_current: true })
 }
 
 /// A longer list would push what is wrong off the screen.
@@ -250,17 +314,11 @@ fn is_there(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
     }
 }
 
-fn head(told: &Told, width: usize) -> String {
-    let Row { lock, fence, workload } = told.row;
-    let mut text = format!(
-        "{}, seed {}: lock {}, fence {}, workload {}\n",
-        told.scenario.name,
-        told.config.seed,
-        lock.name,
-        fence_name(fence),
-        workload.name,
-    );
-    for fault in schedule_in_words(&told.config.faults) {
+fn heading(run: &SavedRun, width: usize) -> String {
+    let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
+    let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
+    let mut text = title.replace(char::is_control, "\u{fffd}") + "\n";
+    for fault in schedule_in_words(faults) {
         let line = format!("fault: {fault}");
         text += &fencepost_reports::numbers::wrapped(&line, width, "", "  ");
         text.push('\n');

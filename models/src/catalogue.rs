@@ -35,8 +35,17 @@ pub fn families() -> impl Iterator<Item = &'static Family> {
     LOCKS.iter().enumerate().filter(move |(place, _)| is_first(*place)).map(|(_, lock)| lock.family)
 }
 
-/// The lock of this name.
+/// Alternative names of locks and their families, each with the name that it stands for.
+pub const ALIASES: &[(&str, &str)] = &[("raft", "etcd")];
+
+/// Resolves an alias. Returns any other name unchanged.
+pub fn canonical_name(name: &str) -> &str {
+    ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, canonical)| canonical)
+}
+
+/// Returns the lock with this name or alias.
 pub fn lock(name: &str) -> Option<&'static LockInfo> {
+    let name = canonical_name(name);
     LOCKS.iter().find(|lock| lock.name == name)
 }
 

@@ -1,12 +1,10 @@
 //! What may be said of a lock with a fence, after what became of the data.
 
-use fencepost_checker::history::{Compared, FencePromise};
+use fencepost_checker::history::{Compared, FenceMode, FencePromise};
 use fencepost_models::lock::Data;
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::{RowResult, Verdict};
-
-use crate::terminal::paint::Paint;
 
 /// What the ledger's state says about a row, in a word or two.
 /// The worse, the greater.
@@ -22,7 +20,7 @@ pub(crate) enum Claim {
     /// struck, or had no time to do harm.
     Unknown,
     /// Nothing was lost or doubled in the end, but by luck: two held the lock at once and the resource checks
-    /// nothing, or what was overwritten was written back.
+    /// nothing or compares faulty tokens, or what was overwritten was written back.
     ByLuck,
     /// Something was lost or doubled.
     Failed,
@@ -37,24 +35,21 @@ impl Claim {
         let count = |count| row.tally(count).total;
         let came_late = overlapped || count(Count::StaleAccepted) + count(Count::StaleRejected) > 0;
         let sees_writes_only = promise == FencePromise { tokens: Compared::Writes, ..FencePromise::NOTHING };
+        let trusts_bad_tokens = promise.has_bar() && !owner && count(Count::TokenFaults) > 0;
         match row.data() {
             Verdict::Fail => Claim::Failed,
             Verdict::Unknown => Claim::Unknown,
             Verdict::Pass if overlapped && promise == FencePromise::NOTHING => Claim::ByLuck,
             Verdict::Pass if count(Count::DestroyedConfirmed) > 0 => Claim::ByLuck,
+            Verdict::Pass if overlapped && trusts_bad_tokens => Claim::ByLuck,
             Verdict::Pass if can_double && !promise.keys => Claim::NotGuaranteed,
             Verdict::Pass if came_late && sees_writes_only => Claim::ReadsUnseen,
             Verdict::Pass => Claim::Held,
         }
     }
+}
 
-    pub(crate) fn painted(self, marks: &str, paint: Paint) -> String {
-        match self {
-            Claim::Failed => paint.harm(&format!("FAILED HERE{marks}")),
-            Claim::Held => paint.good(&format!("held here{marks}")),
-            Claim::ByLuck => paint.doubt(&format!("no claim{marks}")),
-            Claim::NotGuaranteed | Claim::ReadsUnseen => paint.doubt(&format!("held here{marks}")),
-            Claim::Unknown => paint.doubt(&format!("unknown{marks}")),
-        }
-    }
+/// Returns `true` if the row has a fence and its data stayed correct by more than chance.
+pub(crate) fn is_protected(row: &RowResult) -> bool {
+    row.row.fence != FenceMode::Off && Claim::of(row) == Claim::Held
 }

@@ -74,11 +74,11 @@ fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestCaseStat
     if !failures.is_empty() {
         return failed(verdict, &failures, program);
     }
-    if let Some(why) = verdict.why_not_judged() {
-        return skipped(&format!("not judged: {why}"));
-    }
     if let Some(why) = verdict.why_inconclusive(row) {
         return skipped(&why);
+    }
+    if let Some(why) = verdict.why_not_judged() {
+        return skipped(&format!("not judged: {why}"));
     }
     if verdict.expects_nothing_of(row) {
         return skipped("nothing is expected of this row");

@@ -7,8 +7,12 @@
 //! - [`junit`](mod@junit) and [`github`]: a suite's outcome for CI systems;
 //! - [`perfetto`]: a run for trace viewers.
 
+mod claim;
+mod conclusion;
 mod fitness;
 pub mod github;
+mod grouping;
+mod injected;
 pub mod junit;
 pub mod lesson;
 pub mod numbers;

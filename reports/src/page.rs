@@ -23,9 +23,12 @@ use fencepost_checker::Analysis;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::{Results, RowResult, Scenario, Verdict};
+use fencepost_scenarios::{Results, Scenario, Verdict};
 use sha2::{Digest, Sha256};
 
+use crate::conclusion::{CleanNote, clean_notes, inconclusive};
+use crate::grouping::with_lock;
+use crate::injected::injected;
 use crate::scene::Scene;
 use crate::story::Story;
 use exhibit::Exhibit;
@@ -47,7 +50,10 @@ struct Page {
     /// What differs between the first two exhibits.
     differences: Vec<[String; 3]>,
     lines: Vec<Line>,
-    settings: String,
+    injected: Vec<String>,
+    inconclusive: Vec<String>,
+    clean_notes: Vec<CleanNote>,
+    settings: Vec<String>,
     chart: String,
     reproduce: String,
     frame: Frame,
@@ -109,12 +115,6 @@ impl Lamp {
     }
 }
 
-/// The rows that say something of a lock: without one there is nothing to keep.
-fn with_lock(results: &Results) -> Vec<&RowResult> {
-    let all: Vec<&RowResult> = results.rows.iter().filter(|row| row.row.lock.name != "none").collect();
-    if all.is_empty() { results.rows.iter().collect() } else { all }
-}
-
 /// The page of a scenario and of what came of it.
 pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String {
     let (worst, exhibits) = exhibit::chosen(scenario, results, program);
@@ -135,7 +135,10 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
         exhibits,
         differences,
         lines: results.rows.iter().map(|row| Line::of(scenario, row, program)).collect(),
-        settings: rows::settings(scenario),
+        injected: injected(scenario, results),
+        inconclusive: inconclusive(scenario, results),
+        clean_notes: clean_notes(scenario, results, program),
+        settings: rows::settings(scenario, results),
         reproduce: command_line::scenario(program, scenario),
         frame: Frame::new(SCRIPT),
     };

@@ -15,7 +15,6 @@ pub mod summary;
 pub mod vary;
 
 pub mod check;
-pub(crate) mod claim;
 mod notes;
 mod progress;
 pub(crate) mod rows;

@@ -2,9 +2,12 @@
 
 use std::fmt;
 
+use crate::distinct::distinct;
+use crate::explanation::Counterexample;
 use crate::parameters::{self, Origin};
 use crate::row::Example;
-use crate::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
+use crate::runner::Results;
+use crate::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name, rows};
 use crate::selection::Selection;
 use crate::vary::Vary;
 
@@ -61,6 +64,59 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
         one_row(scenario, row),
         from_stdin(scenario),
     )
+}
+
+/// Returns the same command as [`replay`] for a whole run, without the flags that name a default.
+pub fn short_replay(program: &Program, scenario: &Scenario, row: Row, seed: u64) -> String {
+    let default = rows(&[row.lock], &scenario.workloads, scenario.fences.as_deref()).into_iter().next();
+    if default != Some(row) {
+        return replay(program, scenario, row, Example::of(seed));
+    }
+    let (name, lock) = (quoted(&scenario.argument), row.lock.name);
+    format!(
+        "{program} replay {name} --seed {seed} --lock {lock}{}{}",
+        overrides(scenario),
+        from_stdin(scenario)
+    )
+}
+
+/// Returns the command that runs the rows and seeds of `results` again and writes an HTML report.
+pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> String {
+    let ran: Vec<Row> = results.rows.iter().map(|it| it.row).collect();
+    let locks = distinct(ran.iter().map(|row| row.lock));
+    let workloads = distinct(ran.iter().map(|row| row.workload));
+    let mut flags = String::new();
+    if locks != scenario.locks {
+        flags.extend(locks.iter().map(|lock| format!(" --lock {}", lock.name)));
+    }
+    if workloads != scenario.workloads {
+        flags.extend(workloads.iter().map(|workload| format!(" --workload {}", workload.name)));
+    }
+    if ran != rows(&locks, &workloads, scenario.fences.as_deref()) {
+        flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_name(row.fence)))));
+    }
+    if results.first_seed > 0 {
+        flags += &format!(" --seed {}", results.first_seed);
+    } else if results.rows.iter().any(|it| it.seeds != scenario.seeds.of(it.row.lock)) {
+        flags += &format!(" --seeds {}", results.seeds());
+    }
+    let (name, overrides) = (quoted(&scenario.argument), overrides(scenario));
+    format!("{program} scenario {name}{flags}{overrides} --report report.html{}", from_stdin(scenario))
+}
+
+/// Returns the command that runs a counterexample of `scenario` on the named locks.
+pub fn counterexample(
+    program: &Program,
+    scenario: &Scenario,
+    locks: &[&str],
+    example: &Counterexample,
+) -> String {
+    let (name, input) =
+        example.scenario.as_ref().map_or((&scenario.argument, from_stdin(scenario)), |it| (it, ""));
+    let locks = locks.iter().map(|lock| format!(" --lock {lock}"));
+    let flags: String =
+        locks.chain(example.settings.iter().map(|it| format!(" --set {}", quoted(it)))).collect();
+    format!("{program} scenario {}{flags}{input}", quoted(name))
 }
 
 /// The command that shows one row over the values of a parameter.

@@ -10,8 +10,8 @@ use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_models::config::RunConfig;
 use fencepost_sim::{Concern, Stream};
 
-use crate::fault::{self, Number};
-use crate::parameters::{Drawn, KNOWN};
+use crate::fault::{self, Number, Template};
+use crate::parameters::{Drawn, KNOWN, Parameters};
 use crate::quantity::Span;
 use crate::scenario::{Row, Scenario};
 
@@ -21,10 +21,10 @@ const PARAMETERS: u32 = u32::MAX;
 impl Scenario {
     /// Everything that the run of a row with a seed depends on.
     pub fn run_config(&self, row: Row, seed: u64) -> RunConfig {
-        let drawn = self.drawn_parameters(seed);
+        let parameters = self.parameters_of(row.lock);
+        let drawn = drawn_parameters(parameters, seed);
         let once = |name: &str| drawn[name];
         let count = |name: &str| u32::try_from(once(name)).expect("the schema bounds counts");
-        let parameters = &self.parameters;
         let mut config = RunConfig::new(seed, row.lock, row.workload, row.fence);
         config.clients = count("clients");
         config.jobs = count("jobs");
@@ -47,30 +47,34 @@ impl Scenario {
         config.drift_ppm = parameters.drift_ppm().low..=parameters.drift_ppm().high;
         config.clock_offset_ns = parameters.clock_offset().low..=parameters.clock_offset().high;
         for setting in row.lock.family.settings {
-            let written = self.parameters.get(setting.name).expect("every known parameter has a value").span;
+            let written = parameters.get(setting.name).expect("every known parameter has a value").span;
             let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));
             config.settings.set(setting, span.low, span.high);
         }
-        config.faults = self.schedule(seed, drawn);
+        config.faults = schedule(self.faults_of(row.lock), seed, drawn);
         config
     }
+}
 
-    fn drawn_parameters(&self, seed: u64) -> BTreeMap<String, i64> {
-        let mut stream = Stream::new(seed, Concern::Workload, PARAMETERS);
-        let once = KNOWN.iter().filter(|known| known.drawn == Drawn::OncePerRun);
-        let spans = once.filter_map(|known| self.parameters.get(known.name));
-        spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect()
-    }
+fn drawn_parameters(parameters: &Parameters, seed: u64) -> BTreeMap<String, i64> {
+    let mut stream = Stream::new(seed, Concern::Workload, PARAMETERS);
+    let once = KNOWN.iter().filter(|known| known.drawn == Drawn::OncePerRun);
+    let spans = once.filter_map(|known| parameters.get(known.name));
+    spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect()
+}
 
-    /// The fault schedule. A parameter has one value in one run: two numbers that name it agree.
-    fn schedule(&self, seed: u64, mut drawn: BTreeMap<String, i64>) -> Vec<fencepost_sim::fault::Fault> {
-        let mut stream = Stream::new(seed, Concern::Faults, 0);
-        let mut number = |number: &Number| match &number.parameter {
-            None => draw_one(&mut stream, &number.spans),
-            Some(name) => *drawn.entry(name.clone()).or_insert_with(|| draw_one(&mut stream, &number.spans)),
-        };
-        self.faults.iter().map(|template| fault::drawn(template, &mut number)).collect()
-    }
+/// The fault schedule. A parameter has one value in one run: two numbers that name it agree.
+fn schedule(
+    faults: &[Template],
+    seed: u64,
+    mut drawn: BTreeMap<String, i64>,
+) -> Vec<fencepost_sim::fault::Fault> {
+    let mut stream = Stream::new(seed, Concern::Faults, 0);
+    let mut number = |number: &Number| match &number.parameter {
+        None => draw_one(&mut stream, &number.spans),
+        Some(name) => *drawn.entry(name.clone()).or_insert_with(|| draw_one(&mut stream, &number.spans)),
+    };
+    faults.iter().map(|template| fault::drawn(template, &mut number)).collect()
 }
 
 fn draw(stream: &mut Stream, span: Span) -> i64 {

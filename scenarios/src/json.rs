@@ -21,8 +21,8 @@ use crate::fault::strike::Strikes;
 use crate::fault::telling::in_words;
 use crate::interval::Interval;
 use crate::judge::{Expecter, Failure};
-use crate::parameters::Parameters;
-use crate::row::{Example, RowResult, Verdict};
+use crate::parameters::{Parameter, Parameters};
+use crate::row::{Example, LinearizabilityTally, RowResult, Verdict};
 use crate::runner::Results;
 use crate::scenario::{Scenario, fence_name};
 
@@ -84,6 +84,11 @@ pub(crate) struct RowDocument {
     ci95: BTreeMap<&'static str, Interval>,
     contract: Contract,
     verdicts: Verdicts,
+    inconclusive: Option<String>,
+    control: bool,
+    linearizability: LinearizabilityTally,
+    /// The parameters in which the lock's setup differs from the scenario.
+    parameters: BTreeMap<String, String>,
     blame: BTreeMap<&'static str, u64>,
     broken_assumptions: Assumptions,
     digest: Digest,
@@ -173,8 +178,8 @@ impl Document<'_> {
 }
 
 /// What the clients do after a write without an answer.
-fn retry(scenario: &Scenario) -> RetryPolicy {
-    let written = scenario.parameters.get("retry_writes").expect("every known parameter has a value");
+fn retry(parameters: &Parameters) -> RetryPolicy {
+    let written = parameters.get("retry_writes").expect("every known parameter has a value");
     RETRIES[written.span.low as usize].1
 }
 
@@ -183,18 +188,20 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
         Count::ALL.iter().map(|count| (count.name(), value(*count))).collect::<BTreeMap<_, _>>()
     };
     let milliseconds = |quantile| row.acquire_quantile_ns(quantile).map(|ns| ns as f64 / 1e6);
+    let parameters = scenario.parameters_of(row.row.lock);
+    let differs = |own: &&Parameter| scenario.parameters.get(&own.name).is_none_or(|it| it.span != own.span);
     RowDocument {
         lock: row.row.lock.name,
         fence: fence_name(row.row.fence),
         workload: row.row.workload.name,
-        client: Client { check: row.row.lock.check, renew: row.row.lock.renews, retry: retry(scenario) },
+        client: Client { check: row.row.lock.check, renew: row.row.lock.renews, retry: retry(parameters) },
         seeds: row.seeds,
         violating_seeds: row.violating_seeds,
         first_violating_seed: row.first_violating_seed,
         grants: row.grants,
         operations: row.operations,
         jobs_planned: row.planned_jobs,
-        faults: scenario.faults.iter().zip(&row.faults).map(fault_document).collect(),
+        faults: scenario.faults_of(row.row.lock).iter().zip(&row.faults).map(fault_document).collect(),
         totals: counted(&|count| row.tally(count).total),
         double_holder_ms: row.double_holder_ns / 1_000_000,
         double_grant_ms: row.double_grant_ns / 1_000_000,
@@ -208,6 +215,14 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
         ci95: Count::ALL.iter().map(|count| (count.name(), row.interval(*count))).collect(),
         contract: row.contract,
         verdicts: Verdicts { exclusion: row.exclusion(), data: row.data(), liveness: row.liveness() },
+        inconclusive: row.inconclusive_reason(scenario),
+        control: scenario.is_control(row.row.lock),
+        linearizability: row.linearizability,
+        parameters: parameters
+            .iter()
+            .filter(differs)
+            .map(|it| (it.name.clone(), it.written.clone()))
+            .collect(),
         blame: Party::ALL.iter().map(|party| (party.name(), row.blamed_seeds(*party))).collect(),
         broken_assumptions: row.assumptions,
         digest: row.digest(),

@@ -3,6 +3,7 @@
 
 mod expect;
 mod head;
+pub mod per_lock;
 
 use crate::bound::Bound;
 
@@ -88,7 +89,7 @@ pub enum Value {
     Parameters,
     /// The list of faults.
     Faults,
-    /// The list of expectations.
+    /// A list of tables that each select rows: expectations, setups or explanations.
     Expectations,
 }
 

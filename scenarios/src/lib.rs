@@ -68,20 +68,25 @@ pub mod vary;
 pub mod whole_file;
 
 mod diagnostic;
+mod distinct;
 mod draw;
 mod exit;
+mod explanation;
 mod interval;
+mod lock_names;
 mod narrow;
 mod overrides;
 mod read;
 mod requirement;
 mod row;
 mod scenario;
+mod setup;
 mod template;
 
 pub use diagnostic::{Problem, ScenarioError};
 pub use exit::Exit;
 pub use expectation::{Check, Expectation};
+pub use explanation::{Counterexample, Explanation};
 pub use fault::Number;
 pub use fault::strike::Strikes;
 pub use interval::Interval;
@@ -89,6 +94,8 @@ pub use narrow::NarrowError;
 pub use overrides::SetError;
 pub use parameters::Parameters;
 pub use quantity::Span;
-pub use row::{Example, RowResult, SeedResult, Share, Tally, Verdict};
+pub use row::{
+    Example, LinearizabilityCounts, LinearizabilityTally, RowResult, SeedResult, Share, Tally, Verdict,
+};
 pub use runner::Results;
 pub use scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, Seeds, applies, fence_name};

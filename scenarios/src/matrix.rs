@@ -9,12 +9,12 @@ mod document;
 mod fit;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, LOCKS};
+use fencepost_models::catalogue;
 use fencepost_models::lock::{Data, LockInfo};
 use thiserror::Error;
 
 use crate::builtin;
-use crate::nearest::did_you_mean;
+use crate::lock_names;
 use crate::runner::{Options, Results, RunError, run_scenario};
 use crate::scenario::{Row, Scenario, applies};
 use crate::selection::Selection;
@@ -121,11 +121,9 @@ pub struct Matrix {
 
 /// Somebody has named a lock that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("there is no lock `{name}`{}\nthe matrix has: {all}\n`fencepost list locks` shows the others that it can run", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+#[error("there is no lock `{name}`: {}\n{}", lock_names::suggestion(name), lock_names::LIST_HINT)]
 pub struct NoSuchLock {
     name: String,
-    nearest: Option<String>,
-    all: String,
 }
 
 /// What there is to run: for the typical locks, or for those that somebody names.
@@ -169,15 +167,14 @@ fn scenario(name: &str) -> Scenario {
 
 /// Any lock by its own name, or the typical ones of a family by its name with a `*`.
 fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockInfo>, NoSuchLock> {
-    let of_family = |lock: &&&LockInfo| name.strip_suffix('*') == Some(lock.family.name);
+    let of_family =
+        |lock: &&&LockInfo| name.strip_suffix('*').map(catalogue::canonical_name) == Some(lock.family.name);
     let found: Vec<_> = match catalogue::lock(name) {
         Some(lock) => vec![lock],
         None => typical.iter().filter(of_family).copied().collect(),
     };
     if found.is_empty() {
-        let all: Vec<&str> = typical.iter().map(|lock| lock.name).collect();
-        let nearest = did_you_mean(name, LOCKS.iter().map(|lock| lock.name));
-        return Err(NoSuchLock { name: name.to_owned(), nearest, all: all.join(", ") });
+        return Err(NoSuchLock { name: name.to_owned() });
     }
     Ok(found)
 }

@@ -3,14 +3,16 @@
 //! The file is edited where its rows are named, and its comments stay. What it expects of rows that are gone
 //! goes with them: a name that is not run is an error in a file.
 
+use fencepost_models::catalogue;
 use fencepost_models::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
 use toml_edit::{Array, DocumentMut, Item, TableLike, Value};
 
 use crate::diagnostic::ScenarioError;
+use crate::distinct::distinct;
 use crate::expectation::Expectation;
-use crate::read::locks_named;
+use crate::lock_names::locks_named;
 use crate::scenario::{Row, Scenario, fence_name};
 use crate::selection::{Selection, SelectionError, Wanted};
 
@@ -60,28 +62,19 @@ impl Scenario {
 }
 
 fn name_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &Wanted, rows: &[Row]) {
-    let locks: Vec<&LockInfo> = different(rows.iter().map(|row| row.lock));
+    let locks: Vec<&LockInfo> = distinct(rows.iter().map(|row| row.lock));
     if locks != scenario.locks {
         set_names(file, "locks", locks.iter().map(|lock| lock.name));
     }
-    let workloads: Vec<&WorkloadInfo> = different(rows.iter().map(|row| row.workload));
+    let workloads: Vec<&WorkloadInfo> = distinct(rows.iter().map(|row| row.workload));
     if workloads != scenario.workloads {
         set_names(file, "workloads", workloads.iter().map(|workload| workload.name));
     }
-    let fences = different(rows.iter().map(|row| row.fence));
+    let fences = distinct(rows.iter().map(|row| row.fence));
     let is_listed = scenario.fences.as_ref().is_some_and(|listed| *listed == fences);
     if !is_listed && (scenario.fences.is_some() || !wanted.fences.is_empty()) {
         set_names(file, "fences", fences.iter().map(|fence| fence_name(*fence)));
     }
-}
-
-fn different<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
-    all.fold(Vec::new(), |mut found, one| {
-        if !found.contains(&one) {
-            found.push(one);
-        }
-        found
-    })
 }
 
 fn set_names<'a>(file: &mut DocumentMut, key: &str, names: impl Iterator<Item = &'a str>) {
@@ -103,16 +96,16 @@ fn count_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selectio
             return;
         }
     }
-    let counts = different(selection.rows.iter().map(|(_, seeds)| *seeds));
+    let counts = distinct(selection.rows.iter().map(|(_, seeds)| *seeds));
     if let [seeds] = counts[..] {
         let seeds = i64::try_from(seeds).expect("seeds are below 2^53");
         return set(file, "seeds", Value::from(seeds));
     }
     let Some(table) = file.get_mut("seeds").and_then(Item::as_table_like_mut) else { return };
-    for (lock, _) in &scenario.seeds.per_lock {
-        if selection.rows.iter().all(|(row, _)| row.lock != *lock) {
-            table.remove(lock.name);
-        }
+    let is_dropped = |lock| selection.rows.iter().all(|(row, _)| row.lock != lock);
+    let names: Vec<String> = table.iter().map(|(name, _)| name.to_owned()).collect();
+    for name in names.iter().filter(|name| catalogue::lock(name).is_some_and(is_dropped)) {
+        table.remove(name);
     }
 }
 

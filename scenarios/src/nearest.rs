@@ -27,6 +27,18 @@ pub fn did_you_mean<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str
     nearest(name, candidates).map(|candidate| format!("did you mean `{candidate}`?"))
 }
 
+/// Sorts candidates by their similarity to `name`, most similar first.
+pub(crate) fn closest<'c>(name: &str, mut candidates: Vec<&'c str>) -> Vec<&'c str> {
+    let typed = folded(name);
+    let best = nearest(name, candidates.iter().copied());
+    let similarity = |candidate: &str| match candidate {
+        _ if Some(candidate) == best => f64::INFINITY,
+        _ => f64::from(candidate.contains(&typed)) + strsim::jaro_winkler(&typed, candidate),
+    };
+    candidates.sort_by(|a, b| similarity(b).total_cmp(&similarity(a)));
+    candidates
+}
+
 fn folded(name: &str) -> String {
     name.to_lowercase().replace(['_', ' '], "-")
 }

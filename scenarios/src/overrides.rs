@@ -88,7 +88,7 @@ impl Scenario {
             help,
         })?;
 
-        let text = with_parameter(&self.text, key, &literal);
+        let text = with_parameter(&with_setup_parameters(&self.text, key, &literal), key, &literal);
         let read = Scenario::parse(&self.name, &self.label, &text)
             .map_err(|error| SetError::Unfit { flag: flag.to_owned(), error: Box::new(error) })?;
 
@@ -99,12 +99,16 @@ impl Scenario {
         self.parameters = read.parameters;
         self.parameters.mark_overridden(&self.overridden);
         self.faults = read.faults;
+        self.setups = read.setups;
+        for setup in &mut self.setups {
+            setup.parameters.mark_overridden(&self.overridden);
+        }
         Ok(())
     }
 
     /// Whether a parameter has another value than in the file.
     pub fn is_modified(&self) -> bool {
-        !self.parameters.same_values(&self.original)
+        !self.parameters.same_values(&self.original) || self.setups != self.original_setups
     }
 
     /// The text of the file with the values that were set in the place of those that it has. It reads as
@@ -128,6 +132,20 @@ fn literal_of(parameter: &Parameter, value: &str) -> Result<String, (String, Opt
         return Err((message, None));
     }
     Ok(crate::parameters::literal(parameter.kind, span, value))
+}
+
+/// Replaces the value of a parameter in every setup that sets it.
+fn with_setup_parameters(text: &str, key: &str, literal: &str) -> String {
+    let document = DeTable::parse(text).expect("the text was read before");
+    let setups = document.get_ref().get("setups").and_then(|it| it.get_ref().as_array());
+    let mut edited = text.to_owned();
+    // Back to front, so that earlier spans stay valid.
+    for setup in setups.iter().flat_map(|setups| setups.iter().rev()) {
+        if let Some(value) = setup.get_ref().get("parameters").and_then(|it| it.get_ref().get(key)) {
+            edited.replace_range(value.span(), literal);
+        }
+    }
+    edited
 }
 
 /// The text with one parameter set. `text` is a scenario that was read without complaint.

@@ -1,5 +1,6 @@
 //! What the runs of one row add up to.
 
+mod linearizability;
 mod seed;
 mod share;
 mod tally;
@@ -9,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::analysis::{Contract, Promise};
 use fencepost_checker::finding::{Assumption, Assumptions, Blame, Finding, Party as Blamed};
+use fencepost_checker::linearizability::Linearizability;
 use fencepost_checker::{Analysis, Digest};
 use hdrhistogram::Histogram;
 
@@ -17,8 +19,9 @@ use crate::fault::Template;
 use crate::fault::strike::{Strikes, can_strike};
 use crate::interval::Interval;
 use crate::obstacle::Obstacle;
-use crate::scenario::Row;
+use crate::scenario::{Row, Scenario};
 
+pub use linearizability::{LinearizabilityCounts, LinearizabilityTally};
 pub use seed::SeedResult;
 pub use share::Share;
 pub use tally::{Example, Tally};
@@ -29,8 +32,12 @@ pub use verdict::Verdict;
 pub struct RowResult {
     /// The lock, fence and workload that the runs have in common.
     pub row: Row,
-    /// How each of the scenario's faults fared, in their order.
+    /// How often each fault fired, in the order of [`Scenario::faults_of`].
     pub faults: Vec<Strikes>,
+    /// Whether a verdict requires a fault to fire: `false` for a control and in a scenario without faults.
+    needs_fault: bool,
+    /// The verdicts of the linearizability checker.
+    pub linearizability: LinearizabilityTally,
     /// How many seeds were run.
     pub seeds: u64,
     /// How many of them broke something.
@@ -101,25 +108,31 @@ pub struct RowResult {
 }
 
 impl RowResult {
-    /// What some runs of a row add up to; they come in seed order.
+    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability counts as unknown.
     pub fn of(row: Row, faults: &[Template], runs: &[SeedResult]) -> Self {
         let mut result = RowResult::new(row, faults);
         for run in runs {
-            result.add(run);
+            result.add(run, Linearizability::default());
         }
         result
     }
 
-    /// The same, of a row whose file expects that work is left undone.
-    pub(crate) fn left_undone(self, is_expected: bool) -> Self {
-        RowResult { expects_undone: is_expected, ..self }
+    /// Creates the result of a scenario's row before its first run.
+    pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
+        RowResult {
+            expects_undone: scenario.expects_undone(row),
+            needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
+            ..RowResult::new(row, scenario.faults_of(row.lock))
+        }
     }
 
-    pub(crate) fn new(row: Row, faults: &[Template]) -> Self {
+    fn new(row: Row, faults: &[Template]) -> Self {
         let strikes = |fault: &Template| Strikes { applies: can_strike(fault, row).is_ok(), runs: 0 };
         RowResult {
             row,
             faults: faults.iter().map(strikes).collect(),
+            needs_fault: !faults.is_empty(),
+            linearizability: LinearizabilityTally::default(),
             seeds: 0,
             violating_seeds: 0,
             first_violating_seed: None,
@@ -158,9 +171,10 @@ impl RowResult {
     }
 
     /// Adds a run. Runs are added in seed order.
-    pub(crate) fn add(&mut self, run: &SeedResult) {
+    pub(crate) fn add(&mut self, run: &SeedResult, linearizability: Linearizability) {
         let analysis = &run.analysis;
         self.seeds += 1;
+        self.linearizability.add(run, linearizability);
         for (strikes, struck) in self.faults.iter_mut().zip(&run.struck) {
             strikes.runs += u64::from(*struck);
         }
@@ -207,7 +221,7 @@ impl RowResult {
         let stuck = run.is_stuck();
         self.liveness_failures += u64::from(stuck);
         self.cut_off += u64::from(run.is_cut_off());
-        let is_hit = run.struck.contains(&true) || !self.faults.iter().any(|it| it.applies);
+        let is_hit = run.struck.contains(&true) || !self.needs_fault;
         self.telling_runs += u64::from(is_hit);
         self.whole_runs += u64::from(is_hit && !run.is_cut_off());
         self.stuck_seeds += u64::from(run.is_lock_stuck());

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_checker::{Contradiction, Digest, analyse, digest};
+use fencepost_checker::{Contradiction, Digest, analyse, digest, linearizability};
 use fencepost_models::config::RunConfig;
 use fencepost_models::fence::{self, Fence};
 use fencepost_models::run::{self, RunOutput};
@@ -122,11 +122,8 @@ pub fn run_scenario(
     let threads = options.threads_for(selection.runs());
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
     let pool = pool.map_err(|source| ThreadsError { threads, source })?;
-    let mut rows: Vec<RowResult> = selection
-        .rows
-        .iter()
-        .map(|(row, _)| RowResult::of(*row, &scenario.faults, &[]).left_undone(scenario.expects_undone(*row)))
-        .collect();
+    let mut rows: Vec<RowResult> =
+        selection.rows.iter().map(|(row, _)| RowResult::empty(scenario, *row)).collect();
     let mut interrupted = false;
     for batch in batches(selection) {
         let mut order: Vec<usize> = (0..batch.len()).collect();
@@ -138,7 +135,9 @@ pub fn run_scenario(
             let mut config = scenario.run_config(selection.rows[row].0, seed);
             config.make_fence = options.make_fence;
             config.engine = options.engine;
-            let result = run_seed(&config);
+            let output = run::run(&config);
+            let result = judge(&config, &output)
+                .map(|it| (it, linearizability::check(&output.header, &output.entries)));
             progress();
             (place, result)
         };
@@ -146,7 +145,7 @@ pub fn run_scenario(
         let next = AtomicUsize::new(0);
         let is_stopped = || options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
         let next_place = || order.get(next.fetch_add(1, Ordering::Relaxed)).copied();
-        let work = || -> Vec<(usize, Result<SeedResult, Contradiction>)> {
+        let work = || -> Vec<_> {
             std::iter::from_fn(|| if is_stopped() { None } else { next_place() }).map(run_one).collect()
         };
         let mut results: Vec<_> = pool.broadcast(|_| work()).into_iter().flatten().collect();
@@ -154,11 +153,11 @@ pub fn run_scenario(
         let whole = whole_seeds(&batch, results.iter().map(|(place, _)| *place));
         for (place, result) in results.into_iter().take(whole) {
             let (row, seed) = batch[place];
-            let result = result.map_err(|contradiction| {
+            let (result, linearizability) = result.map_err(|contradiction| {
                 let row = selection.rows[row].0;
                 RunError::Contradiction { row, seed, contradiction }
             })?;
-            rows[row].add(&result);
+            rows[row].add(&result, linearizability);
         }
         if whole < batch.len() {
             interrupted = true;

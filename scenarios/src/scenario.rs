@@ -6,8 +6,10 @@ use fencepost_models::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 
 use crate::expectation::{Check, Count, Expectation};
+use crate::explanation::{Counterexample, Explanation};
 use crate::fault::Template;
 use crate::parameters::Parameters;
+use crate::setup::Setup;
 use crate::template;
 
 /// The format of scenario files that is read here: `format = 1`.
@@ -42,10 +44,16 @@ pub struct Scenario {
     pub fences: Option<Vec<FenceMode>>,
     /// How many seeds each row is run with, counted from 0.
     pub seeds: Seeds,
-    /// The numbers, known and own ones.
+    /// The parameters of locks without a setup: see [`Scenario::parameters_of`].
     pub parameters: Parameters,
-    /// The faults, in the order of the file.
+    /// The faults of locks without a setup, in file order: see [`Scenario::faults_of`].
     pub faults: Vec<Template>,
+    /// A description of those faults, with parameter names in braces.
+    pub(crate) injects: Option<String>,
+    /// Each lock is in at most one setup.
+    pub(crate) setups: Vec<Setup>,
+    pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
+    pub(crate) controls: Vec<&'static LockInfo>,
     /// What is expected, in the order of the file.
     pub expectations: Vec<Expectation>,
     /// The text of the file, untouched.
@@ -56,6 +64,8 @@ pub struct Scenario {
     pub(crate) text: String,
     /// The parameters as the file has them.
     pub(crate) original: Parameters,
+    /// The setups as the file has them.
+    pub(crate) original_setups: Vec<Setup>,
     /// The parameters that were set since, each once.
     pub(crate) overridden: Vec<String>,
 }
@@ -104,6 +114,60 @@ impl Scenario {
         template::filled(&self.story, &self.parameters)
     }
 
+    fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
+        self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
+    }
+
+    /// Returns the parameters that a lock runs with.
+    pub fn parameters_of(&self, lock: &LockInfo) -> &Parameters {
+        self.setup_of(lock).map_or(&self.parameters, |setup| &setup.parameters)
+    }
+
+    /// Returns the faults scheduled for a lock.
+    pub fn faults_of(&self, lock: &LockInfo) -> &[Template] {
+        self.setup_of(lock).map_or(&self.faults, |setup| &setup.faults)
+    }
+
+    /// Returns the file's description of a lock's faults, if it has one.
+    pub fn injects(&self, lock: &LockInfo) -> Option<String> {
+        let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
+        Some(template::filled(text, self.parameters_of(lock)))
+    }
+
+    /// Returns `true` if the scenario schedules a fault for any lock.
+    pub fn has_faults(&self) -> bool {
+        !self.faults.is_empty() || self.setups.iter().any(|setup| !setup.faults.is_empty())
+    }
+
+    /// Returns `true` if the file declares the lock a control, which is judged even if no fault fires.
+    pub fn is_control(&self, lock: &LockInfo) -> bool {
+        self.controls.contains(&lock)
+    }
+
+    /// Returns why a lock would show no anomaly, or `None` if the file does not say.
+    ///
+    /// A file's reasons hold only for its own parameters. If those are overridden, or if the file expects the lock to
+    /// fail, the explanation only points to an experiment that is known to break the lock.
+    pub fn explanation_of(&self, lock: &LockInfo) -> Option<Explanation> {
+        let fails_in = |counterexample| {
+            let reason = "it fails with other parameters, fences or seeds".to_owned();
+            Explanation { withstands: false, reason, counterexample: Some(counterexample) }
+        };
+        match self.explanations.iter().find(|(it, _)| *it == lock) {
+            Some((_, written)) if self.is_modified() => written.counterexample.clone().map(fails_in),
+            Some((_, written)) => {
+                let reason = template::filled(&written.reason, self.parameters_of(lock));
+                Some(Explanation { reason, ..written.clone() })
+            }
+            None => self.expects_anomaly(lock).then(|| fails_in(Counterexample::default())),
+        }
+    }
+
+    fn expects_anomaly(&self, lock: &LockInfo) -> bool {
+        let anomalies = [Count::DoubleHolders, Count::LostDebits, Count::DoubleDebits];
+        self.rows().into_iter().any(|row| row.lock == lock && self.expects_any(row, &anomalies))
+    }
+
     /// The rows of its table in their order: for each lock, for each workload, each of the workload's fence
     /// modes that applies.
     pub fn rows(&self) -> Vec<Row> {
@@ -117,8 +181,13 @@ impl Scenario {
 
     /// Whether it expects of a row that work is left undone.
     pub(crate) fn expects_undone(&self, row: Row) -> bool {
+        self.expects_any(row, &[Count::Unfinished, Count::JobsUnfinished])
+    }
+
+    /// Returns `true` if the file expects one of these counts to be above zero in a row.
+    fn expects_any(&self, row: Row, counts: &[Count]) -> bool {
         let is_one = |check: &Check| match check {
-            Check::Count(Count::Unfinished | Count::JobsUnfinished, comparison) => !comparison.holds(0),
+            Check::Count(count, comparison) => counts.contains(count) && !comparison.holds(0),
             _ => false,
         };
         self.expectations_of(row).flat_map(|it| &it.checks).any(is_one)
@@ -140,6 +209,10 @@ impl Scenario {
             && self.seeds == other.seeds
             && self.parameters.same_values(&other.parameters)
             && self.faults == other.faults
+            && self.injects == other.injects
+            && self.setups == other.setups
+            && self.explanations == other.explanations
+            && self.controls == other.controls
             && expectations(self) == expectations(other)
     }
 }

@@ -1,6 +1,6 @@
 //! Which rows of a scenario to run, and over which seeds.
 
-use fencepost_models::catalogue::{self, FENCES, LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
 use fencepost_models::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
@@ -8,6 +8,7 @@ use thiserror::Error;
 use fencepost_checker::history::FenceMode;
 
 use crate::fault::strike::workload_fits;
+use crate::lock_names;
 use crate::nearest::did_you_mean;
 use crate::scenario::{Row, SEEDS_MAX, Scenario, fence_name, rows};
 
@@ -40,7 +41,7 @@ pub struct Selection {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SelectionError {
     /// There is nothing of this name.
-    #[error("there is no {what} `{name}`{}\nthere are: {all}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default(), alternatives(what, all))]
     Unknown {
         /// Lock, fence or workload.
         what: &'static str,
@@ -78,6 +79,11 @@ pub enum SelectionError {
     NoSeeds,
 }
 
+/// Lists the valid names, except for locks, of which there are too many.
+fn alternatives(what: &str, all: &str) -> String {
+    if what == "lock" { lock_names::LIST_HINT.to_owned() } else { format!("there are: {all}") }
+}
+
 const FENCES_NEED: &str =
     "`write` and `read-write` need a lock with tokens, `idempotency` belongs to `invoice`";
 
@@ -107,10 +113,8 @@ impl Selection {
             )));
         }
         for row in &rows {
-            workload_fits(&scenario.faults, *row).map_err(|(_, why)| SelectionError::NoFault {
-                lock: row.lock.name,
-                workload: row.workload.name,
-                why,
+            workload_fits(scenario.faults_of(row.lock), *row).map_err(|(_, why)| {
+                SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why }
             })?;
         }
         each_has_a_row(scenario, wanted, &rows)?;
@@ -170,7 +174,8 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
     for name in wanted {
         let these = locks_named(scenario, name);
         if these.is_empty() {
-            return Err(unknown("lock", name, LOCKS.iter().map(|it| it.name)));
+            let (nearest, all) = (Some(lock_names::suggestion(name)), lock_names::all().join(", "));
+            return Err(SelectionError::Unknown { what: "lock", name: name.clone(), nearest, all });
         }
         for lock in these {
             if !found.contains(&lock) {
@@ -184,11 +189,7 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
 /// The lock of this name or, if there is none or the name ends in `*`, those of the family: the ones that the
 /// scenario lists, or all.
 fn locks_named(scenario: &Scenario, name: &str) -> Vec<&'static LockInfo> {
-    if let Some(exact) = LOCKS.iter().find(|it| it.name == name) {
-        return vec![exact];
-    }
-    let family = name.strip_suffix('*').unwrap_or(name);
-    let all: Vec<_> = LOCKS.iter().filter(|it| it.family.name == family).collect();
+    let all = lock_names::locks_named(name);
     let listed: Vec<_> = all.iter().copied().filter(|it| scenario.locks.contains(it)).collect();
     if listed.is_empty() { all } else { listed }
 }

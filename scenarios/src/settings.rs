@@ -7,7 +7,7 @@ use crate::diagnostic::line_of;
 use crate::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::fault::{kinds, presets};
 use crate::keys::{Absent, Key};
-use crate::parameters::{Origin, Parameter};
+use crate::parameters::{Origin, Parameter, Parameters};
 use crate::scenario::{FORMAT, Row, Scenario, fence_name};
 use crate::selection::{Selection, SelectionError, Wanted};
 
@@ -43,13 +43,39 @@ impl Scenario {
             Section { heading: "", settings: head(self, &file, wanted, &selection) },
             Section { heading: "[parameters]", settings: parameters },
         ];
-        if let Some(DeValue::Array(faults)) = file.table.get("faults").map(|it| it.get_ref()) {
-            let tables = faults.iter().filter_map(|fault| fault.get_ref().as_table());
-            sections
-                .extend(tables.map(|it| Section { heading: "[[faults]]", settings: fault(file.text, it) }));
+        sections.extend(faults(file.text, file.table, "[[faults]]"));
+        for (setup, table) in self.setups.iter().zip(tables(file.table, "setups")) {
+            if selection.rows.iter().any(|(row, _)| setup.locks.contains(&row.lock)) {
+                sections.extend(setup_sections(&File { text: file.text, table }, &setup.parameters));
+            }
         }
         Ok(sections)
     }
+}
+
+fn tables<'t>(parent: &'t DeTable<'t>, key: &str) -> impl Iterator<Item = &'t DeTable<'t>> + use<'t> {
+    let array = parent.get(key).and_then(|it| it.get_ref().as_array());
+    array.into_iter().flat_map(|array| array.iter()).filter_map(|it| it.get_ref().as_table())
+}
+
+fn faults(text: &str, parent: &DeTable<'_>, heading: &'static str) -> Vec<Section> {
+    tables(parent, "faults").map(|it| Section { heading, settings: fault(text, it) }).collect()
+}
+
+/// Returns the values that one setup changes.
+fn setup_sections(setup: &File<'_>, parameters: &Parameters) -> Vec<Section> {
+    let at = setup.table.get("lock").expect("every setup names its locks").span();
+    let lock = Setting::new(format!("lock = {}", &setup.text[at.clone()]), at_line(setup.text, at.start));
+    let mut sections = vec![Section { heading: "[[setups]]", settings: vec![lock] }];
+    if let Some(written) = setup.table.get("parameters") {
+        let own = parameters.iter().filter(|it| written.get_ref().get(it.name.as_str()).is_some());
+        sections.push(Section {
+            heading: "[setups.parameters]",
+            settings: own.map(|it| parameter(setup, it)).collect(),
+        });
+    }
+    sections.extend(faults(setup.text, setup.table, "[[setups.faults]]"));
+    sections
 }
 
 impl Setting {

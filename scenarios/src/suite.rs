@@ -10,7 +10,6 @@ use thiserror::Error;
 use crate::builtin::{self, LoadError};
 use crate::command_line::{Program, STDIN};
 use crate::exit::Exit;
-use crate::fault::telling::in_words;
 use crate::folder::{Unreadable, files_below, is_path};
 use crate::judge::{self, Failure};
 use crate::row::{Example, RowResult};
@@ -200,15 +199,7 @@ impl Verdict {
 
     /// Why nothing can be concluded from a row, if nothing can.
     pub fn why_inconclusive(&self, row: &RowResult) -> Option<String> {
-        let missing = row.missing_faults().next().and_then(|place| self.scenario.faults.get(place));
-        if let Some(fault) = missing {
-            return Some(format!("inconclusive: in no run there was the {}", in_words(fault)));
-        }
-        row.is_inconclusive().then(|| match row.writes_applied {
-            0 => "inconclusive: nothing was done that could be judged".to_owned(),
-            _ if row.is_cut_short() => "inconclusive: the runs were cut off at their limit".to_owned(),
-            _ => "inconclusive: the resource left no record".to_owned(),
-        })
+        row.inconclusive_reason(&self.scenario).map(|reason| format!("inconclusive: {reason}"))
     }
 }
 

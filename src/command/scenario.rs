@@ -45,6 +45,9 @@ pub(super) struct Arguments {
     /// broken, 5 if nobody can tell
     #[arg(long, value_name = "COUNT=N", value_delimiter = ',')]
     require: Vec<String>,
+    /// Also print the scenario's description and every row with its confidence intervals
+    #[arg(long, short, conflicts_with_all = ["quiet", "vary", "print", "print_config"])]
+    verbose: bool,
     /// Run it with several values of one parameter: lease=5s..40s/5s, or lease=5s,10s,30s
     #[arg(long, value_name = "KEY=FROM..TO/STEP", conflicts_with_all = ["json", "save", "print"])]
     vary: Option<String>,
@@ -139,7 +142,11 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let took = Some((took, options.threads_for(selection.runs())));
         let view = View { width: screen.width, colour: screen.colour, took, program: &program };
         let judgement = Judgement { judged, required: &required, failures: &failures };
-        let text = if screen.is_quiet() { summary::answer } else { summary::summary };
+        let text = match (arguments.verbose, screen.is_quiet()) {
+            (true, _) => summary::summary,
+            (false, true) => summary::answer,
+            (false, false) => summary::overview,
+        };
         let comparison =
             if is_compared { published(&scenario, &results, &others, screen.width) } else { String::new() };
         screen.print(&(text(&scenario, &results, judgement, view) + &comparison))

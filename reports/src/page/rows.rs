@@ -2,10 +2,11 @@
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::{Example, RowResult, Scenario, fence_name};
+use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fence_name};
 
+use crate::claim::Claim;
+use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
-use crate::terminal::claim::Claim;
 use crate::terminal::rows::{harm, harm_title, worst};
 
 /// A row.
@@ -32,6 +33,7 @@ impl Line {
             Claim::Held => ("✓ held here", "pass"),
             Claim::ByLuck => ("? no claim: luck", "unknown"),
             Claim::NotGuaranteed | Claim::ReadsUnseen => ("? held here, not promised", "unknown"),
+            Claim::Unknown if row.is_inconclusive() => ("? inconclusive", "unknown"),
             Claim::Unknown => ("? unknown", "unknown"),
         };
         let blamed = row.blamed();
@@ -54,11 +56,18 @@ impl Line {
     }
 }
 
-/// The numbers that somebody needs who wants to believe the table.
-pub(super) fn settings(scenario: &Scenario) -> String {
+/// Lists the parameters needed to interpret the table, for each group of locks that shares them.
+pub(super) fn settings(scenario: &Scenario, results: &Results) -> Vec<String> {
+    match &locks_by(results, |rows| Some(listed(scenario.parameters_of(rows[0].row.lock))))[..] {
+        [(shared, _)] => vec![shared.clone()],
+        groups => groups.iter().map(|(own, locks)| format!("{}: {own}", locks.join(", "))).collect(),
+    }
+}
+
+fn listed(parameters: &Parameters) -> String {
     let shown = ["clients", "jobs", "lease", "renewals", "work", "latency"];
-    let known = shown.iter().filter_map(|name| scenario.parameters.get(name));
-    let own = scenario.parameters.iter().filter(|it| it.known().is_none());
+    let known = shown.iter().filter_map(|name| parameters.get(name));
+    let own = parameters.iter().filter(|it| it.known().is_none());
     known
         .chain(own)
         .map(|it| format!("{} {}", it.name.replace('_', " "), it.written))

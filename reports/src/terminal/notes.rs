@@ -2,8 +2,8 @@
 
 use fencepost_scenarios::RowResult;
 
+use crate::claim::Claim;
 use crate::numbers::wrapped;
-use crate::terminal::claim::Claim;
 
 /// What a verdict alone does not say.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Note {
         match self {
             Note::Luck => {
                 "nothing was missing in the end, but two workers held the lock at once, or were granted it, and this \
-                 resource checks nothing, or what was overwritten was written back: luck, not safety"
+                 resource checks nothing or compares faulty tokens, or what was overwritten was written back: luck, not safety"
             }
             Note::NotGuaranteed => {
                 "not guaranteed: no invoice was charged twice here, but only an idempotency key stored with the \

@@ -6,8 +6,9 @@ use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario, fence_name};
 
+use crate::grouping::workloads;
 use crate::numbers::{grouped, share_between, wrapped};
-use crate::terminal::{rows, summary};
+use crate::terminal::rows;
 
 /// The published figure, and below it ours for each row, with all numbers that the file gives. `others` are results with
 /// other numbers, each with what was set.
@@ -22,7 +23,7 @@ pub fn published(
     // A name stays with its value.
     let given: Vec<String> =
         given.map(|it| format!("{} {}", it.name, it.written).replace(' ', "\u{a0}")).collect();
-    let harms = summary::workloads(results).into_iter().map(|it| rows::harm_title(Count::harm_of(it)));
+    let harms = workloads(results).into_iter().map(|it| rows::harm_title(Count::harm_of(it)));
     let harms: Vec<&str> = harms.collect();
     let ours = format!(
         "Here: {} in the finished jobs, and the 95 % interval of that share, with {}:",
@@ -40,7 +41,7 @@ pub fn published(
 }
 
 fn shares(results: &Results) -> String {
-    let is_only_workload = summary::workloads(results).len() == 1;
+    let is_only_workload = workloads(results).len() == 1;
     let name = |row: &RowResult| {
         let workload = if is_only_workload { String::new() } else { format!(", {}", row.row.workload.name) };
         format!("{}, fence {}{workload}", row.row.lock.name, fence_name(row.row.fence))

@@ -5,8 +5,8 @@ use fencepost_models::workload::{Harm, WorkloadInfo};
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::{RowResult, fence_name};
 
+use crate::claim::Claim;
 use crate::numbers::{grouped, rate};
-use crate::terminal::claim::Claim;
 use crate::terminal::columns::in_columns;
 use crate::terminal::notes::Notes;
 use crate::terminal::paint::Paint;
@@ -51,7 +51,7 @@ fn cells(row: &RowResult, harm: Count, notes: &Notes, wide: bool, paint: Paint) 
         Cell::new(format!("  {}", fence_name(row.row.fence))),
         Cell::new(seeds_with(row, Count::DoubleHolders)),
         Cell::new(worst_cell(row, harm)),
-        Cell::new(Claim::of(row).painted(&notes.marks(row), paint)),
+        Cell::new(painted(Claim::of(row), &notes.marks(row), paint)),
         Cell::new(faults(row)),
     ];
     if wide {
@@ -117,4 +117,14 @@ fn faults(row: &RowResult) -> String {
         return "-".to_owned();
     }
     blamed.iter().map(|party| party.name()).collect::<Vec<_>>().join(", ")
+}
+
+fn painted(claim: Claim, marks: &str, paint: Paint) -> String {
+    match claim {
+        Claim::Failed => paint.harm(&format!("FAILED HERE{marks}")),
+        Claim::Held => paint.good(&format!("held here{marks}")),
+        Claim::ByLuck => paint.doubt(&format!("no claim{marks}")),
+        Claim::NotGuaranteed | Claim::ReadsUnseen => paint.doubt(&format!("held here{marks}")),
+        Claim::Unknown => paint.doubt(&format!("unknown{marks}")),
+    }
 }

@@ -1,8 +1,8 @@
-//! What `fencepost scenario` prints: the answer, the question, the tables, the verdicts, and how to see one
-//! failure.
+//! The output of `fencepost scenario` in three lengths: [`answer`], [`overview`](fn@overview) and [`summary`].
 
-pub(crate) mod answer;
+mod grid;
 mod judged;
+mod overview;
 mod setting;
 mod verdicts;
 
@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::{Example, Results, RowResult, Scenario, fence_name};
+use fencepost_scenarios::{Example, Results, RowResult, Scenario};
 
+use crate::grouping::workloads;
 use crate::numbers::{grouped, long_time, wrapped};
 use crate::terminal::notes::Notes;
 use crate::terminal::paint::Paint;
@@ -33,18 +34,15 @@ pub struct View<'a> {
     pub program: &'a Program,
 }
 
-/// The whole report of a scenario.
+/// Renders the `--verbose` summary: the overview, then every row with its confidence intervals.
 pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
     if results.interrupted && results.runs() == 0 {
         return nothing(scenario, view.width);
     }
     let paint = Paint::new(view.colour);
-    let mut sections = vec![
-        setting::title(scenario, view.width, paint),
-        answer::answer(results, view.width, paint),
-        setting::story(scenario, view.width),
-        setting::numbers(scenario, view.width) + "\n" + &setting::faults(scenario, results, view.width),
-    ];
+    let mut sections = overview::sections(scenario, results, view);
+    sections.push(setting::story(scenario, view.width));
+    sections.push(setting::setups(scenario, results, view.width));
     let notes = Notes::of(&results.rows);
     sections
         .extend(workloads(results).iter().map(|it| workload_part(it, results, &notes, view.width, paint)));
@@ -54,19 +52,25 @@ pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>,
     joined(&sections) + &closing(scenario, results, view)
 }
 
-/// The answer alone, and what speaks against it.
+/// Renders the `--quiet` summary: the results, failed checks and inconclusive rows.
 pub fn answer(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
     if results.interrupted && results.runs() == 0 {
         return nothing(scenario, view.width);
     }
-    let paint = Paint::new(view.colour);
     let interrupted = if results.interrupted { judged::INTERRUPTED } else { "" };
-    joined(&[
-        setting::title(scenario, view.width, paint),
-        answer::answer(results, view.width, paint),
-        judged::alarms(scenario, results, judgement, view),
-        interrupted.to_owned(),
-    ])
+    let mut sections = overview::sections(scenario, results, view);
+    sections.extend([judged::alarms(scenario, results, judgement, view), interrupted.to_owned()]);
+    joined(&sections)
+}
+
+/// Renders the default summary, which fits one screen.
+pub fn overview(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
+    if results.interrupted && results.runs() == 0 {
+        return nothing(scenario, view.width);
+    }
+    joined(&overview::sections(scenario, results, view))
+        + &judged::judged(scenario, results, judgement, view)
+        + &overview::next_steps(scenario, results, view)
 }
 
 fn nothing(scenario: &Scenario, width: usize) -> String {
@@ -77,29 +81,6 @@ fn nothing(scenario: &Scenario, width: usize) -> String {
 fn joined(sections: &[String]) -> String {
     let sections = sections.iter().filter(|section| !section.is_empty());
     sections.map(|section| format!("{}\n\n", section.trim_end())).collect()
-}
-
-/// The rows of each lock, in the order of the table.
-pub(crate) fn by_lock(results: &Results) -> Vec<(&'static str, Vec<&RowResult>)> {
-    let mut locks: Vec<(&'static str, Vec<&RowResult>)> = Vec::new();
-    for row in &results.rows {
-        let name = row.row.lock.name;
-        match locks.iter_mut().find(|(lock, _)| *lock == name) {
-            Some((_, rows)) => rows.push(row),
-            None => locks.push((name, vec![row])),
-        }
-    }
-    locks
-}
-
-pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
-    let mut workloads: Vec<&'static WorkloadInfo> = Vec::new();
-    for row in &results.rows {
-        if !workloads.contains(&row.row.workload) {
-            workloads.push(row.row.workload);
-        }
-    }
-    workloads
 }
 
 fn workload_part(
@@ -120,7 +101,7 @@ fn workload_part(
     )
 }
 
-fn of_workload<'a>(results: &'a Results, workload: &'a WorkloadInfo) -> impl Iterator<Item = &'a RowResult> {
+fn of_workload<'a>(results: &'a Results, workload: &WorkloadInfo) -> impl Iterator<Item = &'a RowResult> {
     results.rows.iter().filter(move |row| row.row.workload == workload)
 }
 

@@ -71,7 +71,7 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
         let (count, word) = rows::worst(row, harm);
         let harmed = row.tally(count).seeds;
         let shown = rate(harmed, row.seeds) + word;
-        let rest = if row.missing_faults().next().is_some() {
+        let rest = if row.lacks_fault() {
             paint.doubt("the fault never struck")
         } else if row.data() == Verdict::Unknown {
             let is_short = row.writes_applied > 0 && row.is_cut_short();

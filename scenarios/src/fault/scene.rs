@@ -7,6 +7,7 @@ use fencepost_models::run::IN_EVERY_RUN;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::{Share, Target};
 
+use crate::distinct::distinct;
 use crate::nearest::did_you_mean;
 use crate::quantity::Span;
 use crate::scenario::Row;
@@ -95,22 +96,22 @@ impl Scene {
 
     /// The roles that a target can name.
     pub fn roles(&self) -> Vec<Role> {
-        different(self.groups.iter().flat_map(|group| group.every_role()).copied().chain([EVERYBODY]))
+        distinct(self.groups.iter().flat_map(|group| group.every_role()).copied().chain([EVERYBODY]))
     }
 
     /// All nodes, the numbered ones without their numbers.
     pub fn nodes(&self) -> Vec<NodeInfo> {
-        different(self.groups.iter().flat_map(|group| group.nodes).copied())
+        distinct(self.groups.iter().flat_map(|group| group.nodes).copied())
     }
 
     /// The points of the code at which a fault can begin.
     pub fn points(&self) -> Vec<Point> {
-        different(self.groups.iter().flat_map(|group| group.points).copied())
+        distinct(self.groups.iter().flat_map(|group| group.points).copied())
     }
 
     /// The events after which a fault can begin.
     pub fn events(&self) -> Vec<Named> {
-        different(self.groups.iter().flat_map(|group| group.events).copied())
+        distinct(self.groups.iter().flat_map(|group| group.events).copied())
     }
 
     /// The group of a node, and what it is.
@@ -171,7 +172,7 @@ impl Scene {
             };
             (1..=count.min(3)).map(|number| format!("{}-{number}", node.name)).collect()
         });
-        different(self.roles().iter().map(|role| role.name.to_owned()).chain(nodes))
+        distinct(self.roles().iter().map(|role| role.name.to_owned()).chain(nodes))
     }
 
     /// `client-7` of three.
@@ -235,13 +236,4 @@ fn number_of(node: &NodeInfo, name: &str) -> Option<i64> {
     let number = name.strip_prefix(node.name)?.strip_prefix('-')?;
     let is_plain = number.bytes().all(|byte| byte.is_ascii_digit()) && !number.starts_with('0');
     number.parse().ok().filter(|_| is_plain && node.count != NodeCount::One)
-}
-
-fn different<T: PartialEq>(all: impl IntoIterator<Item = T>) -> Vec<T> {
-    all.into_iter().fold(Vec::new(), |mut found, one| {
-        if !found.contains(&one) {
-            found.push(one);
-        }
-        found
-    })
 }

@@ -35,11 +35,11 @@ pub fn in_words<N: Figure>(fault: &Fault<N>) -> String {
     format!("{} {}", what_in_words(fault), when_in_words(&fault.when))
 }
 
-/// A fault of a schedule, with how long it lasts.
-fn in_full(fault: &Fault) -> String {
-    let lasts = match fault.lasts_ns {
+/// Describes a fault and its duration.
+pub fn in_full<N: Figure>(fault: &Fault<N>) -> String {
+    let lasts = match &fault.lasts_ns {
         Some(lasts_ns) => {
-            let how = if fault.what == What::RestoreBackup { "put back after" } else { "for" };
+            let how = if matches!(fault.what, What::RestoreBackup) { "put back after" } else { "for" };
             format!(", {how} {}", lasts_ns.said(Kind::Duration))
         }
         None if kinds::of(&fault.what).end.lasts().is_none() => String::new(),

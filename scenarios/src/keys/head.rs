@@ -3,6 +3,7 @@
 #![expect(missing_docs, reason = "each key says itself what it is for")]
 
 use super::Absent::{Default, Means, Refused};
+use super::per_lock::{CONTROLS, EXPLAIN, INJECTS, SETUPS};
 use super::{Key, Names, Value, key};
 use crate::scenario::FORMAT;
 
@@ -86,6 +87,6 @@ pub const EXPECT: Key = key(
 
 /// The keys of a scenario file.
 pub const HEAD: &[Key] = &[
-    FORMAT_KEY, TITLE, STORY, PUBLISHED, ALSO_WITH, LOCKS, WORKLOADS, FENCES, SEEDS, PARAMETERS, FAULTS,
-    EXPECT,
+    FORMAT_KEY, TITLE, STORY, INJECTS, PUBLISHED, ALSO_WITH, LOCKS, CONTROLS, WORKLOADS, FENCES, SEEDS,
+    PARAMETERS, FAULTS, SETUPS, EXPLAIN, EXPECT,
 ];

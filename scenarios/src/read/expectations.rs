@@ -1,7 +1,7 @@
 //! The `[[expect]]`: which rows, and what must hold for each of them.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, FENCES, LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
 use fencepost_models::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use toml::de::DeValue;
@@ -12,6 +12,7 @@ use super::section::{Entry, Piece, Reader, Section, tables};
 use crate::diagnostic::{Problem, line_of};
 use crate::expectation::{Check, Comparison, Contract, Count, Expectation, Party, Relation, Selector};
 use crate::keys::{self, JUDGED, Key, SELECTING};
+use crate::lock_names::locks_named;
 use crate::scenario::{Row, fence_name};
 
 pub(super) fn read<'t>(
@@ -106,8 +107,7 @@ fn selected_locks<'t>(
         let here: Vec<&'static LockInfo> =
             head.locks.iter().copied().filter(|lock| locks.contains(lock)).collect();
         if locks.is_empty() {
-            let all: Vec<&str> = LOCKS.iter().map(|lock| lock.name).collect();
-            reader.unknown(&piece, "lock", &all);
+            reader.unknown_lock(&piece);
         } else if here.is_empty() {
             not_run(reader, &piece, "locks", &head.locks.iter().map(|it| it.name).collect::<Vec<_>>());
         }
@@ -178,16 +178,6 @@ fn pieces<'t>(reader: &mut Reader<'t>, section: &mut Section<'t>, key: &Key) -> 
         );
     }
     pieces
-}
-
-/// The lock of this name or, if there is none or the name ends in `*`, all locks of the family: `redis` is
-/// one lock, `redis*` is the family.
-pub(crate) fn locks_named(name: &str) -> Vec<&'static LockInfo> {
-    if let Some(lock) = catalogue::lock(name) {
-        return vec![lock];
-    }
-    let family = name.strip_suffix('*').unwrap_or(name);
-    LOCKS.iter().filter(|lock| lock.family.name == family).collect()
 }
 
 fn not_run(reader: &mut Reader<'_>, piece: &Piece<'_>, key: &str, here: &[&str]) {

@@ -3,16 +3,19 @@
 use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{self, FENCES, LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
 use fencepost_models::lock::LockInfo;
 use fencepost_models::workload::{Pace, WorkloadInfo};
 use toml::de::DeValue;
 
 use super::numbers::whole;
-use super::section::{Entry, Piece, Reader, Section};
-use crate::diagnostic::Problem;
-use crate::keys;
-use crate::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies};
+use super::section::{Entry, Piece, Reader, Section, entries};
+use crate::diagnostic::{Problem, range_of_line};
+use crate::fault::Template;
+use crate::fault::read::Read as FaultRead;
+use crate::fault::strike::workload_fits;
+use crate::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
+use crate::{keys, lock_names};
 
 pub(super) struct Head {
     pub title: String,
@@ -67,7 +70,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
         None => Some(Vec::new()),
     };
 
-    let lock_names: Vec<&str> = LOCKS.iter().map(|lock| lock.name).collect();
+    let lock_names = lock_names::all();
     let workload_names: Vec<&str> = WORKLOADS.iter().map(|workload| workload.name).collect();
     let fence_names: Vec<&str> = FENCES.iter().map(|fence| fence.name).collect();
 
@@ -112,7 +115,7 @@ fn values<T: Copy>(named: &[Named<'_, T>]) -> Vec<T> {
     named.iter().map(|one| one.value).collect()
 }
 
-fn list<'t, T>(
+fn list<'t, T: PartialEq>(
     reader: &mut Reader<'t>,
     entry: &Entry<'t>,
     what: &str,
@@ -129,10 +132,15 @@ fn list<'t, T>(
         return None;
     }
     let named = pieces.len();
-    let mut found = Vec::new();
+    let mut found: Vec<Named<'t, T>> = Vec::new();
     for piece in pieces {
         match find(piece.text) {
+            Some(value) if found.iter().any(|it| it.value == value) => reader.report(
+                Problem::new(piece.at, format!("`{}` is there twice", piece.text))
+                    .label(format!("remove it: this {what} is already listed under another name")),
+            ),
             Some(value) => found.push(Named { value, piece: Some(piece) }),
+            None if entry.key == keys::LOCKS.name => reader.unknown_lock(&piece),
             None => reader.unknown(&piece, what, names),
         }
     }
@@ -197,22 +205,33 @@ fn each_has_a_row(
 /// `300`, or `{ default = 300, none = 100 }`.
 fn seeds<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Seeds> {
     let DeValue::Table(table) = entry.value else { return seed_count(reader, entry).map(Seeds::all) };
-    let names = LOCKS.iter().map(|lock| lock.name);
-    let mut section =
-        Section::new("`seeds`", names.chain([keys::SEEDS_OF_OTHERS.name]), table, entry.at.clone());
-    let default = section.require(reader, &keys::SEEDS_OF_OTHERS);
-    let default = default.and_then(|entry| seed_count(reader, &entry));
-    let mut per_lock = Some(Vec::new());
-    for lock in LOCKS.iter() {
-        let Some(entry) = section.take_named(lock.name) else { continue };
-        let count = seed_count(reader, &entry);
-        per_lock = per_lock.zip(count).map(|(mut list, count)| {
-            list.push((lock, count));
-            list
-        });
+    let mut section = Section::new("`seeds`", [keys::SEEDS_OF_OTHERS.name], table, entry.at.clone());
+    let before = reader.problems.len();
+    let Some(default) = section.require(reader, &keys::SEEDS_OF_OTHERS) else {
+        // `require` leaves a misspelt key for `finish` to report.
+        if reader.problems.len() == before {
+            section.finish(reader);
+        }
+        return None;
+    };
+    let default = seed_count(reader, &default);
+    let mut per_lock: Vec<(&'static LockInfo, u64)> = Vec::new();
+    for entry in entries(table).iter().filter(|entry| entry.key != keys::SEEDS_OF_OTHERS.name) {
+        match catalogue::lock(entry.key) {
+            Some(lock) if per_lock.iter().any(|(other, _)| *other == lock) => reader.report(
+                Problem::new(entry.key_at.clone(), format!("`seeds` names `{}` twice", lock.name))
+                    .label("remove it"),
+            ),
+            Some(lock) => per_lock.extend(seed_count(reader, entry).map(|count| (lock, count))),
+            None => reader.report(
+                Problem::new(entry.key_at.clone(), format!("`seeds` has no key `{}`", entry.key))
+                    .label(lock_names::suggestion(entry.key)),
+            ),
+        }
     }
-    section.finish(reader);
-    Some(Seeds { default: default?, per_lock: per_lock? })
+    let names = lock_names::all();
+    per_lock.sort_by_key(|(lock, _)| names.iter().position(|name| *name == lock.name));
+    Some(Seeds { default: default?, per_lock })
 }
 
 /// A number of seeds for a lock that is not in the table would mean nothing.
@@ -244,7 +263,7 @@ fn seed_count<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
     seeds
 }
 
-fn line<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
+pub(super) fn line<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
     let text = prose(reader, entry)?;
     if text.contains('\n') {
         reader.report(
@@ -274,4 +293,25 @@ fn prose<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
         return None;
     }
     Some(text)
+}
+
+/// A row in which none of the faults can strike would show a lock that lives through nothing.
+pub(super) fn each_row_has_a_fault(reader: &mut Reader<'_>, head: &Head, faults: &[FaultRead]) {
+    let templates: Vec<Template> = faults.iter().map(|fault| fault.template.clone()).collect();
+    let mut told: Vec<String> = Vec::new();
+    for row in rows(&head.locks, &head.workloads, head.fences.as_deref()) {
+        let Err((fault, why)) = workload_fits(&templates, row) else { continue };
+        if told.contains(&why) {
+            continue;
+        }
+        let at = range_of_line(reader.text, faults[fault].line);
+        let message = match faults.len() {
+            1 => "the fault can never strike in some rows of the table",
+            _ => "no fault can ever strike in some rows of the table",
+        };
+        let help =
+            format!("leave `{}` out of `workloads`, or add a fault that strikes there", row.workload.name);
+        reader.report(Problem::new(at, message).label(why.clone()).help(help));
+        told.push(why);
+    }
 }

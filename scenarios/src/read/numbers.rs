@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use fencepost_models::lock::LockInfo;
 use toml::de::{DeInteger, DeValue};
 
 use super::section::{Entry, Piece, Reader, entries, type_name};
@@ -12,6 +13,7 @@ use crate::fault::Number;
 use crate::nearest::did_you_mean;
 use crate::parameters::{self, Drawn, KNOWN, Origin, Parameter, Parameters};
 use crate::quantity::{self, INTEGER_MAX, Kind, QuantityError, Span};
+use crate::template;
 
 /// What a file says under `[parameters]`.
 pub(crate) struct Written {
@@ -39,6 +41,40 @@ pub(crate) fn parameters<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>)
         }
     }
     (reader.problems.len() == before).then_some(written)
+}
+
+/// Reads the parameters of a setup on top of the scenario's.
+pub(super) fn overlay<'t>(
+    reader: &mut Reader<'t>,
+    entry: Option<&Entry<'t>>,
+    base: &Parameters,
+    locks: &[&'static LockInfo],
+) -> Option<Parameters> {
+    let Written { mut entries, own } = parameters(reader, entry)?;
+    if let Some((name, at)) = own.into_iter().find(|(name, _)| base.get(name).is_none()) {
+        let problem = Problem::new(at, format!("there is no parameter `{name}`"))
+            .label("declare a parameter of your own under `[parameters]` first");
+        reader.report(problem.maybe_help(did_you_mean(&name, base.names())));
+        return None;
+    }
+    for parameter in base.iter().filter(|it| it.origin != Origin::Default) {
+        if entries.iter().all(|it| it.name != parameter.name) {
+            entries.push(parameter.clone());
+        }
+    }
+    Some(Parameters::completed(entries, locks))
+}
+
+/// Reports each name in braces, within the span `text`, that is not a parameter.
+pub(super) fn check_placeholders(reader: &mut Reader<'_>, text: &Range<usize>, parameters: &Parameters) {
+    for (place, name) in template::names(&reader.text[text.clone()]) {
+        if parameters.get(name).is_none() {
+            let at = text.start + place.start..text.start + place.end;
+            let problem = Problem::new(at, format!("there is no parameter `{name}`"))
+                .label("a name in braces is shown as the value of that parameter");
+            reader.report(problem.maybe_help(did_you_mean(name, parameters.names())));
+        }
+    }
 }
 
 fn parameter<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Parameter> {
@@ -82,9 +118,9 @@ fn kind_of(value: &DeValue<'_>) -> Kind {
 }
 
 /// Reports each of the scenario's own parameters that no fault uses: most likely a known one, misspelt.
-pub(crate) fn unused(reader: &mut Reader<'_>, scope: &Scope<'_>, written: &Written) {
+pub(crate) fn unused(reader: &mut Reader<'_>, used: &BTreeSet<String>, written: &Written) {
     for (name, at) in &written.own {
-        if scope.used.contains(name) {
+        if used.contains(name) {
             continue;
         }
         let names = KNOWN.iter().map(|known| known.name);
@@ -104,7 +140,7 @@ pub(crate) fn unused(reader: &mut Reader<'_>, scope: &Scope<'_>, written: &Writt
 /// What faults can refer to, and what they have referred to so far.
 pub(crate) struct Scope<'p> {
     pub parameters: &'p Parameters,
-    used: BTreeSet<String>,
+    pub used: BTreeSet<String>,
 }
 
 impl<'p> Scope<'p> {

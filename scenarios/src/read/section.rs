@@ -6,6 +6,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::diagnostic::Problem;
 use crate::keys::Key;
+use crate::lock_names;
 use crate::nearest::{did_you_mean, nearest};
 
 /// The text, and what was found to be wrong with it.
@@ -134,6 +135,12 @@ impl<'t> Reader<'t> {
             }
         }
         Some(pieces)
+    }
+
+    /// Reports a lock that does not exist, with the nearest names.
+    pub fn unknown_lock(&mut self, piece: &Piece<'_>) {
+        let problem = Problem::new(piece.at.clone(), format!("unknown lock `{}`", piece.text));
+        self.report(problem.label(lock_names::suggestion(piece.text)).help(lock_names::LIST_HINT));
     }
 
     /// Reports a name that does not exist, with a near one or else all of them.

@@ -2,7 +2,9 @@
 
 use super::RowResult;
 use crate::expectation::Count;
-use crate::fault::strike::Strikes;
+use crate::fault::strike::{Strikes, can_strike};
+use crate::fault::telling::in_words;
+use crate::scenario::Scenario;
 
 /// What makes a ledger wrong in the end.
 const HARM: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
@@ -34,14 +36,42 @@ impl RowResult {
     /// The faults that apply to this row and struck in none of its runs, by their place in the scenario. What
     /// held without them shows nothing.
     pub fn missing_faults(&self) -> impl Iterator<Item = usize> {
-        let is_missing = |strikes: &Strikes| strikes.applies && strikes.runs == 0;
+        let is_missing = |strikes: &Strikes| self.needs_fault && strikes.applies && strikes.runs == 0;
         self.faults.iter().enumerate().filter(move |(_, it)| is_missing(it)).map(|(place, _)| place)
+    }
+
+    /// Returns `true` if the row needs a fault for a verdict, and none applies or an applicable one never fired.
+    pub fn lacks_fault(&self) -> bool {
+        let none_applies = self.needs_fault && !self.faults.iter().any(|fault| fault.applies);
+        none_applies || self.missing_faults().next().is_some()
+    }
+
+    /// Returns why the row is inconclusive, or `None` if it is not.
+    pub fn inconclusive_reason(&self, scenario: &Scenario) -> Option<String> {
+        if !self.is_inconclusive() {
+            return None;
+        }
+        let faults = scenario.faults_of(self.row.lock);
+        Some(if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
+            format!("the fault never fired ({})", in_words(fault))
+        } else if self.lacks_fault() {
+            let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
+            format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))
+        } else if self.writes_applied == 0 {
+            "no write was accepted, so none could be lost or doubled".to_owned()
+        } else if self.is_cut_short() {
+            let limit = scenario.parameters_of(self.row.lock).get("limit").map_or("", |it| &it.written);
+            let run = if self.needs_fault { "run with a fault" } else { "run" };
+            format!("every {run} hit the time limit of {limit}")
+        } else {
+            "the resource left no record".to_owned()
+        })
     }
 
     /// Whether the faults struck only in runs that were cut off at the time limit: nobody knows what would have
     /// come of them.
     pub fn is_cut_short(&self) -> bool {
-        self.missing_faults().next().is_none() && self.whole_runs == 0
+        !self.lacks_fault() && self.whole_runs == 0
     }
 
     /// Whether one in ten or more of the runs that could show harm were cut off at the time limit.
@@ -54,7 +84,7 @@ impl RowResult {
     /// nothing was done. Where the file expects just that, it has shown what it was to show.
     pub fn is_inconclusive(&self) -> bool {
         let is_as_expected = self.expects_undone && self.liveness() == Verdict::Fail;
-        self.missing_faults().next().is_some() || self.data() == Verdict::Unknown && !is_as_expected
+        self.lacks_fault() || self.data() == Verdict::Unknown && !is_as_expected
     }
 
     /// Whether the lock kept two workers apart.
@@ -71,7 +101,7 @@ impl RowResult {
     /// Whether all work was finished.
     pub fn liveness(&self) -> Verdict {
         match self.liveness_failures {
-            0 if self.operations == 0 || self.missing_faults().next().is_some() => Verdict::Unknown,
+            0 if self.operations == 0 || self.lacks_fault() => Verdict::Unknown,
             0 => Verdict::Pass,
             _ => Verdict::Fail,
         }
@@ -87,7 +117,7 @@ impl RowResult {
     fn verdict(&self, counts: &[Count], is_known: bool) -> Verdict {
         if counts.iter().any(|count| self.tally(*count).total > 0) {
             Verdict::Fail
-        } else if is_known && self.missing_faults().next().is_none() && !self.is_cut_short() {
+        } else if is_known && !self.lacks_fault() && !self.is_cut_short() {
             Verdict::Pass
         } else {
             Verdict::Unknown

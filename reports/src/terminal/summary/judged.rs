@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
-use fencepost_scenarios::fault::telling::in_words;
 use fencepost_scenarios::judge::{Expecter, Failure, Requirement};
 use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, command_line};
 
 use super::View;
+use crate::conclusion::inconclusive;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 
@@ -81,52 +81,6 @@ pub(super) fn alarms(
     text
 }
 
-/// Rows of which nothing is known, and why.
-fn inconclusive(scenario: &Scenario, results: &Results) -> Vec<String> {
-    let rows_where = |is_one: &dyn Fn(&&RowResult) -> bool| -> Option<String> {
-        let rows: Vec<&RowResult> = results.rows.iter().filter(is_one).collect();
-        let first = rows.first()?.row;
-        let name =
-            format!("{}, fence {}, {}", first.lock.name, super::fence_name(first.fence), first.workload.name);
-        Some(match rows.len() {
-            1 => format!("in the row {name}"),
-            all if all == results.rows.len() => "in any row".to_owned(),
-            some => format!("in {some} of {} rows, first in {name}", results.rows.len()),
-        })
-    };
-    let mut lines = Vec::new();
-    for (place, fault) in scenario.faults.iter().enumerate() {
-        if let Some(rows) = rows_where(&|row| row.missing_faults().any(|it| it == place)) {
-            lines.push(format!(
-                "INCONCLUSIVE: the fault never struck ({}) {rows}: what held there shows nothing",
-                in_words(fault)
-            ));
-        }
-    }
-    if let Some(rows) = rows_where(&|row| row.is_inconclusive() && row.writes_applied == 0) {
-        lines.push(format!(
-            "INCONCLUSIVE: no write was accepted {rows}: there was nothing to lose or to double"
-        ));
-    } else if let Some(rows) = rows_where(&|row| !row.data_known) {
-        lines.push(format!(
-            "INCONCLUSIVE: the resource left no record {rows}: nobody knows what became of the data"
-        ));
-    }
-    let is_short = |row: &&RowResult| {
-        let is_open = row.is_inconclusive() && row.data() == Verdict::Unknown;
-        is_open && row.writes_applied > 0 && row.is_cut_short()
-    };
-    if let Some(rows) = rows_where(&is_short) {
-        let limit = scenario.parameters.get("limit").map_or("", |it| it.written.as_str());
-        let run = if scenario.faults.is_empty() { "run" } else { "run that the fault struck" };
-        lines.push(format!(
-            "INCONCLUSIVE: no {run} was finished {rows}: each was cut off at its limit of {limit}, and nobody \
-             knows what would have come of it"
-        ));
-    }
-    lines
-}
-
 /// What can be said all in all.
 fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -> Vec<String> {
     let Judgement { judged, required, failures } = judgement;
@@ -138,6 +92,8 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
         lines.push(format!("All that was required holds: {}.", all.join(", ")));
     }
+    let has_anomaly =
+        results.rows.iter().any(|row| [row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Fail));
     let has_alarm = fails(Expecter::Requirement) || !is_explained || !is_conclusive;
     lines.push(
         match judged {
@@ -148,6 +104,7 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
             false => "Expectations not judged: they are written for the file's own parameters and seeds.",
             true if fails(Expecter::File) => return lines,
             true if has_alarm => "Apart from that, nothing is against what the scenario expects.",
+            true if has_anomaly => "Everything is as the scenario expects, including the failures above.",
             true => "Everything is as the scenario expects.",
         }
         .to_owned(),

@@ -2,12 +2,13 @@
 
 use std::fmt::Write;
 
-use fencepost_scenarios::fault::is_again;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::in_words;
-use fencepost_scenarios::parameters::{Origin, Parameter};
+use fencepost_scenarios::fault::{Template, is_again};
+use fencepost_scenarios::parameters::{Origin, Parameter, Parameters};
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
+use crate::grouping::group;
 use crate::numbers::{grouped, wrapped};
 use crate::terminal::paint::Paint;
 
@@ -24,10 +25,10 @@ pub(super) fn story(scenario: &Scenario, width: usize) -> String {
 }
 
 /// Text in one line, with each number held to its unit by a space that no line breaks at.
-fn with_units(text: &str) -> String {
+pub(super) fn with_units(text: &str) -> String {
     let mut line = String::new();
     let mut after_number = false;
-    for word in text.split_whitespace() {
+    for word in text.split_ascii_whitespace() {
         let unit = word.trim_end_matches(|c: char| c.is_ascii_punctuation() && c != '%');
         let is_unit = ["ns", "us", "ms", "s", "min", "h", "%"].contains(&unit);
         if !line.is_empty() {
@@ -39,14 +40,30 @@ fn with_units(text: &str) -> String {
     line
 }
 
-/// The numbers that somebody needs who wants to believe the table.
-pub(super) fn numbers(scenario: &Scenario, width: usize) -> String {
+/// Lists the parameters and faults of each group of locks that shares them.
+pub(super) fn setups(scenario: &Scenario, results: &Results, width: usize) -> String {
+    let setup_of = |lock| (scenario.parameters_of(lock), scenario.faults_of(lock));
+    let setups = group(results.rows.iter().map(|row| (setup_of(row.row.lock), row)));
+    let mut text = String::new();
+    for ((parameters, templates), rows) in &setups {
+        if setups.len() > 1 {
+            let mut locks: Vec<&str> = rows.iter().map(|row| row.row.lock.name).collect();
+            locks.dedup();
+            let _ = writeln!(text, "{}", wrapped(&(locks.join(", ") + ":"), width, "", "  "));
+        }
+        let _ = writeln!(text, "{}\n{}", numbers(parameters, width), faults(templates, rows, width));
+    }
+    text
+}
+
+/// Lists the parameters needed to interpret the table.
+fn numbers(parameters: &Parameters, width: usize) -> String {
     // Most scenarios are not about these.
     let is_given = |it: &&Parameter| it.origin != Origin::Default;
     let seldom = ["tick_every", "lock_at_least", "clock_offset"];
-    let given = seldom.iter().filter_map(|name| scenario.parameters.get(name)).filter(is_given);
-    let own = scenario.parameters.iter().filter(|it| it.known().is_none());
-    let shown = ["clients", "jobs", "lease", "work"].iter().filter_map(|name| scenario.parameters.get(name));
+    let given = seldom.iter().filter_map(|name| parameters.get(name)).filter(is_given);
+    let own = parameters.iter().filter(|it| it.known().is_none());
+    let shown = ["clients", "jobs", "lease", "work"].iter().filter_map(|name| parameters.get(name));
     let parts =
         shown.chain(given).chain(own).map(|it| format!("{} {}", it.name.replace('_', "\u{a0}"), it.written));
     // A name stays with its value.
@@ -55,15 +72,16 @@ pub(super) fn numbers(scenario: &Scenario, width: usize) -> String {
 }
 
 /// In how many runs each fault struck.
-pub(super) fn faults(scenario: &Scenario, results: &Results, width: usize) -> String {
+fn faults(faults: &[Template], all: &[&RowResult], width: usize) -> String {
     let mut text = String::new();
-    for (place, fault) in scenario.faults.iter().enumerate() {
-        if scenario.faults[..place].iter().any(|earlier| is_again(earlier, fault)) {
+    for (place, fault) in faults.iter().enumerate() {
+        if faults[..place].iter().any(|earlier| is_again(earlier, fault)) {
             continue;
         }
-        let again = (place..scenario.faults.len()).filter(|&later| is_again(fault, &scenario.faults[later]));
+        let again = (place..faults.len()).filter(|&later| is_again(fault, &faults[later]));
         let places: Vec<usize> = [place].into_iter().chain(again).collect();
-        let rows: Vec<&RowResult> = results.rows.iter().filter(|row| row.faults[place].applies).collect();
+        let rows: Vec<&RowResult> =
+            all.iter().copied().filter(|row| row.faults.get(place).is_some_and(|it| it.applies)).collect();
         let runs: u64 = rows.iter().map(|row| row.seeds).sum();
         let struck = |place: &usize| -> u64 { rows.iter().map(|row| row.faults[*place].runs).sum() };
         // Of the same fault at several times, the one that struck least often.
@@ -73,7 +91,7 @@ pub(super) fn faults(scenario: &Scenario, results: &Results, width: usize) -> St
             all if all == runs => format!("struck in each of {} runs", grouped(runs)),
             some => format!("struck in {} of {} runs", grouped(some), grouped(runs)),
         };
-        let other = results.rows.iter().find_map(|row| can_strike(fault, row.row).err());
+        let other = all.iter().find_map(|row| can_strike(fault, row.row).err());
         let other = other.map(|why| format!(" ({why})")).unwrap_or_default();
         let again = match places.len() - 1 {
             0 => String::new(),

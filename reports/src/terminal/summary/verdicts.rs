@@ -11,15 +11,17 @@ use fencepost_scenarios::expectation::{Check, Count, Party};
 use fencepost_scenarios::matrix::DUPLICATES;
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 
+use crate::claim::Claim;
+use crate::conclusion::linearizability;
+use crate::grouping::{blamed, by_lock};
 use crate::numbers::{grouped, interval, share, wrapped};
-use crate::terminal::claim::Claim;
 use crate::terminal::paint::Paint;
 use crate::terminal::progress;
 
 pub(super) fn verdicts(scenario: &Scenario, results: &Results, width: usize, paint: Paint) -> String {
     let mut text =
         paint.strong("Verdict") + ", for this scenario and these seeds (what held here is no proof)\n";
-    for (lock, rows) in super::by_lock(results) {
+    for (lock, rows) in by_lock(results) {
         let _ = writeln!(text, "{}", paint.strong(lock));
         for line in lock_verdict(scenario, &rows, paint) {
             let _ = writeln!(text, "{}", wrapped(&line, width, "  ", "    "));
@@ -34,12 +36,18 @@ fn lock_verdict(scenario: &Scenario, rows: &[&RowResult], paint: Paint) -> Vec<S
     lines.extend(cost_line(rows));
     lines.extend(asking_line(scenario, rows));
     lines.push(correctness_line(rows, paint));
+    lines.push(format!("not linearizable: {}", linearizability(rows)));
     lines.extend(contract_line(rows, paint));
     lines.extend(progress::liveness_line(rows, paint));
     lines.extend(progress::ticks_line(rows));
     lines.extend(progress::jobs_line(rows));
     lines.extend(fault_line(rows));
     lines
+}
+
+/// Returns the measure that a scenario about cost, contention or scheduling exists to show.
+pub(super) fn scenario_metric(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
+    cost_line(rows).or_else(|| asking_line(scenario, rows)).or_else(|| progress::ticks_line(rows))
 }
 
 /// How often two workers held the lock at once, in the row in which it happened most: rows share their seeds,
@@ -170,8 +178,7 @@ fn contract_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
 }
 
 fn fault_line(rows: &[&RowResult]) -> Option<String> {
-    let blamed = Party::ALL.iter().filter(|party| rows.iter().any(|row| row.blamed_seeds(**party) > 0));
-    let who: Vec<&str> = blamed.map(|party| in_words(*party)).collect();
+    let who: Vec<&str> = blamed(rows).into_iter().map(in_words).collect();
     if who.is_empty() {
         return None;
     }

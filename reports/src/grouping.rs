@@ -1,0 +1,48 @@
+//! Groups the rows of a result.
+
+use fencepost_models::workload::WorkloadInfo;
+use fencepost_scenarios::expectation::Party;
+use fencepost_scenarios::{Results, RowResult};
+
+/// Groups values by key, in order of first appearance.
+pub(crate) fn group<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(it, _)| *it == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
+}
+
+/// Returns the rows of each lock, in table order.
+pub(crate) fn by_lock(results: &Results) -> Vec<(&'static str, Vec<&RowResult>)> {
+    group(results.rows.iter().map(|row| (row.row.lock.name, row)))
+}
+
+/// Groups lock names by a property of their rows, skipping locks for which it is `None`.
+pub(crate) fn locks_by<K: PartialEq>(
+    results: &Results,
+    key: impl Fn(&[&RowResult]) -> Option<K>,
+) -> Vec<(K, Vec<&'static str>)> {
+    group(by_lock(results).into_iter().filter_map(|(lock, rows)| Some((key(&rows)?, lock))))
+}
+
+pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
+    group(results.rows.iter().map(|row| (row.row.workload, ())))
+        .into_iter()
+        .map(|(workload, _)| workload)
+        .collect()
+}
+
+/// Returns the parties blamed in any of these rows.
+pub(crate) fn blamed(rows: &[&RowResult]) -> Vec<Party> {
+    Party::ALL.iter().copied().filter(|party| rows.iter().any(|row| row.blamed_seeds(*party) > 0)).collect()
+}
+
+/// Returns the rows that have a lock, or all rows if none has.
+pub(crate) fn with_lock(results: &Results) -> Vec<&RowResult> {
+    let all: Vec<&RowResult> = results.rows.iter().filter(|row| row.row.lock.name != "none").collect();
+    if all.is_empty() { results.rows.iter().collect() } else { all }
+}

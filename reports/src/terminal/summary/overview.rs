@@ -1,0 +1,87 @@
+//! The parts of the one-screen summary.
+
+use fencepost_scenarios::{Results, Scenario, command_line};
+
+use super::grid::{Grid, legend};
+use super::setting::with_units;
+use super::{View, verdicts};
+use crate::conclusion::{self, CleanNote};
+use crate::grouping::{by_lock, locks_by, with_lock, workloads};
+use crate::injected::injected;
+use crate::numbers::wrapped;
+use crate::terminal::paint::Paint;
+
+/// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table.
+const TABLE_LINES_MAX: usize = 10;
+
+fn paragraphs(lines: impl IntoIterator<Item = String>, width: usize) -> String {
+    lines.into_iter().map(|line| wrapped(&with_units(&line), width, "", "  ") + "\n").collect()
+}
+
+/// Returns the sections that every form of the summary starts with: what was injected, the tables, the conclusions and
+/// the explanations of clean locks.
+pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<String> {
+    let (width, paint) = (view.width, Paint::new(view.colour));
+    let workloads = workloads(results);
+    let all_fit = by_lock(results).len() * workloads.len() <= TABLE_LINES_MAX;
+    let (tabled, others) = workloads.split_at(if all_fit { workloads.len() } else { 1 });
+    let grids: Vec<Grid<'_>> = tabled.iter().map(|workload| Grid::new(results, workload)).collect();
+    let tables: Vec<String> = grids.iter().map(|grid| grid.render(width, paint)).collect();
+
+    let mut findings: Vec<String> = tabled.iter().flat_map(|it| conclusion::takeaways(results, it)).collect();
+    findings.dedup();
+    findings.extend(others.iter().map(|it| conclusion::workload_in_brief(results, it)));
+    findings.extend(conclusion::warnings(results));
+    let costs = locks_by(results, |rows| verdicts::scenario_metric(scenario, rows));
+    findings.extend(costs.iter().map(|(cost, locks)| format!("{}: {cost}.", locks.join(", "))));
+    let locked = with_lock(results);
+    if locked.iter().any(|row| row.linearizability.overall.illegal > 0) {
+        findings.push(format!("Not linearizable: {}.", conclusion::linearizability(&locked)));
+    }
+
+    let note = |CleanNote { text, command }| {
+        paragraphs([text], width) + &command.map(|it| command_lines(&it, width)).unwrap_or_default()
+    };
+    vec![
+        super::setting::title(scenario, width, paint)
+            + "\n"
+            + &paragraphs(injected(scenario, results), width),
+        tables.join("\n") + &paint.faint(&wrapped(&legend(&grids), width, "", "")),
+        paragraphs(findings, width),
+        conclusion::clean_notes(scenario, results, view.program).into_iter().map(note).collect(),
+    ]
+}
+
+/// Returns the commands that replay a run and write the report.
+pub(super) fn next_steps(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
+    let any_run = results.rows.first().map(|row| (row, results.first_seed));
+    let Some((row, seed)) = super::examples(results).first().copied().or(any_run) else {
+        return String::new();
+    };
+    let note = command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default();
+    let replay = command_line::short_replay(view.program, scenario, row.row, seed);
+    let report = command_line::report(view.program, scenario, results);
+    paragraphs(
+        [format!("Add --verbose for details, step through a run, or write a report{note}:")],
+        view.width,
+    ) + &command_lines(&replay, view.width)
+        + &command_lines(&report, view.width)
+}
+
+/// Wraps a command between its flags with shell continuations. Quoted text is never broken.
+fn command_lines(command: &str, width: usize) -> String {
+    let indent = "  ";
+    if command.contains('\'') || indent.len() + command.len() <= width {
+        return format!("{indent}{command}\n");
+    }
+    let mut parts = command.split(" --");
+    let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
+    for flag in parts {
+        if line.len() + " --".len() + flag.len() + " \\".len() > width {
+            text += &format!("{line} \\\n");
+            line = format!("{indent} ");
+        }
+        line += &format!(" --{flag}");
+    }
+    format!("{text}{line}\n")
+}

@@ -65,7 +65,7 @@ fn what_is_soon_done_says_nothing() {
 fn threads_that_would_have_nothing_to_do_are_not_started() {
     let ran = |threads: &str| {
         let one_run = ["scenario", "gc-pause", "--seed", "0", "--lock", "redis", "--fence", "off"];
-        let one_run = [&one_run[..], &["--workload", "ledger", "--threads", threads]].concat();
+        let one_run = [&one_run[..], &["--workload", "ledger", "--verbose", "--threads", threads]].concat();
         let output = Command::new(env!("CARGO_BIN_EXE_fencepost")).args(one_run).output().unwrap();
         assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
@@ -78,7 +78,7 @@ fn threads_that_would_have_nothing_to_do_are_not_started() {
 #[test]
 fn more_threads_than_processors_are_not_started() {
     let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
-        .args(["scenario", "gc-pause", "--lock", "redis", "--seeds", "50", "--threads", "5000"])
+        .args(["scenario", "gc-pause", "--lock", "redis", "--seeds", "50", "--verbose", "--threads", "5000"])
         .env("COLUMNS", "140")
         .output()
         .unwrap();

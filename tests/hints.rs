@@ -42,7 +42,7 @@ fn installed(name: &str) -> PathBuf {
     folder
 }
 
-const ONE_ROW: &str = "scenario gc-pause --seed 0 --lock redis --fence off --workload ledger";
+const ONE_ROW: &str = "scenario gc-pause --seed 0 --lock redis --fence off --workload ledger --verbose";
 
 /// The command of a text that tells a run.
 fn hint(text: &str) -> &str {
@@ -111,7 +111,7 @@ fn a_scenario_from_stdin_is_run_replayed_and_hinted_as_such() {
     shell(&folder, "fencepost scenario gc-pause --print > mine.toml");
     let rest = "--seed 0 --lock redis --fence off --workload ledger";
     for before in ["<mine.toml", "cat mine.toml |"] {
-        let line = format!("{before} fencepost scenario - {rest}");
+        let line = format!("{before} fencepost scenario - {rest} --verbose");
         let told = shell(&folder, &line);
         assert_eq!(told.code, Some(0), "{line}: {}", told.stderr);
         let command = hint(&told.stdout);
@@ -125,7 +125,7 @@ fn a_scenario_from_stdin_is_run_replayed_and_hinted_as_such() {
         assert_eq!(pasted.code, Some(0), "{}", pasted.stderr);
         assert!(pasted.stdout.starts_with("stdin, seed 0: lock redis"), "{}", pasted.stdout);
     }
-    let named = shell(&folder, &format!("cat mine.toml | fencepost scenario /dev/stdin {rest}"));
+    let named = shell(&folder, &format!("cat mine.toml | fencepost scenario /dev/stdin {rest} --verbose"));
     assert_eq!(hint(&named.stdout), format!("fencepost replay - {rest} < FILE"), "a pipe with a name");
     let broken = shell(&folder, "echo 'lokcs = 1' | fencepost scenario -");
     assert_eq!(broken.code, Some(2));

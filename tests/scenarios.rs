@@ -6,7 +6,7 @@ use fencepost::checker::history::FenceMode;
 use fencepost::scenarios::expectation::{Count, Party};
 use fencepost::scenarios::runner::{Options, run_scenario};
 use fencepost::scenarios::selection::Selection;
-use fencepost::scenarios::{Exit, Results, RowResult, builtin, fence_name, suite};
+use fencepost::scenarios::{Exit, Results, RowResult, builtin, fence_name, judge, suite};
 
 struct Ran(Results);
 
@@ -41,16 +41,40 @@ impl Ran {
     }
 }
 
-/// This is what `suite` does: the first seeds are run again on one thread and on several, in another order.
+/// Runs every scenario as `suite` does: the first seeds run again on one thread and on several, in another order.
+fn suite(seeds: Option<u64>) -> impl Iterator<Item = suite::Verdict> {
+    builtin::all().iter().map(move |builtin| {
+        let verdict = suite::run(builtin.scenario().unwrap(), seeds, &Options::default(), &|| {}).unwrap();
+        assert_eq!(verdict.own_faults(), [], "{}", builtin.name);
+        for row in &verdict.results.rows {
+            assert_eq!(
+                row.linearizability.first_disagreement, None,
+                "{}: {}",
+                builtin.name, row.row.lock.name
+            );
+        }
+        verdict
+    })
+}
+
 #[test]
+fn the_first_seeds_of_every_scenario_repeat_and_show_nothing_that_it_rules_out() {
+    for verdict in suite(Some(2)) {
+        let mut failures = judge::expectations(&verdict.scenario, &verdict.results);
+        // Lower bounds need all seeds.
+        failures.retain(|it| it.key == "blame" || ["0", "kept"].contains(&it.expected.as_str()));
+        assert_eq!(failures, [], "{}", verdict.scenario.name);
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
 fn every_scenario_is_as_it_expects_and_repeats() {
-    for builtin in builtin::all() {
-        let verdict = suite::run(builtin.scenario().unwrap(), None, &Options::default(), &|| {}).unwrap();
+    for verdict in suite(None) {
         let failures: Vec<String> =
             verdict.failures.iter().map(|it| format!("{}: {} {}", it.row_name(), it.key, it.found)).collect();
-        assert_eq!(failures, [""; 0], "{}", builtin.name);
-        assert_eq!(verdict.own_faults(), [], "{}", builtin.name);
-        assert_eq!((verdict.not_judged, verdict.exit), (None, Exit::AsExpected), "{}", builtin.name);
+        assert_eq!(failures, [""; 0], "{}", verdict.scenario.name);
+        assert_eq!((verdict.not_judged, verdict.exit), (None, Exit::AsExpected), "{}", verdict.scenario.name);
     }
 }
 

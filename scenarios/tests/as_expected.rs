@@ -13,6 +13,9 @@ pub fn is_as_expected(file: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/{file}.toml"));
     let scenario = builtin::load(path.to_str().unwrap()).unwrap_or_else(|error| panic!("{error}"));
     let results = run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
+    for row in &results.rows {
+        assert_eq!(row.linearizability.first_disagreement, None, "{file}: {}", row.row.lock.name);
+    }
     let failures = judge::expectations(&scenario, &results);
     let told = failures
         .iter()

@@ -3,6 +3,7 @@
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::fault::keys::{EVENT_KEYS, POINT_KEYS};
 use fencepost_scenarios::fault::kinds;
+use fencepost_scenarios::keys::per_lock::SETUP;
 use fencepost_scenarios::keys::{Absent, HEAD, JUDGED, Key, SELECTING};
 
 type File = dyn Fn(&[String]) -> String;
@@ -44,6 +45,8 @@ fn head() -> String {
 
 fn sections() -> Vec<Section> {
     let mut sections = vec![Section::new(HEAD.to_vec(), |lines| lines.join("\n"))];
+    sections
+        .push(Section::new(SETUP.to_vec(), |lines| format!("{}\n[[setups]]\n{}", head(), lines.join("\n"))));
     for kind in kinds::all() {
         let keys: Vec<Key> = kind.keys().into_iter().filter(|key| key.name != "what").collect();
         let file = |lines: &[String]| {

@@ -250,6 +250,10 @@ fn survives(file: &File) -> Result<(), String> {
     if again.rows[0].digest() != results.rows[repeated].digest() {
         return Err(format!("two runs of row {repeated} differ"));
     }
+    if let Some(row) = results.rows.iter().find(|row| row.linearizability.first_disagreement.is_some()) {
+        let (lock, fence, workload) = (row.row.lock.name, fence_name(row.row.fence), row.row.workload.name);
+        return Err(format!("{lock}, {fence}, {workload}: {:?}", row.linearizability.first_disagreement));
+    }
     let unexplained = results.rows.iter().find_map(|row| Some((row.row, row.first_unexplained?.seed)));
     match (judge::exit(&results, &[]), unexplained) {
         (Exit::OurFault, None) => Err("it is our fault".to_owned()),

@@ -25,6 +25,7 @@ pub fn browser() -> Option<Browser> {
     let started =
         Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let Ok(mut driver) = started else {
+        assert!(!std::env::var("CI").is_ok_and(|it| it == "true"), "CI=true requires chromedriver on PATH");
         println!("NOT RUN: there is no chromedriver");
         return None;
     };

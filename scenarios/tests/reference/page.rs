@@ -11,6 +11,7 @@ use fencepost_scenarios::fault::kinds::{self, CAUSES, End, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
 use fencepost_scenarios::fence_name;
+use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::keys::{Absent, HEAD, JUDGED, Key, Names, SELECTING, Value};
 use fencepost_scenarios::parameters::KNOWN;
 
@@ -41,6 +42,8 @@ pub fn parts() -> Vec<(&'static str, String)> {
         ("points", points()),
         ("keys of events", keys(EVENT_KEYS)),
         ("events", named("event", &Scene::everything().events())),
+        ("setups", keys(SETUP)),
+        ("explain", keys(EXPLANATION)),
         ("selecting", keys(SELECTING)),
         ("counts", counts()),
         ("judging", keys(JUDGED).lines().filter(|line| is_no_count(line)).fold(String::new(), with_line)),

@@ -4,7 +4,7 @@
 //! no more.
 
 use fencepost_models::aims::NodeCount;
-use fencepost_models::catalogue::{FENCES, LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS};
 use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::bound::Bound;
 use fencepost_scenarios::expectation::{Contract, Party};
@@ -14,6 +14,7 @@ use fencepost_scenarios::fault::keys::{
 use fencepost_scenarios::fault::kinds::{self, CAUSES, FaultKind, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::Scene;
+use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::keys::{
     Absent, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as Kept,
 };
@@ -28,7 +29,7 @@ pub fn schema() -> Value {
         "$schema": "http://json-schema.org/draft-04/schema#",
         "title": "A scenario file of Fencepost",
         "description": "See docs/scenario-files.md.",
-        "definitions": { "target": target(), "moment": moment() },
+        "definitions": { "target": target(), "moment": moment(), "parameters": parameters(), "fault": fault(), "locks": one_or_more(&names(Names::LocksAndFamilies)) },
     });
     for (key, value) in fields(own) {
         schema.insert(key, value);
@@ -59,7 +60,11 @@ fn section(keys: &[Key]) -> Map<String, Value> {
 
 /// What may stand under a key, and what it means.
 fn property(key: &Key) -> Value {
-    let mut property = fields(value(key.value));
+    let mut property = fields(match key.name {
+        "setups" => json!({ "type": "array", "items": section(SETUP) }),
+        "explain" => json!({ "type": "array", "items": section(EXPLANATION) }),
+        _ => value(key.value),
+    });
     let mut description = key.meaning.to_owned();
     match key.absent {
         Absent::Refused => {}
@@ -83,6 +88,7 @@ fn value(value: Kept) -> Value {
             let one = json!({ "type": "string", "pattern": "=" });
             json!({ "anyOf": [one, { "type": "array", "items": one, "uniqueItems": true }] })
         }
+        Kept::Names(Names::LocksAndFamilies) => defined("locks"),
         Kept::Names(known) => one_or_more(&names(known)),
         Kept::Name(known) => one_of(&names(known)),
         Kept::Seeds => seeds(),
@@ -96,8 +102,8 @@ fn value(value: Kept) -> Value {
             { "type": "string", "pattern": "^\\s*(=|>=?|<=?)?\\s*[0-9]+\\s*$" },
         ]}),
         Kept::Parties => one_or_none(&Party::ALL.iter().map(|it| it.name().to_owned()).collect::<Vec<_>>()),
-        Kept::Parameters => parameters(),
-        Kept::Faults => json!({ "type": "array", "items": fault() }),
+        Kept::Parameters => defined("parameters"),
+        Kept::Faults => json!({ "type": "array", "items": defined("fault") }),
         Kept::Expectations => json!({ "type": "array", "items": expectation() }),
     }
 }
@@ -105,7 +111,7 @@ fn value(value: Kept) -> Value {
 fn names(names: Names) -> Vec<String> {
     let owned = |names: &mut dyn Iterator<Item = &'static str>| names.map(str::to_owned).collect();
     match names {
-        Names::Locks => owned(&mut LOCKS.iter().map(|it| it.name)),
+        Names::Locks => owned(&mut LOCKS.iter().map(|it| it.name).chain(ALIASES.iter().map(|it| it.0))),
         Names::LocksAndFamilies => {
             let mut all = self::names(Names::Locks);
             for family in
@@ -115,6 +121,7 @@ fn names(names: Names) -> Vec<String> {
                     all.push(family);
                 }
             }
+            all.extend(ALIASES.iter().map(|(alias, _)| format!("{alias}*")));
             all
         }
         Names::Workloads => owned(&mut WORKLOADS.iter().map(|it| it.name)),
@@ -150,7 +157,7 @@ fn seed_count() -> Value {
 fn seeds() -> Value {
     let mut table = section(&[SEEDS_OF_OTHERS]);
     let properties = fields(table["properties"].clone());
-    let locks = LOCKS.iter().map(|lock| (lock.name.to_owned(), seed_count()));
+    let locks = names(Names::Locks).into_iter().map(|name| (name, seed_count()));
     table.insert("properties".to_owned(), properties.into_iter().chain(locks).collect());
     json!({ "anyOf": [seed_count(), table] })
 }

@@ -1,0 +1,133 @@
+//! The default output of `scenario` leads to the right conclusion.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use fencepost::scenarios::builtin;
+use fencepost::scenarios::command_line::{self, Program};
+use serde_json::Value;
+
+use crate::support::{Ran, fencepost, scratch};
+
+fn run(command: &str) -> Ran {
+    fencepost(&command.split_whitespace().collect::<Vec<_>>())
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn rows(command: &str) -> Vec<Value> {
+    let ran = run(&format!("{command} --json -"));
+    let document: Value =
+        serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{command}: {}", ran.stderr));
+    document["rows"].as_array().unwrap().clone()
+}
+
+#[track_caller]
+fn assert_one_screen(text: &str) {
+    assert!(text.lines().count() <= 40, "{} lines:\n{text}", text.lines().count());
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    assert!(!one_line(text).contains(": no anomaly"), "a clean row has no explanation:\n{text}");
+}
+
+#[test]
+fn the_headline_scenarios_meet_their_expectations_on_one_screen() {
+    for name in ["gc-pause", "clock-step", "failover", "lost-fsync"] {
+        let ran = run(&format!("scenario {name}"));
+        assert_eq!(ran.code, 0, "{}", ran.stdout);
+        assert_one_screen(&ran.stdout);
+        for system in ["redis", "redlock", "etcd", "postgres"] {
+            assert!(ran.stdout.contains(&format!("\n{system}")), "{name} lacks {system}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn every_scenario_fits_one_screen_and_explains_its_clean_rows() {
+    for builtin in builtin::all() {
+        assert_one_screen(&run(&format!("scenario {}", builtin.name)).stdout);
+    }
+}
+
+#[test]
+fn every_command_that_promises_a_failure_shows_one() {
+    let mut commands = BTreeSet::new();
+    for scenario in builtin::all().iter().map(|it| it.scenario().unwrap()) {
+        for lock in fencepost::models::catalogue::LOCKS.iter() {
+            let example = scenario.explanation_of(lock).and_then(|it| it.counterexample);
+            let command = |example| {
+                command_line::counterexample(&Program::named("x"), &scenario, &[lock.name], &example)
+            };
+            commands.extend(example.map(command));
+        }
+    }
+    assert!(commands.contains("x scenario gc-pause --lock consul --set pause=90s"), "{commands:?}");
+    for command in commands {
+        let fails = |row: &Value| row["verdicts"]["exclusion"] == "fail" || row["verdicts"]["data"] == "fail";
+        // The first seeds are part of the full run, so a failure among them settles it.
+        let found = ["--seeds 2", ""]
+            .iter()
+            .any(|seeds| rows(&format!("{} {seeds}", &command[2..])).iter().any(fails));
+        assert!(found, "{command}");
+    }
+}
+
+#[test]
+fn the_table_shows_the_counts_of_the_json() {
+    let command = "scenario clock-step --lock redis --seeds 9";
+    let (text, rows) = (run(command).stdout, rows(command));
+    let fenced = rows[1..].iter().map(|row| row["double_holders"].as_u64().unwrap()).max().unwrap();
+    let lost: Vec<String> = rows.iter().map(|row| row["lost_debits"].to_string()).collect();
+    let line = format!("redis 9 {} {fenced} {} service", rows[0]["double_holders"], lost.join(" "));
+    assert!(one_line(&text).contains(&line), "{line}\n{text}");
+    assert_eq!(rows[0]["linearizability"]["illegal"], 9);
+    assert_eq!(rows[3]["linearizability"]["ledger"]["ok"], 9);
+}
+
+#[test]
+fn the_printed_commands_repeat_the_selected_rows() {
+    let command = "scenario gc-pause --lock raft --fence cas --workload invoice --seeds 2 --set pause=30s";
+    let text = run(command).stdout.replace("\\\n", "");
+    let printed: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("  cargo run -- ")).collect();
+    assert!(run(printed[0]).stdout.starts_with("gc-pause, seed 0: lock etcd, fence cas, workload invoice"));
+    assert_eq!(rows(printed[1].strip_suffix("--report report.html").unwrap()), rows(command));
+}
+
+#[test]
+fn a_fence_is_recommended_only_where_the_data_was_wrong_without_it() {
+    let text = one_line(&run("scenario slow-downstream --seeds 3").stdout);
+    assert!(text.contains("prevented by idempotency: redis-naive."), "{text}");
+    let text = one_line(&run("scenario gc-pause --lock redis --set pause=1s --seeds 3").stdout);
+    assert!(text.contains("redis: weak spot not reached") && !text.contains("prevented by"), "{text}");
+    let text = run("scenario gc-pause --lock redis --vary pause=1s,2s --seeds 3").stdout;
+    assert!(text.contains("no loss here") && !text.contains("no fence"), "{text}");
+}
+
+#[test]
+fn a_row_without_a_fault_is_inconclusive_in_every_format() {
+    let command = "scenario tests/inputs/unstruck.toml --lock postgres-lease --seeds 2";
+    for flags in ["", "--quiet", "--verbose", "--require lost_debits=0"] {
+        let ran = run(&format!("{command} {flags}"));
+        let text = one_line(&ran.stdout);
+        assert_eq!(ran.code, 5, "{text}");
+        assert!(
+            text.contains("postgres-lease 2 ? ? inconclusive")
+                && text.contains("INCONCLUSIVE: no fault applies"),
+            "{text}"
+        );
+        assert!(!text.contains("required holds"), "{text}");
+    }
+    let row = &rows(command)[0];
+    assert_eq!(row["verdicts"]["data"], "unknown");
+    assert!(row["inconclusive"].as_str().unwrap().starts_with("no fault applies"));
+
+    let file = scratch("unstruck").join("output");
+    for (command, flag, expected) in
+        [("scenario", "--report", "? inconclusive"), ("suite", "--junit", "inconclusive: no fault applies")]
+    {
+        assert_eq!(fencepost(&[command, "tests/inputs/unstruck.toml", flag, file.to_str().unwrap()]).code, 5);
+        assert!(fs::read_to_string(&file).unwrap().contains(expected), "{flag}");
+    }
+}

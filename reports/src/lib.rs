@@ -8,6 +8,7 @@
 //! - [`perfetto`]: a run for trace viewers.
 
 mod claim;
+mod compat;
 mod conclusion;
 mod fitness;
 pub mod github;
@@ -21,3 +22,7 @@ pub mod perfetto;
 mod scene;
 pub mod story;
 pub mod terminal;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use compat::{listing, narration, paint, suite, summary};

@@ -45,7 +45,7 @@ const SCRIPT: &str = include_str!("../templates/report.js");
 struct Page {
     title: String,
     story: Vec<String>,
-    lamps: Vec<Lamp>,
+    lamps: Vec<StatusBadge>,
     exhibits: Vec<Exhibit>,
     /// What differs between the first two exhibits.
     differences: Vec<[String; 3]>,
@@ -80,7 +80,7 @@ impl Frame {
 }
 
 /// Whether something is in order: a word, a sign and a colour.
-struct Lamp {
+struct StatusBadge {
     name: &'static str,
     class: &'static str,
     sign: &'static str,
@@ -89,8 +89,8 @@ struct Lamp {
     said: String,
 }
 
-impl Lamp {
-    fn new(name: &'static str, verdicts: impl Iterator<Item = Verdict>, what: &str) -> Lamp {
+impl StatusBadge {
+    fn new(name: &'static str, verdicts: impl Iterator<Item = Verdict>, what: &str) -> StatusBadge {
         let verdicts: Vec<Verdict> = verdicts.collect();
         let count = |verdict| verdicts.iter().filter(|it| **it == verdict).count();
         let (rows, failed, unknown) = (verdicts.len(), count(Verdict::Fail), count(Verdict::Unknown));
@@ -111,7 +111,7 @@ impl Lamp {
                 format!("in {unknown} of {rows} rows")
             };
         }
-        Lamp { name, class, sign, word, said }
+        StatusBadge { name, class, sign, word, said }
     }
 }
 
@@ -127,9 +127,9 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
         title: scenario.title().replace('\u{a0}', " "),
         story: scenario.story().lines().map(|line| line.replace('\u{a0}', " ")).collect(),
         lamps: vec![
-            Lamp::new("Exclusion", rows().map(|row| row.exclusion()), "two held the lock at once"),
-            Lamp::new("Data", rows().map(|row| row.data()), "debits were lost or doubled"),
-            Lamp::new("Liveness", rows().map(|row| row.liveness()), "not all work was finished"),
+            StatusBadge::new("Exclusion", rows().map(|row| row.exclusion()), "two held the lock at once"),
+            StatusBadge::new("Data", rows().map(|row| row.data()), "debits were lost or doubled"),
+            StatusBadge::new("Liveness", rows().map(|row| row.liveness()), "not all work was finished"),
         ],
         chart: worst.map(|(row, seeds)| chart::overlaps(scenario, row, seeds)).unwrap_or_default(),
         exhibits,

@@ -9,17 +9,17 @@
 //!   `sentences` of its family;
 //! - `focus` picks the part of the run that matters, `summary` makes one line of what lies between, `fold` one
 //!   of what is done again and again;
-//! - `setting`, `outcome`, `guilt` and `remedy` say what comes before and after.
+//! - `setting`, `outcome`, `blame` and `remedy` say what comes before and after.
 //!
 //! Nothing here judges: what is a finding and whose fault it is comes from the checker.
 //!
 //! Numbers and their units are held together by no-break spaces (U+00A0) in the data; the text for
 //! terminals has plain ones.
 
+pub(crate) mod blame;
 mod cast;
 mod focus;
 mod fold;
-pub(crate) mod guilt;
 mod outcome;
 mod plot;
 mod remedy;
@@ -108,7 +108,7 @@ pub struct Section {
 pub fn listed(analysis: &Analysis) -> Vec<String> {
     let line = |(number, finding): (usize, &Finding)| {
         let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
-        let party = guilt::name(finding.blame.party());
+        let party = blame::name(finding.blame.party());
         format!("  {number}  at {when}: {what} (fault of: {party})").replace('\u{a0}', " ")
     };
     (1..).zip(&analysis.findings).map(line).collect()
@@ -137,7 +137,7 @@ impl Story {
         let focus = Focus::of(plot, &telling, analysis, number);
         let mut ending = vec![
             outcome::section(plot, &telling, analysis),
-            guilt::section(plot, &telling, &focus, analysis),
+            blame::section(plot, &telling, &focus, analysis),
         ];
         let advice = remedy::advice(plot, &telling, &focus);
         ending.extend(advice.as_ref().map(remedy::section));

@@ -44,58 +44,45 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-pub mod bound;
-pub mod builtin;
-pub mod command_line;
-pub mod expectation;
-pub mod fault;
-pub mod folder;
-pub mod json;
-pub mod judge;
-pub mod keys;
-pub mod matrix;
-pub mod nearest;
-pub mod obstacle;
-pub mod parameters;
-pub mod quantity;
-pub mod runner;
-pub mod saved;
-pub mod second;
-pub mod selection;
-pub mod settings;
-pub mod suite;
-pub mod vary;
-pub mod whole_file;
+// The layers, from the bottom: syntax, definition, file, execution, output, batch. The public paths are flat.
+mod batch;
+mod compat;
+mod definition;
+mod execution;
+mod file;
+mod output;
+mod syntax;
 
-mod diagnostic;
-mod distinct;
-mod draw;
-mod exit;
-mod explanation;
-mod interval;
-mod lock_names;
-mod narrow;
-mod overrides;
-mod read;
-mod requirement;
-mod row;
-mod scenario;
-mod setup;
-mod template;
+pub use batch::{matrix, suite};
+pub use definition::{expectation, keys, parameters, selection};
+pub use execution::{judge, obstacle, runner, second};
+pub use file::{builtin, folder, settings, vary};
+pub use output::{command_line, json, saved, whole_file};
+pub use syntax::{bound, nearest, quantity};
 
-pub use diagnostic::{Problem, ScenarioError};
-pub use exit::Exit;
-pub use expectation::{Check, Expectation};
-pub use explanation::{Counterexample, Explanation};
-pub use fault::Number;
-pub use fault::strike::Strikes;
-pub use interval::Interval;
-pub use narrow::NarrowError;
-pub use overrides::SetError;
-pub use parameters::Parameters;
-pub use quantity::Span;
-pub use row::{
+pub use definition::expectation::{Check, Expectation};
+pub use definition::explanation::{Counterexample, Explanation};
+pub use definition::fault::Number;
+pub use definition::fault::strike::Strikes;
+pub use definition::parameters::Parameters;
+pub use definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, Seeds, applies, fence_name};
+pub use execution::exit::Exit;
+pub use execution::interval::Interval;
+pub use execution::row::{
     Example, LinearizabilityCounts, LinearizabilityTally, RowResult, SeedResult, Share, Tally, Verdict,
 };
-pub use runner::Results;
-pub use scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, Seeds, applies, fence_name};
+pub use execution::runner::Results;
+pub use file::diagnostic::{Problem, ScenarioError};
+pub use file::narrow::NarrowError;
+pub use file::overrides::SetError;
+pub use syntax::quantity::Span;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use compat::fault_template::{self, FaultTemplate};
+
+/// The faults of a scenario: their kinds, targets and triggers, with numbers still to be drawn.
+pub mod fault {
+    pub use crate::definition::fault::*;
+    pub use crate::file::written;
+}

@@ -5,7 +5,7 @@ use askama::Template;
 use super::Frame;
 use super::picture::{NARROW, WIDE, draw};
 use crate::lesson::{Change, Lesson, Take};
-use crate::story::guilt;
+use crate::story::blame;
 
 const SCRIPT: &str = include_str!("../../templates/lessons.js");
 
@@ -77,7 +77,7 @@ impl Stage {
                 counts.double_holders,
                 counts.writes_refused,
                 counts.lost_debits,
-                guilt::names(&take.analysis)
+                blame::names(&take.analysis)
             ),
             is_harm: counts.lost_debits > 0,
         }

@@ -10,7 +10,7 @@ use super::paint::Paint;
 use super::story::excerpt;
 use crate::lesson::{COURSE, Lesson, Take};
 use crate::numbers::wrapped;
-use crate::story::guilt;
+use crate::story::blame;
 
 /// How a lesson is to look, and by which name its commands call the program.
 #[derive(Clone, Copy, Debug)]
@@ -129,7 +129,7 @@ fn said(take: &Take) -> [String; 6] {
         counts.double_holders.to_string(),
         counts.writes_refused.to_string(),
         counts.lost_debits.to_string(),
-        guilt::names(&take.analysis),
+        blame::names(&take.analysis),
     ]
 }
 

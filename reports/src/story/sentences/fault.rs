@@ -8,7 +8,7 @@ use crate::story::telling::{Deed, Telling};
 use crate::story::wording::span;
 
 /// What is said when a fault begins or ends.
-pub(super) struct Blow {
+pub(super) struct FaultText {
     pub actor: String,
     pub text: String,
     /// Whether something is over by it.
@@ -16,20 +16,20 @@ pub(super) struct Blow {
     pub note: Option<&'static str>,
 }
 
-impl Blow {
+impl FaultText {
     pub(super) fn begins(actor: String, text: String) -> Self {
-        Blow { actor, text, is_end: false, note: None }
+        FaultText { actor, text, is_end: false, note: None }
     }
 
     pub(super) fn ends(actor: String, text: String) -> Self {
-        Blow { actor, text, is_end: true, note: None }
+        FaultText { actor, text, is_end: true, note: None }
     }
 }
 
 impl Telling<'_> {
     pub(in crate::story) fn suffers(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
         let now_ns = entry.time_ns;
-        let blow = match *fault {
+        let described = match *fault {
             Nemesis::Stop { node, kind } => self.is_stopped(node, kind, now_ns),
             Nemesis::Resume { node } => {
                 let since = self.scene.stopped.remove(&node).map(|(since_ns, _)| since_ns);
@@ -54,7 +54,7 @@ impl Telling<'_> {
             Nemesis::Restart { node } => {
                 self.scene.stopped.remove(&node);
                 let text = "STARTS AGAIN, with what its disk has".to_owned();
-                Blow::ends(self.plot.cast.machine(node), text)
+                FaultText::ends(self.plot.cast.machine(node), text)
             }
             Nemesis::Restore { node, age_ns } => {
                 self.is_hit(node, format!("its disk IS PUT BACK to a backup of {} ago", span(age_ns)))
@@ -72,47 +72,47 @@ impl Telling<'_> {
             }
             Nemesis::Links { node, .. } | Nemesis::Disk { node, .. } | Nemesis::FsyncFailed { node } => {
                 let condition = condition(fault);
-                Blow { is_end: condition.is_usual, ..self.is_hit(node, condition.text) }
+                FaultText { is_end: condition.is_usual, ..self.is_hit(node, condition.text) }
             }
             Nemesis::HoldMessage { from, to, op } => self.is_kept(position, entry, (from, to), op),
             Nemesis::DeliverMessage { from, to, op } => self.is_delivered(entry, (from, to), op),
             Nemesis::Cut { .. } | Nemesis::Heal { .. } => {
-                let Some(blow) = self.changes_links(position, fault) else { return };
-                blow
+                let Some(described) = self.changes_links(position, fault) else { return };
+                described
             }
         };
-        let line = self.say(entry, blow.actor, blow.text).emphasis(Emphasis::Fault);
-        if !blow.is_end {
+        let line = self.say(entry, described.actor, described.text).emphasis(Emphasis::Fault);
+        if !described.is_end {
             line.deed(Deed::Struck);
         }
-        if let Some(note) = blow.note {
+        if let Some(note) = described.note {
             line.note(Emphasis::Fault, note);
         }
     }
 
-    fn is_stopped(&mut self, node: NodeId, kind: StopKind, now_ns: u64) -> Blow {
+    fn is_stopped(&mut self, node: NodeId, kind: StopKind, now_ns: u64) -> FaultText {
         let text = format!("IS STOPPED {}{}", cause(kind), self.whereabouts(node));
         self.scene.stopped.insert(node, (now_ns, kind));
         self.is_hit(node, text)
     }
 
-    fn runs_again(&self, node: NodeId, how: &str, since_ns: Option<u64>, now_ns: u64) -> Blow {
+    fn runs_again(&self, node: NodeId, how: &str, since_ns: Option<u64>, now_ns: u64) -> FaultText {
         let after = since_ns.map(|since_ns| format!(" after {}", span(now_ns.saturating_sub(since_ns))));
         let text = format!("{how}{}{}", after.unwrap_or_default(), self.awakening(node, now_ns));
         let in_time = "in time: nobody else could get the lock meanwhile";
         let note = self.is_in_time(node, now_ns).then_some(in_time);
-        Blow { note, ..Blow::ends(self.plot.cast.machine(node), text) }
+        FaultText { note, ..FaultText::ends(self.plot.cast.machine(node), text) }
     }
 
-    fn dies(&mut self, node: NodeId, how: &str) -> Blow {
+    fn dies(&mut self, node: NodeId, how: &str) -> FaultText {
         let text = format!("{how}{}", self.legacy(node));
-        Blow::begins(self.plot.cast.machine(node), text)
+        FaultText::begins(self.plot.cast.machine(node), text)
     }
 
     /// A fault of a machine that its workers may feel.
-    fn is_hit(&mut self, node: NodeId, text: String) -> Blow {
+    fn is_hit(&mut self, node: NodeId, text: String) -> FaultText {
         self.touch(node);
-        Blow::begins(self.plot.cast.machine(node), text)
+        FaultText::begins(self.plot.cast.machine(node), text)
     }
 
     /// Whether a machine runs again before a lease of its workers ends.

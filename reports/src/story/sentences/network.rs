@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::{Entry, Nemesis, NodeId, OpId};
 
-use super::fault::Blow;
+use super::fault::FaultText;
 use crate::story::plot::noun;
 use crate::story::telling::Telling;
 use crate::story::wording::{debits, enumeration, span};
@@ -15,7 +15,7 @@ impl Telling<'_> {
         entry: &Entry,
         (from, to): (NodeId, NodeId),
         op: Option<OpId>,
-    ) -> Blow {
+    ) -> FaultText {
         self.touch_message(from, op);
         let arrival_ns = self.plot.arrival_ns(position, from, to, op);
         let when = match arrival_ns {
@@ -25,30 +25,35 @@ impl Telling<'_> {
             None => "does not arrive in this run".to_owned(),
         };
         let text = format!("KEEPS {}: it is on its way and {when}", self.message(from, to, op));
-        Blow::begins("network".to_owned(), text)
+        FaultText::begins("network".to_owned(), text)
     }
 
     /// A message that was kept arrives.
-    pub(super) fn is_delivered(&self, entry: &Entry, (from, to): (NodeId, NodeId), op: Option<OpId>) -> Blow {
+    pub(super) fn is_delivered(
+        &self,
+        entry: &Entry,
+        (from, to): (NodeId, NodeId),
+        op: Option<OpId>,
+    ) -> FaultText {
         let sent_ns = op.and_then(|op| self.plot.course(op).invoked_ns);
         let after = sent_ns
             .map(|sent_ns| format!(", {} after it was sent", span(entry.time_ns.saturating_sub(sent_ns))));
         let text = format!("DELIVERS {}{}", self.message(from, to, op), after.unwrap_or_default());
-        Blow::ends("network".to_owned(), text)
+        FaultText::ends("network".to_owned(), text)
     }
 
     /// Links are cut or healed: all that are at one instant are told together, with the first of them.
-    pub(super) fn changes_links(&mut self, position: usize, fault: &Nemesis) -> Option<Blow> {
+    pub(super) fn changes_links(&mut self, position: usize, fault: &Nemesis) -> Option<FaultText> {
         if let Nemesis::Cut { from, to } = *fault {
             self.touch(from);
             self.touch(to);
             let links = self.plot.volley(position, cut);
             let text = format!("IS CUT: nothing gets {}", self.links(&links, "to or from"));
-            return (!links.is_empty()).then(|| Blow::begins("network".to_owned(), text));
+            return (!links.is_empty()).then(|| FaultText::begins("network".to_owned(), text));
         }
         let links = self.plot.volley(position, healed);
         let text = format!("IS WHOLE AGAIN: messages get {}", self.links(&links, "to and from"));
-        (!links.is_empty()).then(|| Blow::ends("network".to_owned(), text))
+        (!links.is_empty()).then(|| FaultText::ends("network".to_owned(), text))
     }
 
     fn touch_message(&mut self, from: NodeId, op: Option<OpId>) {

@@ -1,0 +1,4 @@
+//! Runs many scenarios at once.
+
+pub mod matrix;
+pub mod suite;

@@ -1,0 +1,69 @@
+//! What a lock costs: how long it takes to get one that is free, and how long nobody gets it when its holder has died.
+
+use fencepost_models::lock::LockInfo;
+
+use super::{CALM, DEATH, Matrix};
+use crate::definition::selection::{Selection, Wanted};
+use crate::execution::runner::{Options, RunError, run_scenario};
+
+/// The costs of a lock. Times are in nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cost {
+    /// How long half of all acquires take at most.
+    pub acquire_p50_ns: Option<u64>,
+    /// How long 99 of 100 take at most.
+    pub acquire_p99_ns: Option<u64>,
+    /// For how many round trips an acquire waits, one after the other.
+    pub round_trips: Option<u64>,
+    /// For how many `fsync`s.
+    pub fsyncs: Option<u64>,
+    /// The longest time that somebody waited for a lock whose holder had died.
+    pub after_death_ns: Option<u64>,
+}
+
+/// With these numbers, the time that an acquire takes tells for what it waits.
+const LATENCY_NS: u64 = 1_000_000;
+const FSYNC_NS: u64 = 20_000_000;
+
+impl Matrix {
+    pub(super) fn cost(&self, lock: &'static LockInfo, options: &Options) -> Result<Cost, RunError> {
+        let quantile = |scenario: &str, quantile: f64| {
+            let part = self.parts.iter().find(|it| it.part.scenario.name == scenario)?;
+            part.results.rows.iter().find(|row| row.row.lock == lock)?.acquire_quantile_ns(quantile)
+        };
+        let is_there = !lock.family.aims.nodes.is_empty();
+        let without = if is_there { acquire_ns(lock, "0s", options)? } else { None };
+        let with = if is_there { acquire_ns(lock, "20ms", options)? } else { None };
+        let nearest = |ns: u64, unit_ns: u64| (ns + unit_ns / 2) / unit_ns;
+        Ok(Cost {
+            acquire_p50_ns: quantile(CALM, 0.5),
+            acquire_p99_ns: quantile(CALM, 0.99),
+            round_trips: without.map(|ns| nearest(ns, 2 * LATENCY_NS)),
+            fsyncs: without.zip(with).map(|(without, with)| nearest(with.saturating_sub(without), FSYNC_NS)),
+            after_death_ns: quantile(DEATH, 1.0),
+        })
+    }
+}
+
+/// How long it takes to get a free lock, if each message takes a millisecond and each `fsync` so long. The first time does not
+/// count: connections and sessions are opened then.
+fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result<Option<u64>, RunError> {
+    let mut scenario = super::scenario(CALM);
+    let disk =
+        lock.family.settings.iter().map(|setting| setting.name).filter(|name| name.ends_with("_fsync"));
+    let mut settings = vec!["latency=1ms".to_owned()];
+    settings.extend(disk.map(|name| format!("{name}={fsync}")));
+    if settings.iter().any(|setting| scenario.set(setting).is_err()) {
+        return Ok(None);
+    }
+    let wanted = Wanted {
+        locks: vec![lock.name.to_owned()],
+        fences: vec!["off".to_owned()],
+        workloads: vec!["ledger".to_owned()],
+        seeds: Some(1),
+        seed: None,
+    };
+    let Ok(selection) = Selection::of(&scenario, &wanted) else { return Ok(None) };
+    let results = run_scenario(&scenario, &selection, options, &|| {})?;
+    Ok(results.rows.first().and_then(|row| row.acquire_quantile_ns(0.5)))
+}

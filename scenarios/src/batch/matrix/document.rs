@@ -1,0 +1,134 @@
+//! The matrix as JSON, schema 1. Fields are added, never renamed or reused. `docs/matrix.schema.json` describes it.
+
+use serde::Serialize;
+
+use super::advice::ADVICE;
+use super::{Cell, Cost, FAMILIES, Family, Fit, Matrix, best_fence};
+use crate::definition::scenario::fence_name;
+use crate::output::command_line::Program;
+use crate::output::json::{RowDocument, row_document};
+
+/// Name and version of the format.
+pub const SCHEMA: &str = "fencepost.matrix/1";
+
+/// All cells, and what follows from them.
+#[derive(Debug, Serialize)]
+pub struct Document {
+    schema: &'static str,
+    version: &'static str,
+    seeds: u64,
+    interrupted: bool,
+    locks: Vec<LockDocument>,
+    advice: Vec<AdviceDocument>,
+    rows: Vec<FaultRow>,
+}
+
+#[derive(Debug, Serialize)]
+struct LockDocument {
+    lock: &'static str,
+    best_fence: &'static str,
+    faults: Vec<CellDocument>,
+    fit_for_correctness: bool,
+    fit_for_efficiency: bool,
+    duplicates_per_fault: Option<f64>,
+    acquire_p50_ms: Option<f64>,
+    acquire_p99_ms: Option<f64>,
+    round_trips: Option<u64>,
+    fsyncs: Option<u64>,
+    wait_after_death_ms: Option<u64>,
+}
+
+#[derive(Debug, Serialize)]
+struct CellDocument {
+    fault: &'static str,
+    result: &'static str,
+    /// The fence that was enough; nothing if none was needed, or none helped.
+    fence: Option<&'static str>,
+}
+
+impl CellDocument {
+    fn of((family, cell): (&Family, &Cell)) -> CellDocument {
+        let result = match cell {
+            Cell::NotThere => "not-there",
+            Cell::Held => "held",
+            Cell::Fenced(_) => "fenced",
+            Cell::Saved(_) => "saved",
+            Cell::Failed => "failed",
+            Cell::Unknown => "unknown",
+        };
+        CellDocument { fault: family.name, result, fence: cell.fence().map(fence_name) }
+    }
+}
+
+#[derive(Debug, Serialize)]
+struct AdviceDocument {
+    answer: &'static str,
+    takes: &'static str,
+    locks: &'static [&'static str],
+    /// Nothing if none of its locks was run.
+    borne_out: Option<bool>,
+}
+
+#[derive(Debug, Serialize)]
+struct FaultRow {
+    fault: Option<&'static str>,
+    scenario: String,
+    #[serde(flatten)]
+    row: RowDocument,
+}
+
+impl Document {
+    /// The document of a matrix.
+    pub fn of(matrix: &Matrix, duplicates_max: u64, program: &Program) -> Self {
+        let fits = matrix.fits();
+        let lock = |(fit, cost): (&Fit, &Cost)| lock_document(fit, cost, duplicates_max);
+        let advice = ADVICE.iter().map(|advice| {
+            let evidence = advice.evidence(matrix);
+            let is_borne_out = evidence.iter().all(|fit| advice.is_borne_out_by(fit, duplicates_max));
+            AdviceDocument {
+                answer: advice.answer,
+                takes: advice.takes,
+                locks: advice.locks,
+                borne_out: (!evidence.is_empty()).then_some(is_borne_out),
+            }
+        });
+        let rows = matrix.parts.iter().flat_map(|finished| {
+            finished.results.rows.iter().map(|row| FaultRow {
+                fault: finished.part.family.map(|family| family.name),
+                scenario: finished.part.scenario.name.clone(),
+                row: row_document(&finished.part.scenario, row, program),
+            })
+        });
+        Document {
+            schema: SCHEMA,
+            version: env!("CARGO_PKG_VERSION"),
+            seeds: matrix.seeds,
+            interrupted: matrix.interrupted,
+            locks: fits.iter().zip(&matrix.costs).map(lock).collect(),
+            advice: advice.collect(),
+            rows: rows.collect(),
+        }
+    }
+
+    /// Its text, with a final line break.
+    pub fn text(&self) -> String {
+        serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
+    }
+}
+
+fn lock_document(fit: &Fit, cost: &Cost, duplicates_max: u64) -> LockDocument {
+    let ms = |ns: Option<u64>| ns.map(|ns| ns as f64 / 1e6);
+    LockDocument {
+        lock: fit.lock.name,
+        best_fence: fence_name(best_fence(fit.lock)),
+        faults: FAMILIES.iter().zip(&fit.cells).map(CellDocument::of).collect(),
+        fit_for_correctness: fit.is_for_correctness(),
+        fit_for_efficiency: fit.is_for_efficiency(duplicates_max),
+        duplicates_per_fault: fit.duplicates,
+        acquire_p50_ms: ms(cost.acquire_p50_ns),
+        acquire_p99_ms: ms(cost.acquire_p99_ns),
+        round_trips: cost.round_trips,
+        fsyncs: cost.fsyncs,
+        wait_after_death_ms: cost.after_death_ns.map(|ns| ns / 1_000_000),
+    }
+}

@@ -1,0 +1,12 @@
+//! What a scenario is: rows, parameters, faults and expectations, and the run that a seed draws from them.
+
+mod draw;
+pub mod expectation;
+pub(crate) mod explanation;
+pub mod fault;
+pub mod keys;
+pub mod parameters;
+pub(crate) mod scenario;
+pub mod selection;
+pub(crate) mod setup;
+pub(crate) mod template;

@@ -1,0 +1,99 @@
+//! Draws the numbers of one run from its seed.
+//!
+//! A run = seed + parameters + fault schedule. The schedule is generated here and then executed as data.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use fencepost_models::catalogue::{RESTARTS, RETRIES};
+use fencepost_models::config::RunConfig;
+use fencepost_sim::{Concern, Stream};
+
+use crate::definition::fault::{self, Number, Template};
+use crate::definition::parameters::{Drawn, KNOWN, Parameters};
+use crate::definition::scenario::{Row, Scenario};
+use crate::syntax::quantity::Span;
+
+/// The stream of the parameters lies beside those of the nodes.
+const PARAMETERS: u32 = u32::MAX;
+
+impl Scenario {
+    /// Everything that the run of a row with a seed depends on.
+    pub fn run_config(&self, row: Row, seed: u64) -> RunConfig {
+        let parameters = self.parameters_of(row.lock);
+        let drawn = drawn_parameters(parameters, seed);
+        let once = |name: &str| drawn[name];
+        let count = |name: &str| u32::try_from(once(name)).expect("the schema bounds counts");
+        let mut config = RunConfig::new(seed, row.lock, row.workload, row.fence);
+        config.clients = count("clients");
+        config.jobs = count("jobs");
+        config.renewals = count("renewals");
+        config.lease = duration(once("lease"));
+        config.timeout = duration(once("timeout"));
+        config.limit = duration(once("limit"));
+        config.amount = once("amount");
+        config.balance = once("balance");
+        config.attempts = count("attempts");
+        config.give_up_after = duration(once("give_up_after"));
+        config.tick_every = duration(once("tick_every"));
+        config.lock_at_least = duration(once("lock_at_least"));
+        config.retry_writes = RETRIES[count("retry_writes") as usize].1;
+        config.restart = RESTARTS[count("restart") as usize].1;
+        config.work = durations(parameters.work());
+        config.retry = durations(parameters.retry());
+        config.latency = durations(parameters.latency());
+        config.fsync = durations(parameters.fsync());
+        config.drift_ppm = parameters.drift_ppm().low..=parameters.drift_ppm().high;
+        config.clock_offset_ns = parameters.clock_offset().low..=parameters.clock_offset().high;
+        for setting in row.lock.family.settings {
+            let written = parameters.get(setting.name).expect("every known parameter has a value").span;
+            let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));
+            config.settings.set(setting, span.low, span.high);
+        }
+        config.faults = schedule(self.faults_of(row.lock), seed, drawn);
+        config
+    }
+}
+
+fn drawn_parameters(parameters: &Parameters, seed: u64) -> BTreeMap<String, i64> {
+    let mut stream = Stream::new(seed, Concern::Workload, PARAMETERS);
+    let once = KNOWN.iter().filter(|known| known.drawn == Drawn::OncePerRun);
+    let spans = once.filter_map(|known| parameters.get(known.name));
+    spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect()
+}
+
+/// The fault schedule. A parameter has one value in one run: two numbers that name it agree.
+fn schedule(
+    faults: &[Template],
+    seed: u64,
+    mut drawn: BTreeMap<String, i64>,
+) -> Vec<fencepost_sim::fault::Fault> {
+    let mut stream = Stream::new(seed, Concern::Faults, 0);
+    let mut number = |number: &Number| match &number.parameter {
+        None => draw_one(&mut stream, &number.spans),
+        Some(name) => *drawn.entry(name.clone()).or_insert_with(|| draw_one(&mut stream, &number.spans)),
+    };
+    faults.iter().map(|template| fault::drawn(template, &mut number)).collect()
+}
+
+fn draw(stream: &mut Stream, span: Span) -> i64 {
+    stream.between_signed(span.low, span.high)
+}
+
+/// A value of one of the spans; where there is only one, nothing is drawn to choose it.
+fn draw_one(stream: &mut Stream, spans: &[Span]) -> i64 {
+    let place = match spans.len() {
+        1 => 0,
+        many => draw(stream, Span { low: 0, high: many as i64 - 1 }) as usize,
+    };
+    draw(stream, spans[place])
+}
+
+fn duration(ns: i64) -> Duration {
+    Duration::from_nanos(u64::try_from(ns).expect("the schema lets no negative duration through here"))
+}
+
+fn durations(span: Span) -> RangeInclusive<Duration> {
+    duration(span.low)..=duration(span.high)
+}

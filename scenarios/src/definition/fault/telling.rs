@@ -1,0 +1,167 @@
+//! A fault in a few words: `pause of the holder at before-write, passing 2`.
+
+use fencepost_sim::fault::{Fault, Share, Target, What, When};
+
+use super::kinds::{self, FaultKind};
+use super::scene::Scene;
+use super::{Number, keys};
+use crate::definition::keys::Value;
+use crate::syntax::quantity::{Kind, written_duration};
+
+/// A number that can be said.
+pub trait Figure {
+    /// As one reads it.
+    fn said(&self, kind: Kind) -> String;
+}
+
+impl Figure for Number {
+    fn said(&self, kind: Kind) -> String {
+        self.written(kind)
+    }
+}
+
+impl Figure for i64 {
+    /// Nobody reads more than milliseconds of a drawn duration; the exact one is in the file.
+    fn said(&self, kind: Kind) -> String {
+        match kind {
+            Kind::Duration if self.abs() >= 1_000_000_000 => written_duration(self - self % 1_000_000),
+            _ => kind.written(*self),
+        }
+    }
+}
+
+/// What happens, to whom and when, in the words of the file.
+pub fn in_words<N: Figure>(fault: &Fault<N>) -> String {
+    format!("{} {}", what_in_words(fault), when_in_words(&fault.when))
+}
+
+/// Describes a fault and its duration.
+pub fn in_full<N: Figure>(fault: &Fault<N>) -> String {
+    let lasts = match &fault.lasts_ns {
+        Some(lasts_ns) => {
+            let how = if matches!(fault.what, What::RestoreBackup) { "put back after" } else { "for" };
+            format!(", {how} {}", lasts_ns.said(Kind::Duration))
+        }
+        None if kinds::of(&fault.what).end.lasts().is_none() => String::new(),
+        None => ", for ever".to_owned(),
+    };
+    in_words(fault) + &lasts
+}
+
+/// A schedule of more different faults than these is cut short.
+const LINES_MAX: usize = 8;
+
+/// A schedule in words, a line for each fault; the same one several times over is one line.
+pub fn schedule_in_words(faults: &[Fault]) -> Vec<String> {
+    let mut different: Vec<(String, usize)> = Vec::new();
+    for fault in faults {
+        let line = in_full(fault);
+        match different.iter_mut().find(|(it, _)| *it == line) {
+            Some((_, times)) => *times += 1,
+            None => different.push((line, 1)),
+        }
+    }
+    let rest = different.len().saturating_sub(LINES_MAX);
+    let line = |(line, times): &(String, usize)| match times {
+        1 => line.clone(),
+        times => format!("{line} ({times} times)"),
+    };
+    let mut lines: Vec<String> = different.iter().take(LINES_MAX).map(line).collect();
+    if rest > 0 {
+        lines.push(format!("… and {rest} more"));
+    }
+    lines
+}
+
+fn what_in_words<N: Figure>(fault: &Fault<N>) -> String {
+    let kind = kinds::of(&fault.what);
+    let mut said = match fault.what {
+        What::Cut { both_ways: false, .. } => "cut from {target} to {to}".to_owned(),
+        _ => kind.said.to_owned(),
+    };
+    for (name, value) in values(kind, &fault.what) {
+        said = said.replace(&format!("{{{name}}}"), &value);
+    }
+    if let Some(to) = fault.what.other() {
+        said = said.replace("{to}", &whom(to));
+    }
+    said.replace("{target}", &whom(&fault.target))
+}
+
+/// The numbers of a fault by the names of their keys.
+fn values<N: Figure>(kind: &FaultKind, what: &What<N>) -> Vec<(&'static str, String)> {
+    let mut keys = kind.numbers().into_iter();
+    let mut values = Vec::new();
+    what.map(&mut |number| {
+        let key = keys.next().expect("the table has a key for each number");
+        let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+        values.push((key.name, number.said(bound.kind)));
+    });
+    values
+}
+
+fn when_in_words<N: Figure>(when: &When<N>) -> String {
+    match when {
+        When::Time { ns } => format!("at {}", ns.said(keys::TIME.kind)),
+        When::Point { name, passing } => format!("at {name}, passing {}", passing.said(Kind::Count)),
+        When::Event { name, occurrence, after_ns } => {
+            let event = match occurrence.said(Kind::Count) {
+                first if first == "1" => format!("first {name}"),
+                nth => format!("{name} {nth}"),
+            };
+            match after_ns.said(Kind::Duration) {
+                none if none == "0s" => format!("at the {event}"),
+                after => format!("{after} after the {event}"),
+            }
+        }
+    }
+}
+
+/// `redis`, `the holder`, `a minority of the clients`.
+fn whom(target: &Target) -> String {
+    let (role, share) = match target {
+        Target::Node(name) => return name.clone(),
+        Target::Role(role) => return format!("the {role}"),
+        Target::Some { role, share } => (role, share),
+    };
+    let roles = Scene::everything().roles();
+    let several = roles.iter().find(|it| it.name == role).map_or(role.as_str(), |role| role.plural);
+    match share {
+        Share::One => format!("one of the {several}"),
+        Share::Minority => format!("a minority of the {several}"),
+        Share::MinorityThird => format!("less than a third of the {several}"),
+        Share::Majority => format!("a majority of the {several}"),
+        Share::All => format!("all {several}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::in_words;
+    use crate::Scenario;
+
+    fn said(fault: &str) -> String {
+        let head =
+            "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\n[parameters]\nd = \"1s..2s\"";
+        let text = format!("{head}\n[[faults]]\n{fault}lasts = \"$d\"\n");
+        in_words(&Scenario::parse("x", "x.toml", &text).unwrap().faults[0])
+    }
+
+    #[test]
+    fn words_of_the_file() {
+        let pause =
+            "what = \"pause\"\ntarget = \"holder\"\nat = { point = \"before-write\", passing = \"1..3\" }\n";
+        assert_eq!(said(pause), "pause of the holder at before-write, passing 1..3");
+        let cut = "what = \"cut\"\ntarget = \"waiter\"\nto = \"redis\"\nat = \"first-grant + 50ms\"\n";
+        assert_eq!(said(cut), "cut between the waiter and redis 50ms after the first grant");
+        let one_way = format!("{cut}both_ways = false\n");
+        assert_eq!(said(&one_way), "cut from the waiter to redis 50ms after the first grant");
+        let kill = "what = \"kill\"\ntarget = \"redis\"\nat = { event = \"release\", occurrence = 2 }\n";
+        assert_eq!(said(kill), "kill of redis at the release 2");
+        let step = "what = \"clock-step\"\nby = [\"-2s\", \"2s\"]\ntarget = \"redis\"\nat = \"9h\"\n";
+        assert_eq!(said(step), "clock-step of redis by -2s or 2s at 9h");
+        let loss =
+            "what = \"lose-packets\"\npercent = \"5..20\"\ntarget = \"minority of clients\"\nat = \"9h\"\n";
+        assert_eq!(said(loss), "loss of 5..20 % of the packets of a minority of the clients at 9h");
+    }
+}

@@ -1,0 +1,248 @@
+//! A scenario: locks and workloads, faults, and what is expected of them.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::fence;
+use fencepost_models::lock::LockInfo;
+use fencepost_models::workload::WorkloadInfo;
+
+use crate::definition::expectation::{Check, Count, Expectation};
+use crate::definition::explanation::{Counterexample, Explanation};
+use crate::definition::fault::Template;
+use crate::definition::parameters::Parameters;
+use crate::definition::setup::Setup;
+use crate::definition::template;
+
+/// The format of scenario files that is read here: `format = 1`.
+pub const FORMAT: i64 = 1;
+
+/// The number of seeds if a file gives none.
+pub const SEEDS_DEFAULT: u64 = 300;
+
+/// The largest number of seeds: a seed must survive a reader of JSON that knows only floats.
+pub const SEEDS_MAX: u64 = 1 << 53;
+
+/// A scenario, as its file has it and as it was changed since.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    /// Its name: that of a built-in one, or of the file without folder and ending.
+    pub name: String,
+    /// What to type to get it again: the name of a built-in one, or the path of the file.
+    pub argument: String,
+    /// One line about it, with names of parameters in braces.
+    pub(crate) title: String,
+    /// What happens, for somebody who has never heard of it, with names of parameters in braces.
+    pub(crate) story: String,
+    /// What was published of the same experiment, and where.
+    pub published: Option<String>,
+    /// With which other numbers it is run besides: those of a text go together.
+    pub(crate) also_with: Vec<String>,
+    /// The locks, in the order of the file.
+    pub locks: Vec<&'static LockInfo>,
+    /// The workloads, in the order of the file.
+    pub workloads: Vec<&'static WorkloadInfo>,
+    /// The fence modes; every one that applies if absent.
+    pub fences: Option<Vec<FenceMode>>,
+    /// How many seeds each row is run with, counted from 0.
+    pub seeds: Seeds,
+    /// The parameters of locks without a setup: see [`Scenario::parameters_of`].
+    pub parameters: Parameters,
+    /// The faults of locks without a setup, in file order: see [`Scenario::faults_of`].
+    pub faults: Vec<Template>,
+    /// A description of those faults, with parameter names in braces.
+    pub(crate) injects: Option<String>,
+    /// Each lock is in at most one setup.
+    pub(crate) setups: Vec<Setup>,
+    pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
+    pub(crate) controls: Vec<&'static LockInfo>,
+    /// What is expected, in the order of the file.
+    pub expectations: Vec<Expectation>,
+    /// The text of the file, untouched.
+    pub source: String,
+    /// What to call the file in messages.
+    pub(crate) label: String,
+    /// The text of the file with all changes of parameters worked in; it reads as this scenario.
+    pub(crate) text: String,
+    /// The parameters as the file has them.
+    pub(crate) original: Parameters,
+    /// The setups as the file has them.
+    pub(crate) original_setups: Vec<Setup>,
+    /// The parameters that were set since, each once.
+    pub(crate) overridden: Vec<String>,
+}
+
+/// How many seeds a row is run with: a scenario must end in time, so some locks may get fewer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Seeds {
+    /// For locks that are not listed.
+    pub default: u64,
+    /// For some locks another number.
+    pub per_lock: Vec<(&'static LockInfo, u64)>,
+}
+
+impl Seeds {
+    /// The same number for all locks.
+    pub fn all(default: u64) -> Seeds {
+        Seeds { default, per_lock: Vec::new() }
+    }
+
+    /// For the rows of a lock.
+    pub fn of(&self, lock: &LockInfo) -> u64 {
+        let listed = self.per_lock.iter().find(|(it, _)| it.name == lock.name);
+        listed.map_or(self.default, |(_, seeds)| *seeds)
+    }
+}
+
+/// One row of a scenario's table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Row {
+    /// Which lock, and with which client.
+    pub lock: &'static LockInfo,
+    /// What the resource checks.
+    pub fence: FenceMode,
+    /// What the clients do under the lock.
+    pub workload: &'static WorkloadInfo,
+}
+
+impl Scenario {
+    /// One line about it, with the parameters as they are set.
+    pub fn title(&self) -> String {
+        template::filled(&self.title, &self.parameters)
+    }
+
+    /// What happens, for somebody who has never heard of it, with the parameters as they are set.
+    pub fn story(&self) -> String {
+        template::filled(&self.story, &self.parameters)
+    }
+
+    fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
+        self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
+    }
+
+    /// Returns the parameters that a lock runs with.
+    pub fn parameters_of(&self, lock: &LockInfo) -> &Parameters {
+        self.setup_of(lock).map_or(&self.parameters, |setup| &setup.parameters)
+    }
+
+    /// Returns the faults scheduled for a lock.
+    pub fn faults_of(&self, lock: &LockInfo) -> &[Template] {
+        self.setup_of(lock).map_or(&self.faults, |setup| &setup.faults)
+    }
+
+    /// Returns the file's description of a lock's faults, if it has one.
+    pub fn injects(&self, lock: &LockInfo) -> Option<String> {
+        let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
+        Some(template::filled(text, self.parameters_of(lock)))
+    }
+
+    /// Returns `true` if the scenario schedules a fault for any lock.
+    pub fn has_faults(&self) -> bool {
+        !self.faults.is_empty() || self.setups.iter().any(|setup| !setup.faults.is_empty())
+    }
+
+    /// Returns `true` if the file declares the lock a control, which is judged even if no fault fires.
+    pub fn is_control(&self, lock: &LockInfo) -> bool {
+        self.controls.contains(&lock)
+    }
+
+    /// Returns why a lock would show no anomaly, or `None` if the file does not say.
+    ///
+    /// A file's reasons hold only for its own parameters. If those are overridden, or if the file expects the lock to
+    /// fail, the explanation only points to an experiment that is known to break the lock.
+    pub fn explanation_of(&self, lock: &LockInfo) -> Option<Explanation> {
+        let fails_in = |counterexample| {
+            let reason = "it fails with other parameters, fences or seeds".to_owned();
+            Explanation { withstands: false, reason, counterexample: Some(counterexample) }
+        };
+        match self.explanations.iter().find(|(it, _)| *it == lock) {
+            Some((_, written)) if self.is_modified() => written.counterexample.clone().map(fails_in),
+            Some((_, written)) => {
+                let reason = template::filled(&written.reason, self.parameters_of(lock));
+                Some(Explanation { reason, ..written.clone() })
+            }
+            None => self.expects_anomaly(lock).then(|| fails_in(Counterexample::default())),
+        }
+    }
+
+    fn expects_anomaly(&self, lock: &LockInfo) -> bool {
+        let anomalies = [Count::DoubleHolders, Count::LostDebits, Count::DoubleDebits];
+        self.rows().into_iter().any(|row| row.lock == lock && self.expects_any(row, &anomalies))
+    }
+
+    /// The rows of its table in their order: for each lock, for each workload, each of the workload's fence
+    /// modes that applies.
+    pub fn rows(&self) -> Vec<Row> {
+        rows(&self.locks, &self.workloads, self.fences.as_deref())
+    }
+
+    /// The expectations that speak of a row.
+    pub fn expectations_of(&self, row: Row) -> impl Iterator<Item = &Expectation> {
+        self.expectations.iter().filter(move |it| it.matches(row.lock, row.fence, row.workload))
+    }
+
+    /// Whether it expects of a row that work is left undone.
+    pub(crate) fn expects_undone(&self, row: Row) -> bool {
+        self.expects_any(row, &[Count::Unfinished, Count::JobsUnfinished])
+    }
+
+    /// Returns `true` if the file expects one of these counts to be above zero in a row.
+    fn expects_any(&self, row: Row, counts: &[Count]) -> bool {
+        let is_one = |check: &Check| match check {
+            Check::Count(count, comparison) => counts.contains(count) && !comparison.holds(0),
+            _ => false,
+        };
+        self.expectations_of(row).flat_map(|it| &it.checks).any(is_one)
+    }
+
+    /// Whether another scenario says the same. Texts, their layout and the order in which parameters are
+    /// listed do not count.
+    pub fn says_the_same_as(&self, other: &Scenario) -> bool {
+        let expectations = |it: &Scenario| -> Vec<Expectation> {
+            it.expectations.iter().map(|one| Expectation { line: 0, ..one.clone() }).collect()
+        };
+        self.title == other.title
+            && self.story == other.story
+            && self.published == other.published
+            && self.also_with == other.also_with
+            && self.locks == other.locks
+            && self.workloads == other.workloads
+            && self.fences == other.fences
+            && self.seeds == other.seeds
+            && self.parameters.same_values(&other.parameters)
+            && self.faults == other.faults
+            && self.injects == other.injects
+            && self.setups == other.setups
+            && self.explanations == other.explanations
+            && self.controls == other.controls
+            && expectations(self) == expectations(other)
+    }
+}
+
+/// See [`Scenario::rows`].
+pub(crate) fn rows(
+    locks: &[&'static LockInfo],
+    workloads: &[&'static WorkloadInfo],
+    fences: Option<&[FenceMode]>,
+) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for &lock in locks {
+        for &workload in workloads {
+            for fence in workload.fences() {
+                let wanted = fences.map_or(!fence::info(fence).is_flawed, |fences| fences.contains(&fence));
+                if wanted && applies(lock, fence) {
+                    rows.push(Row { lock, fence, workload });
+                }
+            }
+        }
+    }
+    rows
+}
+
+/// Whether a fence mode can be used with a lock: one that compares tokens needs a lock that has them.
+pub fn applies(lock: &LockInfo, fence: FenceMode) -> bool {
+    lock.tokens || !fence.promise().has_bar()
+}
+
+/// The name of a fence mode.
+pub fn fence_name(fence: FenceMode) -> &'static str {
+    fence::info(fence).name
+}

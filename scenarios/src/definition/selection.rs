@@ -1,0 +1,234 @@
+//! Which rows of a scenario to run, and over which seeds.
+
+use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
+use fencepost_models::lock::LockInfo;
+use fencepost_models::workload::WorkloadInfo;
+use thiserror::Error;
+
+use fencepost_checker::history::FenceMode;
+
+use crate::definition::fault::strike::workload_fits;
+use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name, rows};
+use crate::syntax::lock_names;
+use crate::syntax::nearest::did_you_mean;
+
+/// What somebody asked for on the command line. Empty lists mean what the scenario has.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Wanted {
+    /// Names of locks, or of families with a `*` (`redis*`).
+    pub locks: Vec<String>,
+    /// Names of fence modes.
+    pub fences: Vec<String>,
+    /// Names of workloads.
+    pub workloads: Vec<String>,
+    /// Seeds `0..seeds` instead of the scenario's number.
+    pub seeds: Option<u64>,
+    /// Only this seed, instead of the first so many.
+    pub seed: Option<u64>,
+}
+
+/// What is to be run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selection {
+    /// The rows, in table order, each with how many seeds it is run with.
+    pub rows: Vec<(Row, u64)>,
+    /// The seed that each row begins with.
+    pub first_seed: u64,
+}
+
+/// A wish that cannot be met.
+#[expect(missing_docs, reason = "an error's message says what its fields are")]
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum SelectionError {
+    /// There is nothing of this name.
+    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default(), alternatives(what, all))]
+    Unknown {
+        /// Lock, fence or workload.
+        what: &'static str,
+        name: String,
+        /// A near name, as a question.
+        nearest: Option<String>,
+        all: String,
+    },
+    /// No fence that was asked for can be used with a lock and workload that were asked for.
+    #[error("no row is left: {0}")]
+    Nothing(String),
+    /// Nothing would go wrong in a row that was asked for.
+    #[error(
+        "in lock {lock} with workload {workload} nothing would go wrong: {why}\n\
+         the scenario is about that fault, so a run without it would show nothing"
+    )]
+    NoFault {
+        lock: &'static str,
+        workload: &'static str,
+        /// Why the fault cannot strike.
+        why: String,
+    },
+    /// Something was asked for by its name, and no row has it.
+    #[error("{what} {name} is in no row that was asked for ({FENCES_NEED})\nleave it out, or ask for more")]
+    InNoRow {
+        /// Lock, fence or workload.
+        what: &'static str,
+        name: String,
+    },
+    /// A seed that JSON readers would not keep exactly.
+    #[error("--{flag} {seed}: seeds are below 2^53 = {SEEDS_MAX}")]
+    SeedTooLarge { flag: &'static str, seed: u64 },
+    /// Nothing to run.
+    #[error("--seeds 0: at least one seed is needed")]
+    NoSeeds,
+}
+
+/// Lists the valid names, except for locks, of which there are too many.
+fn alternatives(what: &str, all: &str) -> String {
+    if what == "lock" { lock_names::LIST_HINT.to_owned() } else { format!("there are: {all}") }
+}
+
+const FENCES_NEED: &str =
+    "`write` and `read-write` need a lock with tokens, `idempotency` belongs to `invoice`";
+
+impl Selection {
+    /// What the scenario itself asks for.
+    pub fn all(scenario: &Scenario) -> Selection {
+        let seeds = |row: Row| (row, scenario.seeds.of(row.lock));
+        Selection { rows: scenario.rows().into_iter().map(seeds).collect(), first_seed: 0 }
+    }
+
+    /// What somebody asked for, completed by what the scenario has. A lock that the scenario does not list
+    /// can be asked for as well.
+    ///
+    /// # Errors
+    /// [`SelectionError`] for unknown names and for wishes that leave nothing.
+    pub fn of(scenario: &Scenario, wanted: &Wanted) -> Result<Selection, SelectionError> {
+        let locks = locks(scenario, &wanted.locks)?;
+        let workloads = workloads(scenario, &wanted.workloads)?;
+        let fences = fences(scenario, &wanted.fences)?;
+        let rows = rows(&locks, &workloads, fences.as_deref());
+        if rows.is_empty() {
+            return Err(SelectionError::Nothing(format!(
+                "fence {} does not apply to lock {} with workload {} ({FENCES_NEED})",
+                wanted.fences.join(", "),
+                names(locks.iter().map(|it| it.name)),
+                names(workloads.iter().map(|it| it.name)),
+            )));
+        }
+        for row in &rows {
+            workload_fits(scenario.faults_of(row.lock), *row).map_err(|(_, why)| {
+                SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why }
+            })?;
+        }
+        each_has_a_row(scenario, wanted, &rows)?;
+        let (first_seed, seeds) = match (wanted.seed, wanted.seeds) {
+            (Some(seed), _) if seed >= SEEDS_MAX => {
+                return Err(SelectionError::SeedTooLarge { flag: "seed", seed });
+            }
+            (_, Some(seed)) if seed > SEEDS_MAX => {
+                return Err(SelectionError::SeedTooLarge { flag: "seeds", seed });
+            }
+            (_, Some(0)) => return Err(SelectionError::NoSeeds),
+            (Some(seed), _) => (seed, Some(1)),
+            (None, seeds) => (0, seeds),
+        };
+        let seeds = |row: Row| (row, seeds.unwrap_or_else(|| scenario.seeds.of(row.lock)));
+        Ok(Selection { rows: rows.into_iter().map(seeds).collect(), first_seed })
+    }
+
+    /// Whether the scenario's expectations can be judged by it: the file's own rows and parameters, and at
+    /// least its own seeds.
+    pub fn is_judged(&self, scenario: &Scenario) -> bool {
+        let enough = |(row, seeds): &(Row, u64)| *seeds >= scenario.seeds.of(row.lock);
+        let own_rows = scenario.rows();
+        let own = |(row, _): &(Row, u64)| own_rows.contains(row);
+        !scenario.is_modified() && self.first_seed == 0 && self.rows.iter().all(|it| own(it) && enough(it))
+    }
+
+    /// The same rows with at most `seeds` seeds each.
+    #[must_use]
+    pub fn at_most(&self, seeds: u64) -> Selection {
+        let rows = self.rows.iter().map(|(row, all)| (*row, seeds.min(*all))).collect();
+        Selection { rows, first_seed: self.first_seed }
+    }
+
+    /// How many runs that makes.
+    pub fn runs(&self) -> u64 {
+        self.rows.iter().map(|(_, seeds)| seeds).sum()
+    }
+}
+
+/// What was asked for by its name must not be left out without a word.
+fn each_has_a_row(scenario: &Scenario, wanted: &Wanted, rows: &[Row]) -> Result<(), SelectionError> {
+    let absent = |what, names: &[String], is_in: &dyn Fn(&str, &Row) -> bool| {
+        let name = names.iter().find(|name| !rows.iter().any(|row| is_in(name, row)));
+        name.map_or(Ok(()), |name| Err(SelectionError::InNoRow { what, name: name.clone() }))
+    };
+    absent("lock", &wanted.locks, &|name, row| locks_named(scenario, name).contains(&row.lock))?;
+    absent("fence", &wanted.fences, &|name, row| fence_name(row.fence) == name)?;
+    absent("workload", &wanted.workloads, &|name, row| row.workload.name == name)
+}
+
+fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo>, SelectionError> {
+    if wanted.is_empty() {
+        return Ok(scenario.locks.clone());
+    }
+    let mut found: Vec<&'static LockInfo> = Vec::new();
+    for name in wanted {
+        let these = locks_named(scenario, name);
+        if these.is_empty() {
+            let (nearest, all) = (Some(lock_names::suggestion(name)), lock_names::all().join(", "));
+            return Err(SelectionError::Unknown { what: "lock", name: name.clone(), nearest, all });
+        }
+        for lock in these {
+            if !found.contains(&lock) {
+                found.push(lock);
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// The lock of this name or, if there is none or the name ends in `*`, those of the family: the ones that the
+/// scenario lists, or all.
+fn locks_named(scenario: &Scenario, name: &str) -> Vec<&'static LockInfo> {
+    let all = lock_names::locks_named(name);
+    let listed: Vec<_> = all.iter().copied().filter(|it| scenario.locks.contains(it)).collect();
+    if listed.is_empty() { all } else { listed }
+}
+
+fn workloads(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static WorkloadInfo>, SelectionError> {
+    if wanted.is_empty() {
+        return Ok(scenario.workloads.clone());
+    }
+    let mut found: Vec<&'static WorkloadInfo> = Vec::new();
+    for name in wanted {
+        let workload = WORKLOADS.iter().find(|it| it.name == name);
+        let workload =
+            workload.ok_or_else(|| unknown("workload", name, WORKLOADS.iter().map(|it| it.name)))?;
+        if !found.contains(&workload) {
+            found.push(workload);
+        }
+    }
+    Ok(found)
+}
+
+fn fences(scenario: &Scenario, wanted: &[String]) -> Result<Option<Vec<FenceMode>>, SelectionError> {
+    if wanted.is_empty() {
+        return Ok(scenario.fences.clone());
+    }
+    let named = |name: &String| {
+        catalogue::fence(name).ok_or_else(|| unknown("fence", name, FENCES.iter().map(|fence| fence.name)))
+    };
+    wanted.iter().map(named).collect::<Result<_, _>>().map(Some)
+}
+
+fn unknown<'a>(what: &'static str, name: &str, all: impl Iterator<Item = &'a str> + Clone) -> SelectionError {
+    SelectionError::Unknown {
+        what,
+        name: name.to_owned(),
+        nearest: did_you_mean(name, all.clone()),
+        all: names(all),
+    }
+}
+
+fn names<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    names.collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,10 @@
+//! Runs a scenario over its seeds, sums the results and judges them.
+
+pub(crate) mod exit;
+pub(crate) mod interval;
+pub mod judge;
+pub mod obstacle;
+pub(crate) mod requirement;
+pub(crate) mod row;
+pub mod runner;
+pub mod second;

@@ -1,0 +1,319 @@
+//! What the runs of one row add up to.
+
+mod linearizability;
+mod seed;
+mod share;
+mod tally;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fencepost_checker::analysis::{Contract, Promise};
+use fencepost_checker::finding::{Assumption, Assumptions, Blame, Finding, Party as Blamed};
+use fencepost_checker::linearizability::Linearizability;
+use fencepost_checker::{Analysis, Digest};
+use hdrhistogram::Histogram;
+
+use crate::definition::expectation::{Count, Party};
+use crate::definition::fault::Template;
+use crate::definition::fault::strike::{Strikes, can_strike};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::interval::Interval;
+use crate::execution::obstacle::Obstacle;
+
+pub use linearizability::{LinearizabilityCounts, LinearizabilityTally};
+pub use seed::SeedResult;
+pub use share::Share;
+pub use tally::{Example, Tally};
+pub use verdict::Verdict;
+
+/// What the runs of one row add up to, in seed order.
+#[derive(Clone, Debug)]
+pub struct RowResult {
+    /// The lock, fence and workload that the runs have in common.
+    pub row: Row,
+    /// How often each fault fired, in the order of [`Scenario::faults_of`].
+    pub faults: Vec<Strikes>,
+    /// Whether a verdict requires a fault to fire: `false` for a control and in a scenario without faults.
+    needs_fault: bool,
+    /// The verdicts of the linearizability checker.
+    pub linearizability: LinearizabilityTally,
+    /// How many seeds were run.
+    pub seeds: u64,
+    /// How many of them broke something.
+    pub violating_seeds: u64,
+    /// The first of those.
+    pub first_violating_seed: Option<u64>,
+    /// Grants over all seeds.
+    pub grants: u64,
+    /// Acknowledged operations over all seeds.
+    pub operations: u64,
+    /// Each count over all seeds.
+    tallies: [Tally; Count::ALL.len()],
+    /// Time in which several workers believed that they hold the lock, in nanoseconds.
+    pub double_holder_ns: u64,
+    /// Time in which the service had several owners, in nanoseconds.
+    pub double_grant_ns: u64,
+    /// Time that workers waited for answers to acquires and to releases, in nanoseconds.
+    pub lock_ns: [u64; 2],
+    /// Time that all workers had, in nanoseconds.
+    pub all_workers_ns: u64,
+    /// The largest number of workers that believed at once.
+    pub max_holders: u32,
+    /// Latency of acquires, in nanoseconds.
+    acquire_ns: Histogram<u64>,
+    /// The contract over all seeds.
+    pub contract: Contract,
+    /// For each line of it, the seeds in which it was broken.
+    breaches: [u64; Promise::ALL.len()],
+    /// Runs that could show harm: those that a fault struck, all if there is none.
+    telling_runs: u64,
+    /// Of them, those that were not cut off at the time limit.
+    whole_runs: u64,
+    /// Seeds in which not all work was finished: see [`SeedResult::is_stuck`].
+    pub liveness_failures: u64,
+    /// Whether the scenario's file expects that work is left undone.
+    expects_undone: bool,
+    /// Runs that were cut off at the time limit.
+    pub cut_off: u64,
+    /// Of them, those in which the lock was stuck for too long.
+    pub stuck_seeds: u64,
+    /// What stood in the way in those seeds, and in how many of them.
+    pub obstacles: BTreeMap<Obstacle, u64>,
+    /// Jobs that there were to do, over all seeds.
+    pub planned_jobs: u64,
+    /// How many of the finished jobs were harmed.
+    pub harmed: Share,
+    /// Accepted writes and charges, over all seeds.
+    pub writes_applied: u64,
+    /// Whether every resource left a record in every seed.
+    pub data_known: bool,
+    /// For each party of [`Party::ALL`], the seeds in which it is blamed.
+    blame: [u64; Party::ALL.len()],
+    /// For each of them, the first finding that blames it.
+    first_blamed: [Option<Example>; Party::ALL.len()],
+    /// What the blamed did, in a few words each.
+    pub reasons: BTreeSet<&'static str>,
+    /// Different jobs that were begun, over all seeds.
+    pub jobs: u64,
+    /// Findings over all seeds.
+    pub findings: u64,
+    /// The first finding that no rule explains.
+    pub first_unexplained: Option<Example>,
+    /// What was assumed and did not hold.
+    pub assumptions: Assumptions,
+    /// Simulated time over all seeds, in nanoseconds.
+    pub simulated_ns: u64,
+    digests: Vec<u8>,
+}
+
+impl RowResult {
+    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability counts as unknown.
+    pub fn of(row: Row, faults: &[Template], runs: &[SeedResult]) -> Self {
+        let mut result = RowResult::new(row, faults);
+        for run in runs {
+            result.add(run, Linearizability::default());
+        }
+        result
+    }
+
+    /// Creates the result of a scenario's row before its first run.
+    pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
+        RowResult {
+            expects_undone: scenario.expects_undone(row),
+            needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
+            ..RowResult::new(row, scenario.faults_of(row.lock))
+        }
+    }
+
+    fn new(row: Row, faults: &[Template]) -> Self {
+        let strikes = |fault: &Template| Strikes { applies: can_strike(fault, row).is_ok(), runs: 0 };
+        RowResult {
+            row,
+            faults: faults.iter().map(strikes).collect(),
+            needs_fault: !faults.is_empty(),
+            linearizability: LinearizabilityTally::default(),
+            seeds: 0,
+            violating_seeds: 0,
+            first_violating_seed: None,
+            grants: 0,
+            operations: 0,
+            tallies: Default::default(),
+            double_holder_ns: 0,
+            double_grant_ns: 0,
+            lock_ns: [0; 2],
+            all_workers_ns: 0,
+            max_holders: 0,
+            acquire_ns: Histogram::new(3).expect("three digits are within what a histogram can do"),
+            contract: Contract::NONE,
+            breaches: [0; Promise::ALL.len()],
+            liveness_failures: 0,
+            expects_undone: false,
+            cut_off: 0,
+            telling_runs: 0,
+            whole_runs: 0,
+            stuck_seeds: 0,
+            obstacles: BTreeMap::new(),
+            planned_jobs: 0,
+            harmed: Share::default(),
+            writes_applied: 0,
+            data_known: true,
+            blame: [0; Party::ALL.len()],
+            first_blamed: [None; Party::ALL.len()],
+            reasons: BTreeSet::new(),
+            jobs: 0,
+            findings: 0,
+            first_unexplained: None,
+            assumptions: Assumptions::default(),
+            simulated_ns: 0,
+            digests: Vec::new(),
+        }
+    }
+
+    /// Adds a run. Runs are added in seed order.
+    pub(crate) fn add(&mut self, run: &SeedResult, linearizability: Linearizability) {
+        let analysis = &run.analysis;
+        self.seeds += 1;
+        self.linearizability.add(run, linearizability);
+        for (strikes, struck) in self.faults.iter_mut().zip(&run.struck) {
+            strikes.runs += u64::from(*struck);
+        }
+        self.grants += analysis.counts.grants;
+        self.operations += analysis.counts.operations;
+        for (tally, count) in self.tallies.iter_mut().zip(Count::ALL) {
+            tally.add(count.of(analysis), || {
+                Example::find(run.seed, analysis, |finding| count.counts(finding))
+            });
+        }
+        self.double_holder_ns += analysis.times.double_holder_ns;
+        self.double_grant_ns += analysis.times.double_grant_ns;
+        self.lock_ns[0] += analysis.times.acquiring_ns;
+        self.lock_ns[1] += analysis.times.releasing_ns;
+        self.all_workers_ns += analysis.times.all_workers_ns;
+        self.max_holders = self.max_holders.max(analysis.times.max_holders);
+        for latency in &analysis.acquire_ns {
+            self.acquire_ns.record(*latency).expect("a histogram grows with what it records");
+        }
+        self.contract = self.contract.and(analysis.contract);
+        analysis.contract.broken().into_iter().for_each(|promise| self.breaches[promise as usize] += 1);
+        self.add_blame(run);
+        self.jobs += analysis.counts.jobs;
+        self.planned_jobs += run.planned_jobs;
+        self.harmed.add_harmed(self.row.workload, analysis);
+        self.writes_applied += analysis.counts.writes_applied;
+        self.data_known &= analysis.data_known;
+        self.findings += analysis.findings_total;
+        self.assumptions.extend(analysis.assumptions);
+        self.simulated_ns += analysis.end_ns;
+        self.digests.extend_from_slice(run.digest.as_bytes());
+
+        self.add_liveness(run);
+        let harmless = [Count::StaleRejected, Count::Conflicts];
+        let harmful = Count::ALL.iter().filter(|count| count.is_safety() && !harmless.contains(count));
+        if run.is_stuck() || harmful.into_iter().any(|count| count.of(analysis) > 0) {
+            self.violating_seeds += 1;
+            self.first_violating_seed.get_or_insert(run.seed);
+        }
+    }
+
+    /// Whether all was done, and whether there was time enough to see it.
+    fn add_liveness(&mut self, run: &SeedResult) {
+        let stuck = run.is_stuck();
+        self.liveness_failures += u64::from(stuck);
+        self.cut_off += u64::from(run.is_cut_off());
+        let is_hit = run.struck.contains(&true) || !self.needs_fault;
+        self.telling_runs += u64::from(is_hit);
+        self.whole_runs += u64::from(is_hit && !run.is_cut_off());
+        self.stuck_seeds += u64::from(run.is_lock_stuck());
+        if stuck {
+            for obstacle in &run.obstacles {
+                *self.obstacles.entry(obstacle.clone()).or_default() += 1;
+            }
+        }
+    }
+
+    /// Who is at fault, for what, and what did not hold.
+    fn add_blame(&mut self, run: &SeedResult) {
+        let analysis = &run.analysis;
+        for (place, &party) in Party::ALL.iter().enumerate() {
+            if is_blamed(party, analysis) {
+                self.blame[place] += 1;
+                let blames = |finding: &Finding| finding.blame.party() == party_of(party);
+                self.first_blamed[place].get_or_insert_with(|| Example::find(run.seed, analysis, blames));
+            }
+        }
+        let explained = analysis.findings.iter().filter(|finding| finding.blame != Blame::Unexplained);
+        self.reasons.extend(explained.map(reason));
+        if analysis.blame.unexplained {
+            let is_one = |finding: &Finding| finding.blame == Blame::Unexplained;
+            self.first_unexplained.get_or_insert_with(|| Example::find(run.seed, analysis, is_one));
+        }
+    }
+
+    /// A count over all seeds.
+    pub fn tally(&self, count: Count) -> Tally {
+        self.tallies[count as usize]
+    }
+
+    /// The rate of seeds with any of it, with its 95 % interval.
+    pub fn interval(&self, count: Count) -> Interval {
+        Interval::wilson(self.tally(count).seeds, self.seeds)
+    }
+
+    /// In how many seeds a line of the contract was broken.
+    pub fn breaches(&self, promise: Promise) -> u64 {
+        self.breaches[promise as usize]
+    }
+
+    /// In how many seeds a party is blamed.
+    pub fn blamed_seeds(&self, party: Party) -> u64 {
+        self.blame[party as usize]
+    }
+
+    /// The first finding that blames a party.
+    pub fn first_blamed(&self, party: Party) -> Option<Example> {
+        self.first_blamed[party as usize]
+    }
+
+    /// The parties that are blamed in any seed.
+    pub fn blamed(&self) -> Vec<Party> {
+        Party::ALL.iter().copied().filter(|party| self.blamed_seeds(*party) > 0).collect()
+    }
+
+    /// A quantile of the latency of acquires, in nanoseconds; nothing if none was acknowledged.
+    pub fn acquire_quantile_ns(&self, quantile: f64) -> Option<u64> {
+        (!self.acquire_ns.is_empty()).then(|| self.acquire_ns.value_at_quantile(quantile))
+    }
+
+    /// A digest over the digests of all seeds, in seed order.
+    pub fn digest(&self) -> Digest {
+        Digest::of(&self.digests)
+    }
+}
+
+/// What the blamed did; of a holder that did nothing wrong, what befell it.
+fn reason(finding: &Finding) -> &'static str {
+    match (finding.blame, finding.assumption) {
+        (Blame::Holder, Some(Assumption::BoundedPause)) => "it was stopped, and lost the lock meanwhile",
+        (Blame::Holder, Some(Assumption::BoundedDelay)) => {
+            "a message was on its way for too long, and the lock was lost meanwhile"
+        }
+        (Blame::Holder, Some(Assumption::ClockDoesNotJump)) => "its clock was wrong",
+        (blame, _) => blame.phrase(),
+    }
+}
+
+fn is_blamed(party: Party, analysis: &Analysis) -> bool {
+    analysis.blame.iter().any(|it| it == party_of(party))
+}
+
+/// The party as the checker calls it.
+fn party_of(party: Party) -> Blamed {
+    match party {
+        Party::Service => Blamed::Service,
+        Party::Token => Blamed::Token,
+        Party::Resource => Blamed::Resource,
+        Party::Client => Blamed::Client,
+        Party::Holder => Blamed::Holder,
+    }
+}

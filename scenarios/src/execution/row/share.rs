@@ -1,0 +1,89 @@
+//! What share of the finished jobs was harmed: a part of a whole of which both are counted in each run.
+
+use fencepost_checker::Analysis;
+use fencepost_models::workload::{Harm, WorkloadInfo};
+
+use crate::definition::expectation::Count;
+use crate::execution::interval::{Interval, Z};
+
+/// A part of a whole, over several runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Share {
+    /// The part in all runs together.
+    pub part: u64,
+    /// The whole in all runs together.
+    pub whole: u64,
+    runs: u64,
+    part_squared: u128,
+    whole_squared: u128,
+    product: u128,
+}
+
+impl Count {
+    /// What an overlap costs in a workload.
+    pub fn harm_of(workload: &WorkloadInfo) -> Count {
+        match workload.harm {
+            Harm::LostDebits => Count::LostDebits,
+            Harm::DoubleDebits => Count::DoubleDebits,
+        }
+    }
+}
+
+impl Share {
+    pub(super) fn add_harmed(&mut self, workload: &WorkloadInfo, analysis: &Analysis) {
+        self.add(Count::harm_of(workload).of(analysis), Count::JobsFinished.of(analysis));
+    }
+
+    fn add(&mut self, part: u64, whole: u64) {
+        self.runs += 1;
+        self.part += part;
+        self.whole += whole;
+        self.part_squared += u128::from(part).pow(2);
+        self.whole_squared += u128::from(whole).pow(2);
+        self.product += u128::from(part) * u128::from(whole);
+    }
+
+    /// Its 95 % interval, from how much the runs differ: what happens within one run hangs together, so that its jobs are no
+    /// trials of their own.
+    ///
+    /// Source: W. G. Cochran, "Sampling Techniques" (1977), section 2.11. If there is no part at all, the share is below that
+    /// of the runs that may have one.
+    pub fn interval(&self) -> Interval {
+        if self.part == 0 || self.runs < 2 {
+            return Interval::wilson(0, if self.part == 0 { self.runs } else { 0 });
+        }
+        let (runs, whole) = (self.runs as f64, self.whole as f64);
+        let share = self.part as f64 / whole;
+        let residuals = self.part_squared as f64 - 2.0 * share * self.product as f64
+            + share.powi(2) * self.whole_squared as f64;
+        let half = Z * (runs / (runs - 1.0) * residuals.max(0.0)).sqrt() / whole;
+        Interval { low: (share - half).max(0.0), high: (share + half).min(1.0) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(runs: &[(u64, u64)]) -> Share {
+        let mut share = Share::default();
+        runs.iter().for_each(|(part, whole)| share.add(*part, *whole));
+        share
+    }
+
+    #[test]
+    fn runs_that_differ_leave_more_in_doubt_than_runs_that_are_alike() {
+        let width = |share: Share| share.interval().high - share.interval().low;
+        let (alike, different) = (of(&[(20, 100); 10]), of(&[[(40, 100); 5], [(0, 100); 5]].concat()));
+        assert_eq!((alike.part, alike.whole), (different.part, different.whole));
+        assert!(width(alike) < 1e-6);
+        // The standard deviation of 0.4 and 0.0 in ten runs, over the root of ten, there and back.
+        assert!((width(different) - 2.0 * 1.96 * (0.04 * 10.0 / 9.0 / 10.0_f64).sqrt()).abs() < 1e-3);
+    }
+
+    #[test]
+    fn nothing_in_300_runs_is_no_certainty() {
+        assert_eq!(of(&[(0, 100); 300]).interval(), Interval::wilson(0, 300));
+        assert_eq!(of(&[(3, 100)]).interval(), Interval { low: 0.0, high: 1.0 });
+    }
+}

@@ -1,0 +1,98 @@
+//! What is counted in each run, added up over seeds, with a run to look at.
+
+use fencepost_checker::Analysis;
+use fencepost_checker::finding::{Finding, FindingKind};
+
+use crate::definition::expectation::{Count, Property};
+
+/// A count over seeds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// How often it happened in all seeds together.
+    pub total: u64,
+    /// How many seeds have any.
+    pub seeds: u64,
+    /// The first of those, with its first finding of that kind if it is one that has findings.
+    pub first: Option<Example>,
+}
+
+/// A run to look at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Example {
+    /// The seed to replay.
+    pub seed: u64,
+    /// Which of its findings, counted from 1 in the order of [`Analysis::findings`]; its worst if absent.
+    pub finding: Option<usize>,
+}
+
+impl Example {
+    /// A run as a whole.
+    pub const fn of(seed: u64) -> Example {
+        Example { seed, finding: None }
+    }
+
+    /// The first finding of a run that is one of these.
+    pub(super) fn find(seed: u64, analysis: &Analysis, is_one: impl Fn(&Finding) -> bool) -> Example {
+        Example { seed, finding: analysis.findings.iter().position(is_one).map(|position| position + 1) }
+    }
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, count: u64, example: impl FnOnce() -> Example) {
+        self.total += count;
+        if count > 0 {
+            self.seeds += 1;
+            self.first.get_or_insert_with(example);
+        }
+    }
+}
+
+impl Count {
+    /// The count in one history.
+    pub fn of(self, analysis: &Analysis) -> u64 {
+        let (counts, times) = (&analysis.counts, &analysis.times);
+        match self {
+            Count::DoubleHolders => counts.double_holders,
+            Count::DoubleHoldersActing => counts.double_holders - counts.double_holders_dormant,
+            Count::DoubleGrants => counts.double_grants,
+            Count::DuplicateRuns => counts.duplicate_runs,
+            Count::StaleAccepted => counts.stale_accepted,
+            Count::StaleRejected => counts.stale_rejected,
+            Count::Conflicts => counts.conflicts,
+            Count::LostDebits => counts.lost_debits,
+            Count::DestroyedUpdates => counts.destroyed_updates,
+            Count::DestroyedConfirmed => counts.destroyed_confirmed,
+            Count::DoubleDebits => counts.double_debits,
+            Count::PhantomDebits => counts.phantom_debits,
+            Count::TokenFaults => counts.token_faults,
+            Count::Unfinished => analysis.waiting_at_end,
+            Count::JobsFinished => counts.jobs_finished,
+            Count::JobsGivenUp => counts.jobs_given_up,
+            Count::JobsUnknown => counts.jobs_unknown,
+            Count::JobsUnfinished => counts.jobs_unfinished,
+            Count::JobsMissed => counts.jobs_missed,
+            Count::AcquireAttempts => counts.acquire_attempts,
+            Count::StuckMs => times.stuck_over_ns / 1_000_000,
+            Count::BlockedMs => times.blocked_over_ns / 1_000_000,
+        }
+    }
+
+    /// Whether a finding is what it counts.
+    pub(super) fn counts(self, finding: &Finding) -> bool {
+        match self {
+            Count::DoubleHolders => finding.kind == FindingKind::Overlap,
+            Count::DoubleHoldersActing => finding.kind == FindingKind::Overlap && !finding.dormant,
+            Count::LostDebits => finding.kind == FindingKind::LostDebit,
+            Count::DestroyedUpdates => finding.kind == FindingKind::DestroyedUpdate,
+            Count::DoubleDebits => finding.kind == FindingKind::DoubleDebit,
+            Count::PhantomDebits => {
+                matches!(finding.kind, FindingKind::PhantomDebit | FindingKind::SumMismatch)
+            }
+            _ => false,
+        }
+    }
+
+    pub(super) fn is_safety(self) -> bool {
+        self.property() == Property::Safety
+    }
+}

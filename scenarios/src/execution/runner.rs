@@ -1,0 +1,350 @@
+//! Runs a scenario over its seeds, on all cores.
+//!
+//! Threads exist only here, outside of the simulations: each run is a world of its own on one thread, and
+//! results are put together in seed order. So the thread count and the order of the work change nothing.
+//! Seeds are worked through side by side in all rows, so that a run that is interrupted leaves a table whose
+//! rows can be compared.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_checker::{Contradiction, Digest, analyse, digest, linearizability};
+use fencepost_models::config::RunConfig;
+use fencepost_models::fence::{self, Fence};
+use fencepost_models::run::{self, RunOutput};
+use fencepost_sim::{Concern, EngineKind, Stream};
+
+use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::selection::Selection;
+use crate::execution::exit::Exit;
+use crate::execution::obstacle::Obstacle;
+use crate::execution::row::{RowResult, SeedResult};
+
+/// How the runs are worked through. Which they are, the scenario and the selection say.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// Threads; as many as there are processors if 0, and never more than there are runs.
+    pub threads: usize,
+    /// Work through the runs in an order drawn from this seed, instead of one after the other: it must
+    /// change nothing, and tests prove that.
+    pub shuffle: Option<u64>,
+    /// What runs the worlds.
+    pub engine: EngineKind,
+    /// What makes the fences; tests plant broken ones here.
+    pub make_fence: fn(FenceMode) -> Box<dyn Fence>,
+    /// Begin no further run once this is set; what was finished is put together.
+    pub stop: Option<&'static AtomicBool>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Options {
+            threads: 0,
+            shuffle: None,
+            engine: EngineKind::default(),
+            make_fence: fence::fence,
+            stop: None,
+        }
+    }
+}
+
+impl Options {
+    /// How many threads so many runs get.
+    pub fn threads_for(&self, runs: u64) -> usize {
+        let wanted = match self.threads {
+            0 => std::thread::available_parallelism().map_or(1, usize::from),
+            threads => threads,
+        };
+        wanted.min(usize::try_from(runs).unwrap_or(usize::MAX)).max(1)
+    }
+}
+
+/// What a scenario's runs add up to.
+#[derive(Clone, Debug)]
+pub struct Results {
+    /// The rows, in table order.
+    pub rows: Vec<RowResult>,
+    /// The seed that each row began with.
+    pub first_seed: u64,
+    /// Whether it was stopped before all seeds were run: what is here are the seeds that all rows had finished.
+    pub interrupted: bool,
+}
+
+/// The threads cannot be started.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot start {threads} threads: {source}")]
+pub struct ThreadsError {
+    threads: usize,
+    source: rayon::ThreadPoolBuildError,
+}
+
+/// Why a scenario was not run to its end.
+#[expect(missing_docs, reason = "an error's message says what its fields are")]
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    /// The threads cannot be started.
+    #[error(transparent)]
+    Threads(#[from] ThreadsError),
+    /// The history of a run contradicts itself, which is a fault of the models: the first one in the order of
+    /// seeds and rows.
+    #[error(
+        "the history of seed {seed} (lock {}, fence {}, workload {}) contradicts itself: {contradiction}\n\
+         this is a fault of ours, please report it",
+        row.lock.name, fence_name(row.fence), row.workload.name
+    )]
+    Contradiction { row: Row, seed: u64, contradiction: Contradiction },
+}
+
+impl RunError {
+    /// What it means for the caller.
+    pub fn exit(&self) -> Exit {
+        match self {
+            RunError::Threads(_) => Exit::BadInput,
+            RunError::Contradiction { .. } => Exit::OurFault,
+        }
+    }
+}
+
+/// About how many runs are under way before their results are put together: bounds the memory.
+const BATCH: usize = 16_384;
+
+/// Runs all rows of a selection over its seeds; `progress` is told of each finished run.
+///
+/// # Errors
+/// [`RunError`].
+pub fn run_scenario(
+    scenario: &Scenario,
+    selection: &Selection,
+    options: &Options,
+    progress: &(dyn Fn() + Sync),
+) -> Result<Results, RunError> {
+    let threads = options.threads_for(selection.runs());
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
+    let pool = pool.map_err(|source| ThreadsError { threads, source })?;
+    let mut rows: Vec<RowResult> =
+        selection.rows.iter().map(|(row, _)| RowResult::empty(scenario, *row)).collect();
+    let mut interrupted = false;
+    for batch in batches(selection) {
+        let mut order: Vec<usize> = (0..batch.len()).collect();
+        if let Some(seed) = options.shuffle {
+            Stream::new(seed, Concern::Schedule, 0).shuffle(&mut order);
+        }
+        let run_one = |place: usize| {
+            let (row, seed) = batch[place];
+            let mut config = scenario.run_config(selection.rows[row].0, seed);
+            config.make_fence = options.make_fence;
+            config.engine = options.engine;
+            let output = run::run(&config);
+            let result = judge(&config, &output)
+                .map(|it| (it, linearizability::check(&output.header, &output.entries)));
+            progress();
+            (place, result)
+        };
+        // Each thread takes the next run, so that little is lost of what was begun when somebody stops it.
+        let next = AtomicUsize::new(0);
+        let is_stopped = || options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
+        let next_place = || order.get(next.fetch_add(1, Ordering::Relaxed)).copied();
+        let work = || -> Vec<_> {
+            std::iter::from_fn(|| if is_stopped() { None } else { next_place() }).map(run_one).collect()
+        };
+        let mut results: Vec<_> = pool.broadcast(|_| work()).into_iter().flatten().collect();
+        results.sort_by_key(|(place, _)| *place);
+        let whole = whole_seeds(&batch, results.iter().map(|(place, _)| *place));
+        for (place, result) in results.into_iter().take(whole) {
+            let (row, seed) = batch[place];
+            let (result, linearizability) = result.map_err(|contradiction| {
+                let row = selection.rows[row].0;
+                RunError::Contradiction { row, seed, contradiction }
+            })?;
+            rows[row].add(&result, linearizability);
+        }
+        if whole < batch.len() {
+            interrupted = true;
+            break;
+        }
+    }
+    Ok(Results { rows, first_seed: selection.first_seed, interrupted })
+}
+
+/// A row and one of its seeds.
+type Place = (usize, u64);
+
+/// The first seed of all rows, then the second seed of all rows that have one, and so on; cut between seeds.
+fn batches(selection: &Selection) -> impl Iterator<Item = Vec<Place>> {
+    let longest = selection.rows.iter().map(|(_, seeds)| *seeds).max().unwrap_or(0);
+    let mut numbers = 0..longest;
+    std::iter::from_fn(move || {
+        let mut batch = Vec::new();
+        while batch.len() < BATCH {
+            let Some(number) = numbers.next() else { break };
+            let rows = selection.rows.iter().enumerate().filter(|(_, (_, seeds))| number < *seeds);
+            batch.extend(rows.map(|(row, _)| (row, selection.first_seed + number)));
+        }
+        (!batch.is_empty()).then_some(batch)
+    })
+}
+
+/// How many runs at the beginning of a batch are finished and make up whole seeds; `finished` is in order.
+fn whole_seeds(batch: &[Place], finished: impl Iterator<Item = usize>) -> usize {
+    let in_order = finished.enumerate().take_while(|(place, it)| place == it).count();
+    match batch.get(in_order) {
+        None => in_order,
+        Some((_, unfinished)) => batch.partition_point(|(_, seed)| seed < unfinished),
+    }
+}
+
+/// Runs once and checks the history.
+///
+/// # Errors
+/// If the history contradicts itself, which is a fault of the models.
+pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
+    let output = run::run(config);
+    judge(config, &output)
+}
+
+/// Checks the history of a run.
+///
+/// # Errors
+/// If the history contradicts itself, which is a fault of the models.
+pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contradiction> {
+    let mut analysis = analyse(&output.header, &output.entries)?;
+    // A history does not know of the jobs that nobody even asked for.
+    let counts = &mut analysis.counts;
+    let known = counts.jobs_finished + counts.jobs_given_up + counts.jobs_unfinished;
+    let unheard_of = config.planned_jobs().saturating_sub(known);
+    counts.jobs_unfinished += unheard_of;
+    counts.jobs_missed += unheard_of;
+    // A dead holder's lease, and the request that notices its end.
+    let stuck_allowed: Duration = config.lease + config.timeout + *config.retry.end();
+    Ok(SeedResult {
+        seed: config.seed,
+        digest: digest(&output.header, &output.entries),
+        engine_digest: output.engine_digest,
+        end: output.end,
+        obstacles: Obstacle::all(config, output),
+        struck: output.struck.clone(),
+        planned_jobs: config.planned_jobs(),
+        analysis,
+        stuck_allowed_ns: u64::try_from(stuck_allowed.as_nanos()).unwrap_or(u64::MAX),
+    })
+}
+
+impl Results {
+    /// A digest over the digests of all rows, in table order.
+    pub fn digest(&self) -> Digest {
+        let bytes: Vec<u8> = self.rows.iter().flat_map(|row| *row.digest().as_bytes()).collect();
+        Digest::of(&bytes)
+    }
+
+    /// Simulated time over all runs, in nanoseconds.
+    pub fn simulated_ns(&self) -> u64 {
+        self.rows.iter().map(|row| row.simulated_ns).sum()
+    }
+
+    /// The largest number of seeds of any row.
+    pub fn seeds(&self) -> u64 {
+        self.rows.iter().map(|row| row.seeds).max().unwrap_or(0)
+    }
+
+    /// How many runs there were.
+    pub fn runs(&self) -> u64 {
+        self.rows.iter().map(|row| row.seeds).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file::builtin;
+
+    /// gc-pause with two rows of five seeds and one of two.
+    fn three_rows() -> (Scenario, Selection) {
+        let scenario = builtin::find("gc-pause").unwrap().scenario().unwrap();
+        let mut selection = Selection::all(&scenario).at_most(5);
+        selection.rows.truncate(3);
+        selection.rows[1].1 = 2;
+        (scenario, selection)
+    }
+
+    #[test]
+    fn there_are_never_more_threads_than_runs() {
+        let threads = |threads| Options { threads, ..Options::default() };
+        assert_eq!(threads(5_000).threads_for(32), 32);
+        assert_eq!(threads(5_000).threads_for(1 << 53), 5_000);
+        assert_eq!(threads(2).threads_for(0), 1);
+        assert!(threads(0).threads_for(u64::MAX) >= 1);
+        assert_eq!(threads(0).threads_for(1), 1);
+    }
+
+    #[test]
+    fn the_first_seed_of_all_rows_comes_before_the_second_of_any() {
+        let (_, selection) = three_rows();
+        let batches: Vec<Vec<Place>> = batches(&selection).collect();
+        let expected =
+            [(0, 0), (1, 0), (2, 0), (0, 1), (1, 1), (2, 1), (0, 2), (2, 2), (0, 3), (2, 3), (0, 4), (2, 4)];
+        assert_eq!(batches, [expected]);
+    }
+
+    #[test]
+    fn batches_end_between_seeds_and_are_made_one_by_one() {
+        let (_, mut selection) = three_rows();
+        selection.rows.iter_mut().for_each(|(_, seeds)| *seeds = 1 << 53);
+        let first: Vec<Vec<Place>> = batches(&selection).take(2).collect();
+        assert_eq!(first[0].last(), Some(&(2, 5461)));
+        assert_eq!(first[1].first(), Some(&(0, 5462)));
+    }
+
+    #[test]
+    fn what_lies_beyond_the_last_whole_seed_does_not_count() {
+        let (_, selection) = three_rows();
+        let batch = batches(&selection).next().unwrap();
+        let whole = |finished: &[usize]| whole_seeds(&batch, finished.iter().copied());
+        assert_eq!(whole(&[]), 0);
+        assert_eq!(whole(&[0, 1]), 0);
+        assert_eq!(whole(&[0, 1, 2]), 3);
+        assert_eq!(whole(&[0, 1, 2, 3, 4, 5, 6, 8, 9]), 6);
+        assert_eq!(whole(&[0, 1, 2, 3, 4, 5, 6, 7, 9]), 8);
+        assert_eq!(whole(&[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]), 0);
+        assert_eq!(whole(&(0..12).collect::<Vec<_>>()), 12);
+    }
+
+    #[test]
+    fn an_interrupted_run_has_the_same_number_of_seeds_in_every_row() {
+        static STOP: AtomicBool = AtomicBool::new(false);
+        let (scenario, selection) = three_rows();
+        let options = Options { threads: 1, stop: Some(&STOP), ..Options::default() };
+        let finished = AtomicUsize::new(0);
+        let results = run_scenario(&scenario, &selection, &options, &|| {
+            if finished.fetch_add(1, Ordering::Relaxed) == 10 {
+                STOP.store(true, Ordering::Relaxed);
+            }
+        });
+        let results = results.unwrap();
+        assert!(results.interrupted);
+        assert_eq!(results.rows.iter().map(|row| row.seeds).collect::<Vec<_>>(), [4, 2, 4]);
+
+        let mut fewer = selection.clone();
+        fewer.rows.iter_mut().for_each(|(_, seeds)| *seeds = 4.min(*seeds));
+        let again = run_scenario(&scenario, &fewer, &Options::default(), &|| {}).unwrap();
+        assert!(!again.interrupted);
+        assert_eq!(results.digest(), again.digest(), "as if nobody had asked for more");
+    }
+
+    #[test]
+    fn a_run_that_contradicts_itself_is_our_fault() {
+        let scenario = builtin::find("calm").unwrap().scenario().unwrap();
+        let (row, seed) = (scenario.rows()[0], 3);
+        let config = scenario.run_config(row, seed);
+        let mut output = run::run(&config);
+        assert!(judge(&config, &output).is_ok());
+        let again = output.entries[0].clone();
+        output.entries.push(again);
+        let error =
+            RunError::Contradiction { row, seed, contradiction: judge(&config, &output).unwrap_err() };
+        assert_eq!(error.exit(), Exit::OurFault);
+        let said = error.to_string();
+        assert!(said.contains("seed 3 (lock redis, fence off, workload ledger)"), "{said}");
+        assert!(said.contains("entry 0 follows entry"), "{said}");
+    }
+}

@@ -1,0 +1,11 @@
+//! Finds, parses and edits scenario files.
+
+pub mod builtin;
+pub(crate) mod diagnostic;
+pub mod folder;
+pub(crate) mod narrow;
+pub(crate) mod overrides;
+mod read;
+pub mod settings;
+pub mod vary;
+pub mod written;

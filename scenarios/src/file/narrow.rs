@@ -1,0 +1,152 @@
+//! The text of a scenario, narrowed to some of its rows.
+//!
+//! The file is edited where its rows are named, and its comments stay. What it expects of rows that are gone
+//! goes with them: a name that is not run is an error in a file.
+
+use fencepost_models::catalogue;
+use fencepost_models::lock::LockInfo;
+use fencepost_models::workload::WorkloadInfo;
+use thiserror::Error;
+use toml_edit::{Array, DocumentMut, Item, TableLike, Value};
+
+use crate::definition::expectation::Expectation;
+use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::selection::{Selection, SelectionError, Wanted};
+use crate::file::diagnostic::ScenarioError;
+use crate::syntax::distinct::distinct;
+use crate::syntax::lock_names::locks_named;
+
+/// Why there is no such text.
+#[derive(Debug, Error)]
+pub enum NarrowError {
+    /// There are no such rows.
+    #[error(transparent)]
+    Selection(#[from] SelectionError),
+    /// A file cannot ask for one seed.
+    #[error(
+        "--seed {0} cannot be printed: a scenario file runs its seeds from 0 on\n\
+         `--seeds N` prints one that runs N of them; `fencepost replay NAME --seed {0}` tells one run"
+    )]
+    OneSeed(u64),
+    /// The rest of the file does not fit.
+    #[error("the scenario cannot be printed with these rows only: {}", .0.in_short())]
+    Unfit(Box<ScenarioError>),
+}
+
+impl Scenario {
+    /// The text of the file with the parameters that were set, and with the rows and seeds that somebody asked
+    /// for: it reads as a scenario that runs just these.
+    ///
+    /// # Errors
+    /// [`NarrowError`].
+    pub fn narrowed(&self, wanted: &Wanted) -> Result<String, NarrowError> {
+        if let Some(seed) = wanted.seed {
+            return Err(NarrowError::OneSeed(seed));
+        }
+        if *wanted == Wanted::default() {
+            return Ok(self.text.clone());
+        }
+        let selection = Selection::of(self, wanted)?;
+        let mut file: DocumentMut = self.text.parse().expect("the text was read before");
+        let rows: Vec<Row> = selection.rows.iter().map(|(row, _)| *row).collect();
+        name_rows(self, &mut file, wanted, &rows);
+        count_seeds(self, &mut file, &selection);
+        keep_expectations(self, &mut file, &rows);
+
+        let text = file.to_string();
+        let read = Scenario::parse(&self.name, &self.label, &text);
+        let read = read.map_err(|error| NarrowError::Unfit(Box::new(error)))?;
+        debug_assert_eq!(Selection::all(&read), selection, "{text}");
+        Ok(text)
+    }
+}
+
+fn name_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &Wanted, rows: &[Row]) {
+    let locks: Vec<&LockInfo> = distinct(rows.iter().map(|row| row.lock));
+    if locks != scenario.locks {
+        set_names(file, "locks", locks.iter().map(|lock| lock.name));
+    }
+    let workloads: Vec<&WorkloadInfo> = distinct(rows.iter().map(|row| row.workload));
+    if workloads != scenario.workloads {
+        set_names(file, "workloads", workloads.iter().map(|workload| workload.name));
+    }
+    let fences = distinct(rows.iter().map(|row| row.fence));
+    let is_listed = scenario.fences.as_ref().is_some_and(|listed| *listed == fences);
+    if !is_listed && (scenario.fences.is_some() || !wanted.fences.is_empty()) {
+        set_names(file, "fences", fences.iter().map(|fence| fence_name(*fence)));
+    }
+}
+
+fn set_names<'a>(file: &mut DocumentMut, key: &str, names: impl Iterator<Item = &'a str>) {
+    set(file, key, Value::Array(names.collect::<Array>()));
+}
+
+/// What is written around the old value stays.
+fn set(file: &mut DocumentMut, key: &str, mut value: Value) {
+    if let Some(old) = file.get(key).and_then(Item::as_value) {
+        *value.decor_mut() = old.decor().clone();
+    }
+    file[key] = Item::Value(value);
+}
+
+fn count_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection) {
+    if selection.rows.iter().all(|(row, seeds)| *seeds == scenario.seeds.of(row.lock)) {
+        let runs = |name: &str| selection.rows.iter().any(|(row, _)| row.lock.name == name);
+        if scenario.seeds.per_lock.iter().all(|(lock, _)| runs(lock.name)) {
+            return;
+        }
+    }
+    let counts = distinct(selection.rows.iter().map(|(_, seeds)| *seeds));
+    if let [seeds] = counts[..] {
+        let seeds = i64::try_from(seeds).expect("seeds are below 2^53");
+        return set(file, "seeds", Value::from(seeds));
+    }
+    let Some(table) = file.get_mut("seeds").and_then(Item::as_table_like_mut) else { return };
+    let is_dropped = |lock| selection.rows.iter().all(|(row, _)| row.lock != lock);
+    let names: Vec<String> = table.iter().map(|(name, _)| name.to_owned()).collect();
+    for name in names.iter().filter(|name| catalogue::lock(name).is_some_and(is_dropped)) {
+        table.remove(name);
+    }
+}
+
+/// Drops each expectation that speaks of none of the file's own rows any more, and from the others the names
+/// that are not run.
+fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row]) {
+    let own = scenario.rows();
+    let left: Vec<Row> = rows.iter().copied().filter(|row| own.contains(row)).collect();
+    let speaks_of_some =
+        |it: &Expectation| left.iter().any(|row| it.matches(row.lock, row.fence, row.workload));
+    let mut kept = scenario.expectations.iter().map(speaks_of_some);
+    let mut is_kept = || kept.next().unwrap_or(false);
+    let is_empty = match file.get_mut("expect") {
+        Some(Item::ArrayOfTables(sections)) => {
+            sections.retain(|_| is_kept());
+            sections.iter_mut().for_each(|section| keep_names(section, rows));
+            sections.is_empty()
+        }
+        Some(Item::Value(Value::Array(sections))) => {
+            sections.retain(|_| is_kept());
+            let tables = sections.iter_mut().filter_map(Value::as_inline_table_mut);
+            tables.for_each(|section| keep_names(section, rows));
+            sections.is_empty()
+        }
+        _ => false,
+    };
+    if is_empty {
+        file.remove("expect");
+    }
+}
+
+fn keep_names(section: &mut dyn TableLike, rows: &[Row]) {
+    let mut keep = |key: &str, runs: &dyn Fn(&str, &Row) -> bool| {
+        let Some(names) = section.get_mut(key).and_then(Item::as_array_mut) else { return };
+        let before = names.len();
+        names.retain(|name| name.as_str().is_some_and(|name| rows.iter().any(|row| runs(name, row))));
+        if names.len() < before {
+            names.fmt();
+        }
+    };
+    keep("lock", &|name, row| locks_named(name).contains(&row.lock));
+    keep("fence", &|name, row| fence_name(row.fence) == name);
+    keep("workload", &|name, row| row.workload.name == name);
+}

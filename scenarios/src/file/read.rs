@@ -1,0 +1,127 @@
+//! From text to [`Scenario`], or to every reason why not.
+//!
+//! The text is read as TOML first, which keeps the place of each key and value; then each part is read by
+//! hand. So a message can point at the very letters that are wrong, and one reading reports all of them.
+
+mod expectations;
+pub(crate) mod fault;
+mod head;
+pub(crate) mod numbers;
+mod per_lock;
+pub(crate) mod section;
+
+use fencepost_models::catalogue::{LOCKS, WORKLOADS};
+use toml::de::DeTable;
+
+use crate::definition::fault::scene::Scene;
+use crate::definition::keys::per_lock::{CONTROLS, EXPLAIN, INJECTS, SETUPS};
+use crate::definition::keys::{self, HEAD};
+use crate::definition::parameters::Parameters;
+use crate::definition::scenario::{self, Scenario};
+use crate::file::diagnostic::{Problem, ScenarioError};
+use crate::file::read::fault::read as read_faults;
+use per_lock::Inherited;
+use section::{Reader, Section};
+
+impl Scenario {
+    /// Reads a scenario.
+    ///
+    /// `label` is what messages call the text, usually its path. It is strict: what is not understood, or can have no
+    /// effect, is an error that shows the place.
+    pub fn parse(name: &str, label: &str, text: &str) -> Result<Scenario, ScenarioError> {
+        let table = DeTable::parse(text).map_err(|error| {
+            let at = error.span().unwrap_or(0..0);
+            ScenarioError::new(
+                label,
+                text,
+                vec![Problem::new(at, "this is not valid TOML").label(error.message())],
+            )
+        })?;
+        let mut reader = Reader::new(text);
+        match document(&mut reader, table.get_ref(), name, label) {
+            Some(scenario) if reader.problems.is_empty() => Ok(scenario),
+            _ => Err(ScenarioError::new(label, text, reader.problems)),
+        }
+    }
+}
+
+fn document<'t>(
+    reader: &mut Reader<'t>,
+    table: &'t DeTable<'t>,
+    name: &str,
+    label: &str,
+) -> Option<Scenario> {
+    let is_ours = table.is_empty() || keys::names(HEAD).any(|key| table.contains_key(key));
+    if !is_ours {
+        let message = "this is no scenario file: it has none of the keys of one";
+        let help = "`fencepost scenario gc-pause --print` prints one to start from";
+        reader.report(Problem::new(0..0, message).help(help));
+        return None;
+    }
+    let mut file = Section::new("a scenario file", keys::names(HEAD), table, 0..0);
+    // First of all: a file of another format may have any other keys.
+    head::format(reader, &mut file)?;
+
+    let head = head::read(reader, &mut file);
+    let [written, fault_tables, expectations, injects, controls, setups, explanations] =
+        [keys::PARAMETERS, keys::FAULTS, keys::EXPECT, INJECTS, CONTROLS, SETUPS, EXPLAIN]
+            .map(|key| file.take(&key));
+    file.finish(reader);
+
+    let controls = controls.and_then(|entry| per_lock::locks(reader, &entry)).unwrap_or_default();
+    let expectations = head.as_ref().and_then(|head| {
+        let rows = scenario::rows(&head.locks, &head.workloads, head.fences.as_deref());
+        expectations::read(reader, head, &rows, expectations.as_ref())
+    });
+
+    // Without the parameters, every reference to one would be reported too.
+    let own = numbers::parameters(reader, written.as_ref())?;
+    let locks = head.as_ref().map_or_else(|| LOCKS.iter().collect(), |head| head.locks.clone());
+    let parameters = Parameters::completed(own.entries.clone(), &locks);
+    for text in head.iter().flat_map(|head| &head.texts) {
+        numbers::check_placeholders(reader, text, &parameters);
+    }
+    let injects = injects.and_then(|entry| per_lock::sentence(reader, &entry, &parameters));
+    let explanations = per_lock::explanations(reader, explanations.as_ref(), &parameters);
+
+    let mut scope = numbers::Scope::new(&parameters);
+    let scene = Scene::of(locks.iter().copied(), WORKLOADS, parameters.clients());
+    let faults = read_faults(reader, &mut scope, &scene, fault_tables.as_ref())?;
+    let setups = match &setups {
+        None => Vec::new(),
+        Some(entry) => {
+            let (injects, faults) = (injects.as_ref(), fault_tables.as_ref());
+            let inherited = Inherited { head: head.as_ref()?, parameters: &parameters, injects, faults };
+            per_lock::setups(reader, entry, &inherited, &mut scope.used)?
+        }
+    };
+    // Only now: a fault that failed to parse may be the one that uses a parameter.
+    numbers::unused(reader, &scope.used, &own);
+    let head = head?;
+    head::each_row_has_a_fault(reader, &head, &faults);
+    Some(Scenario {
+        name: name.to_owned(),
+        argument: label.to_owned(),
+        title: head.title,
+        story: head.story,
+        published: head.published,
+        also_with: head.also_with,
+        locks: head.locks,
+        workloads: head.workloads,
+        fences: head.fences,
+        seeds: head.seeds,
+        original: parameters.clone(),
+        parameters,
+        faults: faults.into_iter().map(|fault| fault.template).collect(),
+        injects,
+        original_setups: setups.clone(),
+        setups,
+        explanations: explanations?,
+        controls,
+        expectations: expectations?,
+        source: reader.text.to_owned(),
+        label: label.to_owned(),
+        text: reader.text.to_owned(),
+        overridden: Vec::new(),
+    })
+}

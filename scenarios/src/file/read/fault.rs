@@ -1,0 +1,182 @@
+//! Reads the `[[faults]]` of a scenario file.
+
+mod moment;
+mod what;
+
+use std::ops::Range;
+
+use fencepost_sim::fault::{Fault, Target};
+
+use crate::definition::fault::fit::fits;
+use crate::definition::fault::keys::{self, LASTS, PRESET, WHAT, names_of_all};
+use crate::definition::fault::kinds::{self, End, FaultKind};
+use crate::definition::fault::scene::Scene;
+use crate::definition::fault::{Number, Template, presets};
+use crate::definition::keys::{Key, Value};
+use crate::file::diagnostic::{Problem, line_of};
+use crate::file::read::numbers::Scope;
+use crate::file::read::section::{Entry, Reader, Section, tables};
+use crate::syntax::quantity::{self, Span};
+
+/// A fault, and its line in the file, from 1.
+pub(crate) struct Read {
+    pub template: Template,
+    pub line: usize,
+}
+
+pub(crate) fn read<'t>(
+    reader: &mut Reader<'t>,
+    scope: &mut Scope<'_>,
+    scene: &Scene,
+    entry: Option<&Entry<'t>>,
+) -> Option<Vec<Read>> {
+    let sections = tables(reader, entry, "a fault", names_of_all().into_iter())?;
+    let before = reader.problems.len();
+    let mut faults = Vec::new();
+    for section in sections {
+        let line = line_of(reader.text, section.at.start);
+        let mut form = Form { reader, scope, scene, section, places: Vec::new() };
+        let fault = form.fault();
+        let section = form.section;
+        match fault {
+            Some(template) => {
+                section.finish(reader);
+                faults.push(Read { template, line });
+            }
+            None => section.finish_broken(reader),
+        }
+    }
+    (reader.problems.len() == before).then_some(faults)
+}
+
+/// One `[[faults]]` that is being read.
+struct Form<'r, 't, 'p> {
+    reader: &'r mut Reader<'t>,
+    scope: &'r mut Scope<'p>,
+    scene: &'r Scene,
+    section: Section<'t>,
+    /// Where the parts stand that may not fit each other.
+    places: Vec<(&'static str, Range<usize>)>,
+}
+
+impl<'t> Form<'_, 't, '_> {
+    fn fault(&mut self) -> Option<Template> {
+        let kind = self.kind()?;
+        let target = self.section.require(self.reader, &keys::TARGET);
+        let target = target.and_then(|entry| self.target(&entry));
+        let what = self.what(kind);
+        let at = self.section.require(self.reader, &keys::AT);
+        let when = at.and_then(|entry| self.when(&entry));
+        let lasts_ns = self.lasts(kind);
+        self.keys_of_other_kinds(kind);
+
+        let fault = Fault { what: what?, target: target?, when: when?, lasts_ns: lasts_ns? };
+        if let Err(misfit) = fits(&fault, self.scene) {
+            let place = self.places.iter().find(|(key, _)| *key == misfit.key);
+            let at = place.map_or_else(|| self.section.at.clone(), |(_, at)| at.clone());
+            self.reader.report(Problem::new(at, misfit.message).label(misfit.why).maybe_help(misfit.help));
+            return None;
+        }
+        Some(fault)
+    }
+
+    /// The kind that the file names, or that of its preset, whose values are taken up.
+    fn kind(&mut self) -> Option<&'static FaultKind> {
+        if let Some(entry) = self.section.take(&PRESET) {
+            let piece = self.reader.string(&entry, "the name of a preset, such as \"clock-bump\"")?;
+            let Some(preset) = presets::named(piece.text) else {
+                let names: Vec<&str> = presets::all().map(|preset| preset.name).collect();
+                self.reader.unknown(&piece, "preset", &names);
+                return None;
+            };
+            if let Some(what) = self.section.take(&WHAT) {
+                let message = format!("a fault with a preset takes no `{}`", WHAT.name);
+                let label = format!("`{}` is already a `{}`", preset.name, preset.kind().name);
+                self.reader.report(Problem::new(what.key_at, message).label(label));
+                return None;
+            }
+            self.section.take_up(preset.values(), &piece.at);
+        }
+        let entry = self.section.require(self.reader, &WHAT)?;
+        let piece = self.reader.string(&entry, "the kind of the fault, such as \"pause\"")?;
+        let kind = kinds::named(piece.text);
+        if kind.is_none() {
+            let kinds: Vec<&str> = kinds::all().map(|known| known.name).collect();
+            self.reader.unknown(&piece, "fault", &kinds);
+        }
+        kind
+    }
+
+    fn target(&mut self, entry: &Entry<'t>) -> Option<Target> {
+        let expected = "a role such as \"holder\", or a node such as \"redis\"";
+        let piece = self.reader.string(entry, expected)?;
+        match self.scene.target(piece.text) {
+            Ok(target) => {
+                let key = if entry.key == keys::TARGET.name { "target" } else { "to" };
+                self.places.push((key, entry.at.clone()));
+                Some(target)
+            }
+            Err(nobody) => {
+                let problem = Problem { label: nobody.label, ..Problem::new(piece.at, nobody.message) };
+                self.reader.report(problem.maybe_help(nobody.help));
+                None
+            }
+        }
+    }
+
+    fn lasts(&mut self, kind: &FaultKind) -> Option<Option<Number>> {
+        match kind.end {
+            End::IfWanted(_) => match self.section.take(&LASTS) {
+                Some(entry) => self.number_of(&entry, &LASTS).map(Some),
+                None => Some(None),
+            },
+            End::Always(_) => self.number(&keys::LASTS_NEEDED).map(Some),
+            End::ByItself(meaning) => {
+                let Some(entry) = self.section.take(&LASTS) else { return Some(None) };
+                let message = format!("a fault `{}` takes no `{}`", kind.name, LASTS.name);
+                self.reader.report(Problem::new(entry.key_at, message).label(format!("it ends {meaning}")));
+                None
+            }
+        }
+    }
+
+    /// A number, or what it is if it is not there.
+    fn number(&mut self, key: &Key) -> Option<Number> {
+        let Some(default) = key.default_text() else {
+            let entry = self.section.require(self.reader, key)?;
+            return self.number_of(&entry, key);
+        };
+        match self.section.take(key) {
+            Some(entry) => self.number_of(&entry, key),
+            None => Some(Number::within(default_of(key, default))),
+        }
+    }
+
+    fn number_of(&mut self, entry: &Entry<'t>, key: &Key) -> Option<Number> {
+        let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+        self.scope.number(self.reader, entry, bound)
+    }
+
+    /// Reports keys that some other kind of fault takes: to call them unknown would send people astray.
+    fn keys_of_other_kinds(&mut self, kind: &FaultKind) {
+        let own: Vec<&str> = kind.own_keys().iter().map(|key| key.name).collect();
+        let mut foreign: Vec<Key> = Vec::new();
+        for other in kinds::all() {
+            for key in other.own_keys().into_iter().filter(|key| !own.contains(&key.name)) {
+                if let Some(entry) = self.section.take(&key) {
+                    let message = format!("a fault `{}` takes no `{}`", kind.name, key.name);
+                    let label = format!("this key is for `{}`", other.name);
+                    self.reader.report(Problem::new(entry.key_at, message).label(label));
+                }
+                foreign.push(key);
+            }
+        }
+        self.section.exclude(&foreign);
+    }
+}
+
+/// What a number is if a file does not have it.
+fn default_of(key: &Key, text: &str) -> Span {
+    let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
+    quantity::parse(bound.kind, text.trim_matches('"')).expect("a default is right")
+}

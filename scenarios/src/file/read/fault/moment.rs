@@ -1,0 +1,129 @@
+//! When a fault begins: a time, an event, or a point of the target's code.
+
+use fencepost_sim::fault::When;
+use toml::de::DeValue;
+
+use super::Form;
+use crate::definition::fault::Number;
+use crate::definition::fault::keys::{self, EVENT_KEYS, POINT_KEYS};
+use crate::definition::keys::{Value, names};
+use crate::file::diagnostic::Problem;
+use crate::file::read::section::{Entry, Piece, Section};
+use crate::syntax::quantity::Span;
+
+/// What `at` may be.
+const AT: &str =
+    "a time such as \"2s\", \"first-grant + 50ms\", or { point = \"before-write\", passing = 1 }";
+
+impl<'t> Form<'_, 't, '_> {
+    pub(super) fn when(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
+        match entry.value {
+            DeValue::String(_) => {
+                let piece = self.reader.string(entry, AT)?;
+                let begin = piece.text.trim_start();
+                if begin.starts_with(|c: char| c == '$' || c == '-' || c == '.' || c.is_ascii_digit()) {
+                    let whole = piece.part(0..piece.text.len());
+                    return Some(When::Time { ns: self.scope.number_in(self.reader, &whole, keys::TIME)? });
+                }
+                self.first_event(&piece)
+            }
+            DeValue::Table(table) => {
+                let at_keys = names(POINT_KEYS).chain(names(EVENT_KEYS));
+                let outer = std::mem::replace(
+                    &mut self.section,
+                    Section::new("`at`", at_keys, table, entry.at.clone()),
+                );
+                let when = self.point_or_event(entry);
+                let inner = std::mem::replace(&mut self.section, outer);
+                match when {
+                    Some(_) => inner.finish(self.reader),
+                    None => inner.finish_broken(self.reader),
+                }
+                when
+            }
+            DeValue::Integer(_) | DeValue::Float(_) | DeValue::Array(_) => {
+                Some(When::Time { ns: self.scope.number(self.reader, entry, keys::TIME)? })
+            }
+            _ => {
+                self.reader.wrong_type(entry, AT);
+                None
+            }
+        }
+    }
+
+    fn point_or_event(&mut self, at: &Entry<'t>) -> Option<When<Number>> {
+        match (self.section.take(&keys::POINT), self.section.take(&keys::EVENT)) {
+            (Some(point), None) => self.point(&point),
+            (None, Some(event)) => self.event(&event),
+            (point, _) => {
+                let label = match point {
+                    Some(_) => "`point` and `event` exclude each other".to_owned(),
+                    None => format!("expected {AT}"),
+                };
+                let message = "`at` needs either a point or an event";
+                self.reader.report(Problem::new(at.at.clone(), message).label(label));
+                None
+            }
+        }
+    }
+
+    /// `first-grant`, `first-grant + 50ms`
+    fn first_event(&mut self, piece: &Piece<'_>) -> Option<When<Number>> {
+        let events = self.scene.events();
+        let plus = piece.text.find('+');
+        let event = piece.part(0..plus.unwrap_or(piece.text.len()));
+        let found = events.iter().find(|(name, _)| event.text.strip_prefix("first-") == Some(name));
+        let Some((name, _)) = found else {
+            let known: Vec<String> = events.iter().map(|(name, _)| format!("first-{name}")).collect();
+            let help = if events.iter().any(|(name, _)| *name == event.text) {
+                Some(format!("did you mean `first-{}`?", event.text))
+            } else {
+                crate::syntax::nearest::did_you_mean(event.text, known.iter().map(String::as_str))
+            };
+            let help = help.map(|question| question + " ").unwrap_or_default();
+            let message = format!("`{}` is not understood", event.text);
+            self.reader.report(
+                Problem::new(event.at, message)
+                    .label(format!("expected {AT}"))
+                    .help(format!("{help}events by name: {}", known.join(", "))),
+            );
+            return None;
+        };
+        let Value::Number(bound) = keys::AFTER.value else { unreachable!("it is a number") };
+        let after_ns = match plus {
+            Some(plus) => {
+                self.scope.number_in(self.reader, &piece.part(plus + 1..piece.text.len()), bound)?
+            }
+            None => Number::within(Span::exactly(0)),
+        };
+        let occurrence = Number::within(Span::exactly(1));
+        Some(When::Event { name: (*name).to_owned(), occurrence, after_ns })
+    }
+
+    fn point(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
+        let passing = self.number(&keys::PASSING);
+        self.section.exclude(EVENT_KEYS);
+        let piece = self.reader.string(entry, "the name of a point, such as \"before-write\"")?;
+        let points = self.scene.points();
+        if !points.iter().any(|point| point.name == piece.text) {
+            let names: Vec<&str> = points.iter().map(|point| point.name).collect();
+            self.reader.unknown(&piece, "point", &names);
+            return None;
+        }
+        self.places.push(("point", piece.at.clone()));
+        Some(When::Point { name: piece.text.to_owned(), passing: passing? })
+    }
+
+    fn event(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
+        let (occurrence, after_ns) = (self.number(&keys::OCCURRENCE), self.number(&keys::AFTER));
+        self.section.exclude(POINT_KEYS);
+        let piece = self.reader.string(entry, "the name of an event, such as \"grant\"")?;
+        let events = self.scene.events();
+        if !events.iter().any(|(name, _)| *name == piece.text) {
+            let names: Vec<&str> = events.iter().map(|(name, _)| *name).collect();
+            self.reader.unknown(&piece, "event", &names);
+            return None;
+        }
+        Some(When::Event { name: piece.text.to_owned(), occurrence: occurrence?, after_ns: after_ns? })
+    }
+}

@@ -1,0 +1,67 @@
+//! What a fault does: the numbers are read as the table of kinds has them, the other keys one by one.
+
+use fencepost_sim::fault::{Target, What};
+
+use super::Form;
+use crate::definition::fault::Number;
+use crate::definition::fault::kinds::{CAUSES, FaultKind, SHAPES};
+use crate::definition::keys::Key;
+use crate::file::diagnostic::Problem;
+use crate::syntax::quantity::Span;
+
+impl Form<'_, '_, '_> {
+    pub(super) fn what(&mut self, kind: &FaultKind) -> Option<What<Number>> {
+        let keys = kind.own_keys();
+        if kind.needs_one && keys.iter().all(|key| !self.section.has(key)) {
+            let names: Vec<String> = keys.iter().map(|key| format!("`{}`", key.name)).collect();
+            let message = format!("a fault `{}` needs {}", kind.name, names.join(" or "));
+            let problem = Problem::new(self.section.at.clone(), message).label("neither of them is there");
+            self.reader.report(problem.help(format!("for example: {}", keys[0].line())));
+            return None;
+        }
+        let mut is_complete = true;
+        let mut what = kind.what.map(&mut |key| {
+            let number = self.number(key);
+            is_complete &= number.is_some();
+            number.unwrap_or_else(|| Number::within(Span::exactly(0)))
+        });
+        let words = kind.words;
+        match &mut what {
+            What::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
+            What::Partition { shape } => self.choose(&words[0], "shape of a partition", SHAPES, shape)?,
+            What::HoldMessage { to } => *to = self.other_end(&words[0])?,
+            What::Cut { to, both_ways } => {
+                if let Some(entry) = self.section.take(&words[1]) {
+                    *both_ways = self.reader.boolean(&entry)?;
+                }
+                *to = self.other_end(&words[0])?;
+            }
+            _ => {}
+        }
+        is_complete.then_some(what)
+    }
+
+    /// One of some names; it stays as it is if the file has none.
+    fn choose<T: Copy>(
+        &mut self,
+        key: &Key,
+        what: &str,
+        names: &[(&str, T, &str)],
+        chosen: &mut T,
+    ) -> Option<()> {
+        let Some(entry) = self.section.take(key) else { return Some(()) };
+        let piece = self.reader.string(&entry, &format!("the {what}, such as {}", key.example))?;
+        let Some((_, found, _)) = names.iter().find(|(name, ..)| *name == piece.text) else {
+            let names: Vec<&str> = names.iter().map(|(name, ..)| *name).collect();
+            self.reader.unknown(&piece, what, &names);
+            return None;
+        };
+        *chosen = *found;
+        Some(())
+    }
+
+    fn other_end(&mut self, key: &Key) -> Option<Target> {
+        let entry = self.section.require(self.reader, key)?;
+        self.target(&entry)
+    }
+}

@@ -1,0 +1,318 @@
+//! The keys above the tables: format, title, story, locks, workloads, fences, seeds.
+
+use std::ops::Range;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
+use fencepost_models::lock::LockInfo;
+use fencepost_models::workload::{Pace, WorkloadInfo};
+use toml::de::DeValue;
+
+use super::numbers::whole;
+use super::section::{Entry, Piece, Reader, Section, entries};
+use crate::definition::fault::Template;
+use crate::definition::fault::strike::workload_fits;
+use crate::definition::keys;
+use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
+use crate::file::diagnostic::{Problem, range_of_line};
+use crate::file::read::fault::Read as FaultRead;
+use crate::syntax::lock_names;
+
+pub(super) struct Head {
+    pub title: String,
+    pub story: String,
+    pub published: Option<String>,
+    pub also_with: Vec<String>,
+    pub locks: Vec<&'static LockInfo>,
+    pub workloads: Vec<&'static WorkloadInfo>,
+    pub fences: Option<Vec<FenceMode>>,
+    pub seeds: Seeds,
+    /// Where title and story stand.
+    pub texts: Vec<Range<usize>>,
+}
+
+/// Takes the format; `None` if it is another one.
+pub(super) fn format(reader: &mut Reader<'_>, file: &mut Section<'_>) -> Option<()> {
+    let Some(entry) = file.take(&keys::FORMAT_KEY) else {
+        reader.report(
+            Problem::new(file.at.clone(), "a scenario file needs the key `format`")
+                .label("`format` is missing")
+                .help(format!("begin the file with `format = {FORMAT}`")),
+        );
+        // Most likely it was forgotten: what else is wrong can be said all the same.
+        return Some(());
+    };
+    if let DeValue::Integer(number) = entry.value
+        && whole(number) == Some(FORMAT)
+    {
+        return Some(());
+    }
+    reader.report(
+        Problem::new(entry.at, "this format is not known")
+            .label(format!("this version reads `format = {FORMAT}` only")),
+    );
+    None
+}
+
+pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Option<Head> {
+    let title = file.require(reader, &keys::TITLE);
+    let mut texts: Vec<Range<usize>> = title.iter().map(|entry| entry.at.clone()).collect();
+    let title = title.and_then(|entry| line(reader, &entry));
+    let story = file.require(reader, &keys::STORY);
+    texts.extend(story.iter().map(|entry| entry.at.clone()));
+    let story = story.and_then(|entry| prose(reader, &entry));
+
+    let published = match file.take(&keys::PUBLISHED) {
+        Some(entry) => prose(reader, &entry).map(Some),
+        None => Some(None),
+    };
+    let also_with = match file.take(&keys::ALSO_WITH) {
+        Some(entry) => reader.pieces(&entry, "settings such as \"lease=5s\""),
+        None => Some(Vec::new()),
+    };
+
+    let lock_names = lock_names::all();
+    let workload_names: Vec<&str> = WORKLOADS.iter().map(|workload| workload.name).collect();
+    let fence_names: Vec<&str> = FENCES.iter().map(|fence| fence.name).collect();
+
+    let locks = file.require(reader, &keys::LOCKS);
+    let locks = locks.and_then(|entry| list(reader, &entry, "lock", &lock_names, catalogue::lock));
+    let workloads = match file.take(&keys::WORKLOADS) {
+        Some(entry) => list(reader, &entry, "workload", &workload_names, catalogue::workload),
+        None => Some(usual_workloads().map(|workload| Named { value: workload, piece: None }).collect()),
+    };
+    let fences = match file.take(&keys::FENCES) {
+        Some(entry) => list(reader, &entry, "fence", &fence_names, catalogue::fence).map(Some),
+        None => Some(None),
+    };
+    let seeds = match file.take(&keys::SEEDS) {
+        Some(entry) => seeds(reader, &entry),
+        None => Some(Seeds::all(SEEDS_DEFAULT)),
+    };
+
+    let (locks, workloads, fences) = (locks?, workloads?, fences?);
+    let seeds = seeds.filter(|seeds| seeds_are_used(reader, seeds, &locks));
+    each_has_a_row(reader, &locks, &workloads, fences.as_deref())?;
+    Some(Head {
+        title: title?,
+        story: story?,
+        published: published?,
+        also_with: also_with?.into_iter().map(|piece| piece.text.to_owned()).collect(),
+        locks: values(&locks),
+        workloads: values(&workloads),
+        fences: fences.map(|fences| values(&fences)),
+        seeds: seeds?,
+        texts,
+    })
+}
+
+/// Something by its name, and where the file names it.
+struct Named<'t, T> {
+    value: T,
+    piece: Option<Piece<'t>>,
+}
+
+fn values<T: Copy>(named: &[Named<'_, T>]) -> Vec<T> {
+    named.iter().map(|one| one.value).collect()
+}
+
+fn list<'t, T: PartialEq>(
+    reader: &mut Reader<'t>,
+    entry: &Entry<'t>,
+    what: &str,
+    names: &[&str],
+    find: impl Fn(&str) -> Option<T>,
+) -> Option<Vec<Named<'t, T>>> {
+    let pieces = reader.pieces(entry, &format!("a {what}, or a list of them"))?;
+    if pieces.is_empty() {
+        reader.report(
+            Problem::new(entry.at.clone(), format!("`{}` is empty", entry.key))
+                .label(format!("expected at least one {what}"))
+                .help(format!("there are: {}", names.join(", "))),
+        );
+        return None;
+    }
+    let named = pieces.len();
+    let mut found: Vec<Named<'t, T>> = Vec::new();
+    for piece in pieces {
+        match find(piece.text) {
+            Some(value) if found.iter().any(|it| it.value == value) => reader.report(
+                Problem::new(piece.at, format!("`{}` is there twice", piece.text))
+                    .label(format!("remove it: this {what} is already listed under another name")),
+            ),
+            Some(value) => found.push(Named { value, piece: Some(piece) }),
+            None if entry.key == keys::LOCKS.name => reader.unknown_lock(&piece),
+            None => reader.unknown(&piece, what, names),
+        }
+    }
+    (found.len() == named).then_some(found)
+}
+
+/// The workloads of a file that names none: those whose clients wait for the lock.
+fn usual_workloads() -> impl Iterator<Item = &'static WorkloadInfo> {
+    WORKLOADS.iter().filter(|workload| workload.pace == Pace::OneAfterTheOther)
+}
+
+/// Every lock, workload and fence that is named must be in at least one row of the table.
+fn each_has_a_row(
+    reader: &mut Reader<'_>,
+    locks: &[Named<'_, &'static LockInfo>],
+    workloads: &[Named<'_, &'static WorkloadInfo>],
+    fences: Option<&[Named<'_, FenceMode>]>,
+) -> Option<()> {
+    let Some(fences) = fences else {
+        // Without fences every workload has the mode `off`, and every lock can do without a fence.
+        return Some(());
+    };
+    let before = reader.problems.len();
+    let wanted = values(fences);
+    let in_table = |lock: &LockInfo, workload: &WorkloadInfo, fence: FenceMode| {
+        workload.can_have(fence) && applies(lock, fence) && wanted.contains(&fence)
+    };
+    let mut useless = |piece: &Option<Piece<'_>>, label: &str| {
+        if let Some(piece) = piece {
+            let message = format!("`{}` is in no row of the table", piece.text);
+            reader.report(Problem::new(piece.at.clone(), message).label(label));
+        }
+    };
+    for fence in fences {
+        let has_workload = workloads.iter().any(|it| it.value.can_have(fence.value));
+        let has_row = workloads
+            .iter()
+            .any(|workload| locks.iter().any(|lock| in_table(lock.value, workload.value, fence.value)));
+        if !has_workload {
+            useless(&fence.piece, "none of the workloads has a resource with this fence");
+        } else if !has_row {
+            useless(&fence.piece, "it compares tokens, and none of the locks has any");
+        }
+    }
+    for lock in locks {
+        let rows =
+            workloads.iter().any(|it| wanted.iter().any(|&fence| in_table(lock.value, it.value, fence)));
+        if !rows {
+            useless(&lock.piece, "none of the fences can be used with this lock");
+        }
+    }
+    for workload in workloads {
+        let rows =
+            locks.iter().any(|it| wanted.iter().any(|&fence| in_table(it.value, workload.value, fence)));
+        if !rows {
+            useless(&workload.piece, "none of the fences can be used with this workload");
+        }
+    }
+    (reader.problems.len() == before).then_some(())
+}
+
+/// `300`, or `{ default = 300, none = 100 }`.
+fn seeds<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Seeds> {
+    let DeValue::Table(table) = entry.value else { return seed_count(reader, entry).map(Seeds::all) };
+    let mut section = Section::new("`seeds`", [keys::SEEDS_OF_OTHERS.name], table, entry.at.clone());
+    let before = reader.problems.len();
+    let Some(default) = section.require(reader, &keys::SEEDS_OF_OTHERS) else {
+        // `require` leaves a misspelt key for `finish` to report.
+        if reader.problems.len() == before {
+            section.finish(reader);
+        }
+        return None;
+    };
+    let default = seed_count(reader, &default);
+    let mut per_lock: Vec<(&'static LockInfo, u64)> = Vec::new();
+    for entry in entries(table).iter().filter(|entry| entry.key != keys::SEEDS_OF_OTHERS.name) {
+        match catalogue::lock(entry.key) {
+            Some(lock) if per_lock.iter().any(|(other, _)| *other == lock) => reader.report(
+                Problem::new(entry.key_at.clone(), format!("`seeds` names `{}` twice", lock.name))
+                    .label("remove it"),
+            ),
+            Some(lock) => per_lock.extend(seed_count(reader, entry).map(|count| (lock, count))),
+            None => reader.report(
+                Problem::new(entry.key_at.clone(), format!("`seeds` has no key `{}`", entry.key))
+                    .label(lock_names::suggestion(entry.key)),
+            ),
+        }
+    }
+    let names = lock_names::all();
+    per_lock.sort_by_key(|(lock, _)| names.iter().position(|name| *name == lock.name));
+    Some(Seeds { default: default?, per_lock })
+}
+
+/// A number of seeds for a lock that is not in the table would mean nothing.
+fn seeds_are_used(reader: &mut Reader<'_>, seeds: &Seeds, locks: &[Named<'_, &'static LockInfo>]) -> bool {
+    let unused = seeds.per_lock.iter().find(|(lock, _)| locks.iter().all(|it| it.value.name != lock.name));
+    if let Some((lock, _)) = unused {
+        let at = reader.text.find("seeds").map_or(0..0, |start| start..start + "seeds".len());
+        reader.report(
+            Problem::new(at, format!("`seeds` names `{}`, which is none of the locks", lock.name))
+                .label("each lock that it names must be listed in `locks`"),
+        );
+    }
+    unused.is_none()
+}
+
+fn seed_count<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
+    let DeValue::Integer(number) = entry.value else {
+        reader.wrong_type(entry, "the number of seeds, such as 300");
+        return None;
+    };
+    let seeds = whole(number).and_then(|number| u64::try_from(number).ok());
+    let seeds = seeds.filter(|seeds| (1..=SEEDS_MAX).contains(seeds));
+    if seeds.is_none() {
+        reader.report(
+            Problem::new(entry.at.clone(), format!("`{number}` is no number of seeds"))
+                .label(format!("expected 1 to {SEEDS_MAX}")),
+        );
+    }
+    seeds
+}
+
+pub(super) fn line<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
+    let text = prose(reader, entry)?;
+    if text.contains('\n') {
+        reader.report(
+            Problem::new(entry.at.clone(), format!("`{}` has several lines", entry.key))
+                .label("expected one line; more of them go into `story`"),
+        );
+        return None;
+    }
+    Some(text)
+}
+
+/// Text that is going to be shown to people, on terminals: it may not be empty, nor steer the terminal.
+fn prose<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
+    let piece = reader.string(entry, "a string, in quotes")?;
+    let text = piece.text.trim().replace("\r\n", "\n");
+    if text.is_empty() {
+        reader.report(
+            Problem::new(entry.at.clone(), format!("`{}` is empty", entry.key)).label("expected a text"),
+        );
+        return None;
+    }
+    if let Some(control) = text.chars().find(|c| c.is_control() && *c != '\n') {
+        reader.report(
+            Problem::new(entry.at.clone(), format!("`{}` has a control character", entry.key))
+                .label(format!("{} cannot be shown", control.escape_unicode())),
+        );
+        return None;
+    }
+    Some(text)
+}
+
+/// A row in which none of the faults can strike would show a lock that lives through nothing.
+pub(super) fn each_row_has_a_fault(reader: &mut Reader<'_>, head: &Head, faults: &[FaultRead]) {
+    let templates: Vec<Template> = faults.iter().map(|fault| fault.template.clone()).collect();
+    let mut told: Vec<String> = Vec::new();
+    for row in rows(&head.locks, &head.workloads, head.fences.as_deref()) {
+        let Err((fault, why)) = workload_fits(&templates, row) else { continue };
+        if told.contains(&why) {
+            continue;
+        }
+        let at = range_of_line(reader.text, faults[fault].line);
+        let message = match faults.len() {
+            1 => "the fault can never strike in some rows of the table",
+            _ => "no fault can ever strike in some rows of the table",
+        };
+        let help =
+            format!("leave `{}` out of `workloads`, or add a fault that strikes there", row.workload.name);
+        reader.report(Problem::new(at, message).label(why.clone()).help(help));
+        told.push(why);
+    }
+}

@@ -1,0 +1,204 @@
+//! Every value that a run uses, written as in a scenario file, and where it comes from.
+
+use fencepost_models::lock::LockInfo;
+use toml::de::{DeTable, DeValue};
+
+use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
+use crate::definition::fault::{kinds, presets};
+use crate::definition::keys::{Absent, Key};
+use crate::definition::parameters::{Origin, Parameter, Parameters};
+use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
+use crate::definition::selection::{Selection, SelectionError, Wanted};
+use crate::file::diagnostic::line_of;
+
+/// A value, and where it comes from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Setting {
+    /// The line of a scenario file that gives it: `lease = "10s"`; a comment if no file can.
+    pub line: String,
+    /// `default`, `line 22` or a flag.
+    pub origin: String,
+}
+
+/// The values below one heading of a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Section {
+    /// `[parameters]`; empty above all headings.
+    pub heading: &'static str,
+    /// In the order in which they are shown.
+    pub settings: Vec<Setting>,
+}
+
+impl Scenario {
+    /// What a run with these wishes would use.
+    ///
+    /// # Errors
+    /// Those of [`Selection::of`].
+    pub fn settings(&self, wanted: &Wanted) -> Result<Vec<Section>, SelectionError> {
+        let selection = Selection::of(self, wanted)?;
+        let file = DeTable::parse(&self.source).expect("the text was read before");
+        let file = File { text: &self.source, table: file.get_ref() };
+        let parameters = self.parameters.iter().map(|it| parameter(&file, it)).collect();
+        let mut sections = vec![
+            Section { heading: "", settings: head(self, &file, wanted, &selection) },
+            Section { heading: "[parameters]", settings: parameters },
+        ];
+        sections.extend(faults(file.text, file.table, "[[faults]]"));
+        for (setup, table) in self.setups.iter().zip(tables(file.table, "setups")) {
+            if selection.rows.iter().any(|(row, _)| setup.locks.contains(&row.lock)) {
+                sections.extend(setup_sections(&File { text: file.text, table }, &setup.parameters));
+            }
+        }
+        Ok(sections)
+    }
+}
+
+fn tables<'t>(parent: &'t DeTable<'t>, key: &str) -> impl Iterator<Item = &'t DeTable<'t>> + use<'t> {
+    let array = parent.get(key).and_then(|it| it.get_ref().as_array());
+    array.into_iter().flat_map(|array| array.iter()).filter_map(|it| it.get_ref().as_table())
+}
+
+fn faults(text: &str, parent: &DeTable<'_>, heading: &'static str) -> Vec<Section> {
+    tables(parent, "faults").map(|it| Section { heading, settings: fault(text, it) }).collect()
+}
+
+/// Returns the values that one setup changes.
+fn setup_sections(setup: &File<'_>, parameters: &Parameters) -> Vec<Section> {
+    let at = setup.table.get("lock").expect("every setup names its locks").span();
+    let lock = Setting::new(format!("lock = {}", &setup.text[at.clone()]), at_line(setup.text, at.start));
+    let mut sections = vec![Section { heading: "[[setups]]", settings: vec![lock] }];
+    if let Some(written) = setup.table.get("parameters") {
+        let own = parameters.iter().filter(|it| written.get_ref().get(it.name.as_str()).is_some());
+        sections.push(Section {
+            heading: "[setups.parameters]",
+            settings: own.map(|it| parameter(setup, it)).collect(),
+        });
+    }
+    sections.extend(faults(setup.text, setup.table, "[[setups.faults]]"));
+    sections
+}
+
+impl Setting {
+    fn new(line: String, origin: impl Into<String>) -> Setting {
+        Setting { line, origin: origin.into() }
+    }
+}
+
+/// The file as it was written.
+struct File<'t> {
+    text: &'t str,
+    table: &'t DeTable<'t>,
+}
+
+impl File<'_> {
+    /// The line of a key, or else that it is not there.
+    fn origin(&self, table: Option<&DeTable<'_>>, key: &str) -> String {
+        let value = table.and_then(|table| table.get(key));
+        value.map_or_else(|| "default".to_owned(), |it| at_line(self.text, it.span().start))
+    }
+}
+
+fn at_line(text: &str, at: usize) -> String {
+    format!("line {}", line_of(text, at))
+}
+
+fn head(scenario: &Scenario, file: &File<'_>, wanted: &Wanted, selection: &Selection) -> Vec<Setting> {
+    let rows = || selection.rows.iter().map(|(row, _)| *row);
+    let setting = |key: &str, value: String, flag: Option<&str>| {
+        let origin = flag.map_or_else(|| file.origin(Some(file.table), key), str::to_owned);
+        Setting::new(format!("{key} = {value}"), origin)
+    };
+    let names = |key: &str, name: fn(Row) -> &'static str, wanted: &[String], flag| {
+        let mut names: Vec<String> = Vec::new();
+        for name in rows().map(|row| format!("\"{}\"", name(row))) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        setting(key, format!("[{}]", names.join(", ")), (!wanted.is_empty()).then_some(flag))
+    };
+    let seeds = match wanted.seed {
+        // A file runs its seeds from 0 on.
+        Some(seed) => Setting::new(format!("# seed = {seed}"), "--seed"),
+        None => setting("seeds", seeds(scenario, selection), wanted.seeds.map(|_| "--seeds")),
+    };
+    vec![
+        setting("format", FORMAT.to_string(), None),
+        names("locks", |row| row.lock.name, &wanted.locks, "--lock"),
+        names("workloads", |row| row.workload.name, &wanted.workloads, "--workload"),
+        names("fences", |row| fence_name(row.fence), &wanted.fences, "--fence"),
+        seeds,
+    ]
+}
+
+/// `300`, or `{ default = 60, redis = 300 }`.
+fn seeds(scenario: &Scenario, selection: &Selection) -> String {
+    let first = selection.rows.first().map_or(0, |(_, seeds)| *seeds);
+    if selection.rows.iter().all(|(_, seeds)| *seeds == first) {
+        return first.to_string();
+    }
+    let is_run = |lock: &LockInfo| selection.rows.iter().any(|(row, _)| row.lock == lock);
+    let listed = scenario.seeds.per_lock.iter().filter(|(lock, _)| is_run(lock));
+    let listed: String = listed.map(|(lock, seeds)| format!(", {} = {seeds}", lock.name)).collect();
+    format!("{{ default = {}{listed} }}", scenario.seeds.default)
+}
+
+fn parameter(file: &File<'_>, parameter: &Parameter) -> Setting {
+    let written = file.table.get("parameters").and_then(|it| it.get_ref().as_table());
+    let origin = match parameter.origin {
+        Origin::Override => "--set".to_owned(),
+        Origin::File | Origin::Default => file.origin(written, &parameter.name),
+    };
+    Setting::new(format!("{} = {}", parameter.name, parameter.literal()), origin)
+}
+
+fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
+    let mut settings: Vec<(usize, Setting)> = Vec::new();
+    for (key, value) in table {
+        let at = key.span().start;
+        let (value, defaults) = literal(text, value.get_ref(), value.span());
+        let defaults: String = defaults.iter().map(|key| format!(", {key}: default")).collect();
+        let line = format!("{} = {value}", key.get_ref());
+        settings.push((at, Setting::new(line, at_line(text, at) + &defaults)));
+    }
+    settings.sort_by_key(|(at, _)| *at);
+    let name = |key: &Key| table.get(key.name).and_then(|it| it.get_ref().as_str());
+    let preset = name(&PRESET).and_then(presets::named);
+    let kind = name(&WHAT).or_else(|| preset.map(|it| it.kind().name)).and_then(kinds::named);
+    let keys = kind.map(|kind| kind.keys()).unwrap_or_default();
+    let absent = keys.iter().filter(|key| !table.contains_key(key.name)).filter_map(|key| {
+        if let Some(value) = preset.and_then(|it| it.text_of(key.name)) {
+            // A file has `what` or `preset`, not both.
+            let comment = if key.name == WHAT.name { "# " } else { "" };
+            return Some(Setting::new(format!("{comment}{} = {value}", key.name), "preset"));
+        }
+        let line = match key.absent {
+            Absent::Refused => return None,
+            Absent::Default(value) => format!("{} = {value}", key.name),
+            Absent::Means(meaning) => format!("# {}: {meaning}", key.name),
+        };
+        Some(Setting::new(line, "default"))
+    });
+    settings.into_iter().map(|(_, setting)| setting).chain(absent).collect()
+}
+
+/// A value as the file has it, with the names of the keys that were added to it with their defaults.
+fn literal(text: &str, value: &DeValue<'_>, at: std::ops::Range<usize>) -> (String, Vec<&'static str>) {
+    let DeValue::Table(moment) = value else { return (text[at].to_owned(), Vec::new()) };
+    // The only table in a fault is `at`. Its keys may stand on lines of their own: `at.point = "before-write"`.
+    let keys = if moment.contains_key("point") { POINT_KEYS } else { EVENT_KEYS };
+    let mut added = Vec::new();
+    let parts = keys.iter().filter_map(|key: &Key| {
+        let value = match (moment.get(key.name), key.absent) {
+            (Some(value), _) => &text[value.span()],
+            (None, Absent::Default(value)) => {
+                added.push(key.name);
+                value
+            }
+            (None, _) => return None,
+        };
+        Some(format!("{} = {value}", key.name))
+    });
+    let parts: Vec<String> = parts.collect();
+    (format!("{{ {} }}", parts.join(", ")), added)
+}

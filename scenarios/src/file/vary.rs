@@ -1,0 +1,140 @@
+//! One parameter over several values: `lease=5s..40s/5s`, or `lease=5s,10s,30s`.
+
+use thiserror::Error;
+
+use crate::definition::parameters::Parameter;
+use crate::definition::scenario::Scenario;
+use crate::file::overrides::SetError;
+use crate::syntax::nearest::did_you_mean;
+use crate::syntax::quantity::{self, Kind};
+
+/// More values than these make no table that anybody reads.
+pub const VALUES_MAX: usize = 200;
+
+/// A parameter, and the values that it takes one after the other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Vary {
+    /// How the scenario spells it.
+    pub key: String,
+    /// The values, as one writes them.
+    pub values: Vec<String>,
+    /// Both as they were typed: `lease=5s..40s/5s`.
+    pub flag: String,
+}
+
+/// Why a parameter cannot be varied.
+#[expect(missing_docs, reason = "an error's message says what its fields are")]
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum VaryError {
+    /// There is no `=`.
+    #[error(
+        "--vary {0}: expected key=from..to/step, such as `--vary lease=5s..40s/5s`, or key=value,value,…"
+    )]
+    NoValues(String),
+    /// The scenario has no such parameter.
+    #[error("--vary {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", help.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    UnknownKey {
+        flag: String,
+        /// The part before the `=`.
+        key: String,
+        scenario: String,
+        /// A near name, as a question.
+        help: Option<String>,
+        /// The parameters that there are.
+        keys: String,
+    },
+    /// The values make no sense.
+    #[error("--vary {flag}: {message}")]
+    BadValues {
+        flag: String,
+        /// What is wrong, and what to write instead.
+        message: String,
+    },
+    /// The scenario cannot have one of the values.
+    #[error("--vary {flag}: {error}")]
+    Unfit { flag: String, error: Box<SetError> },
+}
+
+impl Vary {
+    /// Reads `key=from..to/step` or `key=value,value,…`; the last value is `to` if the steps meet it.
+    ///
+    /// # Errors
+    /// [`VaryError`].
+    pub fn parse(scenario: &Scenario, flag: &str) -> Result<Vary, VaryError> {
+        let (key, text) = flag.split_once('=').ok_or_else(|| VaryError::NoValues(flag.to_owned()))?;
+        let key = key.trim();
+        let parameter = scenario.parameters.get(key).ok_or_else(|| VaryError::UnknownKey {
+            flag: flag.to_owned(),
+            key: key.to_owned(),
+            scenario: scenario.name.clone(),
+            help: did_you_mean(key, scenario.parameters.names()),
+            keys: scenario.parameters.names().collect::<Vec<_>>().join(", "),
+        })?;
+        let values = values(parameter, text.trim());
+        let values = values.map_err(|message| VaryError::BadValues { flag: flag.to_owned(), message })?;
+        Ok(Vary { key: key.to_owned(), values, flag: flag.to_owned() })
+    }
+
+    /// The scenario with each of the values, in their order.
+    ///
+    /// # Errors
+    /// [`VaryError::Unfit`] if the scenario cannot have one of them.
+    pub fn scenarios(&self, scenario: &Scenario) -> Result<Vec<Scenario>, VaryError> {
+        let with = |value: &String| {
+            let mut scenario = scenario.clone();
+            let flag = format!("{}={value}", self.key);
+            match scenario.set(&flag) {
+                Ok(()) => Ok(scenario),
+                Err(error) => Err(VaryError::Unfit { flag, error: Box::new(error) }),
+            }
+        };
+        self.values.iter().map(with).collect()
+    }
+}
+
+fn values(parameter: &Parameter, text: &str) -> Result<Vec<String>, String> {
+    let kind = parameter.kind;
+    let read = |text: &str| {
+        let span = quantity::parse(kind, text);
+        span.map_err(|error| {
+            let help = error.help.map(|help| format!(" ({help})")).unwrap_or_default();
+            format!("`{}`: {}{help}", text.trim(), error.message)
+        })
+    };
+    let example =
+        || format!("write `{}=from..to/step`, or several values with commas between them", parameter.name);
+    let values: Vec<String> = if let Some((range, step)) = text.rsplit_once('/') {
+        let (range, step) = (read(range)?, read(step)?);
+        if range.is_single() || !step.is_single() || matches!(kind, Kind::Choice(_)) {
+            return Err(format!("a range and one step are expected: {}", example()));
+        }
+        if step.low <= 0 {
+            return Err("the step must be above 0".to_owned());
+        }
+        let count = usize::try_from((range.high - range.low) / step.low).unwrap_or(usize::MAX);
+        if count >= VALUES_MAX {
+            return Err(format!(
+                "these are {} values, and {VALUES_MAX} are the most: take a larger step",
+                count.saturating_add(1)
+            ));
+        }
+        (0..=count as i64).map(|nth| kind.written(range.low + nth * step.low)).collect()
+    } else {
+        let listed: Vec<&str> = text.split(',').map(str::trim).collect();
+        for value in &listed {
+            read(value)?;
+        }
+        let is_range = listed.len() == 1 && text.contains("..") && !matches!(kind, Kind::Choice(_));
+        if is_range {
+            return Err(format!("this is one range, drawn anew in each run: for steps, {}", example()));
+        }
+        if listed.len() > VALUES_MAX {
+            return Err(format!("these are {} values, and {VALUES_MAX} are the most", listed.len()));
+        }
+        listed.into_iter().map(str::to_owned).collect()
+    };
+    match values.as_slice() {
+        [_] => Err(format!("this is one value: {}", example())),
+        _ => Ok(values),
+    }
+}

@@ -1,0 +1,166 @@
+//! A fault of a schedule, written as a scenario file has it.
+//!
+//! A schedule may be edited by hand. Whether its faults can be is asked of those who know: the readers of
+//! scenario files, who are given the fault as a text.
+
+use std::fmt::Write;
+
+use fencepost_models::config::RunConfig;
+use fencepost_sim::fault::{Fault, What, When};
+
+use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
+use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
+use crate::definition::fault::scene::{self, Scene};
+use crate::definition::fault::{Number, drawn};
+use crate::definition::keys::{Key, Value};
+use crate::definition::parameters::Parameters;
+use crate::file::read::fault as read;
+use crate::file::read::numbers::Scope;
+use crate::file::read::section::Reader;
+use crate::syntax::quantity::{Kind, Span};
+
+/// The lines of a fault under `[[faults]]`.
+pub fn lines(fault: &Fault) -> String {
+    let mut text = format!("{} = {}\n", WHAT.name, quoted(kinds::of(&fault.what).name));
+    let mut line = |key: &Key, value: String| {
+        writeln!(text, "{} = {value}", key.name).expect("a string takes everything");
+    };
+    line(&TARGET, quoted(&scene::written(&fault.target)));
+    for (key, value) in what(&fault.what) {
+        line(&key, value);
+    }
+    line(&AT, when(&fault.when));
+    if let Some(lasts_ns) = fault.lasts_ns {
+        line(&LASTS, number(&LASTS, lasts_ns));
+    }
+    text
+}
+
+fn what(what: &What) -> Vec<(Key, String)> {
+    let kind = kinds::of(what);
+    let mut numbers = kind.numbers().into_iter();
+    let mut lines = Vec::new();
+    what.map(&mut |value| {
+        let key = numbers.next().expect("the table has a key for each number");
+        lines.push((key, number(&key, *value)));
+    });
+    let words = match what {
+        What::Pause { cause } => vec![named(CAUSES, *cause)],
+        What::Partition { shape } => vec![named(SHAPES, *shape)],
+        What::HoldMessage { to } => vec![quoted(&scene::written(to))],
+        What::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
+        _ => Vec::new(),
+    };
+    lines.extend(kind.words.iter().copied().zip(words));
+    lines
+}
+
+fn when(when: &When) -> String {
+    let part = |key: &Key, value: i64| format!("{} = {}", key.name, number(key, value));
+    match when {
+        When::Time { ns } => quoted(&Kind::Duration.written(*ns)),
+        When::Point { name, passing } => {
+            format!("{{ {} = {}, {} }}", POINT.name, quoted(name), part(&PASSING, *passing))
+        }
+        When::Event { name, occurrence, after_ns } => {
+            let (occurrence, after) = (part(&OCCURRENCE, *occurrence), part(&AFTER, *after_ns));
+            format!("{{ {} = {}, {occurrence}, {after} }}", EVENT.name, quoted(name))
+        }
+    }
+}
+
+fn number(key: &Key, value: i64) -> String {
+    match key.value {
+        Value::Number(bound) if bound.kind == Kind::Duration => quoted(&bound.kind.written(value)),
+        _ => value.to_string(),
+    }
+}
+
+fn named<T: PartialEq>(names: &[(&str, T, &str)], wanted: T) -> String {
+    let found = names.iter().find(|(_, it, _)| *it == wanted);
+    quoted(found.expect("each has a name").0)
+}
+
+fn quoted(text: &str) -> String {
+    toml::Value::String(text.to_owned()).to_string()
+}
+
+/// Whether a fault can be in a run.
+///
+/// # Errors
+/// What is wrong.
+pub(crate) fn check(fault: &Fault, config: &RunConfig) -> Result<(), String> {
+    let text = format!("[[faults]]\n{}", lines(fault));
+    let table = toml::de::DeTable::parse(&text).expect("what is written here is TOML").into_inner();
+    let mut reader = Reader::new(&text);
+    let parameters = Parameters::completed(Vec::new(), &[]);
+    let clients = Span::exactly(i64::from(config.clients));
+    let scene = Scene::of([config.lock], [config.workload], clients);
+    let faults = crate::file::read::section::entries(&table);
+    let read = read::read(&mut reader, &mut Scope::new(&parameters), &scene, faults.first());
+    if let Some(problem) = reader.problems.first() {
+        let label = problem.label.as_ref().map(|label| format!(": {label}"));
+        let help = problem.help.as_ref().map(|help| format!("\n{help}"));
+        let more: String = [label, help].into_iter().flatten().collect();
+        return Err(problem.message.clone() + &more);
+    }
+    let read = read.and_then(|faults| faults.into_iter().next()).expect("there is one, and it is right");
+    match drawn(&read.template, &mut Number::most) == *fault {
+        true => Ok(()),
+        // `{"node": "holder"}`
+        false => Err(format!("`{}` is meant in another way", scene::written(&fault.target))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_checker::history::FenceMode;
+    use fencepost_models::catalogue;
+    use fencepost_sim::fault::{Share, Target};
+
+    use super::*;
+    use crate::definition::fault::kinds::Needs;
+    use crate::syntax::quantity;
+
+    fn config() -> RunConfig {
+        let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("invoice").unwrap());
+        RunConfig::new(0, lock, workload, FenceMode::Off)
+    }
+
+    fn example(key: &Key) -> i64 {
+        let Value::Number(bound) = key.value else { panic!("{key:?}") };
+        quantity::parse(bound.kind, key.example.trim_matches('"')).unwrap().high
+    }
+
+    #[test]
+    fn a_fault_of_each_kind_is_read_as_it_is_written() {
+        let ledger = || Target::Node("ledger".to_owned());
+        for kind in kinds::all() {
+            let what = match kind.what.map(&mut example) {
+                What::HoldMessage { .. } => What::HoldMessage { to: ledger() },
+                What::Cut { .. } => What::Cut { to: ledger(), both_ways: false },
+                what => what,
+            };
+            let target = match kind.needs {
+                Needs::ANode => Target::Some { role: "client".to_owned(), share: Share::MinorityThird },
+                Needs::ADisk => ledger(),
+                Needs::AGroup => Target::Some { role: "node".to_owned(), share: Share::All },
+            };
+            let when = When::Event { name: "grant".to_owned(), occurrence: 2, after_ns: 123_456_789 };
+            let lasts_ns = kind.end.lasts().map(|_| 9_876_543_210);
+            let fault = Fault { what, target, when, lasts_ns };
+            assert_eq!(check(&fault, &config()), Ok(()), "{}", lines(&fault));
+        }
+    }
+
+    #[test]
+    fn a_node_is_no_role() {
+        let fault = Fault {
+            what: What::Kill,
+            target: Target::Node("holder".to_owned()),
+            when: When::Time { ns: 0 },
+            lasts_ns: None,
+        };
+        assert_eq!(check(&fault, &config()).unwrap_err(), "`holder` is meant in another way");
+    }
+}

@@ -1,0 +1,6 @@
+//! Machine-readable results: JSON, saved runs and commands that reproduce a run.
+
+pub mod command_line;
+pub mod json;
+pub mod saved;
+pub mod whole_file;

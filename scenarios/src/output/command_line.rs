@@ -1,0 +1,225 @@
+//! Commands that a user can paste.
+
+use std::fmt;
+
+use crate::definition::explanation::Counterexample;
+use crate::definition::parameters::{self, Origin};
+use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name, rows};
+use crate::definition::selection::Selection;
+use crate::execution::row::Example;
+use crate::execution::runner::Results;
+use crate::file::vary::Vary;
+use crate::syntax::distinct::distinct;
+use crate::syntax::shell::quoted;
+
+pub use crate::syntax::shell::STDIN;
+
+/// How the program was started, as a shell takes it: what each command begins with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Program(String);
+
+impl Program {
+    /// Started by its name or path.
+    pub fn named(name: &str) -> Program {
+        // What would break a line, or would name nothing, is no help to anybody.
+        let is_name = !name.is_empty() && !name.contains(char::is_control);
+        Program(if is_name { quoted(name) } else { "fencepost".to_owned() })
+    }
+
+    /// Started by `cargo run`, in the folder of the package.
+    pub fn cargo_run() -> Program {
+        Program("cargo run --".to_owned())
+    }
+}
+
+impl fmt::Display for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// What a command says of a scenario that came from stdin: it has to come from there again.
+pub fn note(scenario: &Scenario) -> Option<&'static str> {
+    (scenario.argument == STDIN)
+        .then_some("the scenario came from stdin: put the name of its file in place of FILE")
+}
+
+/// The command that runs a scenario as it was run.
+pub fn scenario(program: &Program, scenario: &Scenario) -> String {
+    format!(
+        "{program} scenario {}{}{}",
+        quoted(&scenario.argument),
+        overrides(scenario),
+        from_stdin(scenario)
+    )
+}
+
+/// The command that tells one run step by step, and of its findings the one that is meant.
+pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example) -> String {
+    let Example { seed, finding } = example;
+    let finding = finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
+    format!(
+        "{program} replay {} --seed {seed}{}{finding}{}",
+        quoted(&scenario.argument),
+        one_row(scenario, row),
+        from_stdin(scenario),
+    )
+}
+
+/// Returns the same command as [`replay`] for a whole run, without the flags that name a default.
+pub fn short_replay(program: &Program, scenario: &Scenario, row: Row, seed: u64) -> String {
+    let default = rows(&[row.lock], &scenario.workloads, scenario.fences.as_deref()).into_iter().next();
+    if default != Some(row) {
+        return replay(program, scenario, row, Example::of(seed));
+    }
+    let (name, lock) = (quoted(&scenario.argument), row.lock.name);
+    format!(
+        "{program} replay {name} --seed {seed} --lock {lock}{}{}",
+        overrides(scenario),
+        from_stdin(scenario)
+    )
+}
+
+/// Returns the command that runs the rows and seeds of `results` again and writes an HTML report.
+pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> String {
+    let ran: Vec<Row> = results.rows.iter().map(|it| it.row).collect();
+    let locks = distinct(ran.iter().map(|row| row.lock));
+    let workloads = distinct(ran.iter().map(|row| row.workload));
+    let mut flags = String::new();
+    if locks != scenario.locks {
+        flags.extend(locks.iter().map(|lock| format!(" --lock {}", lock.name)));
+    }
+    if workloads != scenario.workloads {
+        flags.extend(workloads.iter().map(|workload| format!(" --workload {}", workload.name)));
+    }
+    if ran != rows(&locks, &workloads, scenario.fences.as_deref()) {
+        flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_name(row.fence)))));
+    }
+    if results.first_seed > 0 {
+        flags += &format!(" --seed {}", results.first_seed);
+    } else if results.rows.iter().any(|it| it.seeds != scenario.seeds.of(it.row.lock)) {
+        flags += &format!(" --seeds {}", results.seeds());
+    }
+    let (name, overrides) = (quoted(&scenario.argument), overrides(scenario));
+    format!("{program} scenario {name}{flags}{overrides} --report report.html{}", from_stdin(scenario))
+}
+
+/// Returns the command that runs a counterexample of `scenario` on the named locks.
+pub fn counterexample(
+    program: &Program,
+    scenario: &Scenario,
+    locks: &[&str],
+    example: &Counterexample,
+) -> String {
+    let (name, input) =
+        example.scenario.as_ref().map_or((&scenario.argument, from_stdin(scenario)), |it| (it, ""));
+    let locks = locks.iter().map(|lock| format!(" --lock {lock}"));
+    let flags: String =
+        locks.chain(example.settings.iter().map(|it| format!(" --set {}", quoted(it)))).collect();
+    format!("{program} scenario {}{flags}{input}", quoted(name))
+}
+
+/// The command that shows one row over the values of a parameter.
+pub fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> String {
+    format!(
+        "{program} scenario {} --vary {}{}{}",
+        quoted(&scenario.argument),
+        quoted(&vary.flag),
+        one_row(scenario, row),
+        from_stdin(scenario),
+    )
+}
+
+fn from_stdin(scenario: &Scenario) -> &'static str {
+    if scenario.argument == STDIN { " < FILE" } else { "" }
+}
+
+/// The flags that name a row, and those that change a parameter.
+fn one_row(scenario: &Scenario, row: Row) -> String {
+    let Row { lock, fence, workload } = row;
+    let (fence, overrides) = (fence_name(fence), overrides(scenario));
+    format!(" --lock {} --fence {fence} --workload {}{overrides}", lock.name, workload.name)
+}
+
+/// Flags each of which makes a run of the scenario smaller, the most useful first.
+pub fn smaller(scenario: &Scenario, selection: &Selection) -> Vec<String> {
+    let mut flags = Vec::new();
+    if selection.rows.iter().any(|(_, seeds)| *seeds > SEEDS_DEFAULT) {
+        flags.push(format!("--seeds {SEEDS_DEFAULT}"));
+    }
+    for name in ["clients", "jobs"] {
+        let usual = parameters::known(name).map(|known| known.default);
+        let usual = usual.and_then(|default| Some((default, default.parse::<i64>().ok()?)));
+        if let (Some((default, usual)), Some(parameter)) = (usual, scenario.parameters.get(name))
+            && parameter.span.high > usual
+        {
+            flags.push(format!("--set {name}={default}"));
+        }
+    }
+    let first = selection.rows.first().map(|(row, _)| row.lock);
+    if let Some(first) = first.filter(|first| selection.rows.iter().any(|(row, _)| row.lock != *first)) {
+        flags.push(format!("--lock {}", first.name));
+    }
+    flags
+}
+
+/// ` --set key=value` for each parameter that was changed.
+fn overrides(scenario: &Scenario) -> String {
+    let changed = scenario.parameters.iter().filter(|it| it.origin == Origin::Override);
+    changed.map(|it| format!(" --set {}", quoted(&format!("{}={}", it.name, it.written)))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::file::builtin;
+
+    #[test]
+    fn what_is_larger_than_usual_can_be_made_smaller() {
+        let mut scenario = builtin::find("gc-pause").unwrap().scenario().unwrap();
+        let flags = |scenario: &Scenario| smaller(scenario, &Selection::all(scenario));
+        assert_eq!(flags(&scenario), ["--lock redis"]);
+        scenario.set("clients=1000").unwrap();
+        scenario.set("jobs=2..50").unwrap();
+        scenario.seeds.default = 99_999_999_999;
+        assert_eq!(flags(&scenario), ["--seeds 300", "--set clients=3", "--set jobs=4", "--lock redis"]);
+        let mut selection = Selection::all(&scenario).at_most(300);
+        selection.rows.truncate(1);
+        assert_eq!(smaller(&scenario, &selection), ["--set clients=3", "--set jobs=4"]);
+    }
+
+    #[test]
+    fn a_command_begins_as_the_program_was_started() {
+        let started = |name| Program::named(name).to_string();
+        assert_eq!(started("fencepost"), "fencepost");
+        assert_eq!(started("./fencepost"), "./fencepost");
+        assert_eq!(started("/opt/my tools/fencepost"), "'/opt/my tools/fencepost'");
+        assert_eq!(started(""), "fencepost");
+        assert_eq!(started("a\nb"), "fencepost");
+        let scenario = builtin::find("gc-pause").unwrap().scenario().unwrap();
+        let command = |program| replay(&program, &scenario, scenario.rows()[0], Example::of(7));
+        let rest = "replay gc-pause --seed 7 --lock redis --fence off --workload ledger";
+        assert_eq!(command(Program::cargo_run()), format!("cargo run -- {rest}"));
+        assert_eq!(command(Program::named("./fencepost")), format!("./fencepost {rest}"));
+    }
+
+    #[test]
+    fn a_scenario_from_stdin_has_to_come_from_there_again() {
+        let mut scenario = builtin::find("gc-pause").unwrap().scenario().unwrap();
+        assert_eq!(note(&scenario), None);
+        scenario.argument = STDIN.to_owned();
+        scenario.set("pause=15s").unwrap();
+        let command = replay(&Program::named("fencepost"), &scenario, scenario.rows()[0], Example::of(0));
+        assert!(command.starts_with("fencepost replay - --seed 0 "), "{command}");
+        assert!(command.ends_with(" --set pause=15s < FILE"), "{command}");
+        assert!(note(&scenario).unwrap().contains("in place of FILE"));
+    }
+
+    #[test]
+    fn words_survive_a_shell() {
+        assert_eq!(quoted("gc-pause"), "gc-pause");
+        assert_eq!(quoted("my scenarios/a.toml"), "'my scenarios/a.toml'");
+        assert_eq!(quoted("it's"), r"'it'\''s'");
+        assert_eq!(quoted(""), "''");
+    }
+}

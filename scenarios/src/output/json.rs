@@ -1,0 +1,249 @@
+//! Results as JSON, schema 1.
+//!
+//! Fields are added, never renamed or reused. No wall time and nothing of the machine is in it: the same
+//! scenario and seeds give equal bytes, whatever the thread count; `reproduce` names the program as it was started. `docs/scenario.schema.json` describes it.
+
+use std::collections::BTreeMap;
+
+use fencepost_checker::Digest;
+use fencepost_checker::analysis::Contract;
+use fencepost_checker::finding::Assumptions;
+use fencepost_checker::history::{CheckDepth, RetryPolicy};
+use fencepost_models::catalogue::RETRIES;
+use fencepost_sim::EngineKind;
+use serde::Serialize;
+
+use crate::definition::expectation::{Count, Party};
+use crate::definition::fault::Template;
+use crate::definition::fault::strike::Strikes;
+use crate::definition::fault::telling::in_words;
+use crate::definition::parameters::{Parameter, Parameters};
+use crate::definition::scenario::{Scenario, fence_name};
+use crate::execution::exit::Exit;
+use crate::execution::interval::Interval;
+use crate::execution::judge::{Expecter, Failure};
+use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
+use crate::execution::runner::Results;
+use crate::output::command_line::{self, Program};
+
+/// Name and version of the format.
+pub const SCHEMA: &str = "fencepost.scenario/1";
+
+/// The results of one scenario.
+#[derive(Debug, Serialize)]
+pub struct Document<'a> {
+    schema: &'static str,
+    version: &'static str,
+    engine: &'static str,
+    scenario: Described<'a>,
+    seeds: SeedRange,
+    interrupted: bool,
+    rows: Vec<RowDocument>,
+    expectations: Expectations,
+    exit_code: u8,
+}
+
+#[derive(Debug, Serialize)]
+struct Described<'a> {
+    name: &'a str,
+    digest: Digest,
+    parameters: &'a Parameters,
+}
+
+#[derive(Debug, Serialize)]
+struct SeedRange {
+    first: u64,
+    count: u64,
+}
+
+/// A row of a scenario.
+#[derive(Debug, Serialize)]
+pub(crate) struct RowDocument {
+    lock: &'static str,
+    fence: &'static str,
+    workload: &'static str,
+    client: Client,
+    seeds: u64,
+    violating_seeds: u64,
+    first_violating_seed: Option<u64>,
+    grants: u64,
+    operations: u64,
+    jobs_planned: u64,
+    faults: Vec<FaultDocument>,
+    #[serde(flatten)]
+    totals: BTreeMap<&'static str, u64>,
+    double_holder_ms: u64,
+    double_grant_ms: u64,
+    acquiring_ms: u64,
+    releasing_ms: u64,
+    all_workers_ms: u64,
+    max_holders: u32,
+    cut_off: u64,
+    acquire_ms: Quantiles,
+    seeds_with: BTreeMap<&'static str, u64>,
+    ci95: BTreeMap<&'static str, Interval>,
+    contract: Contract,
+    verdicts: Verdicts,
+    inconclusive: Option<String>,
+    control: bool,
+    linearizability: LinearizabilityTally,
+    /// The parameters in which the lock's setup differs from the scenario.
+    parameters: BTreeMap<String, String>,
+    blame: BTreeMap<&'static str, u64>,
+    broken_assumptions: Assumptions,
+    digest: Digest,
+    reproduce: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct FaultDocument {
+    fault: String,
+    applies: bool,
+    runs_struck: u64,
+}
+
+#[derive(Debug, Serialize)]
+struct Client {
+    check: CheckDepth,
+    renew: bool,
+    retry: RetryPolicy,
+}
+
+#[derive(Debug, Serialize)]
+struct Quantiles {
+    p50: Option<f64>,
+    p99: Option<f64>,
+}
+
+#[derive(Debug, Serialize)]
+struct Verdicts {
+    exclusion: Verdict,
+    data: Verdict,
+    liveness: Verdict,
+}
+
+#[derive(Debug, Serialize)]
+struct Expectations {
+    judged: bool,
+    failed: Vec<FailedDocument>,
+    undecided: Vec<FailedDocument>,
+}
+
+#[derive(Debug, Serialize)]
+struct FailedDocument {
+    lock: &'static str,
+    fence: &'static str,
+    workload: &'static str,
+    count: String,
+    expected: String,
+    found: String,
+    required: bool,
+}
+
+/// The document of a scenario's results; `judged` says whether the file's expectations were judged.
+pub fn document<'a>(
+    scenario: &'a Scenario,
+    results: &Results,
+    judged: bool,
+    failures: &[Failure],
+    exit: Exit,
+    program: &Program,
+) -> Document<'a> {
+    Document {
+        schema: SCHEMA,
+        version: env!("CARGO_PKG_VERSION"),
+        engine: EngineKind::default().name(),
+        scenario: Described {
+            name: &scenario.name,
+            digest: Digest::of(scenario.source_with_overrides().as_bytes()),
+            parameters: &scenario.parameters,
+        },
+        seeds: SeedRange { first: results.first_seed, count: results.seeds() },
+        interrupted: results.interrupted,
+        rows: results.rows.iter().map(|row| row_document(scenario, row, program)).collect(),
+        expectations: Expectations {
+            judged,
+            failed: failures.iter().filter(|it| it.is_broken).map(failed_document).collect(),
+            undecided: failures.iter().filter(|it| !it.is_broken).map(failed_document).collect(),
+        },
+        exit_code: exit.code(),
+    }
+}
+
+impl Document<'_> {
+    /// The text of the document, with a final line break.
+    pub fn text(&self) -> String {
+        serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
+    }
+}
+
+/// What the clients do after a write without an answer.
+fn retry(parameters: &Parameters) -> RetryPolicy {
+    let written = parameters.get("retry_writes").expect("every known parameter has a value");
+    RETRIES[written.span.low as usize].1
+}
+
+pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Program) -> RowDocument {
+    let counted = |value: &dyn Fn(Count) -> u64| {
+        Count::ALL.iter().map(|count| (count.name(), value(*count))).collect::<BTreeMap<_, _>>()
+    };
+    let milliseconds = |quantile| row.acquire_quantile_ns(quantile).map(|ns| ns as f64 / 1e6);
+    let parameters = scenario.parameters_of(row.row.lock);
+    let differs = |own: &&Parameter| scenario.parameters.get(&own.name).is_none_or(|it| it.span != own.span);
+    RowDocument {
+        lock: row.row.lock.name,
+        fence: fence_name(row.row.fence),
+        workload: row.row.workload.name,
+        client: Client { check: row.row.lock.check, renew: row.row.lock.renews, retry: retry(parameters) },
+        seeds: row.seeds,
+        violating_seeds: row.violating_seeds,
+        first_violating_seed: row.first_violating_seed,
+        grants: row.grants,
+        operations: row.operations,
+        jobs_planned: row.planned_jobs,
+        faults: scenario.faults_of(row.row.lock).iter().zip(&row.faults).map(fault_document).collect(),
+        totals: counted(&|count| row.tally(count).total),
+        double_holder_ms: row.double_holder_ns / 1_000_000,
+        double_grant_ms: row.double_grant_ns / 1_000_000,
+        acquiring_ms: row.lock_ns[0] / 1_000_000,
+        releasing_ms: row.lock_ns[1] / 1_000_000,
+        all_workers_ms: row.all_workers_ns / 1_000_000,
+        max_holders: row.max_holders,
+        cut_off: row.cut_off,
+        acquire_ms: Quantiles { p50: milliseconds(0.50), p99: milliseconds(0.99) },
+        seeds_with: counted(&|count| row.tally(count).seeds),
+        ci95: Count::ALL.iter().map(|count| (count.name(), row.interval(*count))).collect(),
+        contract: row.contract,
+        verdicts: Verdicts { exclusion: row.exclusion(), data: row.data(), liveness: row.liveness() },
+        inconclusive: row.inconclusive_reason(scenario),
+        control: scenario.is_control(row.row.lock),
+        linearizability: row.linearizability,
+        parameters: parameters
+            .iter()
+            .filter(differs)
+            .map(|it| (it.name.clone(), it.written.clone()))
+            .collect(),
+        blame: Party::ALL.iter().map(|party| (party.name(), row.blamed_seeds(*party))).collect(),
+        broken_assumptions: row.assumptions,
+        digest: row.digest(),
+        reproduce: row
+            .first_violating_seed
+            .map(|seed| command_line::replay(program, scenario, row.row, Example::of(seed))),
+    }
+}
+
+fn fault_document((fault, strikes): (&Template, &Strikes)) -> FaultDocument {
+    FaultDocument { fault: in_words(fault), applies: strikes.applies, runs_struck: strikes.runs }
+}
+
+fn failed_document(failure: &Failure) -> FailedDocument {
+    FailedDocument {
+        lock: failure.row.lock.name,
+        fence: fence_name(failure.row.fence),
+        workload: failure.row.workload.name,
+        count: failure.key.clone(),
+        expected: failure.expected.clone(),
+        found: failure.found.clone(),
+        required: failure.by == Expecter::Requirement,
+    }
+}

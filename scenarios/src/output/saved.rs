@@ -1,0 +1,346 @@
+//! Saved runs: a folder with `run.json` and `history.jsonl`.
+//!
+//! `run.json` holds all that the run depends on – the scenario's text, the row, the seed, the fault
+//! schedule – and the digest of its history. A schedule that was edited by hand runs as it stands; its
+//! `digest` must be taken out then, since the history will be another one.
+
+mod history;
+mod stored;
+
+use std::fs;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use fencepost_checker::{Digest, jsonl};
+use fencepost_models::catalogue::LOCKS;
+use fencepost_models::config::RunConfig;
+use fencepost_models::run::RunOutput;
+use fencepost_sim::fault::Fault;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, applies, fence_name};
+use crate::file::diagnostic::ScenarioError;
+use crate::file::written::check;
+use crate::output::whole_file;
+
+pub use history::{HistoryMismatch, history_of, is_history_of};
+pub use stored::{StoredHistory, StoredHistoryError};
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::in_words;
+
+/// Name and version of the format.
+pub const SCHEMA: &str = "fencepost.run/1";
+
+/// The revision of the simulator and the built-in models. Within one revision, a scenario text, row and seed always
+/// produce the same history. `tests/revision.rs` fails if a history changes while this number does not.
+pub const MODEL_REVISION: u32 = 1;
+
+/// What `run.json` holds: all that the run depends on.
+#[expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "RunFile")]
+pub struct SavedRun {
+    /// [`SCHEMA`].
+    pub schema: String,
+    /// The version of this program that made it.
+    pub version: String,
+    pub scenario: SavedScenario,
+    pub lock: String,
+    pub fence: String,
+    pub workload: String,
+    pub seed: u64,
+    /// What goes wrong in it.
+    pub faults: Vec<Fault>,
+    /// The digest of its history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<Digest>,
+}
+
+/// The layout of `run.json`: a [`SavedRun`], whose fields are fixed by the public API, and its model revision.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RunFile {
+    schema: String,
+    version: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    model_revision: Option<u32>,
+    scenario: SavedScenario,
+    lock: String,
+    fence: String,
+    workload: String,
+    seed: u64,
+    faults: Vec<Fault>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    digest: Option<Digest>,
+}
+
+impl From<RunFile> for SavedRun {
+    fn from(file: RunFile) -> Self {
+        let RunFile { schema, version, scenario, lock, fence, workload, seed, faults, digest, .. } = file;
+        SavedRun { schema, version, scenario, lock, fence, workload, seed, faults, digest }
+    }
+}
+
+impl From<SavedRun> for RunFile {
+    fn from(run: SavedRun) -> Self {
+        let SavedRun { schema, version, scenario, lock, fence, workload, seed, faults, digest } = run;
+        // The code of an outside lock can change at any time, so no revision describes it.
+        let model_revision = LOCKS.iter().any(|it| it.name == lock).then_some(MODEL_REVISION);
+        RunFile { schema, version, model_revision, scenario, lock, fence, workload, seed, faults, digest }
+    }
+}
+
+/// The scenario of a saved run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SavedScenario {
+    /// How the scenario was named when it was run.
+    pub name: String,
+    /// The text of its file, with all parameters as they were set.
+    pub text: String,
+}
+
+/// What all versions say of a run.
+#[expect(missing_docs, reason = "they are those of [`SavedRun`]")]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct Labels {
+    pub version: String,
+    pub lock: String,
+    pub fence: String,
+    pub workload: String,
+    pub seed: u64,
+}
+
+impl Labels {
+    /// Whether another version has saved it.
+    pub fn is_of_another_version(&self) -> bool {
+        self.version != env!("CARGO_PKG_VERSION")
+    }
+}
+
+/// Why a run cannot be saved.
+#[derive(Debug, Error)]
+#[error("{path}: {error}", path = path.display())]
+pub struct SaveError {
+    path: PathBuf,
+    error: io::Error,
+}
+
+/// Why a saved run cannot be replayed.
+#[expect(missing_docs, reason = "an error's message says what its fields are")]
+#[derive(Debug, Error)]
+pub enum SavedError {
+    /// It cannot be read.
+    #[error("{path}: {error}")]
+    Unreadable { path: String, error: io::Error },
+    /// It is no run file.
+    #[error(
+        "{path}:{line}:{column}: this is no run file: {message}\nexpected a `run.json` that `fencepost scenario NAME --save DIR` wrote"
+    )]
+    NotARun {
+        path: String,
+        /// The line, from 1.
+        line: usize,
+        /// The column, from 1.
+        column: usize,
+        message: String,
+    },
+    /// It is of another format.
+    #[error("{path}: the schema is {found:?}, expected {SCHEMA:?}")]
+    Schema { path: String, found: String },
+    /// Another version wrote it, in a form that this one cannot read.
+    #[error(
+        "{path}: this run was saved by version {found}, in a form that version {ours} cannot read\ninstall version {found}, or run the scenario again"
+    )]
+    Version {
+        path: String,
+        /// Which version made it.
+        found: String,
+        /// Which version this is.
+        ours: &'static str,
+    },
+    /// Its scenario cannot be understood.
+    #[error("{path}: the scenario in this run file is broken\n{error}")]
+    Scenario { path: String, error: Box<ScenarioError> },
+    /// Its seed is none.
+    #[error("{path}: seed {seed} is too large: seeds are below 2^53")]
+    Seed { path: String, seed: u64 },
+    /// One of its faults cannot be.
+    #[error("{path}: fault {number}: {message}")]
+    Fault {
+        path: String,
+        /// Which one, from 1.
+        number: usize,
+        message: String,
+    },
+    /// Its row does not exist.
+    #[error("{path}: there is no lock {lock:?} with fence {fence:?} and workload {workload:?}")]
+    Row {
+        path: String,
+        /// The lock that it names.
+        lock: String,
+        /// The fence mode that it names.
+        fence: String,
+        /// The workload that it names.
+        workload: String,
+    },
+}
+
+impl SavedRun {
+    /// What to save of a run.
+    pub fn new(scenario: &Scenario, row: Row, config: &RunConfig, digest: Digest) -> SavedRun {
+        SavedRun {
+            schema: SCHEMA.to_owned(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            scenario: SavedScenario {
+                name: scenario.name.clone(),
+                text: scenario.source_with_overrides().to_owned(),
+            },
+            lock: row.lock.name.to_owned(),
+            fence: fence_name(row.fence).to_owned(),
+            workload: row.workload.name.to_owned(),
+            seed: config.seed,
+            faults: config.faults.clone(),
+            digest: Some(digest),
+        }
+    }
+
+    /// A name for its folder.
+    pub fn folder_name(&self) -> String {
+        format!("{}-{}-{}-{}-{}", self.scenario.name, self.lock, self.fence, self.workload, self.seed)
+    }
+
+    /// Writes `run.json` and `history.jsonl` into a folder below `parent`; says which. Both files appear
+    /// under their names only when they are complete.
+    ///
+    /// # Errors
+    /// [`SaveError`] names the file.
+    pub fn write(&self, parent: &Path, output: &RunOutput) -> Result<PathBuf, SaveError> {
+        let folder = parent.join(self.folder_name());
+        fs::create_dir_all(&folder).map_err(|error| SaveError { path: folder.clone(), error })?;
+        write_whole(&folder.join("history.jsonl"), |file| {
+            jsonl::write(&output.header, &output.entries, file)
+        })?;
+        write_whole(&folder.join("run.json"), |file| {
+            serde_json::to_writer_pretty(&mut *file, &RunFile::from(self.clone()))?;
+            file.write_all(b"\n")
+        })?;
+        Ok(folder)
+    }
+
+    /// What a `run.json` of any version, or that of a folder, says of its run: enough to tell its history.
+    ///
+    /// # Errors
+    /// [`SavedError`].
+    pub fn labels(path: &Path) -> Result<Labels, SavedError> {
+        let (path, text) = text_of(path)?;
+        parsed(&path, &text)
+    }
+
+    /// Reads a `run.json`, or that of a folder.
+    ///
+    /// # Errors
+    /// [`SavedError`].
+    pub fn read(path: &Path) -> Result<SavedRun, SavedError> {
+        Self::read_with_revision(path).map(|(run, _)| run)
+    }
+
+    /// Reads a run and the [`MODEL_REVISION`] that produced it, or `None` if that was not recorded.
+    ///
+    /// # Errors
+    /// [`SavedError`].
+    pub fn read_with_revision(path: &Path) -> Result<(SavedRun, Option<u32>), SavedError> {
+        let (path, text) = text_of(path)?;
+        // Schema and version first: a file of another version may have other fields.
+        #[derive(Deserialize)]
+        struct Made {
+            schema: String,
+            version: String,
+        }
+        let made: Made = parsed(&path, &text)?;
+        if made.schema != SCHEMA {
+            return Err(SavedError::Schema { path, found: made.schema });
+        }
+        let ours = env!("CARGO_PKG_VERSION");
+        match parsed(&path, &text) {
+            Ok(file @ RunFile { model_revision, .. }) => Ok((file.into(), model_revision)),
+            Err(_) if made.version != ours => Err(SavedError::Version { path, found: made.version, ours }),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The scenario, the row and the run that it describes; `path` is where it comes from.
+    ///
+    /// # Errors
+    /// [`SavedError`] if what it names does not exist.
+    pub fn restore(&self, path: &Path) -> Result<(Scenario, Row, RunConfig), SavedError> {
+        let path = path.display().to_string();
+        // Its lines are those of the text in the file, not those of the file.
+        let label = format!("scenario text in {path}");
+        let scenario = Scenario::parse(&self.scenario.name, &label, &self.scenario.text);
+        let scenario =
+            scenario.map_err(|error| SavedError::Scenario { path: path.clone(), error: Box::new(error) })?;
+        let scenario = Scenario { argument: path.clone(), ..scenario };
+        if self.seed >= SEEDS_MAX {
+            return Err(SavedError::Seed { path, seed: self.seed });
+        }
+        let row = self.row().ok_or_else(|| SavedError::Row {
+            path: path.clone(),
+            lock: self.lock.clone(),
+            fence: self.fence.clone(),
+            workload: self.workload.clone(),
+        })?;
+        let mut config = scenario.run_config(row, self.seed);
+        for (index, fault) in self.faults.iter().enumerate() {
+            let wrong = |message| SavedError::Fault { path: path.clone(), number: index + 1, message };
+            check(fault, &config).map_err(wrong)?;
+        }
+        config.faults.clone_from(&self.faults);
+        Ok((scenario, row, config))
+    }
+
+    fn row(&self) -> Option<Row> {
+        use fencepost_models::catalogue::{fence, lock, workload};
+        let lock = lock(&self.lock)?;
+        let workload = workload(&self.workload)?;
+        let fence = fence(&self.fence)?;
+        let exists = applies(lock, fence) && workload.can_have(fence);
+        exists.then_some(Row { lock, fence, workload })
+    }
+}
+
+/// The text of a `run.json`, or of that in a folder, and its name for messages.
+fn text_of(path: &Path) -> Result<(String, Vec<u8>), SavedError> {
+    let file = if path.is_dir() { path.join("run.json") } else { path.to_owned() };
+    let path = file.display().to_string();
+    match fs::read(&file) {
+        Ok(text) => Ok((path, text)),
+        Err(error) => Err(SavedError::Unreadable { path, error }),
+    }
+}
+
+fn parsed<T: DeserializeOwned>(path: &str, text: &[u8]) -> Result<T, SavedError> {
+    serde_json::from_slice(text).map_err(|error| {
+        let is_list = text.trim_ascii_start().starts_with(b"[");
+        let told = error.to_string();
+        // The place is told already.
+        let what = told.rsplit_once(" at line ").map_or(&*told, |(what, _)| what);
+        SavedError::NotARun {
+            path: path.to_owned(),
+            line: error.line(),
+            column: error.column(),
+            message: if is_list { "this is a list" } else { what }.to_owned(),
+        }
+    })
+}
+
+fn write_whole(
+    path: &Path,
+    write: impl FnOnce(&mut BufWriter<&fs::File>) -> io::Result<()>,
+) -> Result<(), SaveError> {
+    whole_file::write(path, write).map_err(|error| SaveError { path: path.to_owned(), error })
+}

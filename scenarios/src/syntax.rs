@@ -1,0 +1,8 @@
+//! Quantities, names and quoting, as they appear in files and flags.
+
+pub mod bound;
+pub(crate) mod distinct;
+pub(crate) mod lock_names;
+pub mod nearest;
+pub mod quantity;
+pub(crate) mod shell;

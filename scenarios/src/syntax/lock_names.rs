@@ -1,0 +1,30 @@
+//! Resolves the lock names that scenario files and flags use.
+
+use fencepost_models::catalogue::{self, ALIASES, LOCKS};
+use fencepost_models::lock::LockInfo;
+
+use crate::syntax::nearest::closest;
+
+/// Returns the lock with this name or, if there is none, the locks of that family: `redis` is one lock, `redis*` is
+/// the family.
+pub(crate) fn locks_named(name: &str) -> Vec<&'static LockInfo> {
+    if let Some(lock) = catalogue::lock(name) {
+        return vec![lock];
+    }
+    let family = catalogue::canonical_name(name.strip_suffix('*').unwrap_or(name));
+    LOCKS.iter().filter(|lock| lock.family.name == family).collect()
+}
+
+/// Returns every lock name and alias.
+pub(crate) fn all() -> Vec<&'static str> {
+    LOCKS.iter().map(|lock| lock.name).chain(ALIASES.iter().map(|(alias, _)| *alias)).collect()
+}
+
+/// Suggests the three names nearest to an unknown one.
+pub(crate) fn suggestion(name: &str) -> String {
+    let names = closest(name, all());
+    format!("did you mean `{}`, `{}` or `{}`?", names[0], names[1], names[2])
+}
+
+/// Where to find the names that [`suggestion`] leaves out.
+pub(crate) const LIST_HINT: &str = "`fencepost list locks` shows all locks";

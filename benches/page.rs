@@ -1,4 +1,4 @@
-//! How soon a page is there: that of a run with some 46,000 events, in a browser. `cargo bench --bench page`
+//! Time to first paint of the HTML report of a run with about 46,000 events: `cargo bench-page`.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a bench prints, and ends if it cannot go on")]
 
@@ -30,7 +30,9 @@ const RUN: [&str; 14] = [
 fn main() {
     let Some(browser) = browser::browser() else { return };
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("large.html");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_fencepost"));
+    // Cargo does not build the binaries of a dependency. The report is the same in every profile.
+    let mut command = Command::new(env!("CARGO"));
+    command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["run", "--"]);
     command.args(RUN).args(["--quiet", "--report"]).arg(&page).stdout(Stdio::null());
     assert!(command.status().unwrap().success());
     let text = std::fs::read_to_string(&page).unwrap();

@@ -1,5 +1,6 @@
-//! How many runs a second: `cargo bench --bench runs` measures it, and writes the table and the charts of
-//! `docs/performance.md`. A run is one seed of a row; its history is made and checked.
+//! Scenario throughput. `cargo bench-runs` rewrites the tables and charts of `docs/performance.md`.
+//!
+//! A run simulates one seed of one row and checks the resulting history.
 
 #![allow(clippy::print_stdout, reason = "the figures are read by people")]
 

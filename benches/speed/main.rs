@@ -1,10 +1,11 @@
-//! How fast worlds run: `cargo speed` measures all of it, and writes the tables and charts of `docs/performance.md`.
-//! `cargo speed peers`, `features` or `growth` does a part. `cargo bench --bench speed` lacks madsim, which needs a build of
-//! its own, and only prints.
+//! Simulator throughput. `cargo speed` runs every part and rewrites the tables and charts of
+//! `docs/performance.md`; `cargo speed peers`, `features` or `growth` runs one part.
+//!
+//! The alias sets `--cfg madsim`. Without it, the peer comparison omits madsim and is only printed.
 
 #![allow(clippy::print_stdout, reason = "the figures are read by people")]
 
-#[path = "../../../benches/support/chart.rs"]
+#[path = "../support/chart.rs"]
 mod chart;
 mod features;
 mod growth;
@@ -13,7 +14,7 @@ mod heap;
 mod madsim;
 mod native;
 mod peers;
-#[path = "../../../benches/support/timing.rs"]
+#[path = "../support/timing.rs"]
 mod timing;
 mod turmoil;
 

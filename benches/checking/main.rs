@@ -1,6 +1,6 @@
-//! How fast histories are read and decided: `cargo bench -p fencepost-linear`.
+//! Parser and linearizability checker throughput: `cargo bench-checking`.
 //!
-//! `FENCEPOST_DATA` says where the logs of etcd are, which are not part of this project.
+//! The Jepsen etcd logs are not in this repository. They are read from `FENCEPOST_DATA`, if it is set.
 
 #![allow(missing_docs, reason = "criterion's macros make functions without")]
 #![allow(clippy::unwrap_used, reason = "a bench that cannot go on fails")]

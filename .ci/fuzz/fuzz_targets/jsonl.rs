@@ -1,4 +1,4 @@
-//! No text makes the reader of this format panic, and what it has read can be judged.
+//! Parsing and checking arbitrary input in this format must not panic.
 
 #![no_main]
 
@@ -12,5 +12,5 @@ use fencepost_linear::judge::{Question, judge};
 libfuzzer_sys::fuzz_target!(|text: &[u8]| {
     let budget = Budget { time: Duration::from_millis(50), memory: 64 << 20 };
     let question = Question { budget, ..Question::default() };
-    let _ = judge(|| Ok(Reader::of(Cursor::new(text), Format::Log)), &question);
+    let _ = judge(|| Ok(Reader::of(Cursor::new(text), Format::Jsonl)), &question);
 });

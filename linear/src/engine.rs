@@ -1,21 +1,26 @@
-//! Looks for an order in which the operations could have happened one after the other.
+//! The linearizability search, for any [`Model`].
 //!
-//! Sources: Wing and Gong, "Testing and Verifying Concurrent Objects" (1993); Lowe, "Testing for linearizability" (2017), whose
-//! just-in-time linearization this is; Horn and Kroening, "Faster Linearizability Checking via P-Compositionality" (2015).
+//! The algorithm is the just-in-time linearization of Lowe, "Testing for linearizability" (2017). See also
+//! Wing and Gong, "Testing and Verifying Concurrent Objects" (1993), and Horn and Kroening, "Faster
+//! Linearizability Checking via P-Compositionality" (2015).
 //!
-//! It goes through the history once, with all *configurations* that are possible by then: a state, and which of the open operations
-//! have happened. An operation is put into the order as late as possible: when its answer comes and it must have happened, or before
-//! another one that needs it. What keeps the configurations few:
+//! The search scans the history once and tracks every reachable *configuration*: a model state plus the set
+//! of pending operations that are already linearized. It linearizes an operation as late as possible: at its
+//! completion, or just before another operation that depends on it. Five techniques limit the work:
 //!
-//! - **What only reads happens as soon as it can.** It changes nothing, so nobody is worse off.
-//! - **What nobody knows the outcome of may never happen.** It is used only where it changes the state, and of two configurations that
-//!   differ only in how many of them were used up, the one with more left can do whatever the other one can (`front.rs`).
-//! - **Operations that say the same are the same.** Thirty releases of unknown outcome are a number up to thirty, not a set.
-//! - **Where there are too many all the same**, they are followed one by one (`deep.rs`).
-//! - **Parts that have nothing to do with each other** are looked at one by one, on all processors (`problem.rs`).
+//! - **Eager reads.** A read-only operation is linearized as soon as it is legal. It leaves the state
+//!   unchanged, so this rules nothing out.
+//! - **Dominance.** An *indeterminate* operation, one whose outcome is unknown, may never take effect, so it
+//!   is linearized only where it changes the state. Of two otherwise equal configurations, one that has
+//!   consumed a subset of the other's indeterminate operations dominates it (`frontier.rs`).
+//! - **Symmetry.** Equal indeterminate operations are interchangeable. Thirty such releases need a count up
+//!   to thirty rather than every subset.
+//! - **Depth-first fallback**, if the frontier still grows too large (`dfs.rs`).
+//! - **Partitioning.** Independent partitions are checked separately and in parallel (`problem.rs`).
 
-mod deep;
-mod front;
+mod dfs;
+mod erased;
+mod frontier;
 mod problem;
 mod search;
 mod table;
@@ -27,15 +32,20 @@ use rayon::prelude::*;
 
 use crate::model::Model;
 use crate::operation::Operation;
+use erased::{Adapter, ErasedModel};
 pub use problem::NotUnderstood;
-use problem::Problem;
+use search::Paths;
 
-/// How much may be spent on an answer.
+/// Histories of up to this many operations usually take less time to check than to hand to the thread pool.
+const SHORT_HISTORY: usize = 128;
+
+/// Resource limits for a check. The search enforces them in its depth-first fallback; until then, the size of
+/// the frontier is capped.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    /// How long it may take.
+    /// Wall-clock time limit.
     pub time: Duration,
-    /// How many bytes the configurations of a part may take.
+    /// Approximate memory limit per partition, in bytes.
     pub memory: usize,
 }
 
@@ -45,95 +55,132 @@ impl Default for Budget {
     }
 }
 
-/// When a search has to end.
+/// Stop conditions shared by the searches of all partitions.
 #[derive(Debug)]
 struct Limits {
-    until: Instant,
+    deadline: Instant,
     memory: usize,
-    /// The first answer in the text, as far as is known, that cannot be: nobody asks what comes after it.
-    end: AtomicU64,
+    /// Event index of the earliest violation found so far. No partition needs to search past it.
+    first_violation: AtomicU64,
 }
 
 impl Limits {
-    fn of(budget: Budget) -> Self {
-        Limits { until: Instant::now() + budget.time, memory: budget.memory, end: AtomicU64::new(u64::MAX) }
+    fn new(budget: Budget) -> Self {
+        Limits {
+            deadline: Instant::now() + budget.time,
+            memory: budget.memory,
+            first_violation: AtomicU64::new(u64::MAX),
+        }
     }
 }
 
-/// Whether a history could have happened one after the other.
+/// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It could.
+    /// The history is linearizable.
     Linearizable,
-    /// It could not.
+    /// The history is not linearizable.
     Illegal(Stuck),
-    /// Nobody knows: the budget was used up.
+    /// The search exhausted its [`Budget`] before reaching a verdict.
     Unknown(Reached),
 }
 
-/// How far an order goes, and not further.
+/// The point past which no linearization can be extended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stuck {
-    /// The place of the operation that must have happened, and cannot have.
+    /// Index of the completed operation that cannot be linearized.
     pub operation: usize,
-    /// The states in which the object can be by then, in words.
+    /// Descriptions of up to ten states that the object can be in at that point.
     pub states: Vec<String>,
-    /// An order of what comes before, by their places; only if it was asked for.
+    /// A partial linearization up to that point, as operation indices. Only [`explain`] fills it in.
     pub order: Vec<usize>,
 }
 
-/// Where the search was when it had to stop.
+/// The progress of a search that exhausted its budget.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reached {
-    /// The place of the operation that it was at.
+    /// Index of the operation that the search was trying to linearize.
     pub operation: usize,
-    /// How many configurations were possible by then.
+    /// Number of configurations stored at that point.
     pub configurations: usize,
-    /// What was used up.
+    /// The limit that was exceeded.
     pub why: Spent,
 }
 
-/// What was used up.
+/// An exhausted limit of a [`Budget`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Spent {
-    /// The time.
+    /// The time limit.
     Time,
-    /// The memory.
+    /// The memory limit.
     Memory,
 }
 
-/// Decides whether operations could have happened one after the other.
+/// Checks whether `operations` are linearizable with respect to `model`.
 ///
 /// # Errors
-/// [`NotUnderstood`] if the model does not know one of them.
+/// Returns [`NotUnderstood`] if the model does not support an operation.
 pub fn check<M: Model>(model: &M, operations: &[Operation], budget: Budget) -> Result<Answer, NotUnderstood> {
-    let limits = Limits::of(budget);
-    let problems = Problem::split(model, operations)?;
-    let answers: Vec<Answer> = if problems.len() == 1 {
-        problems.iter().map(|problem| search::run::<M, false>(model, problem, &limits)).collect()
-    } else {
-        problems.par_iter().map(|problem| search::run::<M, false>(model, problem, &limits)).collect()
+    check_erased(&mut Adapter::new(model, operations.len()), operations, budget)
+}
+
+fn check_erased(
+    model: &mut dyn ErasedModel,
+    operations: &[Operation],
+    budget: Budget,
+) -> Result<Answer, NotUnderstood> {
+    let limits = Limits::new(budget);
+    let partitions = problem::partition(model, operations)?;
+    let run = |partition: &[usize], limits: &Limits| {
+        search::run(model, operations, partition, limits, Paths::disabled())
     };
-    // The first one in the text, whatever was found first.
+    if let [partition] = &partitions[..] {
+        return Ok(run(partition, &limits));
+    }
+    if operations.len() <= SHORT_HISTORY {
+        // A hard partition must not starve the others, so this attempt gives up at its first deadline check.
+        let limits = Limits::new(Budget { time: Duration::ZERO, ..budget });
+        let answers: Vec<Answer> = partitions.iter().map(|partition| run(partition, &limits)).collect();
+        if !answers.iter().any(|answer| matches!(answer, Answer::Unknown(_))) {
+            return Ok(combine(answers, operations));
+        }
+    }
+    Ok(combine(partitions.par_iter().map(|partition| run(partition, &limits)).collect(), operations))
+}
+
+/// Combines the results of all partitions. The earliest violation in the history wins, whichever was found first.
+fn combine(answers: Vec<Answer>, operations: &[Operation]) -> Answer {
     let rank = |answer: &Answer| match answer {
         Answer::Illegal(stuck) => (0, operations[stuck.operation].outcome.as_ref().map(|outcome| outcome.at)),
         Answer::Unknown(_) => (1, None),
         Answer::Linearizable => (2, None),
     };
-    Ok(answers.into_iter().min_by_key(rank).unwrap_or(Answer::Linearizable))
+    answers.into_iter().min_by_key(rank).unwrap_or(Answer::Linearizable)
 }
 
-/// The same for a history that is known to be illegal, and short: with the order that goes furthest.
+/// Checks a history like [`check`], and records the longest partial linearization in [`Stuck::order`].
+///
+/// Intended for short histories that are known not to be linearizable.
 ///
 /// # Errors
-/// As for [`check`].
+/// Returns [`NotUnderstood`] if the model does not support an operation.
 pub fn explain<M: Model>(
     model: &M,
     operations: &[Operation],
     budget: Budget,
 ) -> Result<Answer, NotUnderstood> {
-    let limits = Limits::of(budget);
-    let problems = Problem::split(model, operations)?;
-    let mut answers = problems.iter().map(|problem| search::run::<M, true>(model, problem, &limits));
+    explain_erased(&mut Adapter::new(model, operations.len()), operations, budget)
+}
+
+fn explain_erased(
+    model: &mut dyn ErasedModel,
+    operations: &[Operation],
+    budget: Budget,
+) -> Result<Answer, NotUnderstood> {
+    let limits = Limits::new(budget);
+    let partitions = problem::partition(model, operations)?;
+    let mut answers = partitions
+        .iter()
+        .map(|partition| search::run(model, operations, partition, &limits, Paths::enabled()));
     Ok(answers.find(|answer| *answer != Answer::Linearizable).unwrap_or(Answer::Linearizable))
 }

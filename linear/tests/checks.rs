@@ -5,6 +5,7 @@
 mod known;
 mod leases;
 mod oracle;
+mod partitions;
 mod random;
 mod reported;
 mod small;

@@ -1,98 +1,100 @@
-//! A history made ready for the search: small numbers for everything.
+//! Partitions a history and encodes each partition as integers for the search.
 
 use rustc_hash::FxHashMap;
 use thiserror::Error;
 
+use super::erased::{ErasedModel, StateMachine};
 use crate::event::Value;
-use crate::model::Model;
 use crate::operation::Operation;
 
-/// A model does not know an operation.
+/// An operation that the model does not support.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {why}")]
 pub struct NotUnderstood {
-    /// Its line.
+    /// Line of the invocation.
     pub line: u64,
-    /// What was expected.
+    /// A description of the input that the model expected.
     pub why: String,
 }
 
-/// The operations on one part of an object.
+/// One partition of a history, encoded for the search.
 #[derive(Debug)]
-pub(super) struct Problem<A> {
-    /// All different actions.
-    pub(super) actions: Vec<A>,
-    /// Whether each of them only reads.
-    pub(super) reads: Vec<bool>,
+pub(super) struct Problem {
+    /// Whether each action is read-only, by action ID.
+    pub(super) read_only: Vec<bool>,
     pub(super) steps: Vec<Step>,
-    /// How many operations of known outcome are open at once: each has a place of its own while it is.
+    /// Maximum number of concurrent operations with a known outcome. Each occupies one slot, a bit of the
+    /// configuration, while it is pending.
     pub(super) slots: usize,
-    /// For each action, where the places of its operations of unknown outcome begin.
-    pub(super) loose: Vec<usize>,
-    /// How many places there are in all.
+    /// The first bit reserved for each action's indeterminate operations, by action ID.
+    pub(super) indeterminate_offsets: Vec<usize>,
+    /// Total number of bits in a configuration.
     pub(super) bits: usize,
 }
 
-/// What happens in it.
+/// An event of a partition.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
-    /// An operation of known outcome begins.
-    Begin { operation: usize, action: u32, slot: usize },
-    /// It must have happened by now.
-    End { at: u64, operation: usize, action: u32, slot: usize },
-    /// One of unknown outcome begins.
-    Loose { operation: usize, action: u32 },
+    /// The invocation of an operation with a known outcome.
+    Invoke(Pending),
+    /// A completion at event index `at`. The operation must be linearized by this point.
+    Complete { at: u64, pending: Pending },
+    /// The invocation of an indeterminate operation.
+    Indeterminate { operation: usize, action: u32 },
 }
 
-impl<A: Clone + Eq + std::hash::Hash> Problem<A> {
-    /// One for each part, in the order in which they are first named.
-    pub(super) fn split<M: Model<Action = A>>(
-        model: &M,
-        operations: &[Operation],
-    ) -> Result<Vec<Self>, NotUnderstood> {
-        let (mut places, mut parts) = (FxHashMap::<Value, usize>::default(), Vec::<Vec<(usize, A)>>::new());
-        for (place, operation) in operations.iter().enumerate() {
-            let action = model.action(operation);
-            let action = action.map_err(|why| NotUnderstood { line: operation.invoked.line, why })?;
-            if let Some(action) = action.filter(|it| operation.outcome.is_some() || !model.only_reads(it)) {
-                let part = *places.entry(model.part(operation)).or_insert_with(|| {
-                    parts.push(Vec::new());
-                    parts.len() - 1
-                });
-                parts[part].push((place, action));
-            }
-        }
-        Ok(parts.into_iter().map(|part| Problem::of(model, operations, part)).collect())
-    }
+/// An in-flight operation with a known outcome.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pending {
+    /// Index in the history.
+    pub(super) operation: usize,
+    pub(super) action: u32,
+    pub(super) slot: usize,
+}
 
-    fn of<M: Model<Action = A>>(model: &M, operations: &[Operation], part: Vec<(usize, A)>) -> Self {
-        let (mut numbers, mut actions, mut events) = (FxHashMap::<A, u32>::default(), Vec::new(), Vec::new());
-        let last = part
-            .iter()
-            .filter_map(|(place, _)| operations[*place].outcome.as_ref())
-            .map(|it| it.at.index)
-            .max();
-        for (operation, action) in part {
-            let number = *numbers.entry(action).or_insert_with_key(|action| {
-                actions.push(action.clone());
-                actions.len() as u32 - 1
-            });
+/// Feeds the operations to `model` and groups their indices by partition key, in order of first appearance.
+pub(super) fn partition(
+    model: &mut dyn ErasedModel,
+    operations: &[Operation],
+) -> Result<Vec<Vec<usize>>, NotUnderstood> {
+    let mut ids = FxHashMap::<Value, usize>::default();
+    let mut partitions = Vec::new();
+    for (index, operation) in operations.iter().enumerate() {
+        let key = model.push(operation).map_err(|why| NotUnderstood { line: operation.invoked.line, why })?;
+        let Some(key) = key else { continue };
+        let id = *ids.entry(key).or_insert_with(|| {
+            partitions.push(Vec::new());
+            partitions.len() - 1
+        });
+        partitions[id].push(index);
+    }
+    Ok(partitions)
+}
+
+impl Problem {
+    /// Encodes a partition, interning its actions in `machine`.
+    pub(super) fn new(machine: &mut dyn StateMachine, operations: &[Operation], partition: &[usize]) -> Self {
+        let outcomes = partition.iter().filter_map(|index| operations[*index].outcome.as_ref());
+        let last_completion = outcomes.map(|outcome| outcome.at.index).max();
+        let mut events = Vec::with_capacity(2 * partition.len());
+        for &operation in partition {
+            let action = machine.intern_action(operation);
             let Operation { invoked, outcome, .. } = &operations[operation];
-            // Nobody asks for what comes after the last answer.
-            if last.is_some_and(|last| invoked.index < last) {
-                let ends = outcome.as_ref().map(|outcome| outcome.at.index);
-                events.push((invoked.index, operation, number, ends.is_some(), true));
-                events.extend(ends.map(|ends| (ends, operation, number, true, false)));
+            // An operation invoked after the last completion cannot affect the verdict.
+            if last_completion.is_some_and(|last| invoked.index < last) {
+                let completed = outcome.as_ref().map(|outcome| outcome.at.index);
+                events.push((invoked.index, operation, action, completed.is_some(), true));
+                events.extend(completed.map(|completed| (completed, operation, action, true, false)));
             }
         }
         events.sort_unstable();
         let (mut free, mut slots, mut slot_of) = (Vec::new(), 0, FxHashMap::default());
-        let mut counts = vec![0; actions.len()];
-        let steps =
-            events.into_iter().map(|(at, operation, action, is_known, begins)| match (is_known, begins) {
+        let mut counts = vec![0; machine.action_count()];
+        let steps = events.into_iter().map(|(at, operation, action, is_known, is_invocation)| {
+            match (is_known, is_invocation) {
                 (false, _) => {
                     counts[action as usize] += 1;
-                    Step::Loose { operation, action }
+                    Step::Indeterminate { operation, action }
                 }
                 (true, true) => {
                     let slot = free.pop().unwrap_or_else(|| {
@@ -100,22 +102,24 @@ impl<A: Clone + Eq + std::hash::Hash> Problem<A> {
                         slots - 1
                     });
                     slot_of.insert(operation, slot);
-                    Step::Begin { operation, action, slot }
+                    Step::Invoke(Pending { operation, action, slot })
                 }
                 (true, false) => {
-                    let slot = slot_of.remove(&operation).expect("it has begun");
+                    let slot = slot_of.remove(&operation).expect("an invocation precedes its completion");
                     free.push(slot);
-                    Step::End { at, operation, action, slot }
+                    Step::Complete { at, pending: Pending { operation, action, slot } }
                 }
-            });
+            }
+        });
         let steps = steps.collect();
         let mut bits = slots;
-        let loose = counts.iter().map(|count| {
+        let indeterminate_offsets = counts.iter().map(|count| {
             bits += count;
             bits - count
         });
-        let loose = loose.collect();
-        let reads = actions.iter().map(|action| model.only_reads(action)).collect();
-        Problem { actions, reads, steps, slots, loose, bits }
+        let indeterminate_offsets = indeterminate_offsets.collect();
+        let read_only =
+            (0..machine.action_count() as u32).map(|action| machine.is_read_only(action)).collect();
+        Problem { read_only, steps, slots, indeterminate_offsets, bits }
     }
 }

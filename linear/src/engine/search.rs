@@ -1,170 +1,177 @@
-//! The search itself.
+//! The breadth-first search, which advances a frontier of configurations from one completion to the next.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use super::front::{Configuration, Front};
-use super::problem::{Problem, Step};
+use super::erased::ErasedModel;
+use super::frontier::{Configuration, Frontier};
+use super::problem::{Pending, Problem, Step};
 use super::table::Table;
 use super::{Answer, Limits, Reached, Spent, Stuck};
-use crate::model::Model;
+use crate::operation::Operation;
 
-/// With more configurations than this at once, it follows them one by one: if there is an order, few of them are needed to find it.
-const WIDE: usize = 1_000;
+/// Above this many configurations the search turns depth-first, which visits few of them if a linearization
+/// exists.
+const MAX_FRONTIER: usize = 1_000;
 
-/// After so many configurations it looks at the clock.
-const PATIENCE: u32 = 4_096;
+/// Number of configurations that the depth-first search visits between two budget checks.
+const DEADLINE_CHECK_INTERVAL: u32 = 4_096;
 
-/// An open operation of known outcome: its place, its action, and its number.
-pub(super) type Open = (usize, u32, usize);
+/// The path of a configuration in which nothing is linearized yet.
+const EMPTY_PATH: u32 = u32::MAX;
 
-/// What an order begins with.
-const START: u32 = u32::MAX;
-
-/// Solves a problem. `T`: whether it keeps the order.
-pub(super) fn run<M: Model, const T: bool>(
-    model: &M,
-    problem: &Problem<M::Action>,
+/// Checks one partition, given as indices into `operations`.
+pub(super) fn run(
+    model: &dyn ErasedModel,
+    operations: &[Operation],
+    partition: &[usize],
     limits: &Limits,
+    paths: Paths,
 ) -> Answer {
+    let mut machine = model.state_machine();
+    let problem = Problem::new(&mut *machine, operations, partition);
+    let table = Table::new(&mut *machine);
+    // Every step copies and compares configurations, so use the narrowest bitset that fits.
     match problem.bits.div_ceil(64) {
-        0 | 1 => Search::<M, 1, T>::new(model, problem, limits).run(),
-        2 => Search::<M, 2, T>::new(model, problem, limits).run(),
-        3 | 4 => Search::<M, 4, T>::new(model, problem, limits).run(),
-        5..=16 => Search::<M, 16, T>::new(model, problem, limits).run(),
-        17..=128 => Search::<M, 128, T>::new(model, problem, limits).run(),
+        0 | 1 => Search::<1>::new(&problem, table, limits, paths).run(),
+        2 => Search::<2>::new(&problem, table, limits, paths).run(),
+        3 | 4 => Search::<4>::new(&problem, table, limits, paths).run(),
+        5..=16 => Search::<16>::new(&problem, table, limits, paths).run(),
+        17..=128 => Search::<128>::new(&problem, table, limits, paths).run(),
         _ => Answer::Unknown(Reached { operation: 0, configurations: 0, why: Spent::Memory }),
     }
 }
 
-pub(super) struct Search<'p, M: Model, const W: usize, const T: bool> {
-    pub(super) problem: &'p Problem<M::Action>,
-    pub(super) table: Table<'p, M>,
+/// The search of one partition. `W` is the width of a configuration's bitset, in 64-bit words.
+pub(super) struct Search<'p, const W: usize> {
+    pub(super) problem: &'p Problem,
+    pub(super) table: Table<'p>,
     pub(super) limits: &'p Limits,
-    /// What is possible now.
-    pub(super) now: Front<W>,
-    /// What is possible once the present operation has happened.
-    pub(super) then: Front<W>,
-    /// What lies between.
-    seen: Front<W>,
+    /// Configurations reachable before the completion being processed.
+    pub(super) current: Frontier<W>,
+    /// Configurations reachable after that completion.
+    pub(super) next: Frontier<W>,
+    /// Intermediate configurations visited between `current` and `next`.
+    seen: Frontier<W>,
     queue: VecDeque<Configuration<W>>,
-    /// The open operations of known outcome: place, action, and its number.
-    pub(super) reads: Vec<Open>,
-    pub(super) changes: Vec<Open>,
-    /// The actions of which some outcome is unknown, with the numbers of those operations.
-    pub(super) loose: Vec<(u32, Vec<usize>)>,
-    /// Orders, as entries that name the one before them.
-    paths: Vec<(usize, u32)>,
-    looked: u32,
+    /// Pending read-only operations.
+    pub(super) reads: Vec<Pending>,
+    /// Pending operations that may change the state.
+    pub(super) writes: Vec<Pending>,
+    /// Indices of the indeterminate operations invoked so far, grouped by action ID.
+    pub(super) indeterminate: Vec<(u32, Vec<usize>)>,
+    paths: Paths,
+    visited: u32,
 }
 
-impl<'p, M: Model, const W: usize, const T: bool> Search<'p, M, W, T> {
-    fn new(model: &'p M, problem: &'p Problem<M::Action>, limits: &'p Limits) -> Self {
-        let front = || Front::new(problem.slots);
-        let mut now = front();
-        now.insert(Configuration { state: 0, done: [0; W], path: START });
+impl<'p, const W: usize> Search<'p, W> {
+    fn new(problem: &'p Problem, table: Table<'p>, limits: &'p Limits, paths: Paths) -> Self {
+        let frontier = || Frontier::new(problem.slots);
+        let mut current = frontier();
+        current.insert(Configuration { state: 0, linearized: [0; W], path: EMPTY_PATH });
         Search {
             problem,
-            table: Table::new(model, &problem.actions),
+            table,
             limits,
-            now,
-            then: front(),
-            seen: front(),
+            current,
+            next: frontier(),
+            seen: frontier(),
             queue: VecDeque::new(),
             reads: Vec::new(),
-            changes: Vec::new(),
-            loose: Vec::new(),
-            paths: Vec::new(),
-            looked: 0,
+            writes: Vec::new(),
+            indeterminate: Vec::new(),
+            paths,
+            visited: 0,
         }
     }
 
     fn run(mut self) -> Answer {
-        for (place, step) in self.problem.steps.iter().enumerate() {
+        for (index, step) in self.problem.steps.iter().enumerate() {
             match *step {
-                Step::Begin { operation, action, slot } if self.problem.reads[action as usize] => {
-                    self.reads.push((slot, action, operation));
+                Step::Invoke(pending) if self.problem.read_only[pending.action as usize] => {
+                    self.reads.push(pending);
                     let (table, paths) = (&mut self.table, &mut self.paths);
-                    self.now.change(|it| happens::<M, W, T>(table, paths, it, (slot, action, operation)));
+                    self.current.update(|it| try_read(table, paths, it, pending));
                 }
-                Step::Begin { operation, action, slot } => self.changes.push((slot, action, operation)),
-                Step::Loose { operation, action } => self.is_loose(operation, action),
-                Step::End { at, operation, action, slot } => {
-                    if at > self.limits.end.load(Ordering::Relaxed) {
+                Step::Invoke(pending) => self.writes.push(pending),
+                Step::Indeterminate { operation, action } => self.add_indeterminate(operation, action),
+                Step::Complete { at, pending } => {
+                    if at > self.limits.first_violation.load(Ordering::Relaxed) {
                         return Answer::Linearizable;
                     }
-                    if self.must_have_happened((slot, action, operation)).is_none() {
-                        return self.go_deep(place);
+                    if self.advance(pending).is_none() {
+                        return self.run_dfs(index);
                     }
-                    if self.then.len() == 0 {
-                        self.limits.end.fetch_min(at, Ordering::Relaxed);
-                        return Answer::Illegal(self.stuck(operation));
+                    if self.next.len() == 0 {
+                        self.limits.first_violation.fetch_min(at, Ordering::Relaxed);
+                        return Answer::Illegal(self.stuck(pending.operation));
                     }
-                    std::mem::swap(&mut self.now, &mut self.then);
-                    self.is_closed(slot);
+                    std::mem::swap(&mut self.current, &mut self.next);
+                    self.close_slot(pending.slot);
                 }
             }
         }
         Answer::Linearizable
     }
 
-    pub(super) fn is_loose(&mut self, operation: usize, action: u32) {
-        match self.loose.iter_mut().find(|it| it.0 == action) {
+    pub(super) fn add_indeterminate(&mut self, operation: usize, action: u32) {
+        match self.indeterminate.iter_mut().find(|it| it.0 == action) {
             Some((_, operations)) => operations.push(operation),
-            None => self.loose.push((action, vec![operation])),
+            None => self.indeterminate.push((action, vec![operation])),
         }
     }
 
-    /// An open read happens now, if it can.
-    pub(super) fn may_happen(&mut self, configuration: &mut Configuration<W>, read: Open) {
-        happens::<M, W, T>(&mut self.table, &mut self.paths, configuration, read);
+    /// Linearizes a pending read if it is legal in the configuration's state.
+    pub(super) fn try_read(&mut self, configuration: &mut Configuration<W>, read: Pending) {
+        try_read(&mut self.table, &mut self.paths, configuration, read);
     }
 
-    pub(super) fn is_closed(&mut self, slot: usize) {
-        self.reads.retain(|it| it.0 != slot);
-        self.changes.retain(|it| it.0 != slot);
+    pub(super) fn close_slot(&mut self, slot: usize) {
+        self.reads.retain(|it| it.slot != slot);
+        self.writes.retain(|it| it.slot != slot);
     }
 
-    /// An operation is answered: finds whatever is possible after it, unless that is too much.
-    fn must_have_happened(&mut self, ended: Open) -> Option<()> {
-        let (slot, action, operation) = ended;
-        self.then.clear();
+    /// Fills `next` with the configurations in which `completed` is linearized. Returns `None` if that takes
+    /// more than `MAX_FRONTIER` configurations.
+    fn advance(&mut self, completed: Pending) -> Option<()> {
+        let Pending { slot, action, operation } = completed;
+        self.next.clear();
         self.seen.clear();
-        for configuration in self.now.iter() {
+        for configuration in self.current.iter() {
             if configuration.has(slot) {
-                self.then.insert(configuration.without(slot));
+                self.next.insert(configuration.without(slot));
             } else if self.seen.insert(*configuration) {
                 self.queue.push_back(*configuration);
             }
         }
         while let Some(before) = self.queue.pop_front() {
             if let Some(state) = self.table.step(before.state, action).filter(|_| !before.has(slot)) {
-                let after = self.reach(before, state, operation);
-                self.then.insert(after.without(slot));
+                let after = self.linearize(before, state, operation);
+                self.next.insert(after.without(slot));
             }
-            for place in 0..self.changes.len() {
-                let (other, action, operation) = self.changes[place];
+            for index in 0..self.writes.len() {
+                let Pending { slot: other, action, operation } = self.writes[index];
                 if other != slot
                     && !before.has(other)
                     && let Some(state) = self.table.step(before.state, action)
                 {
-                    let after = self.reach(before, state, operation).with(other);
-                    self.goes_on(after, slot, true);
+                    let after = self.linearize(before, state, operation).with(other);
+                    self.enqueue(after, slot, true);
                 }
             }
-            for place in 0..self.loose.len() {
-                let (action, began) = (self.loose[place].0, self.loose[place].1.len());
-                let first = self.problem.loose[action as usize];
-                let Some(left) = (0..began).find(|it| !before.has(first + it)) else { continue };
+            for index in 0..self.indeterminate.len() {
+                let (action, invoked) = (self.indeterminate[index].0, self.indeterminate[index].1.len());
+                let first = self.problem.indeterminate_offsets[action as usize];
+                let Some(unused) = (0..invoked).find(|it| !before.has(first + it)) else { continue };
                 let next = self.table.step(before.state, action).filter(|state| *state != before.state);
                 if let Some(state) = next {
-                    let operation = self.loose[place].1[left];
-                    let after = self.reach(before, state, operation).with(first + left);
-                    self.goes_on(after, slot, false);
+                    let operation = self.indeterminate[index].1[unused];
+                    let after = self.linearize(before, state, operation).with(first + unused);
+                    self.enqueue(after, slot, false);
                 }
             }
-            if self.seen.len() + self.then.len() > WIDE {
+            if self.seen.len() + self.next.len() > MAX_FRONTIER {
                 self.queue.clear();
                 return None;
             }
@@ -172,10 +179,11 @@ impl<'p, M: Model, const W: usize, const T: bool> Search<'p, M, W, T> {
         Some(())
     }
 
-    /// Another configuration before the one that is looked for. Those that used up nothing come first.
-    fn goes_on(&mut self, after: Configuration<W>, slot: usize, is_free: bool) {
+    /// Moves a configuration to `next` if `slot` is linearized in it, and otherwise queues it. `is_free`
+    /// means that the step consumed no indeterminate operation; such configurations are expanded first.
+    fn enqueue(&mut self, after: Configuration<W>, slot: usize, is_free: bool) {
         if after.has(slot) {
-            self.then.insert(after.without(slot));
+            self.next.insert(after.without(slot));
         } else if self.seen.insert(after) {
             if is_free {
                 self.queue.push_front(after);
@@ -185,72 +193,100 @@ impl<'p, M: Model, const W: usize, const T: bool> Search<'p, M, W, T> {
         }
     }
 
-    /// An operation happens, and whatever only reads and can happen after it.
-    pub(super) fn reach(
+    /// Linearizes `operation`, which leads to `state`, and then every pending read that is legal in that
+    /// state.
+    pub(super) fn linearize(
         &mut self,
         before: Configuration<W>,
         state: u32,
         operation: usize,
     ) -> Configuration<W> {
-        let mut after = Configuration { state, ..before };
-        if T {
-            self.paths.push((operation, before.path));
-            after.path = self.paths.len() as u32 - 1;
-        }
+        let path = self.paths.append(before.path, operation);
+        let mut after = Configuration { state, path, ..before };
         for read in &self.reads {
-            happens::<M, W, T>(&mut self.table, &mut self.paths, &mut after, *read);
+            try_read(&mut self.table, &mut self.paths, &mut after, *read);
         }
         after
     }
 
-    /// Whether it is time to look at the clock.
-    pub(super) fn looked_often(&mut self) -> bool {
-        self.looked += 1;
-        self.looked.is_multiple_of(PATIENCE)
+    /// Counts a visited configuration. Returns `true` if a budget check is due.
+    pub(super) fn tick(&mut self) -> bool {
+        self.visited += 1;
+        self.visited.is_multiple_of(DEADLINE_CHECK_INTERVAL)
     }
 
-    /// `kept`: what is in memory besides.
-    pub(super) fn has_budget(&self, kept: usize) -> Result<(), Spent> {
+    /// Checks the memory and time limits. `extra_bytes` is the memory held by the caller.
+    pub(super) fn check_budget(&self, extra_bytes: usize) -> Result<(), Spent> {
         let queue = self.queue.capacity() * size_of::<Configuration<W>>();
-        let fronts = [&self.now, &self.then, &self.seen].map(Front::bytes).iter().sum::<usize>();
-        if queue + fronts + self.table.bytes() + self.paths.len() * 16 + kept > self.limits.memory {
+        let frontiers = [&self.current, &self.next, &self.seen].map(Frontier::bytes).iter().sum::<usize>();
+        if queue + frontiers + self.table.bytes() + self.paths.bytes() + extra_bytes > self.limits.memory {
             return Err(Spent::Memory);
         }
-        if Instant::now() > self.limits.until { Err(Spent::Time) } else { Ok(()) }
+        if Instant::now() > self.limits.deadline { Err(Spent::Time) } else { Ok(()) }
     }
 
+    /// Describes the current frontier, from which `operation` cannot be linearized.
     pub(super) fn stuck(&self, operation: usize) -> Stuck {
-        let mut numbers: Vec<u32> = self.now.iter().map(|it| it.state).collect();
-        numbers.sort_unstable();
-        numbers.dedup();
-        let states = numbers.into_iter().take(10).map(|state| self.table.tell(state)).collect();
-        let length = |path: u32| {
-            std::iter::successors(Some(path), |path| Some(self.paths.get(*path as usize)?.1)).count()
-        };
-        let longest = self.now.iter().map(|it| it.path).max_by_key(|path| length(*path));
-        let mut order = Vec::new();
-        let mut path = longest.unwrap_or(START);
-        while let Some((operation, before)) = self.paths.get(path as usize) {
-            order.push(*operation);
-            path = *before;
-        }
-        order.reverse();
-        Stuck { operation, states, order }
+        let mut ids: Vec<u32> = self.current.iter().map(|it| it.state).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let states = ids.into_iter().take(10).map(|state| self.table.describe_state(state)).collect();
+        let orders = self.current.iter().map(|it| self.paths.order(it.path));
+        Stuck { operation, states, order: orders.max_by_key(Vec::len).unwrap_or_default() }
     }
 }
 
-/// An open read happens now, if it can.
-fn happens<M: Model, const W: usize, const T: bool>(
-    table: &mut Table<'_, M>,
-    paths: &mut Vec<(usize, u32)>,
+/// The body of [`Search::try_read`], for callers that have borrowed another field of the search.
+fn try_read<const W: usize>(
+    table: &mut Table<'_>,
+    paths: &mut Paths,
     configuration: &mut Configuration<W>,
-    (slot, action, operation): Open,
+    read: Pending,
 ) {
-    if !configuration.has(slot) && table.step(configuration.state, action).is_some() {
-        *configuration = configuration.with(slot);
-        if T {
-            paths.push((operation, configuration.path));
-            configuration.path = paths.len() as u32 - 1;
+    if !configuration.has(read.slot) && table.step(configuration.state, read.action).is_some() {
+        *configuration = configuration.with(read.slot);
+        configuration.path = paths.append(configuration.path, read.operation);
+    }
+}
+
+/// Partial linearizations, stored as a tree. A path is identified by its last node.
+pub(super) struct Paths {
+    is_enabled: bool,
+    /// Pairs of operation index and parent node.
+    nodes: Vec<(usize, u32)>,
+}
+
+impl Paths {
+    pub(super) fn enabled() -> Self {
+        Paths { is_enabled: true, nodes: Vec::new() }
+    }
+
+    /// Creates a tree that records nothing: every path stays empty.
+    pub(super) fn disabled() -> Self {
+        Paths { is_enabled: false, nodes: Vec::new() }
+    }
+
+    #[inline]
+    fn append(&mut self, path: u32, operation: usize) -> u32 {
+        if !self.is_enabled {
+            return path;
         }
+        self.nodes.push((operation, path));
+        self.nodes.len() as u32 - 1
+    }
+
+    /// Returns the operations on `path`, first to last.
+    fn order(&self, mut path: u32) -> Vec<usize> {
+        let mut order = Vec::new();
+        while let Some(&(operation, parent)) = self.nodes.get(path as usize) {
+            order.push(operation);
+            path = parent;
+        }
+        order.reverse();
+        order
+    }
+
+    fn bytes(&self) -> usize {
+        size_of_val(self.nodes.as_slice())
     }
 }

@@ -1,69 +1,58 @@
-//! The states that were reached, and where each action leads from each: looked up once, then known.
+//! A memoized transition table. A hit is an array lookup; only a miss calls the model.
 
-use rustc_hash::FxHashMap;
+use super::erased::StateMachine;
 
-use crate::model::Model;
+const NOT_CACHED: u32 = u32::MAX;
+const ILLEGAL: u32 = u32::MAX - 1;
 
-const NOT_KNOWN: u32 = u32::MAX;
-const IMPOSSIBLE: u32 = u32::MAX - 1;
+/// With more distinct actions than this, transitions rarely repeat, so the cache is disabled.
+const MAX_CACHED_ACTIONS: usize = 512;
 
-/// With more actions than this, few of them ever meet the same state twice.
-const DENSE: usize = 512;
-
-pub(super) struct Table<'m, M: Model> {
-    model: &'m M,
-    actions: &'m [M::Action],
-    states: Vec<M::State>,
-    numbers: FxHashMap<M::State, u32>,
-    /// A row for each state, with a place for each action.
-    rows: Vec<u32>,
+pub(super) struct Table<'m> {
+    machine: &'m mut dyn StateMachine,
+    actions: usize,
+    /// Successor states, with one row per state and one column per action. Empty if the cache is disabled.
+    cache: Vec<u32>,
 }
 
-impl<'m, M: Model> Table<'m, M> {
-    /// With the first state, which is number 0.
-    pub(super) fn new(model: &'m M, actions: &'m [M::Action]) -> Self {
-        let mut table =
-            Table { model, actions, states: Vec::new(), numbers: FxHashMap::default(), rows: Vec::new() };
-        table.number(model.start());
-        table
+impl<'m> Table<'m> {
+    /// Wraps a state machine whose actions have all been interned.
+    pub(super) fn new(machine: &'m mut dyn StateMachine) -> Self {
+        let actions = machine.action_count();
+        let cache = if actions <= MAX_CACHED_ACTIONS { vec![NOT_CACHED; actions] } else { Vec::new() };
+        Table { machine, actions, cache }
     }
 
-    fn number(&mut self, state: M::State) -> u32 {
-        if let Some(&number) = self.numbers.get(&state) {
-            return number;
-        }
-        let number = self.states.len() as u32;
-        self.states.push(state.clone());
-        self.numbers.insert(state, number);
-        if self.actions.len() <= DENSE {
-            self.rows.resize(self.rows.len() + self.actions.len(), NOT_KNOWN);
-        }
-        number
-    }
-
-    /// Where an action leads from a state.
+    /// Returns the successor state, or `None` if `action` is illegal in `state`.
+    #[inline]
     pub(super) fn step(&mut self, state: u32, action: u32) -> Option<u32> {
-        let place = state as usize * self.actions.len() + action as usize;
-        let is_dense = self.actions.len() <= DENSE;
-        let known = if is_dense { self.rows[place] } else { NOT_KNOWN };
-        let next = if known == NOT_KNOWN {
-            let next = self.model.step(&self.states[state as usize], &self.actions[action as usize]);
-            let next = next.map_or(IMPOSSIBLE, |next| self.number(next));
-            if is_dense {
-                self.rows[place] = next;
-            }
-            next
-        } else {
-            known
-        };
-        (next != IMPOSSIBLE).then_some(next)
+        if self.cache.is_empty() {
+            return self.machine.step(state, action);
+        }
+        let cell = state as usize * self.actions + action as usize;
+        match self.cache[cell] {
+            NOT_CACHED => self.fill(cell, state, action),
+            ILLEGAL => None,
+            next => Some(next),
+        }
     }
 
-    pub(super) fn tell(&self, state: u32) -> String {
-        self.model.tell(&self.states[state as usize])
+    /// Computes and caches a transition, adding a row if it leads to a new state.
+    fn fill(&mut self, cell: usize, state: u32, action: u32) -> Option<u32> {
+        let next = self.machine.step(state, action);
+        self.cache[cell] = next.unwrap_or(ILLEGAL);
+        let row_end = (next? as usize + 1) * self.actions;
+        if row_end > self.cache.len() {
+            self.cache.resize(row_end, NOT_CACHED);
+        }
+        next
+    }
+
+    pub(super) fn describe_state(&self, state: u32) -> String {
+        self.machine.describe_state(state)
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.rows.len() * 4 + self.states.len() * (2 * size_of::<M::State>() + 8)
+        self.cache.len() * size_of::<u32>() + self.machine.bytes()
     }
 }

@@ -1,8 +1,8 @@
-//! Why there is no order: one operation must come before another one, and after it.
+//! Explains a violation as a cycle of ordering constraints.
 //!
-//! What must come first follows from time (one was answered before the other was asked for), and from what the object does: a read comes
-//! after the write that it has seen, and two holds of a mutex come one after the other. That is put together until nothing new follows.
-//! A circle in it is a contradiction that can be told in a few sentences.
+//! Constraints come from real time (one operation completed before another was invoked) and from the model: a
+//! read follows the write it observed, and two holds of a mutex do not overlap. Inference runs until it
+//! reaches a fixed point or closes a cycle. A cycle is a short proof that no linearization exists.
 
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::EdgeRef;
@@ -11,34 +11,35 @@ use crate::model::Model;
 use crate::models::{Access, Deed, Locks, Register};
 use crate::operation::Operation;
 
-/// One operation comes before another one, by their places.
+/// An ordering constraint between two operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Before {
-    /// Which comes first.
+    /// Index of the earlier operation.
     pub first: usize,
-    /// And which after it.
+    /// Index of the later operation.
     pub then: usize,
-    /// Why.
+    /// Human-readable reason for the constraint.
     pub since: String,
 }
 
-/// An object of which something follows for the order.
+/// A model that can infer ordering constraints.
 pub trait Orders: Model {
-    /// What must come before what, given what is known already: whether one operation comes before another one.
+    /// Returns the constraints implied by the known ones. `is_before(a, b)` is `true` if operation `a` is
+    /// already known to precede operation `b`.
     fn follows(&self, operations: &[Operation], is_before: &dyn Fn(usize, usize) -> bool) -> Vec<Before>;
 }
 
-/// The shortest circle, if there is one. For short histories.
+/// Returns the shortest cycle, or an empty vector if none is found. Intended for short histories.
 pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<Before> {
     let mut graph = DiGraph::<(), String>::new();
     let nodes: Vec<NodeIndex> = operations.iter().map(|_| graph.add_node(())).collect();
     for (first, one) in operations.iter().enumerate() {
         for (then, other) in operations.iter().enumerate() {
-            let ended = one.outcome.as_ref().map(|outcome| outcome.at);
-            if let Some(ended) = ended.filter(|ended| *ended < other.invoked) {
+            let completed = one.outcome.as_ref().map(|outcome| outcome.at);
+            if let Some(completed) = completed.filter(|completed| *completed < other.invoked) {
                 let since = format!(
                     "it was answered on line {}, and the other one asked for on line {}",
-                    ended.line, other.invoked.line
+                    completed.line, other.invoked.line
                 );
                 graph.add_edge(nodes[first], nodes[then], since);
             }
@@ -46,8 +47,8 @@ pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<Before> {
     }
     loop {
         let reach = reachable(&graph);
-        if let Some(circle) = shortest_circle(&graph, &reach) {
-            return circle;
+        if let Some(cycle) = shortest_cycle(&graph, &reach) {
+            return cycle;
         }
         let new = model.follows(operations, &|one, other| reach[one][other]);
         let new: Vec<Before> = new.into_iter().filter(|it| !reach[it.first][it.then]).collect();
@@ -75,46 +76,46 @@ fn reachable(graph: &DiGraph<(), String>) -> Vec<Vec<bool>> {
     reach
 }
 
-fn shortest_circle(graph: &DiGraph<(), String>, reach: &[Vec<bool>]) -> Option<Vec<Before>> {
-    let from = |start: NodeIndex| {
-        // Breadth first, back to where it began.
-        let mut came_by = vec![None; graph.node_count()];
+fn shortest_cycle(graph: &DiGraph<(), String>, reach: &[Vec<bool>]) -> Option<Vec<Before>> {
+    let cycle_through = |start: NodeIndex| {
+        // Breadth-first search finds the shortest path back to `start`.
+        let mut incoming = vec![None; graph.node_count()];
         let mut queue = std::collections::VecDeque::from([start]);
         while let Some(node) = queue.pop_front() {
             for edge in graph.edges(node) {
                 let then = edge.target();
-                if came_by[then.index()].is_none() {
-                    came_by[then.index()] = Some(edge.id());
+                if incoming[then.index()].is_none() {
+                    incoming[then.index()] = Some(edge.id());
                     queue.push_back(then);
                 }
             }
         }
-        let (mut circle, mut node) = (Vec::new(), start);
+        let (mut cycle, mut node) = (Vec::new(), start);
         loop {
-            let edge = came_by[node.index()]?;
+            let edge = incoming[node.index()]?;
             let (first, then) = graph.edge_endpoints(edge)?;
-            circle.push(Before { first: first.index(), then: then.index(), since: graph[edge].clone() });
+            cycle.push(Before { first: first.index(), then: then.index(), since: graph[edge].clone() });
             node = first;
             if node == start {
-                circle.reverse();
-                return Some(circle);
+                cycle.reverse();
+                return Some(cycle);
             }
         }
     };
-    let in_circles = graph.node_indices().filter(|node| reach[node.index()][node.index()]);
-    in_circles.filter_map(from).min_by_key(Vec::len)
+    let on_cycle = graph.node_indices().filter(|node| reach[node.index()][node.index()]);
+    on_cycle.filter_map(cycle_through).min_by_key(Vec::len)
 }
 
 impl Orders for Register {
     fn follows(&self, operations: &[Operation], is_before: &dyn Fn(usize, usize) -> bool) -> Vec<Before> {
         let actions: Vec<Option<Access>> =
             operations.iter().map(|it| self.action(it).ok().flatten()).collect();
-        let written = |place: usize| match &actions[place] {
+        let written = |index: usize| match &actions[index] {
             Some(Access::Write(value) | Access::Cas(_, value)) => Some(value),
             _ => None,
         };
-        let seen = |place: usize| match &actions[place] {
-            Some(Access::Read(value) | Access::Cas(value, _)) if operations[place].outcome.is_some() => {
+        let seen = |index: usize| match &actions[index] {
+            Some(Access::Read(value) | Access::Cas(value, _)) if operations[index].outcome.is_some() => {
                 Some(value)
             }
             _ => None,
@@ -123,12 +124,12 @@ impl Orders for Register {
         for read in 0..operations.len() {
             let Some(value) = seen(read) else { continue };
             let writers: Vec<usize> = (0..operations.len())
-                .filter(|place| *place != read && written(*place) == Some(value))
+                .filter(|index| *index != read && written(*index) == Some(value))
                 .collect();
             let others = (0..operations.len())
-                .filter(|place| *place != read && written(*place).is_some_and(|it| it != value));
+                .filter(|index| *index != read && written(*index).is_some_and(|it| it != value));
             match writers[..] {
-                // It sees what was there in the beginning.
+                // The read observed the initial value.
                 [] if *value == self.initial => new.extend(others.map(|then| {
                     let since = format!(
                         "it still sees {value}, which was there in the beginning and nobody has written since"
@@ -161,14 +162,14 @@ impl Orders for Locks {
         if self.permits > 1 {
             return Vec::new();
         }
-        // Holds that were granted for certain: the acquire, and the release if there is one.
-        let does = |deed: Deed, place: usize| matches!(self.action(&operations[place]), Ok(Some(permit)) if permit.deed == deed);
+        // Each acknowledged hold, as its acquire and its release, if any.
+        let is_op = |deed: Deed, index: usize| matches!(self.action(&operations[index]), Ok(Some(permit)) if permit.deed == deed);
         let hold = |unit: Vec<usize>| {
             let first = unit
                 .first()
                 .copied()
-                .filter(|place| does(Deed::Acquire, *place) && operations[*place].outcome.is_some())?;
-            Some((first, unit.iter().copied().rfind(|place| does(Deed::Release, *place))))
+                .filter(|index| is_op(Deed::Acquire, *index) && operations[*index].outcome.is_some())?;
+            Some((first, unit.iter().copied().rfind(|index| is_op(Deed::Release, *index))))
         };
         let holds: Vec<(usize, Option<usize>)> =
             self.units(operations).into_iter().filter_map(hold).collect();
@@ -183,7 +184,7 @@ impl Orders for Locks {
                 if comes_first {
                     let since =
                         "only one can have it, and this hold began before the other one ended".to_owned();
-                    // Without a release there is no end: then the other one can only have come before.
+                    // A hold without a release never ends, so the other hold must precede it.
                     new.push(match release {
                         Some(release) => Before { first: release, then: other, since },
                         None => Before {

@@ -1,30 +1,33 @@
-//! What was added and what was read: sets and ledgers, where each thing is there once or not at all.
+//! Element-by-element checks of sets and ledgers, in which each element appears at most once.
 //!
-//! Source: Jepsen's `set-full` (`checker.clj`). Departure: Jepsen never reports what is in a read twice, since it compares with `< 1`.
+//! An element is *known* once its add is acknowledged or a read returns it.
+//!
+//! Based on Jepsen's `set-full` (`checker.clj`). Unlike this module, Jepsen never reports duplicates within a
+//! read, because it compares with `< 1`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::event::{F, Value};
 use crate::operation::{Moment, Operation};
 
-/// What has become of all that was added.
+/// The elements of a set, classified by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Elements {
-    /// Known to be there, and absent from a later read for good.
+    /// Known elements that later disappeared permanently.
     pub lost: Vec<Value>,
-    /// There, but absent from a read that began after it was known.
+    /// Stable elements that were missing from a read invoked after they became known.
     pub stale: Vec<Value>,
-    /// Never seen, and nobody was told that it is there.
+    /// Elements that no read shows to be either stable or lost.
     pub never_read: Vec<Value>,
-    /// More than once in a read.
+    /// Elements that appear more than once in a single read.
     pub duplicated: Vec<Value>,
-    /// In a read, and never added.
+    /// Elements that were read but never added.
     pub unexpected: Vec<Value>,
-    /// How many are there for good.
+    /// Number of stable elements: those present in every read from some point on.
     pub stable: usize,
-    /// For how long those were absent after they were known, in nanoseconds, in ascending order.
+    /// Time for which each stable element was still missing after it became known, in nanoseconds, ascending.
     pub latencies_ns: Vec<i64>,
-    /// How many reads there were.
+    /// Number of successful reads.
     pub reads: usize,
 }
 
@@ -35,10 +38,10 @@ struct Element {
     last_absent: Option<Moment>,
 }
 
-/// Follows each element of a set.
+/// Classifies each element of a set.
 ///
 /// # Errors
-/// If an operation is none of a set.
+/// Fails if an operation is neither `add` nor `read`.
 pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
     let mut elements: BTreeMap<&Value, Element> = BTreeMap::new();
     let mut reads: Vec<(Moment, Moment, BTreeSet<&Value>)> = Vec::new();
@@ -69,7 +72,7 @@ pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
         }
     }
     result.reads = reads.len();
-    for (invoked, answered, seen) in &reads {
+    for (invoked, completed, seen) in &reads {
         for item in seen.iter().filter(|item| !elements.contains_key(**item)) {
             if !result.unexpected.contains(item) {
                 result.unexpected.push((*item).clone());
@@ -77,7 +80,7 @@ pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
         }
         for (item, element) in &mut elements {
             if seen.contains(item) {
-                element.known = Some(element.known.map_or(*answered, |known| known.min(*answered)));
+                element.known = Some(element.known.map_or(*completed, |known| known.min(*completed)));
                 element.last_present = element.last_present.max(Some(*invoked));
             } else {
                 element.last_absent = element.last_absent.max(Some(*invoked));
@@ -88,10 +91,10 @@ pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
         if last_present > last_absent {
             result.stable += 1;
             let time = |moment: Option<Moment>| moment.and_then(|moment| moment.time_ns);
-            let late_ns = time(last_absent)
+            let latency_ns = time(last_absent)
                 .zip(time(known))
                 .map_or(0, |(absent, known)| absent.saturating_sub(known).saturating_add(1).max(0));
-            result.latencies_ns.push(late_ns);
+            result.latencies_ns.push(latency_ns);
             if last_absent.is_some_and(|absent| known.is_some_and(|known| absent > known)) {
                 result.stale.push(item.clone());
             }
@@ -105,19 +108,21 @@ pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
     Ok(result)
 }
 
-/// What is wrong with a ledger.
+/// The result of checking a ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Account {
-    /// What has become of each debit.
+    /// The debit IDs, classified by outcome.
     pub debits: Elements,
-    /// Reads whose balance is not what their debits leave: their line, what it should be, and what it is.
+    /// Reads whose balance does not match their debits, as `(line, expected, actual)`.
     pub wrong_sums: Vec<(u64, i128, i64)>,
 }
 
-/// Follows each debit of a ledger: `debit` with `{:id 7, :amount 120}`, and `read` with `{:balance 880, :debits [7]}`.
+/// Checks the debits and balances of a ledger.
+///
+/// A `debit` takes `{:id 7, :amount 120}`, and a `read` returns `{:balance 880, :debits [7]}`.
 ///
 /// # Errors
-/// If an operation is none of a ledger.
+/// Fails on any other operation or on a malformed value.
 pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String> {
     let field = |value: &Value, name: &str| match value {
         Value::Map(pairs) => {
@@ -129,9 +134,9 @@ pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String>
     let mut as_set = Vec::new();
     for operation in operations {
         let line = operation.invoked.line;
-        let mut plain = operation.clone();
+        let mut set_operation = operation.clone();
         if operation.f == F::Read {
-            if let Some(outcome) = &mut plain.outcome {
+            if let Some(outcome) = &mut set_operation.outcome {
                 let (Some(Value::Int(balance)), Some(debits)) =
                     (field(&outcome.value, "balance"), field(&outcome.value, "debits"))
                 else {
@@ -156,12 +161,12 @@ pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String>
                 ));
             };
             amounts.insert(id.clone(), amount);
-            (plain.f, plain.input) = (F::Add, id);
+            (set_operation.f, set_operation.input) = (F::Add, id);
         }
-        as_set.push(plain);
+        as_set.push(set_operation);
     }
     for (line, balance, debits) in reads {
-        // No history is long enough for these to overflow.
+        // No history is long enough to overflow an `i128` sum.
         let spent: i128 =
             debits.items().iter().filter_map(|id| amounts.get(id)).copied().map(i128::from).sum();
         let expected = i128::from(initial) - spent;

@@ -1,54 +1,54 @@
-//! What a history says, line by line, with the names that Jepsen gives it.
+//! History events, using Jepsen's field names.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// One line: somebody asks for something, or is answered.
+/// The invocation or completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Who.
+    /// The process that performs the operation.
     pub process: Process,
-    /// Whether it is the question or an answer.
+    /// The event type (Jepsen's `:type`).
     pub kind: Kind,
-    /// What is asked for.
+    /// The function invoked.
     pub f: F,
-    /// Of which key, where the history says it apart from the value.
+    /// The key, if the history records it separately from the value.
     pub key: Option<Box<Value>>,
-    /// With what, or what came of it.
+    /// The argument of an invocation, or the result of a completion.
     pub value: Value,
-    /// Why it failed, or is unknown.
+    /// The reason for a failed or indeterminate outcome.
     pub error: Option<Box<Value>>,
-    /// When, in nanoseconds.
+    /// Timestamp in nanoseconds, if recorded.
     pub time_ns: Option<i64>,
-    /// The line of the text on which it begins, counted from 1.
+    /// The 1-based input line on which the event starts.
     pub line: u64,
 }
 
-/// Who does something.
+/// The source of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
-    /// A client, which does one thing after the other.
+    /// A client process, which has at most one operation in flight.
     Client(i64),
-    /// Whoever breaks things; it is no part of the history.
+    /// The fault injector. Checkers ignore its events.
     Nemesis,
 }
 
-/// What a line is.
+/// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
-    /// The question.
+    /// The operation was invoked.
     Invoke,
-    /// It was done.
+    /// The operation took effect.
     Ok,
-    /// It was certainly not done.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Nobody knows. It may still be done, at any time.
+    /// The outcome is indeterminate: the operation may take effect at any time, or never.
     Info,
 }
 
-/// What is asked for.
+/// The function that an operation invokes (Jepsen's `:f`).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "they say it")]
+#[allow(missing_docs, reason = "the variants are self-explanatory")]
 pub enum F {
     Acquire,
     Renew,
@@ -64,45 +64,48 @@ pub enum F {
     Other(Arc<str>),
 }
 
-/// Plain data. Keywords, symbols and strings are the same here, and so are vectors, lists and sets: JSON has no more.
+/// A dynamically typed value.
+///
+/// JSON has fewer types than EDN, so keywords, symbols and strings all map to `Text`, and vectors, lists and
+/// sets all map to `List`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Value {
-    /// Nothing.
+    /// EDN `nil`, JSON `null`, or a missing value.
     #[default]
     Nil,
-    /// Yes or no.
+    /// A boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// Text.
+    /// A string, keyword or symbol.
     Text(Arc<str>),
-    /// Several.
+    /// A vector, list or set.
     List(Vec<Value>),
-    /// Some with names.
+    /// Key-value pairs.
     Map(Vec<(Value, Value)>),
-    /// A lock: a map with nothing but these names.
+    /// A map that contains only the fields of a [`Lock`].
     Lock(Lock),
 }
 
-/// Which lock, who wants it, and what came with it.
+/// The value of a lock operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Lock {
-    /// Which one; number 0 if there is only one.
+    /// The name of the lock. Defaults to 0, for histories with a single lock.
     pub lock: Name,
-    /// Who, if a process is not always the same client.
+    /// The client, for histories in which the process does not identify it.
     pub owner: Option<Name>,
     /// The fencing token.
     pub token: Option<i64>,
-    /// For how long it is granted, in nanoseconds.
+    /// Lease duration, in nanoseconds.
     pub ttl_ns: Option<i64>,
 }
 
-/// What something is called.
+/// The identifier of a lock or a client.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Name {
-    /// By a number.
+    /// A numeric identifier.
     Int(i64),
-    /// By a word.
+    /// A string identifier.
     Text(Arc<str>),
 }
 
@@ -113,7 +116,7 @@ impl Default for Lock {
 }
 
 impl F {
-    /// What histories call it.
+    /// Returns the name used in history files.
     pub fn name(&self) -> &str {
         match self {
             F::Acquire => "acquire",
@@ -152,7 +155,7 @@ impl From<&str> for F {
 }
 
 impl Kind {
-    /// What histories call it.
+    /// Returns the name used in history files.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Invoke => "invoke",
@@ -162,23 +165,23 @@ impl Kind {
         }
     }
 
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info].into_iter().find(|kind| kind.name() == name)
     }
 }
 
 impl Value {
-    /// A text.
+    /// Creates a [`Value::Text`].
     pub fn text(text: &str) -> Self {
         Value::Text(text.into())
     }
 
-    /// Its parts, if it has some.
+    /// Returns the items of a list, or an empty slice for any other value.
     pub fn items(&self) -> &[Value] {
         if let Value::List(items) = self { items } else { &[] }
     }
 
-    /// A map, which is a lock if it has nothing but the names of one.
+    /// Creates a map, or a [`Value::Lock`] if there are fields and all of them are lock fields.
     pub(crate) fn map(pairs: Vec<(Value, Value)>) -> Self {
         let mut lock = Lock::default();
         let is_lock =
@@ -188,7 +191,7 @@ impl Value {
 }
 
 impl Lock {
-    /// Whether it can have this.
+    /// Sets a field. Returns `false` if the name is unknown or the value is invalid for it.
     pub(crate) fn set(&mut self, name: &str, value: &Value) -> bool {
         match (name, value) {
             ("lock", Value::Int(lock)) => self.lock = Name::Int(*lock),
@@ -198,7 +201,7 @@ impl Lock {
             ("token", Value::Int(token)) => self.token = Some(*token),
             ("ttl", Value::Int(ttl_ns)) => self.ttl_ns = Some(*ttl_ns),
             ("ttl", Value::Text(text)) => {
-                let Some(ttl_ns) = span_ns(text) else { return false };
+                let Some(ttl_ns) = parse_duration_ns(text) else { return false };
                 self.ttl_ns = Some(ttl_ns);
             }
             ("ttl_ms", Value::Int(ms)) => {
@@ -212,9 +215,9 @@ impl Lock {
     }
 }
 
-/// `10s` in nanoseconds.
-fn span_ns(text: &str) -> Option<i64> {
-    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit())?);
+/// Parses a duration such as `10s` into nanoseconds.
+fn parse_duration_ns(text: &str) -> Option<i64> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     let unit_ns = match unit.trim_start() {
         "ns" => 1,
         "us" => 1_000,
@@ -247,8 +250,8 @@ impl fmt::Display for Name {
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = |f: &mut fmt::Formatter<'_>, items: &[Value]| {
-            for (place, item) in items.iter().enumerate() {
-                write!(f, "{}{item}", if place > 0 { " " } else { "" })?;
+            for (index, item) in items.iter().enumerate() {
+                write!(f, "{}{item}", if index > 0 { " " } else { "" })?;
             }
             Ok(())
         };
@@ -264,8 +267,8 @@ impl fmt::Display for Value {
             }
             Value::Map(pairs) => {
                 f.write_str("{")?;
-                for (place, (name, value)) in pairs.iter().enumerate() {
-                    write!(f, "{}{name} {value}", if place > 0 { ", " } else { "" })?;
+                for (index, (name, value)) in pairs.iter().enumerate() {
+                    write!(f, "{}{name} {value}", if index > 0 { ", " } else { "" })?;
                 }
                 f.write_str("}")
             }

@@ -1,6 +1,6 @@
-//! How histories are written: as JSON Lines, as Jepsen's EDN, and as its logs.
+//! History file formats: JSON Lines, Jepsen EDN and Jepsen logs.
 //!
-//! A history is read event by event, however long it is.
+//! The reader streams events, so a history need not fit in memory.
 
 mod edn;
 mod jsonl;
@@ -12,71 +12,71 @@ use std::io::{self, BufRead};
 use thiserror::Error;
 
 use crate::event::Event;
-use edn::Forms;
+use edn::Scanner;
 pub use edn::value;
 pub use write::{edn as write_edn, jsonl as write_jsonl};
 
-/// What is wrong with a text.
+/// A read or parse error, with its position.
 #[derive(Debug, Error)]
 #[error("line {line}, column {column}: {problem}")]
 pub struct ReadError {
-    /// The line, counted from 1.
+    /// The 1-based line number.
     pub line: u64,
-    /// The byte in the line, counted from 1.
+    /// The 1-based byte offset within the line.
     pub column: u64,
-    /// What it is.
+    /// The cause of the error.
     pub problem: Problem,
 }
 
-/// What can be wrong with a text.
+/// The cause of a [`ReadError`].
 #[derive(Debug, Error)]
 pub enum Problem {
-    /// It cannot be read at all.
+    /// The underlying reader failed.
     #[error("it cannot be read: {0}")]
     Io(#[from] io::Error),
-    /// It breaks off.
+    /// The input is truncated.
     #[error("the text ends within an event")]
     CutOff,
-    /// Something else was expected.
+    /// The input is malformed.
     #[error("{0}")]
     Unexpected(String),
 }
 
-/// How a history is written.
+/// A history file format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// An object of JSON on each line, with Jepsen's names.
+    /// One JSON object per line, with Jepsen's field names.
     Jsonl,
-    /// Maps, one after the other or in a vector.
+    /// A sequence of EDN maps, optionally enclosed in a vector.
     Edn,
-    /// `INFO  jepsen.util - 3  :invoke  :read  nil`
+    /// Jepsen log lines, such as `INFO  jepsen.util - 3  :invoke  :read  nil`.
     Log,
 }
 
-/// What some editors put before a text in UTF-8.
+/// Some editors write this at the start of a UTF-8 file.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// Reads a history.
+/// An iterator over the events of a history file. It ends after the first error.
 #[derive(Debug)]
 pub struct Reader<R> {
-    from: R,
+    input: R,
     format: Format,
     line: u64,
-    text: Vec<u8>,
-    forms: Forms,
-    is_over: bool,
+    buffer: Vec<u8>,
+    scanner: Scanner,
+    is_finished: bool,
 }
 
 impl<R: BufRead> Reader<R> {
-    /// A reader of a text whose format shows at its beginning.
+    /// Creates a reader, detecting the format from the first bytes of the input.
     ///
     /// # Errors
-    /// Those of the text.
-    pub fn new(mut from: R) -> io::Result<Self> {
-        if from.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
-            from.consume(BYTE_ORDER_MARK.len());
+    /// Returns any I/O error from `input`.
+    pub fn new(mut input: R) -> io::Result<Self> {
+        if input.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
+            input.consume(BYTE_ORDER_MARK.len());
         }
-        let start = from.fill_buf()?;
+        let start = input.fill_buf()?;
         let first = start.iter().position(|byte| !byte.is_ascii_whitespace()).unwrap_or(0);
         let format = match &start[first..] {
             [b'{', rest @ ..] if rest.iter().find(|byte| !byte.is_ascii_whitespace()) != Some(&b':') => {
@@ -85,44 +85,45 @@ impl<R: BufRead> Reader<R> {
             [b'{' | b'[' | b'(' | b'#' | b';', ..] => Format::Edn,
             _ => Format::Log,
         };
-        Ok(Reader::of(from, format))
+        Ok(Reader::of(input, format))
     }
 
-    /// A reader of a text in this format.
-    pub fn of(from: R, format: Format) -> Self {
+    /// Creates a reader for the given format.
+    pub fn of(input: R, format: Format) -> Self {
         Reader {
-            from,
+            input,
             format,
             line: 0,
-            text: Vec::with_capacity(512),
-            forms: Forms::default(),
-            is_over: false,
+            buffer: Vec::with_capacity(512),
+            scanner: Scanner::default(),
+            is_finished: false,
         }
     }
 
-    /// How the text is written.
+    /// Returns the format of the input.
     pub fn format(&self) -> Format {
         self.format
     }
 
     fn read(&mut self) -> Result<Option<Event>, ReadError> {
         if self.format == Format::Edn {
-            return self.forms.next(&mut self.from);
+            return self.scanner.next(&mut self.input);
         }
         loop {
-            self.text.clear();
+            self.buffer.clear();
             self.line += 1;
             let at = |column: usize, problem| ReadError { line: self.line, column: column as u64, problem };
-            let length = self.from.read_until(b'\n', &mut self.text).map_err(|error| at(1, error.into()))?;
+            let length =
+                self.input.read_until(b'\n', &mut self.buffer).map_err(|error| at(1, error.into()))?;
             if length == 0 {
                 return Ok(None);
             }
-            if self.text.trim_ascii().is_empty() {
+            if self.buffer.trim_ascii().is_empty() {
                 continue;
             }
             let event = match self.format {
-                Format::Log => log::event(&self.text, self.line),
-                _ => jsonl::event(&self.text, self.line).map(Some),
+                Format::Log => log::event(&self.buffer, self.line),
+                _ => jsonl::event(&self.buffer, self.line).map(Some),
             };
             if let Some(event) = event.map_err(|(column, problem)| at(column, problem))? {
                 return Ok(Some(event));
@@ -135,11 +136,11 @@ impl<R: BufRead> Iterator for Reader<R> {
     type Item = Result<Event, ReadError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.is_over {
+        if self.is_finished {
             return None;
         }
         let event = self.read().transpose();
-        self.is_over = !matches!(event, Some(Ok(_)));
+        self.is_finished = !matches!(event, Some(Ok(_)));
         event
     }
 }

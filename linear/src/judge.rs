@@ -1,7 +1,7 @@
-//! Decides a history that somebody brings, by the way that suits it best, and says why.
+//! Checks a recorded history with the most suitable algorithm and explains the verdict.
 
 mod decide;
-mod guess;
+mod infer;
 
 use std::io;
 
@@ -14,11 +14,11 @@ use crate::event::{Event, Value};
 use crate::formats::ReadError;
 use crate::lease::{self, Grant};
 use crate::models::Locks;
-use crate::monitor::{Monitor, Verdict as OfLock, Violation};
+use crate::monitor::{Monitor, Verdict as MonitorVerdict, Violation};
 use crate::operation::{Contradiction, Operation, Pairing};
-use guess::guess;
+use infer::infer_model;
 
-/// The objects by their names.
+/// Names and descriptions of the built-in models.
 pub const MODELS: &[(&str, &str)] = &[
     ("register", "one value, which is read and written"),
     ("cas-register", "the same, and swapped if it is what somebody expects"),
@@ -36,22 +36,22 @@ pub const MODELS: &[(&str, &str)] = &[
     ("lease-lock", "a lock that ends by itself, after its TTL and never before"),
 ];
 
-/// What somebody wants to know of a history.
+/// Options for [`judge`].
 #[derive(Clone, Debug)]
 pub struct Question {
-    /// One of [`MODELS`]; nothing if the history shall tell.
+    /// A name from [`MODELS`], or `None` to infer the model from the history.
     pub model: Option<String>,
-    /// What a register holds in the beginning, or a ledger.
+    /// The initial value of a register, or the initial balance of a ledger.
     pub initial: Value,
-    /// How many can have a semaphore at once.
+    /// Number of permits of a semaphore.
     pub permits: usize,
-    /// Whether each value names a key and something about it: `[k v]`.
+    /// Whether each value is a `[key value]` pair.
     pub by_key: bool,
-    /// How long a lease lasts that does not say so, in nanoseconds.
+    /// TTL of leases that do not record their own, in nanoseconds.
     pub ttl_ns: Option<i64>,
-    /// Whether a client that failed to give a lock back goes on as if he had, unless he was told that he had not got it.
+    /// Whether a failed release counts as successful, unless its error is `not-held`.
     pub failed_release_ends: bool,
-    /// What may be spent.
+    /// Time and memory limits of the search.
     pub budget: Budget,
 }
 
@@ -69,117 +69,120 @@ impl Default for Question {
     }
 }
 
-/// What came of it.
+/// A verdict, with statistics about the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
-    /// By which model, and how releases that failed were read.
+    /// The model name, with a suffix if failed releases counted as successful.
     pub model: String,
-    /// How many lines there were that say something.
+    /// Number of events read.
     pub events: u64,
-    /// How many operations were carried out for certain.
+    /// Number of operations that completed with `ok`.
     pub answered: u64,
-    /// How long the shortest and the longest lease were taken to last, in nanoseconds.
+    /// The shortest and longest TTL applied, in nanoseconds. `None` if no lease was checked.
     pub ttl_ns: Option<[i64; 2]>,
-    /// Whether all is well.
+    /// The result of the check.
     pub verdict: Verdict,
 }
 
-/// Whether all is well.
+/// The result of checking a history against a model.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is.
+    /// The history satisfies the model.
     Legal,
-    /// It is not.
+    /// The history violates the model.
     Illegal(Box<Why>),
-    /// Nobody knows, and why.
+    /// The check was inconclusive, for the given reason.
     Unknown(String),
 }
 
-/// What is wrong.
+/// The evidence for a violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// An operation cannot have happened.
+    /// An operation cannot be linearized.
     Impossible(Impossible),
-    /// Two have a lock, or its tokens do not grow.
+    /// A lock violates mutual exclusion, ownership or token order.
     Lock(Violation),
-    /// A lease was granted before another one can have ended.
+    /// The second lease was granted before the first could have ended.
     Lease([Grant; 2]),
-    /// Elements are lost, or there for no reason.
+    /// A set has lost, duplicated or unexpected elements.
     Elements(Elements),
-    /// The same of debits, or a balance is wrong.
+    /// A ledger has lost, duplicated or unexpected debits, or a wrong balance.
     Account(Account),
 }
 
-/// An operation that cannot have happened, with the smallest part of the history that shows it.
+/// An operation that cannot be linearized, with a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Impossible {
-    /// The operation.
+    /// The operation at which the search failed.
     pub operation: Operation,
-    /// What the object can have been by then, in the small part.
+    /// Possible states of the object at the point where the counterexample fails.
     pub states: Vec<String>,
-    /// The small part.
+    /// The counterexample: a subhistory that is not linearizable on its own.
     pub witness: Vec<Operation>,
-    /// An order of it that goes as far as possible, by their places.
+    /// The longest partial linearization found, as indices into `witness`.
     pub order: Vec<usize>,
-    /// Whether nothing more can be left out of it.
+    /// Whether the counterexample cannot be shrunk further.
     pub is_minimal: bool,
-    /// Why there is no order, if a circle shows it.
+    /// A cycle of ordering constraints that explains the violation. Empty if none was found.
     pub circle: Vec<Before>,
 }
 
-/// A history that cannot be judged.
+/// An input error that prevents a verdict.
 #[derive(Debug, Error)]
 pub enum BadHistory {
-    /// Its text is wrong.
+    /// The history cannot be read or parsed.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// It says something against itself.
+    /// The sequence of events is malformed.
     #[error("{0}")]
     Contradiction(#[from] Contradiction),
-    /// The model does not know what is in it.
+    /// The model does not support an operation.
     #[error(transparent)]
     NotUnderstood(#[from] NotUnderstood),
-    /// Something else.
+    /// Any other problem with the history or the options.
     #[error("{0}")]
     Other(String),
 }
 
 impl BadHistory {
-    fn initial(what: &str, wanted: &str, found: &Value) -> Self {
+    fn initial(object: &str, expected: &str, found: &Value) -> Self {
         BadHistory::Other(format!(
-            "what {what} holds in the beginning (--initial) is {wanted}, and not {found}"
+            "what {object} holds in the beginning (--initial) is {expected}, and not {found}"
         ))
     }
 }
 
-/// Judges a history. It may be opened twice: a second time if one look at each event was not enough.
+/// Checks the history that `open` yields.
+///
+/// `open` is called once per pass, up to three times: to infer the model, to run the lock monitor, and to run
+/// the full check if the monitor does not apply or is undecided.
 ///
 /// # Errors
-/// [`BadHistory`].
+/// Returns [`BadHistory`] if the history or the options are invalid.
 pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
     mut open: impl FnMut() -> io::Result<I>,
-    question: &Question,
+    options: &Question,
 ) -> Result<Judgement, BadHistory> {
     let mut read = || {
         let events = open().map_err(|error| BadHistory::Other(format!("it cannot be read: {error}")))?;
-        Ok::<_, BadHistory>(events.map(|event| event.map(|event| question.sees(event))))
+        Ok::<_, BadHistory>(events.map(|event| event.map(|event| options.normalize(event))))
     };
-    let model = match &question.model {
+    let model = match &options.model {
         Some(model) => model.clone(),
-        None => guess(&mut read()?)?.to_owned(),
+        None => infer_model(&mut read()?)?.to_owned(),
     };
-    if question.permits == 0 {
+    if options.permits == 0 {
         return Err(BadHistory::Other(
             "a semaphore that nobody can have says nothing (--permits)".to_owned(),
         ));
     }
-    let name = if question.failed_release_ends {
+    let name = if options.failed_release_ends {
         format!("{model}, failed releases end a tenure")
     } else {
         model.clone()
     };
     if let Some(rules) =
-        locks(&model, question.permits).filter(|rules| Monitor::knows(*rules) && !question.by_key)
+        lock_model(&model, options.permits).filter(|rules| Monitor::knows(*rules) && !options.by_key)
     {
         let mut monitor = Monitor::new(rules);
         for event in read()? {
@@ -187,13 +190,13 @@ pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
         }
         let (events, answered) = (monitor.events(), monitor.answered());
         let verdict = match monitor.finish() {
-            OfLock::Undecided(_) => None,
-            OfLock::Illegal(violation) => Some(Verdict::Illegal(Box::new(Why::Lock(violation)))),
-            OfLock::Linearizable => Some(Verdict::Legal),
+            MonitorVerdict::Undecided(_) => None,
+            MonitorVerdict::Illegal(violation) => Some(Verdict::Illegal(Box::new(Why::Lock(violation)))),
+            MonitorVerdict::Linearizable => Some(Verdict::Legal),
         };
         if let Some(verdict) = verdict {
             let judgement = Judgement { model: name, events, answered, ttl_ns: None, verdict };
-            return Ok(judgement.if_anything_happened());
+            return Ok(judgement.reject_vacuous());
         }
     }
     let (mut pairing, mut events) = (Pairing::default(), 0);
@@ -202,15 +205,15 @@ pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
         events += 1;
     }
     let (answered, operations) = (pairing.answered(), pairing.finish());
-    let verdict = question.decide(&model, &operations)?;
+    let verdict = options.decide(&model, &operations)?;
     let is_lease = model == "lease-lock";
-    let ttl_ns = is_lease.then(|| lease::lengths_ns(&operations, question.ttl_ns)).flatten();
-    Ok(Judgement { model: name, events, answered, ttl_ns, verdict }.if_anything_happened())
+    let ttl_ns = is_lease.then(|| lease::lengths_ns(&operations, options.ttl_ns)).flatten();
+    Ok(Judgement { model: name, events, answered, ttl_ns, verdict }.reject_vacuous())
 }
 
 impl Judgement {
-    /// A history in which nothing was done shows nothing.
-    fn if_anything_happened(self) -> Self {
+    /// Downgrades a pass to unknown if no operation succeeded, because such a history proves nothing.
+    fn reject_vacuous(self) -> Self {
         if self.answered > 0 || matches!(self.verdict, Verdict::Illegal(_)) {
             return self;
         }
@@ -219,7 +222,7 @@ impl Judgement {
     }
 }
 
-fn locks(model: &str, permits: usize) -> Option<Locks> {
+fn lock_model(model: &str, permits: usize) -> Option<Locks> {
     Some(match model {
         "mutex" => Locks::MUTEX,
         "owner-mutex" | "owner-aware" => Locks::OWNER,

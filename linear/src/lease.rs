@@ -1,65 +1,69 @@
-//! Locks that end by themselves.
+//! A checker for leases: locks that expire.
 //!
-//! A lease is no mutex with a cut: nobody knows when exactly it began, and so nobody knows when it ends. It may end at any time from *the
-//! execution of its last acknowledged grant or renewal + TTL* on, and never before.
+//! A lease cannot be checked as a mutex with a fixed cut-off, because its exact start, and so its expiry, is
+//! unknown. It may expire at any time from one TTL after its last acknowledged grant or renewal took effect,
+//! but never earlier.
 //!
-//! **With tokens** there is an order of the grants, and one look at each in that order is exact: it begins as soon as it can, when it was
-//! asked for or when the one before it has ended, whichever is later; if that is after its answer, the history is illegal. It ends as soon
-//! as it can: when its release was asked for, or its TTL after its last renewal was. Whoever begins and ends as early as possible is in
-//! nobody's way, so no other choice could have helped.
+//! **With tokens**, the grants are totally ordered and one greedy pass is exact. Each lease starts as early
+//! as possible: at its invocation or at the end of the previous lease, whichever is later. If that is after
+//! its completion, the history is illegal. Each lease also ends as early as possible: at the invocation of
+//! its release, or one TTL after its start or the invocation of its last renewal. This constrains later
+//! grants least, so no other choice could succeed where it fails.
 //!
-//! **Without tokens** only some violations are certain: a grant that was asked for and answered while another one could not have ended.
-//! If there is none, and the order of the answers works, it is legal; if that does not work either, nobody knows.
+//! **Without tokens**, the history is legal if the greedy pass succeeds in completion order. It is illegal if
+//! a grant was invoked and completed while another lease must have been in force. Otherwise the verdict is
+//! unknown.
 
 use std::collections::BTreeMap;
 
 use crate::event::{F, Lock, Name};
-use crate::models::{Deed, deed, is_clear, lock_of, owner_of};
+use crate::models::{Deed, lock_of, lock_op, owner_of, validate_value};
 use crate::operation::{Moment, Operation};
 
-/// A grant that was answered.
+/// An acknowledged lease grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// Of which lock.
+    /// The name of the lock.
     pub lock: Name,
-    /// To whom.
+    /// The holder.
     pub client: Name,
-    /// Its fencing token.
+    /// The fencing token, if any.
     pub token: Option<i64>,
-    /// When it was asked for.
+    /// The invocation of the acquire.
     pub invoked: Moment,
-    /// When it was answered.
+    /// The completion of the acquire.
     pub granted: Moment,
-    /// For how long it was asked, in nanoseconds.
+    /// Lease duration, in nanoseconds.
     pub ttl_ns: i64,
-    /// When its last acknowledged renewal was asked for.
+    /// Invocation time of the last acknowledged renewal.
     renewed_ns: Option<i64>,
     released_ns: Option<i64>,
 }
 
-/// What is known of leases.
+/// The result of a lease check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All grants can have come one after the other.
+    /// The leases can be ordered without overlap.
     Legal,
-    /// The second one was answered before the first one can have ended.
+    /// The second grant completed before the first lease could have ended, or reused its token.
     Illegal(Box<[Grant; 2]>),
-    /// There are no tokens that would tell the order of these.
+    /// The order of these grants cannot be determined without tokens.
     Unknown(Box<[Grant; 2]>),
 }
 
-/// Decides it. `ttl_ns`: for all grants that do not say theirs.
+/// Checks a lease history. `ttl_ns` applies to grants that do not record their own TTL.
 ///
 /// # Errors
-/// What is missing, a time or a TTL, or what is not done to a lease.
+/// Fails if a timestamp or TTL is missing, a TTL is not positive, or an operation is not a valid lock
+/// operation.
 pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, String> {
     let mut locks: BTreeMap<Name, Vec<Grant>> = BTreeMap::new();
     for operation in operations {
         let line = operation.invoked.line;
-        let told = operation.outcome.iter().map(|outcome| &outcome.value);
-        let is_clear = told.chain([&operation.input]).try_for_each(is_clear);
-        let deed = is_clear.and_then(|()| deed(&operation.f)).map_err(|why| format!("line {line}: {why}"))?;
-        let Lock { lock, owner, token, ttl_ns: own } = lock_of(operation);
+        let output = operation.outcome.iter().map(|outcome| &outcome.value);
+        let valid = output.chain([&operation.input]).try_for_each(validate_value);
+        let deed = valid.and_then(|()| lock_op(&operation.f)).map_err(|why| format!("line {line}: {why}"))?;
+        let Lock { lock, owner, token, ttl_ns: recorded_ttl_ns } = lock_of(operation);
         let client = owner_of(&Lock { owner, ..Lock::default() }, operation.process);
         let grants = locks.entry(lock.clone()).or_default();
         let time = |moment: Moment| {
@@ -70,7 +74,7 @@ pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, S
         match (deed, &operation.outcome) {
             (Deed::Acquire, Some(outcome)) => {
                 time(outcome.at)?;
-                let ttl_ns = own.or(ttl_ns).ok_or_else(|| {
+                let ttl_ns = recorded_ttl_ns.or(ttl_ns).ok_or_else(|| {
                     format!("line {line}: how long does this lease last? `ttl` in its value, or --ttl")
                 })?;
                 if ttl_ns <= 0 {
@@ -99,7 +103,7 @@ pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, S
     }
     let mut unknown = None;
     for grants in locks.into_values() {
-        match of_lock(grants) {
+        match check_lock(grants) {
             Verdict::Legal => {}
             Verdict::Unknown(pair) => unknown = unknown.or(Some(pair)),
             illegal => return Ok(illegal),
@@ -108,21 +112,22 @@ pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, S
     Ok(unknown.map_or(Verdict::Legal, Verdict::Unknown))
 }
 
-/// For how long leases were granted: the shortest and the longest one, in nanoseconds.
+/// Returns the shortest and longest TTL granted, in nanoseconds, or `None` if no grant has one.
 pub fn lengths_ns(operations: &[Operation], ttl_ns: Option<i64>) -> Option<[i64; 2]> {
     let length = |operation: &Operation| lock_of(operation).ttl_ns.or(ttl_ns);
     Some([granted(operations).filter_map(length).min()?, granted(operations).filter_map(length).max()?])
 }
 
-/// Whether each lease was over before its client was told of it. Then nobody can have been in anybody's way.
+/// Returns `true` if there are grants and each took longer than its TTL to complete. A pass is then vacuous,
+/// because every lease may have expired before its client learned of it.
 pub fn are_over_at_once(operations: &[Operation], ttl_ns: Option<i64>) -> bool {
-    let is_over = |operation: &Operation| {
-        let answered_ns = operation.outcome.as_ref().and_then(|outcome| outcome.at.time_ns);
-        let took_ns =
-            answered_ns.zip(operation.invoked.time_ns).map(|(end, start)| end.saturating_sub(start));
-        took_ns > lock_of(operation).ttl_ns.or(ttl_ns)
+    let is_expired = |operation: &Operation| {
+        let completed_ns = operation.outcome.as_ref().and_then(|outcome| outcome.at.time_ns);
+        let latency_ns =
+            completed_ns.zip(operation.invoked.time_ns).map(|(end, start)| end.saturating_sub(start));
+        latency_ns > lock_of(operation).ttl_ns.or(ttl_ns)
     };
-    granted(operations).next().is_some() && granted(operations).all(is_over)
+    granted(operations).next().is_some() && granted(operations).all(is_expired)
 }
 
 fn granted(operations: &[Operation]) -> impl Iterator<Item = &Operation> {
@@ -138,46 +143,48 @@ impl Grant {
         self.granted.time_ns.unwrap_or_default()
     }
 
-    /// The earliest time at which it can have ended, if it began then.
-    fn ends_ns(&self, began_ns: i64) -> i64 {
-        let runs_from = self.renewed_ns.unwrap_or(began_ns).max(began_ns);
+    /// Returns the earliest possible end of the lease, given its start.
+    fn earliest_end_ns(&self, start_ns: i64) -> i64 {
+        let runs_from = self.renewed_ns.unwrap_or(start_ns).max(start_ns);
         let expires_ns = runs_from.saturating_add(self.ttl_ns);
-        self.released_ns.map_or(expires_ns, |released_ns| released_ns.max(began_ns).min(expires_ns))
+        self.released_ns.map_or(expires_ns, |released_ns| released_ns.max(start_ns).min(expires_ns))
     }
 }
 
-fn of_lock(mut grants: Vec<Grant>) -> Verdict {
+fn check_lock(mut grants: Vec<Grant>) -> Verdict {
     let have_tokens = grants.iter().all(|grant| grant.token.is_some());
     if have_tokens {
         grants.sort_by_key(|grant| grant.token);
     } else {
         grants.sort_by_key(|grant| grant.granted);
     }
-    let Some(pair) = first_too_early(&grants) else { return Verdict::Legal };
+    let Some(pair) = first_conflict(&grants) else { return Verdict::Legal };
     if have_tokens {
         return Verdict::Illegal(pair);
     }
-    // Nothing can have come between the answer to the one and its earliest end.
-    for one in &grants {
-        let ends_ns = one.ends_ns(one.invoked_ns());
-        let falls_into = |other: &&Grant| one.granted < other.invoked && other.granted_ns() < ends_ns;
+    // No other grant may fall entirely between a grant's completion and its earliest end.
+    for held in &grants {
+        let earliest_end_ns = held.earliest_end_ns(held.invoked_ns());
+        let falls_into =
+            |other: &&Grant| held.granted < other.invoked && other.granted_ns() < earliest_end_ns;
         if let Some(other) = grants.iter().find(falls_into) {
-            return Verdict::Illegal(Box::new([one.clone(), other.clone()]));
+            return Verdict::Illegal(Box::new([held.clone(), other.clone()]));
         }
     }
     Verdict::Unknown(pair)
 }
 
-/// One look at each, in this order.
-fn first_too_early(grants: &[Grant]) -> Option<Box<[Grant; 2]>> {
-    let mut before: Option<(&Grant, i64)> = None;
+/// Runs the greedy pass in the given order and returns the first conflicting pair.
+fn first_conflict(grants: &[Grant]) -> Option<Box<[Grant; 2]>> {
+    let mut previous: Option<(&Grant, i64)> = None;
     for grant in grants {
-        let began_ns = before.map_or(i64::MIN, |(_, ended_ns)| ended_ns).max(grant.invoked_ns());
-        let is_same_token = before.is_some_and(|(last, _)| last.token.is_some() && last.token == grant.token);
-        if let Some((last, _)) = before.filter(|_| began_ns > grant.granted_ns() || is_same_token) {
+        let start_ns = previous.map_or(i64::MIN, |(_, ended_ns)| ended_ns).max(grant.invoked_ns());
+        let is_same_token =
+            previous.is_some_and(|(last, _)| last.token.is_some() && last.token == grant.token);
+        if let Some((last, _)) = previous.filter(|_| start_ns > grant.granted_ns() || is_same_token) {
             return Some(Box::new([last.clone(), grant.clone()]));
         }
-        before = Some((grant, grant.ends_ns(began_ns)));
+        previous = Some((grant, grant.earliest_end_ns(start_ns)));
     }
     None
 }

@@ -1,13 +1,16 @@
-//! Decides whether a history of concurrent operations could have happened one after the other, and if not, says why.
+//! A linearizability checker that produces minimal counterexamples.
 //!
-//! - [`event`]: a history line by line; [`formats`]: how it is written;
-//! - [`operation`]: questions and answers, put together;
-//! - [`model`]: what an object does if one operation comes after the other; [`models`]: those that come with it;
-//! - [`judge`]: all of it for a history that somebody brings;
-//! - [`engine`]: the search, for every model;
-//! - [`monitor`]: locks need no search; [`lease`]: neither do those that end by themselves;
-//! - [`data`]: sets and ledgers;
-//! - [`shrink`] and [`cycle`]: why it could not.
+//! A history is *linearizable* if each operation can be assigned an instant between its invocation and its
+//! completion such that the resulting order satisfies a sequential specification. An operation whose outcome
+//! is unknown is *indeterminate*: it may take effect at any time after its invocation, or never.
+//!
+//! - [`judge`] is the high-level entry point: it selects a checker and explains the verdict.
+//! - [`formats`] reads and writes [`event`]s, and [`operation`] pairs invocations with their completions.
+//! - [`model`] defines sequential specifications, and [`models`] provides the built-in ones.
+//! - [`engine`] searches for a linearization under any model.
+//! - [`monitor`] and [`lease`] check locks and leases without a search.
+//! - [`data`] checks sets and ledgers element by element.
+//! - [`shrink`] minimizes a counterexample, and [`cycle`] explains it.
 
 pub mod cycle;
 pub mod data;

@@ -1,4 +1,4 @@
-//! What an object does if one operation comes after the other.
+//! Sequential specifications.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -6,14 +6,14 @@ use std::hash::Hash;
 use crate::event::Value;
 use crate::operation::Operation;
 
-/// An object as it should be: a state, and what each action makes of it.
+/// The sequential specification of an object: an initial state and a transition function.
 ///
 /// ```
 /// use fencepost_linear::event::F;
 /// use fencepost_linear::model::Model;
 /// use fencepost_linear::operation::Operation;
 ///
-/// /// A counter that only grows, and tells what it was.
+/// /// A fetch-and-increment counter.
 /// struct Counter;
 ///
 /// impl Model for Counter {
@@ -25,50 +25,61 @@ use crate::operation::Operation;
 ///     }
 ///
 ///     fn action(&self, operation: &Operation) -> Result<Option<Option<u64>>, String> {
-///         let told = operation.outcome.as_ref().map(|outcome| format!("{}", outcome.value));
-///         Ok(Some(told.and_then(|told| told.parse().ok())))
+///         let output = operation.outcome.as_ref().map(|outcome| format!("{}", outcome.value));
+///         Ok(Some(output.and_then(|output| output.parse().ok())))
 ///     }
 ///
-///     fn step(&self, count: &u64, told: &Option<u64>) -> Option<u64> {
-///         told.is_none_or(|told| told == *count).then_some(count + 1)
+///     fn step(&self, count: &u64, output: &Option<u64>) -> Option<u64> {
+///         output.is_none_or(|output| output == *count).then_some(count + 1)
 ///     }
 /// }
 /// ```
 pub trait Model: Sync {
-    /// What it remembers.
+    /// The state of the object.
     type State: Clone + Eq + Hash + Debug + Send;
-    /// An operation, with what came of it if that is known.
+    /// An operation's input, together with its output if that is known.
     type Action: Clone + Eq + Hash + Debug + Send + Sync;
 
-    /// How it begins.
+    /// Returns the initial state.
+    #[doc(alias = "init")]
     fn start(&self) -> Self::State;
 
-    /// What an operation does; nothing if it says nothing of the object.
+    /// Converts an operation to an action. Returns `None` if the operation does not constrain the object.
     ///
     /// # Errors
-    /// If there is no such operation, or not with such a value: what was expected.
+    /// Returns a description of the expected input if the operation or its value is unsupported.
     fn action(&self, operation: &Operation) -> Result<Option<Self::Action>, String>;
 
-    /// The next state; none if the object could not have done that.
+    /// Returns the successor state, or `None` if `action` is illegal in `state`.
+    ///
+    /// This must be a pure function, because the search caches its results.
     fn step(&self, state: &Self::State, action: &Self::Action) -> Option<Self::State>;
 
-    /// Whether an action changes nothing, whatever the state is.
+    /// Returns `true` if the action leaves every state unchanged. The default, `false`, is always sound.
     fn only_reads(&self, _: &Self::Action) -> bool {
         false
     }
 
-    /// Operations on different parts have nothing to do with each other.
+    /// Returns the operation's partition key, by default [`Operation::key`].
+    ///
+    /// Each partition is checked separately, from the initial state. This is sound only if operations with
+    /// different keys are independent.
+    #[doc(alias = "partition_key")]
     fn part(&self, operation: &Operation) -> Value {
         operation.key.clone()
     }
 
-    /// Groups of operations that can be left out: without one of them a history that could have happened still could.
+    /// Returns the groups of operations, as indices, that [shrinking](crate::shrink) may remove.
+    ///
+    /// Removing any one group from a linearizable history must leave it linearizable. By default, each
+    /// read-only operation is a group.
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
-        let reads = |place: &usize| matches!(self.action(&operations[*place]), Ok(Some(action)) if self.only_reads(&action));
-        (0..operations.len()).filter(reads).map(|place| vec![place]).collect()
+        let is_read = |index: &usize| matches!(self.action(&operations[*index]), Ok(Some(action)) if self.only_reads(&action));
+        (0..operations.len()).filter(is_read).map(|index| vec![index]).collect()
     }
 
-    /// The state in words.
+    /// Describes a state for use in a counterexample.
+    #[doc(alias = "describe_state")]
     fn tell(&self, state: &Self::State) -> String {
         format!("{state:?}")
     }

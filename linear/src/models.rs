@@ -1,10 +1,10 @@
-//! The objects that come with it: registers, maps, and locks of all kinds.
+//! Built-in models: registers, a key-value store, a set and locks.
 //!
-//! Where Knossos or Jepsen's tests of Hazelcast have an object of that name, it does the same here.
+//! A model behaves like its namesake in Knossos or in Jepsen's Hazelcast tests, where one exists.
 
 mod locks;
 mod registers;
 
 pub use locks::{Deed, Locks, Permit};
-pub(crate) use locks::{deed, has_token, is_clear, lock_of, owner_of, token_of};
+pub(crate) use locks::{lock_of, lock_op, owner_of, require_token, token_of, validate_value};
 pub use registers::{Access, Edit, KeyValue, MultiRegister, Register, Set};

@@ -1,259 +1,273 @@
-//! Locks need no search: one look at each event is enough, and memory for what is open.
+//! A single-pass checker for locks. It needs no search and does not store the history.
 //!
-//! **Why.** A client has a lock for certain from the answer to his acquire to the moment at which he asks for its release: his *core*. In
-//! every legal order he has it throughout his core, so two cores of one mutex that overlap are a violation. And if none do, there is a
-//! legal order: each acquire happens just before its answer, each release just after it was asked for, and then the holds *are* the
-//! cores. Both are the least that anybody can ask for, so nothing has to be tried out.
+//! # Correctness
 //!
-//! **What nobody knows the outcome of** is a coupon, which is spent when nothing else explains what is seen:
-//! - A release of unknown outcome can end a hold of its client at any time after it was asked for. It is spent when somebody else gets
-//!   the lock in spite of that hold.
-//! - An acquire of unknown outcome can give its client the lock for an instant. It is spent when he gives back what he had not; for that
-//!   the lock must have been free at some moment while he gave it back.
+//! A client definitely holds a lock from the completion of its acquire to the invocation of its release. Call
+//! this interval the *core* of the hold. In every linearization a hold covers its core, so overlapping cores
+//! of one mutex are a violation. Conversely, if no cores overlap, a linearization exists: place each acquire
+//! just before its completion and each release just after its invocation, so that the holds equal the cores.
+//! No hold can be shorter, so no other choice needs to be tried.
 //!
-//! Coupons of one client are all alike, so it does not matter which is spent, and it is never spent too early. Only if two different
-//! things could explain what is seen – which of two holders of a semaphore has left, say – this cannot tell, and says so: then the
-//! search ([`engine`](crate::engine)) decides.
+//! # Indeterminate operations
 //!
-//! **Renewals** need a moment at which their client has the lock. Who had it when he asked, or has it when he is answered, has such a
-//! moment. Of anybody else this cannot tell.
+//! An indeterminate operation is a credit, consumed only when nothing else explains an event:
 //!
-//! **Fencing**: the cores of a mutex do not overlap, so they have an order, and tokens must grow along it.
+//! - An indeterminate release can end a hold of its client at any time after its invocation. It is consumed
+//!   when another client acquires the lock despite that hold.
+//! - An indeterminate acquire can give its client the lock for an instant. It is consumed when the client
+//!   releases a lock that it was not known to hold. The lock must have been free at some point during that
+//!   release.
+//!
+//! A client's credits of one type are interchangeable, and none is consumed early. If an event has two
+//! explanations, such as either of two semaphore holders having left, the monitor returns
+//! [`Verdict::Undecided`] and the [search](crate::engine) must decide.
+//!
+//! # Renewals
+//!
+//! A renewal needs an instant at which its client holds the lock. One exists if the client holds it at the
+//! invocation or at the completion. Otherwise the monitor is undecided.
+//!
+//! # Fencing
+//!
+//! The cores of a mutex are disjoint and therefore totally ordered. Tokens must increase in that order.
 
-mod account;
+mod lock_state;
 
 use std::fmt;
 
 use rustc_hash::FxHashMap;
 
 use crate::event::{Event, Kind, Lock, Name, Process, Value};
-use crate::models::{Deed, Locks, deed, has_token, is_clear, token_of};
+use crate::models::{Deed, Locks, lock_op, require_token, token_of, validate_value};
 use crate::operation::{Contradiction, Moment};
-use account::{OneLock, Problem};
+use lock_state::{LockState, Problem};
 
-/// What it has found out.
+/// The result of monitoring a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All could have happened one after the other.
+    /// The history is linearizable.
     Linearizable,
-    /// It could not.
+    /// The history is not linearizable.
     Illegal(Violation),
-    /// Of these locks it cannot tell.
+    /// The monitor cannot decide these locks; they need a search.
     Undecided(Vec<Name>),
 }
 
-/// What is wrong, with the two sides of it.
+/// A violation of a lock's specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Of which lock.
+    /// The affected lock.
     pub lock: Name,
-    /// What it is.
+    /// The kind of violation, with the operations involved.
     pub wrong: Wrong,
 }
 
-/// A client's hold, as far as it is known.
+/// An acknowledged acquisition of a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// Whose it is.
+    /// The holder.
     pub client: Name,
-    /// When he asked for it.
+    /// The invocation of the acquire.
     pub invoked: Moment,
-    /// When he got it.
+    /// The completion of the acquire.
     pub granted: Moment,
-    /// The token that came with it.
+    /// The fencing token, if any.
     pub token: Option<i64>,
 }
 
-/// What can be wrong with a lock.
+/// The kind of a [`Violation`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wrong {
-    /// Somebody got it while as many had it as can.
+    /// A client acquired the lock while no permit was free.
     Overlap {
-        /// Who had it.
+        /// The existing hold.
         had: Hold,
-        /// Who got it.
+        /// The conflicting new hold.
         got: Hold,
     },
-    /// Somebody gave back what he did not have.
+    /// A client released a lock that it did not hold.
     NotHeld {
-        /// Who.
+        /// The releasing client.
         client: Name,
-        /// When he asked for the release, and was told that it is done.
+        /// The invocation and completion of the release.
         released: [Moment; 2],
     },
-    /// A token is not larger than the one before it.
+    /// A fencing token did not increase.
     Token {
-        /// With the larger one.
+        /// The earlier hold, with the highest token so far.
         before: Hold,
-        /// With the one that should be larger.
+        /// The later hold, whose token should have been higher.
         after: Hold,
     },
 }
 
-/// Looks at a history of locks, event by event.
+/// A streaming checker for lock histories.
 #[derive(Debug)]
 pub struct Monitor {
     rules: Locks,
-    locks: Vec<OneLock>,
-    numbers: FxHashMap<Name, u32>,
-    open: FxHashMap<i64, Open>,
+    locks: Vec<LockState>,
+    ids: FxHashMap<Name, u32>,
+    processes: FxHashMap<i64, ProcessState>,
     events: u64,
     answered: u64,
     violation: Option<Violation>,
 }
 
-/// What a process is at.
+/// The state of a process with an unresolved operation.
 #[derive(Clone, Copy, Debug)]
-enum Open {
-    Asked {
+enum ProcessState {
+    Pending {
         deed: Deed,
         lock: u32,
         owner: u32,
         at: Moment,
-        /// Whether he had the lock when he asked.
-        had_it: bool,
+        /// Whether the client held the lock at the invocation.
+        was_holder: bool,
     },
-    /// Nobody knows what became of it.
-    Gone { line: u64 },
+    /// The operation invoked on `line` is indeterminate, so the process must not be reused.
+    Indeterminate { line: u64 },
 }
 
 impl Monitor {
-    /// Of locks that are given back by their owner, and taken once by each.
+    /// Creates a monitor for an owner-aware, non-re-entrant mutex or a semaphore.
     ///
     /// # Panics
-    /// If they are of another kind.
+    ///
+    /// Panics if [`Monitor::knows`] returns `false` for `rules`.
     pub fn new(rules: Locks) -> Self {
         assert!(rules.by_owner && rules.depth == rules.permits, "an owner-aware lock");
         Monitor {
             rules,
             locks: Vec::new(),
-            numbers: FxHashMap::default(),
-            open: FxHashMap::default(),
+            ids: FxHashMap::default(),
+            processes: FxHashMap::default(),
             events: 0,
             answered: 0,
             violation: None,
         }
     }
 
-    /// Whether it knows locks of this kind.
+    /// Returns `true` if the monitor supports this lock model.
     pub fn knows(rules: Locks) -> bool {
         rules.by_owner && rules.depth == rules.permits
     }
 
-    /// How many operations were carried out for certain.
+    /// Returns the number of operations that completed with `ok`.
     pub fn answered(&self) -> u64 {
         self.answered
     }
 
-    /// How many events there were.
+    /// Returns the number of events pushed.
     pub fn events(&self) -> u64 {
         self.events
     }
 
-    /// The next event.
+    /// Processes the next event.
     ///
     /// # Errors
-    /// If it cannot follow those before it, or is nothing that one can do with a lock.
+    /// Fails if the event is out of sequence for its process or is not a valid lock operation.
     pub fn push(&mut self, event: &Event) -> Result<(), Contradiction> {
         let at = Moment { index: self.events, line: event.line, time_ns: event.time_ns };
         self.events += 1;
         let Process::Client(process) = event.process else { return Ok(()) };
         if event.kind == Kind::Invoke {
-            return self.begin(event, process, at);
+            return self.invoke(event, process, at);
         }
-        let open = self.open.remove(&process);
-        let (deed, lock, owner, invoked, had_it) = match open {
-            Some(Open::Asked { deed, lock, owner, at, had_it }) => (deed, lock, owner, at, had_it),
-            Some(Open::Gone { line }) => {
+        let pending = self.processes.remove(&process);
+        let (deed, lock, owner, invoked, was_holder) = match pending {
+            Some(ProcessState::Pending { deed, lock, owner, at, was_holder }) => {
+                (deed, lock, owner, at, was_holder)
+            }
+            Some(ProcessState::Indeterminate { line }) => {
                 return Err(Contradiction::IsGone { process: event.process, line: event.line, before: line });
             }
             None => return Err(Contradiction::NotAsked { process: event.process, line: event.line }),
         };
         if event.kind == Kind::Info {
-            self.open.insert(process, Open::Gone { line: invoked.line });
+            self.processes.insert(process, ProcessState::Indeterminate { line: invoked.line });
         }
         self.answered += u64::from(event.kind == Kind::Ok);
         let not_understood = |why| Contradiction::NotUnderstood { line: event.line, why };
         let token = token_of(&event.value);
         if event.kind == Kind::Ok {
-            is_clear(&event.value).map_err(not_understood)?;
+            validate_value(&event.value).map_err(not_understood)?;
             if self.rules.fenced && deed == Deed::Acquire {
-                has_token(token).map_err(not_understood)?;
+                require_token(token).map_err(not_understood)?;
             }
         }
         if self.violation.is_some() {
             return Ok(());
         }
-        let one = &mut self.locks[lock as usize];
-        if one.is_undecided {
+        let state = &mut self.locks[lock as usize];
+        if state.is_undecided {
             return Ok(());
         }
-        let problem = match (deed, event.kind) {
-            (Deed::Acquire, Kind::Ok) => one.is_acquired(owner, [invoked, at], token),
-            (Deed::Acquire, kind) => one.is_not_acquired(owner, kind == Kind::Info),
-            (Deed::Renew, Kind::Ok) if !had_it && !one.has(owner) => Err(Problem::Undecided),
+        let result = match (deed, event.kind) {
+            (Deed::Acquire, Kind::Ok) => state.record_acquire(owner, [invoked, at], token),
+            (Deed::Acquire, kind) => state.record_unconfirmed_acquire(owner, kind == Kind::Info),
+            (Deed::Renew, Kind::Ok) if !was_holder && !state.is_held_by(owner) => Err(Problem::Undecided),
             (Deed::Renew, _) => Ok(()),
-            (Deed::Release, Kind::Ok) => one.is_released(owner, [invoked, at]),
-            (Deed::Release, kind) => one.is_not_released(owner, kind == Kind::Info),
+            (Deed::Release, Kind::Ok) => state.record_release(owner, [invoked, at]),
+            (Deed::Release, kind) => state.record_unconfirmed_release(owner, kind == Kind::Info),
         };
-        match problem {
+        match result {
             Ok(()) => {}
             Err(Problem::Wrong(wrong)) => {
-                self.violation = Some(Violation { lock: one.name.clone(), wrong: *wrong })
+                self.violation = Some(Violation { lock: state.name.clone(), wrong: *wrong })
             }
-            Err(Problem::Undecided) => one.is_undecided = true,
+            Err(Problem::Undecided) => state.is_undecided = true,
         }
         Ok(())
     }
 
-    fn begin(&mut self, event: &Event, process: i64, at: Moment) -> Result<(), Contradiction> {
-        let before = match self.open.get(&process) {
-            Some(Open::Asked { at, .. }) => {
+    fn invoke(&mut self, event: &Event, process: i64, at: Moment) -> Result<(), Contradiction> {
+        let before = match self.processes.get(&process) {
+            Some(ProcessState::Pending { at, .. }) => {
                 return Err(Contradiction::IsBusy {
                     process: event.process,
                     line: event.line,
                     before: at.line,
                 });
             }
-            Some(Open::Gone { line }) => Some(*line),
+            Some(ProcessState::Indeterminate { line }) => Some(*line),
             None => None,
         };
         if let Some(before) = before {
             return Err(Contradiction::IsGone { process: event.process, line: event.line, before });
         }
-        let deed = deed(&event.f).and_then(|deed| is_clear(&event.value).map(|()| deed));
+        let deed = lock_op(&event.f).and_then(|deed| validate_value(&event.value).map(|()| deed));
         let deed = deed.map_err(|why| Contradiction::NotUnderstood { line: event.line, why })?;
-        const ONE: Name = Name::Int(0);
+        const DEFAULT_LOCK: Name = Name::Int(0);
         let (name, owner) = match &event.value {
             Value::Lock(Lock { lock, owner, .. }) => (lock, owner.as_ref()),
-            _ => (&ONE, None),
+            _ => (&DEFAULT_LOCK, None),
         };
-        let lock = match self.numbers.get(name) {
+        let lock = match self.ids.get(name) {
             Some(lock) => *lock,
             None => {
-                self.numbers.insert(name.clone(), self.locks.len() as u32);
-                self.locks.push(OneLock::new(name.clone(), self.rules));
+                self.ids.insert(name.clone(), self.locks.len() as u32);
+                self.locks.push(LockState::new(name.clone(), self.rules));
                 self.locks.len() as u32 - 1
             }
         };
-        let one = &mut self.locks[lock as usize];
+        let state = &mut self.locks[lock as usize];
         let owner = match owner {
-            Some(owner) => one.owner(owner),
-            None => one.owner(&Name::Int(process)),
+            Some(owner) => state.intern_owner(owner),
+            None => state.intern_owner(&Name::Int(process)),
         };
-        one.is_undecided |= !one.is_asked(owner, deed);
-        let had_it = one.has(owner);
-        self.open.insert(process, Open::Asked { deed, lock, owner, at, had_it });
+        state.is_undecided |= !state.record_invocation(owner, deed);
+        let was_holder = state.is_held_by(owner);
+        self.processes.insert(process, ProcessState::Pending { deed, lock, owner, at, was_holder });
         Ok(())
     }
 
-    /// What came of it.
+    /// Consumes the monitor and returns its verdict.
     pub fn finish(self) -> Verdict {
         if let Some(violation) = self.violation {
             return Verdict::Illegal(violation);
         }
         let undecided: Vec<Name> =
-            self.locks.into_iter().filter(|one| one.is_undecided).map(|one| one.name).collect();
+            self.locks.into_iter().filter(|state| state.is_undecided).map(|state| state.name).collect();
         if undecided.is_empty() { Verdict::Linearizable } else { Verdict::Undecided(undecided) }
     }
 }

@@ -1,4 +1,4 @@
-//! Questions and answers, put together.
+//! Pairs invocations with their completions.
 
 use std::fmt;
 
@@ -7,46 +7,46 @@ use thiserror::Error;
 
 use crate::event::{Event, F, Kind, Process, Value};
 
-/// Something that somebody asked for, unless it certainly did not happen.
+/// A successful or indeterminate operation. Failed operations have no effect and are not represented.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Who.
+    /// The invoking process.
     pub process: Process,
-    /// What.
+    /// The function invoked.
     pub f: F,
-    /// Of which key; nothing if there is only one.
+    /// The key, or [`Value::Nil`] if the history has a single object.
     pub key: Value,
-    /// With what.
+    /// The argument.
     pub input: Value,
-    /// When it was asked for.
+    /// Position of the invocation.
     pub invoked: Moment,
-    /// What came of it; absent if nobody knows.
+    /// The completion, or `None` if the operation is indeterminate.
     pub outcome: Option<Outcome>,
 }
 
-/// The answer to an operation.
+/// The successful completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// What it says.
+    /// The returned value.
     pub value: Value,
-    /// When it came.
+    /// Position of the completion.
     pub at: Moment,
 }
 
-/// A place in a history.
+/// A position in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment {
-    /// The number of the event, counted from 0.
+    /// The 0-based event index.
     pub index: u64,
-    /// Its line in the text.
+    /// The 1-based input line.
     pub line: u64,
-    /// Its time, if the history has any.
+    /// Timestamp in nanoseconds, if recorded.
     pub time_ns: Option<i64>,
 }
 
-/// A history that cannot be one, or not one of this object.
+/// An event that is out of sequence for its process, or that the model does not support.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[allow(missing_docs, reason = "their messages say it")]
+#[allow(missing_docs, reason = "the error messages document the variants")]
 pub enum Contradiction {
     #[error(
         "{process} is asked for something on line {line}, and has not ended what it began on line {before}"
@@ -64,7 +64,7 @@ pub enum Contradiction {
 }
 
 impl Contradiction {
-    /// Where it is.
+    /// Returns the line of the offending event.
     pub fn line(&self) -> u64 {
         let (Contradiction::IsBusy { line, .. }
         | Contradiction::NotAsked { line, .. }
@@ -74,21 +74,21 @@ impl Contradiction {
     }
 }
 
-/// Puts the events of a history together, one after the other.
+/// A builder that turns a stream of events into operations.
 #[derive(Debug, Default)]
 pub struct Pairing {
     operations: Vec<Option<Operation>>,
-    /// What each process is at, or the last thing of which nobody knows.
-    open: FxHashMap<Process, (usize, bool)>,
+    /// The index of each process's unresolved operation, and whether it ended with `info`.
+    pending: FxHashMap<Process, (usize, bool)>,
     events: u64,
     answered: u64,
 }
 
 impl Pairing {
-    /// The next event.
+    /// Adds the next event.
     ///
     /// # Errors
-    /// If it cannot follow those before it.
+    /// Fails if the event is out of sequence for its process.
     pub fn push(&mut self, event: Event) -> Result<(), Contradiction> {
         let Event { process, kind, f, key, value, time_ns, line, .. } = event;
         let at = Moment { index: self.events, line, time_ns };
@@ -96,17 +96,17 @@ impl Pairing {
         if process == Process::Nemesis {
             return Ok(());
         }
-        let open = self.open.get(&process).copied();
+        let pending = self.pending.get(&process).copied();
         let before =
-            open.and_then(|(place, _)| self.operations[place].as_ref()).map_or(0, |it| it.invoked.line);
-        if let Some((_, true)) = open {
+            pending.and_then(|(index, _)| self.operations[index].as_ref()).map_or(0, |it| it.invoked.line);
+        if let Some((_, true)) = pending {
             return Err(Contradiction::IsGone { process, line, before });
         }
         if kind == Kind::Invoke {
-            if open.is_some() {
+            if pending.is_some() {
                 return Err(Contradiction::IsBusy { process, line, before });
             }
-            self.open.insert(process, (self.operations.len(), false));
+            self.pending.insert(process, (self.operations.len(), false));
             self.operations.push(Some(Operation {
                 process,
                 f,
@@ -117,19 +117,19 @@ impl Pairing {
             }));
             return Ok(());
         }
-        let Some((place, _)) = open else { return Err(Contradiction::NotAsked { process, line }) };
+        let Some((index, _)) = pending else { return Err(Contradiction::NotAsked { process, line }) };
         match kind {
             Kind::Info => {
-                self.open.insert(process, (place, true));
+                self.pending.insert(process, (index, true));
             }
             Kind::Fail => {
-                self.open.remove(&process);
-                self.operations[place] = None;
+                self.pending.remove(&process);
+                self.operations[index] = None;
             }
             Kind::Ok | Kind::Invoke => {
-                self.open.remove(&process);
+                self.pending.remove(&process);
                 self.answered += 1;
-                if let Some(operation) = &mut self.operations[place] {
+                if let Some(operation) = &mut self.operations[index] {
                     operation.outcome = Some(Outcome { value, at });
                 }
             }
@@ -137,12 +137,12 @@ impl Pairing {
         Ok(())
     }
 
-    /// How many operations were carried out for certain.
+    /// Returns the number of operations that completed with `ok`.
     pub fn answered(&self) -> u64 {
         self.answered
     }
 
-    /// All operations that may have happened, in the order in which they were asked for.
+    /// Returns the successful and indeterminate operations, in invocation order.
     pub fn finish(self) -> Vec<Operation> {
         self.operations.into_iter().flatten().collect()
     }
@@ -154,8 +154,8 @@ impl fmt::Display for Operation {
         if self.key != Value::Nil {
             write!(f, " {}", self.key)?;
         }
-        let told = self.outcome.as_ref().map(|outcome| &outcome.value);
-        match told.filter(|value| **value != Value::Nil && **value != self.input) {
+        let output = self.outcome.as_ref().map(|outcome| &outcome.value);
+        match output.filter(|value| **value != Value::Nil && **value != self.input) {
             Some(value) if self.input == Value::Nil => write!(f, " -> {value}"),
             Some(value) => write!(f, " {} -> {value}", self.input),
             None if self.input == Value::Nil => Ok(()),

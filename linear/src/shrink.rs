@@ -1,7 +1,8 @@
-//! The smallest part of an illegal history that is illegal by itself.
+//! Shrinks a non-linearizable history to a minimal counterexample.
 //!
-//! What is left out must not have made it illegal: only whole [units](crate::model::Model::units) go, which a legal history could do
-//! without. A release alone never goes, and neither does a write that somebody has read. In the end no single unit can go any more.
+//! Shrinking must not introduce a violation, so it removes only whole [units](crate::model::Model::units),
+//! whose removal preserves linearizability. For example, it never removes a release alone, or a write that
+//! was read. The result is minimal in that no single unit can be removed from it.
 
 use std::time::Instant;
 
@@ -9,67 +10,67 @@ use crate::engine::{Answer, Budget, check};
 use crate::model::Model;
 use crate::operation::{Moment, Operation};
 
-/// A part of a history.
+/// A counterexample: a subhistory that is not linearizable on its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witness {
-    /// Its operations. What was answered after the one that is impossible counts as open.
+    /// The remaining operations. Those that completed after the failing operation are made indeterminate.
     pub operations: Vec<Operation>,
-    /// Whether nothing more can go; if not, time was up.
+    /// Whether no further unit can be removed. `false` if the budget was exhausted first.
     pub is_minimal: bool,
 }
 
-/// Makes an illegal history smaller. `last`: the place of the operation that cannot have happened.
+/// Shrinks a non-linearizable history. `last` is the index of the operation that cannot be linearized.
 pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget: Budget) -> Witness {
-    let until = Instant::now() + budget.time;
+    let deadline = Instant::now() + budget.time;
     let (part, end) =
         (model.part(&operations[last]), operations[last].outcome.as_ref().map(|outcome| outcome.at));
-    let of_part =
+    let partition =
         operations.iter().filter(|it| model.part(it) == part && end.is_none_or(|end| it.invoked < end));
-    let mut left: Vec<Operation> = of_part.map(|it| up_to(it, end)).collect();
+    let mut remaining: Vec<Operation> = partition.map(|it| truncate(it, end)).collect();
     let is_illegal = |operations: &[Operation]| {
-        let budget = Budget { time: until.saturating_duration_since(Instant::now()), ..budget };
+        let budget = Budget { time: deadline.saturating_duration_since(Instant::now()), ..budget };
         matches!(check(model, operations, budget), Ok(Answer::Illegal(_)))
     };
-    if !is_illegal(&left) {
+    if !is_illegal(&remaining) {
         return Witness { operations: operations.to_vec(), is_minimal: false };
     }
-    let mut at_once = left.len().div_ceil(2).max(1);
+    let mut chunk_size = remaining.len().div_ceil(2).max(1);
     loop {
         let mut has_changed = false;
         let mut first = 0;
         loop {
-            let units = model.units(&left);
+            let units = model.units(&remaining);
             if first >= units.len() {
                 break;
             }
-            let gone: Vec<usize> = units[first..units.len().min(first + at_once)].concat();
-            let rest = without(&left, gone);
-            if is_illegal(&rest) {
-                (left, has_changed) = (rest, true);
+            let removed: Vec<usize> = units[first..units.len().min(first + chunk_size)].concat();
+            let candidate = without(&remaining, removed);
+            if is_illegal(&candidate) {
+                (remaining, has_changed) = (candidate, true);
             } else {
-                first += at_once;
+                first += chunk_size;
             }
-            if Instant::now() > until {
-                return Witness { operations: left, is_minimal: false };
+            if Instant::now() > deadline {
+                return Witness { operations: remaining, is_minimal: false };
             }
         }
-        if at_once == 1 && !has_changed {
-            return Witness { operations: left, is_minimal: true };
+        if chunk_size == 1 && !has_changed {
+            return Witness { operations: remaining, is_minimal: true };
         }
-        at_once = (at_once / 2).max(1);
+        chunk_size = (chunk_size / 2).max(1);
     }
 }
 
-fn up_to(operation: &Operation, end: Option<Moment>) -> Operation {
+fn truncate(operation: &Operation, end: Option<Moment>) -> Operation {
     let mut operation = operation.clone();
     operation.outcome = operation.outcome.filter(|outcome| end.is_none_or(|end| outcome.at <= end));
     operation
 }
 
-fn without(operations: &[Operation], mut gone: Vec<usize>) -> Vec<Operation> {
-    gone.sort_unstable();
-    gone.dedup();
-    let mut gone = gone.into_iter().peekable();
-    let stays = |(place, _): &(usize, &Operation)| gone.next_if_eq(place).is_none();
-    operations.iter().enumerate().filter(stays).map(|(_, operation)| operation.clone()).collect()
+fn without(operations: &[Operation], mut removed: Vec<usize>) -> Vec<Operation> {
+    removed.sort_unstable();
+    removed.dedup();
+    let mut removed = removed.into_iter().peekable();
+    let is_kept = |(index, _): &(usize, &Operation)| removed.next_if_eq(index).is_none();
+    operations.iter().enumerate().filter(is_kept).map(|(_, operation)| operation.clone()).collect()
 }

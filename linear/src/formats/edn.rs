@@ -1,6 +1,7 @@
-//! Jepsen's own format: maps in EDN, one after the other, in a vector or without one.
+//! Jepsen's native format: a sequence of EDN maps, optionally enclosed in a vector.
 //!
-//! The text is cut into its maps here, so that no more than one of them must be in memory; each is then read as a whole.
+//! A scanner splits the input into top-level maps and hands each to the parser, so only one is in memory at a
+//! time.
 
 use std::io::BufRead;
 
@@ -10,36 +11,38 @@ use clojure_reader::error::Code;
 use super::{Problem, ReadError};
 use crate::event::{Event, F, Kind, Process, Value};
 
-/// How deep values may lie in each other: no history needs more, and more could use up the stack.
-const DEPTH: usize = 64;
+/// Nesting limit. It exceeds what any history needs and prevents a stack overflow.
+const MAX_DEPTH: usize = 64;
 
-/// What can begin or end something.
-const MATTERS: [bool; 256] = {
-    let (mut matters, bytes, mut place) = ([false; 256], *b"{}[]()\"\\;\n", 0);
-    while place < bytes.len() {
-        matters[bytes[place] as usize] = true;
-        place += 1;
+/// Bytes that can start or end a collection, string, character, comment or line.
+const IS_DELIMITER: [bool; 256] = {
+    let (mut table, bytes, mut index) = ([false; 256], *b"{}[]()\"\\;\n", 0);
+    while index < bytes.len() {
+        table[bytes[index] as usize] = true;
+        index += 1;
     }
-    matters
+    table
 };
 
-/// Cuts a text into its outermost maps.
+/// A scanner that splits its input into top-level maps.
 #[derive(Debug, Default)]
-pub(super) struct Forms {
-    /// What was read and not used.
-    text: Vec<u8>,
-    /// Where the next form begins, and how far it was looked at.
+pub(super) struct Scanner {
+    /// Buffered input.
+    buffer: Vec<u8>,
+    /// Buffer offset of the current map.
     start: usize,
-    looked: usize,
+    /// Buffer offset of the next byte to scan.
+    cursor: usize,
     depth: usize,
     state: State,
     line: u64,
-    /// Where the present line begins.
+    /// Buffer offset of the current line. Wraps below zero once the start of the line is discarded.
     line_start: usize,
-    began: (u64, u64),
-    /// Whether there is a vector around all of it, and whether it is closed.
+    /// Line and column at which the current map starts.
+    start_position: (u64, u64),
+    /// Whether an enclosing vector has been opened.
     has_vector: bool,
-    is_closed: bool,
+    is_vector_closed: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,56 +52,57 @@ enum State {
     Text,
     Escape,
     Comment,
-    /// After a backslash: `\{` is a character.
+    /// After a backslash outside a string: `\{` is a character literal.
     Character,
 }
 
-impl Forms {
-    pub(super) fn next(&mut self, from: &mut impl BufRead) -> Result<Option<Event>, ReadError> {
+impl Scanner {
+    pub(super) fn next(&mut self, input: &mut impl BufRead) -> Result<Option<Event>, ReadError> {
         loop {
-            while self.looked < self.text.len() {
-                // Most of a map says nothing of where it ends.
+            while self.cursor < self.buffer.len() {
+                // Fast path: skip bytes that cannot affect where the map ends.
                 if self.state == State::Plain && self.depth > 0 {
-                    let rest = &self.text[self.looked..];
-                    self.looked += rest.iter().position(|byte| MATTERS[*byte as usize]).unwrap_or(rest.len());
-                    if self.looked == self.text.len() {
+                    let rest = &self.buffer[self.cursor..];
+                    self.cursor +=
+                        rest.iter().position(|byte| IS_DELIMITER[*byte as usize]).unwrap_or(rest.len());
+                    if self.cursor == self.buffer.len() {
                         break;
                     }
                 }
-                let byte = self.text[self.looked];
-                self.looked += 1;
-                if let Some(event) = self.look(byte)? {
+                let byte = self.buffer[self.cursor];
+                self.cursor += 1;
+                if let Some(event) = self.scan(byte)? {
                     return Ok(Some(event));
                 }
             }
-            // What lies before the present form is not needed any more.
-            self.text.drain(..self.start);
-            self.looked -= self.start;
+            // Discard the input before the current map.
+            self.buffer.drain(..self.start);
+            self.cursor -= self.start;
             self.line_start = self.line_start.wrapping_sub(self.start);
             self.start = 0;
-            let more = from.fill_buf().map_err(|error| self.error(error.into()))?;
+            let more = input.fill_buf().map_err(|error| self.error(error.into()))?;
             let length = more.len();
-            self.text.extend_from_slice(more);
-            from.consume(length);
+            self.buffer.extend_from_slice(more);
+            input.consume(length);
             if length == 0 {
-                let is_whole = self.depth == 0 && (!self.has_vector || self.is_closed);
-                return if is_whole { Ok(None) } else { Err(self.error(Problem::CutOff)) };
+                let is_complete = self.depth == 0 && (!self.has_vector || self.is_vector_closed);
+                return if is_complete { Ok(None) } else { Err(self.error(Problem::CutOff)) };
             }
         }
     }
 
     fn column(&self) -> u64 {
-        self.looked.wrapping_sub(self.line_start) as u64
+        self.cursor.wrapping_sub(self.line_start) as u64
     }
 
     fn error(&self, problem: Problem) -> ReadError {
         ReadError { line: self.line + 1, column: self.column().max(1), problem }
     }
 
-    fn look(&mut self, byte: u8) -> Result<Option<Event>, ReadError> {
+    fn scan(&mut self, byte: u8) -> Result<Option<Event>, ReadError> {
         if byte == b'\n' {
             self.line += 1;
-            self.line_start = self.looked;
+            self.line_start = self.cursor;
         }
         self.state = match (self.state, byte) {
             (State::Text, b'\\') => State::Escape,
@@ -108,16 +112,16 @@ impl Forms {
             (State::Plain, b'"') => State::Text,
             (State::Plain, b';') => State::Comment,
             (State::Plain, b'\\') => State::Character,
-            (State::Plain, _) => return self.look_at_plain(byte),
+            (State::Plain, _) => return self.scan_plain(byte),
         };
         Ok(None)
     }
 
-    fn look_at_plain(&mut self, byte: u8) -> Result<Option<Event>, ReadError> {
+    fn scan_plain(&mut self, byte: u8) -> Result<Option<Event>, ReadError> {
         match byte {
             b'{' => {
                 if self.depth == 0 {
-                    (self.start, self.began) = (self.looked - 1, (self.line + 1, self.column()));
+                    (self.start, self.start_position) = (self.cursor - 1, (self.line + 1, self.column()));
                 }
                 self.depth += 1;
             }
@@ -130,7 +134,7 @@ impl Forms {
                 self.has_vector = true;
             }
             b'[' | b'(' => self.depth += 1,
-            b']' | b')' if self.depth == 0 => self.is_closed = true,
+            b']' | b')' if self.depth == 0 => self.is_vector_closed = true,
             b'}' | b']' | b')' => {
                 if self.depth == 0 {
                     return Err(self.error(Problem::Unexpected("there is nothing to close here".to_owned())));
@@ -149,30 +153,30 @@ impl Forms {
                 );
             }
         }
-        if self.depth > DEPTH {
-            return Err(
-                self.error(Problem::Unexpected(format!("values lie in each other more than {DEPTH} deep")))
-            );
+        if self.depth > MAX_DEPTH {
+            return Err(self
+                .error(Problem::Unexpected(format!("values lie in each other more than {MAX_DEPTH} deep"))));
         }
         Ok(None)
     }
 
     fn event(&mut self) -> Result<Event, ReadError> {
-        let (line, column) = self.began;
-        let error = |what: String| ReadError { line, column, problem: Problem::Unexpected(what) };
-        let text = std::str::from_utf8(&self.text[self.start..self.looked]);
+        let (line, column) = self.start_position;
+        let error = |cause: String| ReadError { line, column, problem: Problem::Unexpected(cause) };
+        let text = std::str::from_utf8(&self.buffer[self.start..self.cursor]);
         let text = text.map_err(|_| error("this is no text".to_owned()))?;
-        let read = edn::read_string(text).map_err(|what| {
-            let line = line + what.line.unwrap_or(1) as u64 - 1;
-            let column = if what.line == Some(1) { column - 1 } else { 0 } + what.column.unwrap_or(1) as u64;
+        let parsed = edn::read_string(text).map_err(|cause| {
+            let line = line + cause.line.unwrap_or(1) as u64 - 1;
+            let column =
+                if cause.line == Some(1) { column - 1 } else { 0 } + cause.column.unwrap_or(1) as u64;
             ReadError {
                 line,
                 column,
-                problem: Problem::Unexpected(format!("this is no EDN: {}", in_words(&what.code))),
+                problem: Problem::Unexpected(format!("this is no EDN: {}", describe_error(&cause.code))),
             }
         })?;
-        let event = event(&read, line).map_err(error)?;
-        self.start = self.looked;
+        let event = event(&parsed, line).map_err(error)?;
+        self.start = self.cursor;
         Ok(event)
     }
 }
@@ -182,25 +186,25 @@ fn event(map: &Edn<'_>, line: u64) -> Result<Event, String> {
     let (mut process, mut kind) = (None, None);
     let (mut f, mut value, mut time_ns) = (F::from(""), Value::Nil, None);
     let (mut key, mut error) = (None, None);
-    let rare =
-        |value| plain(value).map(|value| Some(value).filter(|value| *value != Value::Nil).map(Box::new));
-    for (name, said) in map {
+    let optional =
+        |value| to_value(value).map(|value| Some(value).filter(|value| *value != Value::Nil).map(Box::new));
+    for (name, field) in map {
         let Edn::Key(name) = name else { continue };
-        match (&**name, said) {
+        match (&**name, field) {
             ("process", Edn::Int(number)) => process = Some(Process::Client(*number)),
             ("process", Edn::Key(name)) if name == "nemesis" => process = Some(Process::Nemesis),
             ("process", other) => return Err(format!(":process is a number or :nemesis, and not {other}")),
             ("type", Edn::Key(name)) => {
-                let known = Kind::named(name);
+                let known = Kind::from_name(name);
                 kind = Some(
                     known.ok_or_else(|| format!(":type is :invoke, :ok, :fail or :info, and not :{name}"))?,
                 );
             }
             ("f", Edn::Key(name) | Edn::Str(name) | Edn::Symbol(name)) => f = F::from(&**name),
-            ("value", said) => value = plain(said)?,
+            ("value", field) => value = to_value(field)?,
             ("time", Edn::Int(ns)) => time_ns = Some(*ns),
-            ("key", said) => key = rare(said)?,
-            ("error", said) => error = rare(said)?,
+            ("key", field) => key = optional(field)?,
+            ("error", field) => error = optional(field)?,
             _ => {}
         }
     }
@@ -209,19 +213,22 @@ fn event(map: &Edn<'_>, line: u64) -> Result<Event, String> {
     Ok(Event { process, kind, f, key, value, error, time_ns, line })
 }
 
-/// Reads a single value; nothing if there is none.
+/// Parses a single EDN value. An empty string yields [`Value::Nil`].
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns a description of the syntax error.
 pub fn value(text: &str) -> Result<Value, String> {
     if text.is_empty() {
         return Ok(Value::Nil);
     }
-    plain(&edn::read_string(text).map_err(|error| format!("{text:?} is no EDN: {}", in_words(&error.code)))?)
+    to_value(
+        &edn::read_string(text)
+            .map_err(|error| format!("{text:?} is no EDN: {}", describe_error(&error.code)))?,
+    )
 }
 
-/// What the parser has found.
-fn in_words(code: &Code) -> String {
+/// Converts a parser error code to a message.
+fn describe_error(code: &Code) -> String {
     let text = match code {
         Code::HashMapDuplicateKey => "a map has the same key twice",
         Code::SetDuplicateKey => "a set has the same thing twice",
@@ -238,8 +245,8 @@ fn in_words(code: &Code) -> String {
     text.to_owned()
 }
 
-fn plain(value: &Edn<'_>) -> Result<Value, String> {
-    let all = |items: &mut dyn Iterator<Item = &Edn<'_>>| items.map(plain).collect::<Result<Vec<_>, _>>();
+fn to_value(value: &Edn<'_>) -> Result<Value, String> {
+    let all = |items: &mut dyn Iterator<Item = &Edn<'_>>| items.map(to_value).collect::<Result<Vec<_>, _>>();
     Ok(match value {
         Edn::Nil => Value::Nil,
         Edn::Bool(is_true) => Value::Bool(*is_true),
@@ -248,10 +255,11 @@ fn plain(value: &Edn<'_>) -> Result<Value, String> {
         Edn::Vector(items) | Edn::List(items) => Value::List(all(&mut items.iter())?),
         Edn::Set(items) => Value::List(all(&mut items.iter())?),
         Edn::Map(pairs) => {
-            let pairs = pairs.iter().map(|(name, value)| Ok::<_, String>((plain(name)?, plain(value)?)));
+            let pairs =
+                pairs.iter().map(|(name, value)| Ok::<_, String>((to_value(name)?, to_value(value)?)));
             Value::map(pairs.collect::<Result<_, _>>()?)
         }
-        Edn::Tagged(_, inside) => plain(inside)?,
+        Edn::Tagged(_, inside) => to_value(inside)?,
         other => Value::text(&other.to_string()),
     })
 }

@@ -1,4 +1,5 @@
-//! JSON Lines with Jepsen's names: `{"process":3,"type":"ok","f":"acquire","value":{"lock":0,"owner":3,"token":17},"time":1234}`.
+//! JSON Lines with Jepsen's field names:
+//! `{"process":3,"type":"ok","f":"acquire","value":{"lock":0,"owner":3,"token":17},"time":1234}`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -26,37 +27,38 @@ struct Line<'t> {
 pub(super) fn event(text: &[u8], line: u64) -> Result<Event, (usize, Problem)> {
     let text = std::str::from_utf8(text)
         .map_err(|error| (error.valid_up_to() + 1, Problem::Unexpected("this is no text".to_owned())))?;
-    let read: Line<'_> = serde_json::from_str(text).map_err(|error| {
-        let problem = if error.is_eof() { Problem::CutOff } else { Problem::Unexpected(what(&error)) };
+    let parsed: Line<'_> = serde_json::from_str(text).map_err(|error| {
+        let problem =
+            if error.is_eof() { Problem::CutOff } else { Problem::Unexpected(error_message(&error)) };
         (error.column().max(1), problem)
     })?;
-    let Some(kind) = Kind::named(&read.kind) else {
-        let place = text.find(&*read.kind).unwrap_or(0);
-        let told = format!("`type` is invoke, ok, fail or info, and not {:?}", read.kind);
-        return Err((place + 1, Problem::Unexpected(told)));
+    let Some(kind) = Kind::from_name(&parsed.kind) else {
+        let offset = text.find(&*parsed.kind).unwrap_or(0);
+        let message = format!("`type` is invoke, ok, fail or info, and not {:?}", parsed.kind);
+        return Err((offset + 1, Problem::Unexpected(message)));
     };
     Ok(Event {
-        process: read.process,
+        process: parsed.process,
         kind,
-        f: F::from(&*read.f),
-        key: read.key,
-        value: read.value,
-        error: read.error,
-        time_ns: read.time,
+        f: F::from(&*parsed.f),
+        key: parsed.key,
+        value: parsed.value,
+        error: parsed.error,
+        time_ns: parsed.time,
         line,
     })
 }
 
-/// What a parser says, without the place, which is told apart.
-fn what(error: &serde_json::Error) -> String {
-    let told = error.to_string();
-    told.rsplit_once(" at line ").map_or(told.clone(), |(what, _)| what.to_owned())
+/// Returns the parser's message without the position, which is reported separately.
+fn error_message(error: &serde_json::Error) -> String {
+    let message = error.to_string();
+    message.rsplit_once(" at line ").map_or(message.clone(), |(text, _)| text.to_owned())
 }
 
 impl<'de> Deserialize<'de> for Process {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Who;
-        impl Visitor<'_> for Who {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct ProcessVisitor;
+        impl Visitor<'_> for ProcessVisitor {
             type Value = Process;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("the number of a process, or \"nemesis\"")
@@ -70,20 +72,20 @@ impl<'de> Deserialize<'de> for Process {
                     .map_err(|_| E::custom("a process number is too large"))
             }
             fn visit_str<E: Error>(self, name: &str) -> Result<Process, E> {
-                let is_it = name == "nemesis";
-                is_it
+                let is_nemesis = name == "nemesis";
+                is_nemesis
                     .then_some(Process::Nemesis)
                     .ok_or_else(|| E::invalid_value(de::Unexpected::Str(name), &self))
             }
         }
-        from.deserialize_any(Who)
+        deserializer.deserialize_any(ProcessVisitor)
     }
 }
 
 impl<'de> Deserialize<'de> for Value {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Any;
-        impl<'de> Visitor<'de> for Any {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct ValueVisitor;
+        impl<'de> Visitor<'de> for ValueVisitor {
             type Value = Value;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a value without fractions")
@@ -126,22 +128,22 @@ impl<'de> Deserialize<'de> for Value {
                 if rest.is_empty() && is_lock {
                     return Ok(Value::Lock(lock));
                 }
-                // It was no lock after all: what it looked like at first comes first.
+                // Not a lock after all: put the fields already parsed as lock fields back in front.
                 let mut all = if is_lock { lock.pairs() } else { Vec::new() };
                 all.append(&mut rest);
                 Ok(Value::Map(all))
             }
         }
-        from.deserialize_any(Any)
+        deserializer.deserialize_any(ValueVisitor)
     }
 }
 
 struct Key<'t>(Cow<'t, str>);
 
 impl<'de: 't, 't> Deserialize<'de> for Key<'t> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Text;
-        impl<'de> Visitor<'de> for Text {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct KeyVisitor;
+        impl<'de> Visitor<'de> for KeyVisitor {
             type Value = Cow<'de, str>;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a name")
@@ -153,6 +155,6 @@ impl<'de: 't, 't> Deserialize<'de> for Key<'t> {
                 Ok(Cow::Owned(text.to_owned()))
             }
         }
-        from.deserialize_str(Text).map(Key)
+        deserializer.deserialize_str(KeyVisitor).map(Key)
     }
 }

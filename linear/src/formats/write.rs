@@ -1,14 +1,14 @@
-//! Writes histories, so that they are read again as they were.
+//! History writers. Their output round-trips through the reader.
 
 use std::io::{self, Write};
 
 use crate::event::{Event, Lock, Name, Process, Value};
 
-/// As JSON Lines.
+/// Writes events as JSON Lines.
 ///
 /// # Errors
-/// Those of the writer.
-pub fn jsonl<'e>(events: impl IntoIterator<Item = &'e Event>, to: &mut impl Write) -> io::Result<()> {
+/// Returns any I/O error from the writer.
+pub fn jsonl<'e>(events: impl IntoIterator<Item = &'e Event>, out: &mut impl Write) -> io::Result<()> {
     for event in events {
         let mut text = String::from("{\"process\":");
         match event.process {
@@ -21,22 +21,22 @@ pub fn jsonl<'e>(events: impl IntoIterator<Item = &'e Event>, to: &mut impl Writ
         {
             if let Some(value) = value.filter(|value| **value != Value::Nil) {
                 text += &format!(",\"{name}\":");
-                json(value, &mut text);
+                push_json(value, &mut text);
             }
         }
         if let Some(time_ns) = event.time_ns {
             text += &format!(",\"time\":{time_ns}");
         }
-        writeln!(to, "{text}}}")?;
+        writeln!(out, "{text}}}")?;
     }
-    to.flush()
+    out.flush()
 }
 
-/// As Jepsen's EDN, a map on each line.
+/// Writes events as Jepsen EDN, one map per line.
 ///
 /// # Errors
-/// Those of the writer.
-pub fn edn<'e>(events: impl IntoIterator<Item = &'e Event>, to: &mut impl Write) -> io::Result<()> {
+/// Returns any I/O error from the writer.
+pub fn edn<'e>(events: impl IntoIterator<Item = &'e Event>, out: &mut impl Write) -> io::Result<()> {
     for event in events {
         let process = match event.process {
             Process::Client(number) => number.to_string(),
@@ -48,102 +48,102 @@ pub fn edn<'e>(events: impl IntoIterator<Item = &'e Event>, to: &mut impl Write)
         text += &if is_keyword { format!(", :f :{f}") } else { format!(", :f {}", quoted_edn(f)) };
         if let Some(key) = &event.key {
             text += ", :key ";
-            clojure(key, &mut text);
+            push_edn(key, &mut text);
         }
         text += ", :value ";
-        clojure(&event.value, &mut text);
+        push_edn(&event.value, &mut text);
         if let Some(error) = &event.error {
             text += ", :error ";
-            clojure(error, &mut text);
+            push_edn(error, &mut text);
         }
         if let Some(time_ns) = event.time_ns {
             text += &format!(", :time {time_ns}");
         }
-        writeln!(to, "{text}}}")?;
+        writeln!(out, "{text}}}")?;
     }
-    to.flush()
+    out.flush()
 }
 
 fn quoted(text: &str) -> String {
     serde_json::to_string(text).expect("every text can be written")
 }
 
-/// EDN knows fewer escapes than JSON, and takes everything else as it is.
+/// Quotes a string for EDN, which has fewer escapes than JSON and takes all other characters literally.
 fn quoted_edn(text: &str) -> String {
     let mut quoted = String::from("\"");
-    for letter in text.chars() {
-        match letter {
+    for c in text.chars() {
+        match c {
             '"' => quoted += "\\\"",
             '\\' => quoted += "\\\\",
             '\n' => quoted += "\\n",
             '\t' => quoted += "\\t",
             '\r' => quoted += "\\r",
-            letter => quoted.push(letter),
+            c => quoted.push(c),
         }
     }
     quoted + "\""
 }
 
-fn json(value: &Value, to: &mut String) {
+fn push_json(value: &Value, out: &mut String) {
     match value {
-        Value::Nil => *to += "null",
-        Value::Bool(is_true) => *to += if *is_true { "true" } else { "false" },
-        Value::Int(number) => *to += &number.to_string(),
-        Value::Text(text) => *to += &quoted(text),
+        Value::Nil => *out += "null",
+        Value::Bool(is_true) => *out += if *is_true { "true" } else { "false" },
+        Value::Int(number) => *out += &number.to_string(),
+        Value::Text(text) => *out += &quoted(text),
         Value::List(items) => {
-            to.push('[');
-            for (place, item) in items.iter().enumerate() {
-                *to += if place > 0 { "," } else { "" };
-                json(item, to);
+            out.push('[');
+            for (index, item) in items.iter().enumerate() {
+                *out += if index > 0 { "," } else { "" };
+                push_json(item, out);
             }
-            to.push(']');
+            out.push(']');
         }
         Value::Map(pairs) => {
-            to.push('{');
-            for (place, (name, value)) in pairs.iter().enumerate() {
-                *to += if place > 0 { "," } else { "" };
-                // JSON has no names but texts.
-                *to +=
+            out.push('{');
+            for (index, (name, value)) in pairs.iter().enumerate() {
+                *out += if index > 0 { "," } else { "" };
+                // JSON object keys must be strings.
+                *out +=
                     &quoted(&if let Value::Text(name) = name { name.to_string() } else { name.to_string() });
-                to.push(':');
-                json(value, to);
+                out.push(':');
+                push_json(value, out);
             }
-            to.push('}');
+            out.push('}');
         }
-        Value::Lock(lock) => json(&Value::Map(lock.pairs()), to),
+        Value::Lock(lock) => push_json(&Value::Map(lock.pairs()), out),
     }
 }
 
-fn clojure(value: &Value, to: &mut String) {
+fn push_edn(value: &Value, out: &mut String) {
     match value {
-        Value::Nil => *to += "nil",
-        Value::Bool(is_true) => *to += if *is_true { "true" } else { "false" },
-        Value::Int(number) => *to += &number.to_string(),
-        Value::Text(text) => *to += &quoted_edn(text),
+        Value::Nil => *out += "nil",
+        Value::Bool(is_true) => *out += if *is_true { "true" } else { "false" },
+        Value::Int(number) => *out += &number.to_string(),
+        Value::Text(text) => *out += &quoted_edn(text),
         Value::List(items) => {
-            to.push('[');
-            for (place, item) in items.iter().enumerate() {
-                *to += if place > 0 { " " } else { "" };
-                clojure(item, to);
+            out.push('[');
+            for (index, item) in items.iter().enumerate() {
+                *out += if index > 0 { " " } else { "" };
+                push_edn(item, out);
             }
-            to.push(']');
+            out.push(']');
         }
         Value::Map(pairs) => {
-            to.push('{');
-            for (place, (name, value)) in pairs.iter().enumerate() {
-                *to += if place > 0 { ", " } else { "" };
-                clojure(name, to);
-                to.push(' ');
-                clojure(value, to);
+            out.push('{');
+            for (index, (name, value)) in pairs.iter().enumerate() {
+                *out += if index > 0 { ", " } else { "" };
+                push_edn(name, out);
+                out.push(' ');
+                push_edn(value, out);
             }
-            to.push('}');
+            out.push('}');
         }
-        Value::Lock(lock) => clojure(&Value::Map(lock.pairs()), to),
+        Value::Lock(lock) => push_edn(&Value::Map(lock.pairs()), out),
     }
 }
 
 impl Lock {
-    /// The same as a map.
+    /// Returns the fields that are set, as map entries.
     pub(crate) fn pairs(&self) -> Vec<(Value, Value)> {
         let name = |name: &Name| match name {
             Name::Int(number) => Value::Int(*number),

@@ -1,6 +1,6 @@
-//! Holds the operations of a history against the model that was named.
+//! Dispatches a history to the checker for the named model.
 
-use super::{BadHistory, Impossible, Question, Verdict, Why, locks};
+use super::{BadHistory, Impossible, Question, Verdict, Why, lock_model};
 use crate::cycle::{Before, find};
 use crate::data::{self, Account, Elements};
 use crate::engine::{Answer, Reached, Spent, Stuck, check, explain};
@@ -12,8 +12,8 @@ use crate::operation::Operation;
 use crate::shrink::shrink;
 
 impl Question {
-    /// An event as this question has it.
-    pub(super) fn sees(&self, mut event: Event) -> Event {
+    /// Applies the `by_key` and `failed_release_ends` options to an event.
+    pub(super) fn normalize(&self, mut event: Event) -> Event {
         if self.by_key
             && let Value::List(pair) = &event.value
             && let [key, value] = &pair[..]
@@ -28,7 +28,7 @@ impl Question {
     }
 
     pub(super) fn decide(&self, model: &str, operations: &[Operation]) -> Result<Verdict, BadHistory> {
-        if let Some(rules) = locks(model, self.permits) {
+        if let Some(rules) = lock_model(model, self.permits) {
             return self.search(&rules, operations, |witness| find(&rules, witness));
         }
         let initial = self.initial.clone();
@@ -62,11 +62,11 @@ impl Question {
                     other => return Err(BadHistory::initial("a ledger", "a whole number", &other)),
                 };
                 let account = data::ledger(operations, initial).map_err(BadHistory::Other)?;
-                let wraps = |debits| Why::Account(Account { debits, wrong_sums: account.wrong_sums.clone() });
+                let evidence = |debits| Why::Account(Account { debits, wrong_sums: account.wrong_sums.clone() });
                 Ok(if account.wrong_sums.is_empty() {
-                    account.debits.clone().verdict(wraps)
+                    account.debits.clone().verdict(evidence)
                 } else {
-                    Verdict::Illegal(Box::new(wraps(account.debits.clone())))
+                    Verdict::Illegal(Box::new(evidence(account.debits.clone())))
                 })
             }
             "lease-lock" => Ok(match lease::check(operations, self.ttl_ns).map_err(BadHistory::Other)? {
@@ -90,11 +90,13 @@ impl Question {
         &self,
         model: &M,
         operations: &[Operation],
-        circle: impl Fn(&[Operation]) -> Vec<Before>,
+        find_cycle: impl Fn(&[Operation]) -> Vec<Before>,
     ) -> Result<Verdict, BadHistory> {
         let stuck = match check(model, operations, self.budget)? {
             Answer::Linearizable => return Ok(Verdict::Legal),
-            Answer::Unknown(reached) => return Ok(Verdict::Unknown(told(&reached, operations))),
+            Answer::Unknown(reached) => {
+                return Ok(Verdict::Unknown(describe_exhaustion(&reached, operations)));
+            }
             Answer::Illegal(stuck) => stuck,
         };
         let witness = shrink(model, operations, stuck.operation, self.budget);
@@ -102,12 +104,12 @@ impl Question {
             Answer::Illegal(stuck) => stuck,
             _ => stuck.clone(),
         };
-        // A circle in what nobody can survey explains nothing.
+        // A cycle is no help in a counterexample that is too long to read.
         let is_short = witness.operations.len() <= 60;
         Ok(Verdict::Illegal(Box::new(Why::Impossible(Impossible {
             operation: operations[stuck.operation].clone(),
             states,
-            circle: if is_short { circle(&witness.operations) } else { Vec::new() },
+            circle: if is_short { find_cycle(&witness.operations) } else { Vec::new() },
             order,
             is_minimal: witness.is_minimal,
             witness: witness.operations,
@@ -115,7 +117,7 @@ impl Question {
     }
 }
 
-fn told(reached: &Reached, operations: &[Operation]) -> String {
+fn describe_exhaustion(reached: &Reached, operations: &[Operation]) -> String {
     let line = operations.get(reached.operation).map_or(0, |it| it.invoked.line);
     let spent = match reached.why {
         Spent::Time => "its time was up (--timeout)",
@@ -125,10 +127,10 @@ fn told(reached: &Reached, operations: &[Operation]) -> String {
 }
 
 impl Elements {
-    /// A set without a read, or of which nothing stays, says nothing.
+    /// Derives the verdict. A history with no read or no stable element is inconclusive.
     fn verdict(self, why: impl Fn(Elements) -> Why) -> Verdict {
-        let is_wrong = [&self.lost, &self.duplicated, &self.unexpected].iter().any(|all| !all.is_empty());
-        match (is_wrong, self.reads, self.stable) {
+        let has_anomaly = [&self.lost, &self.duplicated, &self.unexpected].iter().any(|all| !all.is_empty());
+        match (has_anomaly, self.reads, self.stable) {
             (true, ..) => Verdict::Illegal(Box::new(why(self))),
             (false, 0, _) => Verdict::Unknown("nobody has read it".to_owned()),
             (false, _, 0) => Verdict::Unknown("nothing that was added is there for good".to_owned()),

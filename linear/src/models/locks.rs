@@ -1,10 +1,10 @@
-//! Locks: who may have one when somebody else has it, and who may give it back.
+//! Sequential specifications of mutexes and semaphores.
 
 use crate::event::{F, Lock, Name, Process, Value};
 use crate::model::Model;
 use crate::operation::{Operation, Outcome};
 
-/// A lock of one kind or another.
+/// A configurable lock model.
 ///
 /// | lock | `by_owner` | `permits` | `depth` | `fenced` |
 /// |---|---|---|---|---|
@@ -16,100 +16,100 @@ use crate::operation::{Operation, Outcome};
 /// | semaphore (`AcquiredPermits`) | yes | 2 | 2 | no |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Locks {
-    /// Whether only he can give it back who has it.
+    /// Whether only a holder may release the lock.
     pub by_owner: bool,
-    /// How many can have it at once.
+    /// Maximum number of concurrent holders.
     pub permits: usize,
-    /// How often one client can take it.
+    /// Maximum number of nested acquisitions by one client.
     pub depth: usize,
-    /// Whether each grant must come with a larger token than all before it.
+    /// Whether each grant must carry a larger token than all earlier grants.
     pub fenced: bool,
 }
 
 impl Locks {
-    /// Taken and given back, by whoever it is.
+    /// A mutex that any client may release.
     pub const MUTEX: Locks = Locks { by_owner: false, permits: 1, depth: 1, fenced: false };
-    /// Given back only by its owner.
+    /// A mutex that only its owner may release.
     pub const OWNER: Locks = Locks { by_owner: true, ..Locks::MUTEX };
-    /// The same, and its owner can take it twice.
+    /// An owner-aware mutex that its owner may acquire twice.
     pub const REENTRANT: Locks = Locks { depth: 2, ..Locks::OWNER };
-    /// Its tokens grow.
+    /// An owner-aware mutex with strictly increasing fencing tokens.
     pub const FENCED: Locks = Locks { fenced: true, ..Locks::OWNER };
-    /// Both.
+    /// A re-entrant mutex with fencing tokens.
     pub const REENTRANT_FENCED: Locks = Locks { fenced: true, ..Locks::REENTRANT };
 
-    /// So many can have it at once, and it does not matter who they are.
+    /// Returns a semaphore model. One client may hold several of the permits.
     pub const fn semaphore(permits: usize) -> Locks {
         Locks { permits, depth: permits, ..Locks::OWNER }
     }
 }
 
-/// What a lock is asked to do.
+/// The type of a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Deed {
-    /// Somebody takes it.
+    /// A client acquires the lock.
     Acquire,
-    /// Who has it keeps it.
+    /// A holder renews its hold.
     Renew,
-    /// Who has it gives it back.
+    /// A holder releases the lock.
     Release,
 }
 
-/// What is done to a lock.
+/// An action of the [`Locks`] model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Permit {
-    /// What it is.
+    /// The type of operation.
     pub deed: Deed,
-    /// By whom; the same for all where that does not matter.
+    /// The client, or `None` if the model ignores ownership.
     pub owner: Option<Name>,
-    /// The token that came with it, where tokens matter.
+    /// The fencing token of a grant, if the model is fenced.
     pub token: Option<i64>,
 }
 
-/// Who has it how often, with which token; and the largest token so far.
+/// The state of a lock: each holder with its hold count and token, and the highest token granted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Held {
     holders: Vec<(Option<Name>, usize, Option<i64>)>,
     highest: Option<i64>,
 }
 
-/// The last hold of a client.
-struct Open {
-    whose: (Value, Name),
+/// A client's most recent hold of a lock.
+struct LatestHold {
+    key: (Value, Name),
     unit: usize,
-    /// How often it was taken, and not given back.
-    times: usize,
-    /// The first of his holds with a release of which nobody knows.
-    loose: Option<usize>,
+    /// Number of acquires not yet released.
+    count: usize,
+    /// The unit of the client's first hold that has an indeterminate release.
+    indeterminate: Option<usize>,
 }
 
-/// What a history says of a lock: what was answered, and besides what was asked for.
+/// Returns an operation's lock fields, taken from the completion and otherwise from the invocation.
 pub(crate) fn lock_of(operation: &Operation) -> Lock {
-    let asked = if let Value::Lock(asked) = &operation.input { asked.clone() } else { Lock::default() };
-    let Some(Outcome { value, .. }) = &operation.outcome else { return asked };
-    let Value::Lock(told) = value else { return Lock { token: token_of(value), ..asked } };
+    let request = if let Value::Lock(request) = &operation.input { request.clone() } else { Lock::default() };
+    let Some(Outcome { value, .. }) = &operation.outcome else { return request };
+    let Value::Lock(response) = value else { return Lock { token: token_of(value), ..request } };
     Lock {
-        lock: if told.lock == Lock::default().lock { asked.lock } else { told.lock.clone() },
-        owner: told.owner.clone().or(asked.owner),
-        token: told.token,
-        ttl_ns: told.ttl_ns.or(asked.ttl_ns),
+        lock: if response.lock == Lock::default().lock { request.lock } else { response.lock.clone() },
+        owner: response.owner.clone().or(request.owner),
+        token: response.token,
+        ttl_ns: response.ttl_ns.or(request.ttl_ns),
     }
 }
 
-/// The token that comes with a grant, by itself or beside other things.
-pub(crate) fn token_of(answer: &Value) -> Option<i64> {
-    match answer {
+/// Extracts the token from a grant's value, which is either a bare integer or a lock map.
+pub(crate) fn token_of(response: &Value) -> Option<i64> {
+    match response {
         Value::Lock(lock) => lock.token,
         Value::Int(token) => Some(*token),
         _ => None,
     }
 }
 
-/// What a lock is asked to do.
+/// Converts a function name to a lock operation.
 ///
 /// # Errors
-/// If that is nothing that one can do with a lock.
-pub(crate) fn deed(f: &F) -> Result<Deed, String> {
+/// Fails unless `f` is `acquire`, `renew` or `release`.
+pub(crate) fn lock_op(f: &F) -> Result<Deed, String> {
     match f {
         F::Acquire => Ok(Deed::Acquire),
         F::Renew => Ok(Deed::Renew),
@@ -118,15 +118,15 @@ pub(crate) fn deed(f: &F) -> Result<Deed, String> {
     }
 }
 
-/// Whether a value says nothing of a lock that would be overlooked.
+/// Rejects a map whose contents the lock models would otherwise silently ignore.
 ///
 /// # Errors
-/// What is in it that no lock has.
-pub(crate) fn is_clear(value: &Value) -> Result<(), String> {
+/// Describes the first unknown or ill-typed field.
+pub(crate) fn validate_value(value: &Value) -> Result<(), String> {
     let Value::Map(pairs) = value else { return Ok(()) };
-    let is_strange = |(name, value): &&(Value, Value)| !matches!(name, Value::Text(name) if Lock::default().set(name, value));
-    let Some((name, value)) = pairs.iter().find(is_strange) else { return Ok(()) };
-    let wanted = match name {
+    let is_invalid = |(name, value): &&(Value, Value)| !matches!(name, Value::Text(name) if Lock::default().set(name, value));
+    let Some((name, value)) = pairs.iter().find(is_invalid) else { return Ok(()) };
+    let expected = match name {
         Value::Text(name) if matches!(&**name, "lock" | "owner") => "a whole number or a text",
         Value::Text(name) if matches!(&**name, "token" | "ttl_ms") => "a whole number",
         Value::Text(name) if **name == *"ttl" => "nanoseconds, or a text such as \"10s\"",
@@ -136,19 +136,16 @@ pub(crate) fn is_clear(value: &Value) -> Result<(), String> {
             ));
         }
     };
-    Err(format!("the {name} of a lock is {wanted}, and not {value}"))
+    Err(format!("the {name} of a lock is {expected}, and not {value}"))
 }
 
-/// Whether a grant has what its model looks at.
-///
-/// # Errors
-/// What is missing.
-pub(crate) fn has_token(token: Option<i64>) -> Result<(), String> {
+/// Checks that a grant of a fenced lock carries a token.
+pub(crate) fn require_token(token: Option<i64>) -> Result<(), String> {
     let why = "this grant has no token, and a fenced lock is judged by its tokens: without them it is an owner-mutex";
     token.map(|_| ()).ok_or_else(|| why.to_owned())
 }
 
-/// Who it is for: the client that a history names, or else the process.
+/// Returns the recorded owner, falling back to the process.
 pub(crate) fn owner_of(lock: &Lock, process: Process) -> Name {
     lock.owner.clone().unwrap_or(match process {
         Process::Client(number) => Name::Int(number),
@@ -165,14 +162,14 @@ impl Model for Locks {
     }
 
     fn action(&self, operation: &Operation) -> Result<Option<Permit>, String> {
-        let deed = deed(&operation.f)?;
-        is_clear(&operation.input)?;
-        operation.outcome.iter().try_for_each(|outcome| is_clear(&outcome.value))?;
+        let deed = lock_op(&operation.f)?;
+        validate_value(&operation.input)?;
+        operation.outcome.iter().try_for_each(|outcome| validate_value(&outcome.value))?;
         let lock = lock_of(operation);
         let owner = self.by_owner.then(|| owner_of(&lock, operation.process));
         let token = lock.token.filter(|_| self.fenced && deed == Deed::Acquire);
         if self.fenced && deed == Deed::Acquire && operation.outcome.is_some() {
-            has_token(token)?;
+            require_token(token)?;
         }
         Ok(Some(Permit { deed, owner, token }))
     }
@@ -191,22 +188,22 @@ impl Model for Locks {
             }
             return Some(held);
         }
-        let taken: usize = held.holders.iter().map(|(_, times, _)| times).sum();
+        let taken: usize = held.holders.iter().map(|(_, count, _)| count).sum();
         let is_larger = token.is_none_or(|token| held.highest.is_none_or(|highest| token > highest));
         match own {
             Some(own) => {
-                let (_, times, current) = &mut held.holders[own];
-                let is_free = if self.permits > 1 { taken < self.permits } else { *times < self.depth };
-                let is_same = token.is_none() || *current == *token || (current.is_none() && is_larger);
-                if !is_free || !is_same {
+                let (_, count, current) = &mut held.holders[own];
+                let has_capacity = if self.permits > 1 { taken < self.permits } else { *count < self.depth };
+                let token_matches = token.is_none() || *current == *token || (current.is_none() && is_larger);
+                if !has_capacity || !token_matches {
                     return None;
                 }
-                *times += 1;
+                *count += 1;
                 *current = current.or(*token);
             }
             None if taken < self.permits && is_larger => {
-                let place = held.holders.partition_point(|(holder, ..)| holder < owner);
-                held.holders.insert(place, (owner.clone(), 1, *token));
+                let index = held.holders.partition_point(|(holder, ..)| holder < owner);
+                held.holders.insert(index, (owner.clone(), 1, *token));
             }
             None => return None,
         }
@@ -226,56 +223,63 @@ impl Model for Locks {
         }
     }
 
-    /// Whole holds: from the first acquire of a client to the release that leaves him nothing, with all that he did in between. Where
-    /// anybody can give a lock back, that takes for granted that nobody gives back what is another one's.
+    /// Groups operations into whole holds, from a client's first acquire to the release that balances it. If
+    /// the model ignores ownership, this assumes that no client releases another's hold.
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
         let mut units: Vec<Vec<usize>> = Vec::new();
-        let (mut open, mut renewals): (Vec<Open>, Vec<usize>) = Default::default();
-        for (place, operation) in operations.iter().enumerate() {
+        let (mut latest, mut renewals): (Vec<LatestHold>, Vec<usize>) = Default::default();
+        for (index, operation) in operations.iter().enumerate() {
             let Ok(Some(permit)) = self.action(operation) else { continue };
             let client = permit.owner.unwrap_or_else(|| owner_of(&lock_of(operation), operation.process));
-            let whose = (self.part(operation), client);
-            let own = open.iter().position(|other| other.whose == whose);
+            let key = (self.part(operation), client);
+            let own = latest.iter().position(|other| other.key == key);
             match (permit.deed, own) {
                 (Deed::Renew, own) => {
-                    renewals.push(place);
-                    own.into_iter().for_each(|own| units[open[own].unit].push(place));
+                    renewals.push(index);
+                    own.into_iter().for_each(|own| units[latest[own].unit].push(index));
                 }
                 (Deed::Acquire, None) => {
-                    open.push(Open { whose, unit: units.len(), times: 1, loose: None });
-                    units.push(vec![place]);
+                    latest.push(LatestHold { key, unit: units.len(), count: 1, indeterminate: None });
+                    units.push(vec![index]);
                 }
-                (Deed::Acquire, Some(own)) if open[own].times == 0 => {
-                    open[own] = Open { whose, unit: units.len(), times: 1, loose: open[own].loose };
-                    units.push(vec![place]);
+                (Deed::Acquire, Some(own)) if latest[own].count == 0 => {
+                    latest[own] = LatestHold {
+                        key,
+                        unit: units.len(),
+                        count: 1,
+                        indeterminate: latest[own].indeterminate,
+                    };
+                    units.push(vec![index]);
                 }
                 (Deed::Acquire, Some(own)) => {
-                    open[own].times += 1;
-                    units[open[own].unit].push(place);
+                    latest[own].count += 1;
+                    units[latest[own].unit].push(index);
                 }
                 (Deed::Release, Some(own)) => {
-                    let own = &mut open[own];
-                    units[own.unit].push(place);
+                    let own = &mut latest[own];
+                    units[own.unit].push(index);
                     if operation.outcome.is_none() {
-                        own.loose.get_or_insert(own.unit);
+                        own.indeterminate.get_or_insert(own.unit);
                     }
-                    own.times = own.times.saturating_sub(1);
+                    own.count = own.count.saturating_sub(1);
                 }
-                // What is given back and was never taken: that is what is wrong.
+                // A release without an acquire is the violation itself, so it must stay.
                 (Deed::Release, None) => {}
             }
         }
-        // What nobody has given back for certain may have been ended by an earlier release of which nobody knows.
-        for Open { unit, loose, .. } in open {
-            if let Some(loose) = loose.filter(|loose| *loose != unit) {
+        // A client's last hold may have been ended by an earlier indeterminate release, so the two form one
+        // unit.
+        for LatestHold { unit, indeterminate, .. } in latest {
+            if let Some(indeterminate) = indeterminate.filter(|indeterminate| *indeterminate != unit) {
                 let last = std::mem::take(&mut units[unit]);
-                units[loose].extend(last);
+                units[indeterminate].extend(last);
             }
         }
-        // A renewal changes nothing, so it can go alone; a hold can go when nothing in it is renewed any more.
-        let is_renewed = |unit: &[usize]| unit.iter().any(|place| renewals.binary_search(place).is_ok());
+        // A renewal is read-only, so it is removable alone. A hold becomes removable once its renewals are
+        // gone.
+        let is_renewed = |unit: &[usize]| unit.iter().any(|index| renewals.binary_search(index).is_ok());
         units.retain(|unit| !unit.is_empty() && !is_renewed(unit));
-        units.extend(renewals.iter().map(|place| vec![*place]));
+        units.extend(renewals.iter().map(|index| vec![*index]));
         units
     }
 
@@ -283,10 +287,10 @@ impl Model for Locks {
         let holders: Vec<String> = held
             .holders
             .iter()
-            .map(|(owner, times, _)| {
+            .map(|(owner, count, _)| {
                 let owner =
                     owner.as_ref().map_or_else(|| "somebody".to_owned(), |owner| format!("client {owner}"));
-                if *times > 1 { format!("{owner} ({times} times)") } else { owner }
+                if *count > 1 { format!("{owner} ({count} times)") } else { owner }
             })
             .collect();
         if holders.is_empty() { "free".to_owned() } else { format!("held by {}", holders.join(" and ")) }

@@ -1,4 +1,4 @@
-//! Things that are written and read.
+//! Sequential specifications of registers, a key-value store and a set.
 
 use std::sync::Arc;
 
@@ -6,16 +6,16 @@ use crate::event::{F, Value};
 use crate::model::Model;
 use crate::operation::Operation;
 
-/// One value, which is read, written, and swapped if it is what somebody expects. A read that says nothing fits everything.
+/// A register with read, write and compare-and-set. A read that returns `nil` matches any state.
 #[derive(Clone, Debug, Default)]
 pub struct Register {
-    /// What it holds in the beginning.
+    /// The initial value.
     pub initial: Value,
 }
 
-/// What is done to a value.
+/// An action of the [`Register`] model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[allow(missing_docs, reason = "they say it")]
+#[allow(missing_docs, reason = "the variants are self-explanatory")]
 pub enum Access {
     Read(Value),
     Write(Value),
@@ -31,9 +31,9 @@ impl Model for Register {
     }
 
     fn action(&self, operation: &Operation) -> Result<Option<Access>, String> {
-        let told = operation.outcome.as_ref().map(|outcome| &outcome.value);
+        let output = operation.outcome.as_ref().map(|outcome| &outcome.value);
         Ok(match (&operation.f, operation.input.items()) {
-            (F::Read, _) => told.filter(|value| **value != Value::Nil).cloned().map(Access::Read),
+            (F::Read, _) => output.filter(|value| **value != Value::Nil).cloned().map(Access::Read),
             (F::Write, _) => Some(Access::Write(operation.input.clone())),
             (F::Cas, [from, to]) => Some(Access::Cas(from.clone(), to.clone())),
             (F::Cas, _) => {
@@ -57,60 +57,62 @@ impl Model for Register {
         matches!(action, Access::Read(_))
     }
 
-    /// Reads, writes of what nobody has seen, and all that was over before a write which nobody could look behind.
+    /// Returns reads, unobserved writes, and prefixes of the history that a later write hides.
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
         let actions: Vec<_> = operations.iter().map(|it| self.action(it).ok().flatten()).collect();
         let is_seen = |value: &Value| {
             let sees = |it: &Access| matches!(it, Access::Read(seen) | Access::Cas(seen, _) if seen == value);
             actions.iter().flatten().any(sees)
         };
-        let is_free = |place: &usize| match &actions[*place] {
+        let is_removable = |index: &usize| match &actions[*index] {
             None | Some(Access::Read(_)) => true,
             Some(Access::Write(value)) => !is_seen(value),
             Some(Access::Cas(..)) => false,
         };
-        let singles = (0..operations.len()).filter(is_free).map(|place| vec![place]);
-        // Whatever the register was before a write does not matter after it. What overlaps with the write must not have looked.
-        let behind = |write: usize| {
-            let answered = operations[write]
+        let singles = (0..operations.len()).filter(is_removable).map(|index| vec![index]);
+        // A write hides everything that completed before it, unless a concurrent operation may have observed
+        // the earlier state.
+        let hidden_by = |write: usize| {
+            let completed = operations[write]
                 .outcome
                 .as_ref()
                 .filter(|_| matches!(actions[write], Some(Access::Write(_))))?
                 .at;
-            let is_over = |place: &usize| {
-                operations[*place]
+            let precedes = |index: &usize| {
+                operations[*index]
                     .outcome
                     .as_ref()
                     .is_some_and(|outcome| outcome.at < operations[write].invoked)
             };
-            let could_look = |place: usize| {
-                let operation = &operations[place];
+            let may_observe = |index: usize| {
+                let operation = &operations[index];
                 operation.outcome.is_some()
-                    && operation.invoked < answered
-                    && !matches!(actions[place], Some(Access::Write(_)))
+                    && operation.invoked < completed
+                    && !matches!(actions[index], Some(Access::Write(_)))
             };
             let all = 0..operations.len();
-            let is_hidden = all.clone().all(|place| is_over(&place) || !could_look(place));
-            let over: Vec<usize> = all.filter(is_over).collect();
-            (is_hidden && !over.is_empty()).then_some(over)
+            let is_hidden = all.clone().all(|index| precedes(&index) || !may_observe(index));
+            let prefix: Vec<usize> = all.filter(precedes).collect();
+            (is_hidden && !prefix.is_empty()).then_some(prefix)
         };
-        // What the last operation has seen was written by somebody: that stays, since it is what the history is about.
+        // Keep the write that the last operation observed, because the counterexample is about that value.
         let last =
-            (0..operations.len()).max_by_key(|place| operations[*place].outcome.as_ref().map(|it| it.at));
-        let wanted = last.and_then(|last| match &actions[last] {
+            (0..operations.len()).max_by_key(|index| operations[*index].outcome.as_ref().map(|it| it.at));
+        let observed = last.and_then(|last| match &actions[last] {
             Some(Access::Read(value) | Access::Cas(value, _)) => Some(value),
             _ => None,
         });
-        let writes = |place: usize| match &actions[place] {
+        let writes = |index: usize| match &actions[index] {
             Some(Access::Write(value) | Access::Cas(_, value)) => Some(value),
             _ => None,
         };
-        let has_writer = wanted.is_some() && (0..operations.len()).any(|place| writes(place) == wanted);
-        let stays = |place: &usize| !has_writer || writes(*place) == wanted;
-        let from_the_last = || (0..operations.len()).rev().filter(stays);
-        // All would be too many in a long history, and it gets shorter.
-        let some = from_the_last().step_by(operations.len() / 256 + 1).filter_map(behind);
-        from_the_last().find_map(behind).into_iter().chain(some).chain(singles).collect()
+        let has_writer = observed.is_some() && (0..operations.len()).any(|index| writes(index) == observed);
+        let is_candidate = |index: &usize| !has_writer || writes(*index) == observed;
+        let candidates = || (0..operations.len()).rev().filter(is_candidate);
+        // A long history has too many prefixes, so sample them. The sample gets denser as the history
+        // shrinks.
+        let sampled = candidates().step_by(operations.len() / 256 + 1).filter_map(hidden_by);
+        candidates().find_map(hidden_by).into_iter().chain(sampled).chain(singles).collect()
     }
 
     fn tell(&self, state: &Value) -> String {
@@ -118,10 +120,10 @@ impl Model for Register {
     }
 }
 
-/// Several registers, which a transaction reads and writes in one step: `[[:read :x 1] [:write :y 2]]`.
+/// Several registers, accessed by atomic transactions such as `[[:read :x 1] [:write :y 2]]`.
 #[derive(Clone, Debug, Default)]
 pub struct MultiRegister {
-    /// What they hold in the beginning; nothing if one is not named.
+    /// The initial values, by key. A register that is not listed starts as `nil`.
     pub initial: Vec<(Value, Value)>,
 }
 
@@ -139,11 +141,11 @@ impl Model for MultiRegister {
         if operation.f != F::Txn {
             return Err(format!("a multi-register is asked for a txn, and not for {}", operation.f.name()));
         }
-        let told = operation.outcome.as_ref().map(|outcome| &outcome.value);
-        let told = told.filter(|told| **told != Value::Nil).unwrap_or(&operation.input);
-        let Value::List(parts) = told else {
+        let output = operation.outcome.as_ref().map(|outcome| &outcome.value);
+        let output = output.filter(|output| **output != Value::Nil).unwrap_or(&operation.input);
+        let Value::List(parts) = output else {
             return Err(format!(
-                "a transaction is a list, [[:read key value] [:write key value]], and not {told}"
+                "a transaction is a list, [[:read key value] [:write key value]], and not {output}"
             ));
         };
         let part = |part: &Value| match part.items() {
@@ -163,12 +165,12 @@ impl Model for MultiRegister {
     fn step(&self, state: &Self::State, action: &Self::Action) -> Option<Self::State> {
         let mut state = state.clone();
         for (writes, key, value) in action {
-            let place = state.binary_search_by(|(other, _)| other.cmp(key));
-            match (writes, place) {
-                (true, Ok(place)) => state[place].1 = value.clone(),
-                (true, Err(place)) => state.insert(place, (key.clone(), value.clone())),
+            let index = state.binary_search_by(|(other, _)| other.cmp(key));
+            match (writes, index) {
+                (true, Ok(index)) => state[index].1 = value.clone(),
+                (true, Err(index)) => state.insert(index, (key.clone(), value.clone())),
                 (false, _) if *value == Value::Nil => {}
-                (false, Ok(place)) if state[place].1 == *value => {}
+                (false, Ok(index)) if state[index].1 == *value => {}
                 (false, _) => return None,
             }
         }
@@ -184,13 +186,13 @@ impl Model for MultiRegister {
     }
 }
 
-/// Texts with keys, which can be read, replaced, and made longer.
+/// A key-value store of strings, with get, put and append.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KeyValue;
 
-/// What is done to a text.
+/// An action of the [`KeyValue`] model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[allow(missing_docs, reason = "they say it")]
+#[allow(missing_docs, reason = "the variants are self-explanatory")]
 pub enum Edit {
     Get(Arc<str>),
     Put(Arc<str>),
@@ -231,21 +233,21 @@ impl Model for KeyValue {
         matches!(action, Edit::Get(_))
     }
 
-    /// What nobody has seen, and reads.
+    /// Returns unobserved writes and reads.
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
         let actions: Vec<_> = operations.iter().map(|it| self.action(it).ok().flatten()).collect();
         let is_seen = |text: &str| {
             actions.iter().flatten().any(|it| matches!(it, Edit::Get(seen) if seen.contains(text)))
         };
         let (mut unseen, mut reads) = (Vec::new(), Vec::new());
-        for (place, action) in actions.iter().enumerate() {
+        for (index, action) in actions.iter().enumerate() {
             match action {
-                None | Some(Edit::Get(_)) => reads.push(vec![place]),
-                Some(Edit::Put(text) | Edit::Append(text)) if !is_seen(text) => unseen.push(place),
+                None | Some(Edit::Get(_)) => reads.push(vec![index]),
+                Some(Edit::Put(text) | Edit::Append(text)) if !is_seen(text) => unseen.push(index),
                 _ => {}
             }
         }
-        // All at once: what is unseen stays unseen.
+        // These form one unit, because removing one cannot make another observed.
         if !unseen.is_empty() {
             reads.insert(0, unseen);
         }
@@ -253,7 +255,7 @@ impl Model for KeyValue {
     }
 }
 
-/// A set: things are added, and all of it is read.
+/// A grow-only set whose reads return every element.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Set;
 
@@ -285,8 +287,8 @@ impl Model for Set {
         }
         let mut state = state.clone();
         for item in items {
-            if let Err(place) = state.binary_search(item) {
-                state.insert(place, item.clone());
+            if let Err(index) = state.binary_search(item) {
+                state.insert(index, item.clone());
             }
         }
         Some(state)

@@ -1,11 +1,11 @@
-//! What a history is about, if nobody says so.
+//! Model inference, for checks that do not name a model.
 
 use super::BadHistory;
 use crate::event::{Event, F, Kind, Lock, Value};
 use crate::formats::ReadError;
 
-/// By what is asked for first; of a lock also by what its first grant says.
-pub(super) fn guess(
+/// Infers the model from the first distinctive operation and, for a lock, from the fields of its first grant.
+pub(super) fn infer_model(
     events: &mut dyn Iterator<Item = Result<Event, ReadError>>,
 ) -> Result<&'static str, BadHistory> {
     let mut lock = None;

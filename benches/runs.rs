@@ -57,7 +57,7 @@ fn families() -> Result<(), Box<dyn Error>> {
         lines.push((all / runs, name, rows.len(), SEEDS as f64 / all, timing::median(share)));
     }
     lines.sort_by(|one, other| one.0.total_cmp(&other.0));
-    let mut table = "| family | rows | seeds a second | runs a second | a run | of it, the check |\n\
+    let mut table = "| family | rows | seeds/s | runs/s | time per run | share spent checking |\n\
                      |---|--:|--:|--:|--:|--:|\n"
         .to_owned();
     for (run, name, rows, seeds, checking) in lines {
@@ -105,7 +105,7 @@ fn etcd() -> Result<(), Box<dyn Error>> {
         .map(|servers| Box::new(move || Size { servers, ..Size::USUAL }.cost_ms()) as Box<dyn Fn() -> f64>);
     let costs = timing::medians(ROUNDS, &runs);
     let [three, five] = [costs[0], costs[1]].map(|cost| 1e3 / cost);
-    let table = format!("| servers | runs a second |\n|--:|--:|\n| 3 | {three:.0} |\n| 5 | {five:.0} |\n");
+    let table = format!("| servers | runs/s |\n|--:|--:|\n| 3 | {three:.0} |\n| 5 | {five:.0} |\n");
     println!("60 s of a lock on etcd\n\n{table}");
     chart::write_table("etcd", &table)
 }

@@ -61,7 +61,7 @@ fn entries() -> Entries {
         }
         entries.add((name, "turmoil"), (few.messages(), "messages"), move || turmoil::run(few, 1));
     }
-    let worlds = "6 nodes, 100 questions";
+    let worlds = "6 nodes, 100 requests";
     let seeds = move |number: u64, run: fn(Job, u64)| move || (0..number).for_each(|seed| run(tiny, seed));
     entries.add((worlds, "fencepost"), (1_000.0, "worlds"), seeds(1_000, native::run));
     #[cfg(madsim)]
@@ -83,7 +83,8 @@ pub fn measure() -> Result<(), Box<dyn Error>> {
     let seconds = timing::medians(ROUNDS, &runs);
     let rates: Vec<f64> =
         entries.iter().zip(seconds).map(|(entry, seconds)| entry.number / seconds).collect();
-    let mut table = "| job | by | a second | each | fencepost is |\n|---|---|--:|--:|--:|\n".to_owned();
+    let mut table =
+        "| workload | engine | per second | time each | fencepost is |\n|---|---|--:|--:|--:|\n".to_owned();
     for (Entry { job, by, unit, .. }, rate) in entries.iter().zip(&rates) {
         let ours = entries.iter().position(|ours| ours.job == *job && ours.by == "fencepost");
         let times = match ours {

@@ -88,3 +88,7 @@ pub enum Event {
     /// The nemesis did something.
     Nemesis(Nemesis),
 }
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::Fault;

@@ -51,6 +51,7 @@ pub mod analysis;
 mod blame;
 mod checker;
 pub mod chronicle;
+mod compat;
 pub mod contradiction;
 mod data;
 mod digest;

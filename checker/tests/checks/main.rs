@@ -3,6 +3,7 @@
 mod blame;
 mod boundaries;
 mod brute_force;
+mod compat;
 mod contract;
 mod contradictions;
 mod counts;

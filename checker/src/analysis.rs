@@ -1,4 +1,4 @@
-//! What is known of a history once it was read to its end.
+//! The results of checking a complete history.
 
 mod contract;
 
@@ -9,78 +9,79 @@ use crate::history::{Hold, LockId};
 
 pub use contract::{Contract, Line, Promise};
 
-/// Everything that a [`Checker`](crate::Checker) found out about one history.
+/// The result of running a [`Checker`](crate::Checker) over one history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Analysis {
-    /// True time at which the history ends: every open interval ends here.
+    /// True time at which the history ends, in nanoseconds. All open intervals are closed here.
     pub end_ns: u64,
-    /// How often each thing happened.
+    /// Event and anomaly counts.
     pub counts: Counts,
-    /// How long each thing lasted.
+    /// Measured durations.
     pub times: Times,
-    /// Maximal intervals in which two or more workers believed that they hold one lock, by lock and time.
+    /// Maximal intervals in which several workers believed they held the same lock, ordered by lock and time.
     pub windows: Vec<Window>,
-    /// Pairs of grants whose beliefs overlapped for some time, each once, the older grant first.
+    /// Distinct pairs of grants whose beliefs overlapped for a non-zero time, as `(older, newer)`.
     pub pairs: Vec<(Hold, Hold)>,
-    /// Which promises were kept.
+    /// The status of each guarantee.
     pub contract: Contract,
-    /// Whether every resource that was asked for something recorded what it did. Without its records the counts
-    /// of lost, doubled and made-up debits, of destroyed updates and of stale writes say nothing of it.
+    /// Whether every resource that was sent a request recorded its own events. The counts of lost, double and
+    /// phantom debits, destroyed updates and stale writes do not cover a resource that recorded none.
     pub data_known: bool,
-    /// Details of the first findings, in order of time; [`Analysis::findings_total`] counts all of them.
+    /// The first findings, in time order. [`Analysis::findings_total`] counts all of them.
     pub findings: Vec<Finding>,
-    /// How many findings there are.
+    /// Number of findings, including those omitted from `findings`.
     pub findings_total: u64,
-    /// Who is blamed by at least one finding.
+    /// The parties blamed by at least one finding.
     pub blame: BlameSet,
-    /// What the history did that was assumed not to happen, over all findings.
+    /// The assumptions that the history violated, across all findings.
     pub assumptions: Assumptions,
-    /// Latency of each acknowledged acquire, from its invocation to its return, in order of the returns.
+    /// Latency of each acknowledged acquire from invocation to completion, in nanoseconds, in completion
+    /// order.
     pub acquire_ns: Vec<u64>,
-    /// Workers that were still inside an acquire when the history ended.
+    /// Number of workers with an acquire pending when the history ended.
     pub waiting_at_end: u64,
 }
 
-/// How often each thing happened.
+/// Event and anomaly counts for one history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// Operations that were acknowledged.
     pub operations: u64,
-    /// How often workers asked for a lock until they had it, over all acknowledged acquires.
+    /// Attempts needed to obtain a lock, summed over all acknowledged acquires.
     pub acquire_attempts: u64,
-    /// Grants by a service; of a lock without one, acknowledged acquires.
+    /// Grants issued by a service or, for a lock without a service, acknowledged acquires.
     pub grants: u64,
     /// Grants whose belief began while another worker believed.
     pub double_holders: u64,
-    /// Of those, the ones during which every older holder slept: it invoked nothing while they overlapped, and
-    /// nothing afterwards before it had looked whether it still holds the lock.
+    /// Double holders for which every older holder was dormant: it invoked nothing during the overlap, and
+    /// checked its lease before invoking anything afterwards.
     pub double_holders_dormant: u64,
-    /// Of those, the ones that lasted less than one round trip.
+    /// Double holders whose longest overlap was shorter than one round trip.
     pub double_holders_short: u64,
-    /// Grants that began while another grant was owner.
+    /// Grants that began while another grant owned the lock.
     pub double_grants: u64,
-    /// Different jobs that were begun.
+    /// Distinct jobs started.
     pub jobs: u64,
-    /// Jobs begun again, each time beyond the first.
+    /// Starts of a job after its first.
     pub duplicate_runs: u64,
-    /// Jobs for which somebody asked for a lock and which nobody began.
+    /// Jobs for which a worker requested a lock, but which no worker started.
     pub jobs_missed: u64,
-    /// Jobs that are done for certain: a write or charge was acknowledged, or somebody read its debit.
+    /// Jobs that definitely finished: a write or charge was acknowledged, or a read observed its debit.
     pub jobs_finished: u64,
-    /// Jobs that nobody finished and somebody gave up: he tried no more, or nobody knows what became of a
-    /// write or charge for it.
+    /// Unfinished jobs that a worker abandoned, or that have an indeterminate write or charge.
     pub jobs_given_up: u64,
-    /// Of those, the ones that may be done: a write or charge has no known outcome.
+    /// The subset of `jobs_given_up` that may have finished, because a write or charge is indeterminate.
     pub jobs_unknown: u64,
-    /// All other jobs that somebody began, or asked for something for.
+    /// Jobs that appear in the history but were neither finished nor given up.
     pub jobs_unfinished: u64,
     /// Writes and charges accepted under a grant that was not the latest.
     pub stale_accepted: u64,
     /// Writes and charges refused under a grant that was not the latest.
     pub stale_rejected: u64,
-    /// Of both, the ones whose token is absent or not smaller than the latest one: no fence can see them.
+    /// Stale writes and charges, accepted or refused, whose token is missing or not below the latest token.
+    /// No token check can detect them.
     pub stale_undetectable: u64,
-    /// Refused requests of the latest grant.
+    /// Refused requests that were not sent under a superseded grant.
     pub conflicts: u64,
     /// Refused reads.
     pub reads_refused: u64,
@@ -88,76 +89,76 @@ pub struct Counts {
     pub writes_applied: u64,
     /// Refused writes and charges.
     pub writes_refused: u64,
-    /// Debits that were applied for certain and are not in the final ledger.
+    /// Debits that were definitely applied but are missing from the final ledger.
     pub lost_debits: u64,
     /// Committed versions overwritten by a write that was computed from an older one.
     pub destroyed_updates: u64,
-    /// Of those, the versions whose debit was applied for certain: somebody was told that it is booked, or read
-    /// it.
+    /// Destroyed updates whose debit was definitely applied: it was acknowledged, or a read observed it.
     pub destroyed_confirmed: u64,
-    /// Debits beyond the first of their invoice.
+    /// Debits after the first for the same invoice.
     pub double_debits: u64,
-    /// Debits in the final ledger that nobody invoked or that certainly failed, and ledgers whose balance is
-    /// not what their debits leave.
+    /// Debits in the final ledger that were never invoked or definitely failed, plus ledgers whose balance
+    /// does not match their debits.
     pub phantom_debits: u64,
-    /// Grants whose token is not larger than one of an earlier grant.
+    /// Grants whose token does not exceed the tokens of all earlier grants.
     pub token_faults: u64,
 }
 
-/// How long each thing lasted, in nanoseconds of true time.
+/// Durations measured over one history, in nanoseconds of true time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
-    /// Two or more workers believed.
+    /// Time during which several workers believed they held the same lock.
     pub double_holder_ns: u64,
-    /// Two or more grants were owner.
+    /// Time during which several grants owned the same lock.
     pub double_grant_ns: u64,
-    /// Workers waited for the answer to an acquire, whatever it was, summed over workers.
+    /// Time spent waiting for acquires to complete, with any outcome, summed over workers.
     pub acquiring_ns: u64,
-    /// Workers waited for the answer to a release, summed over workers.
+    /// Time spent waiting for releases to complete, summed over workers.
     pub releasing_ns: u64,
-    /// How much time all workers had together, from the beginning to the end of the history.
+    /// The duration of the history multiplied by the number of workers.
     pub all_workers_ns: u64,
-    /// A worker believed under a grant that was not owner, summed over grants.
+    /// Time of belief without ownership, summed over grants.
     pub stale_belief_ns: u64,
-    /// A grant was owner and nobody believed under it, summed over grants.
+    /// Time of ownership without belief, summed over grants.
     pub ghost_owner_ns: u64,
-    /// Somebody waited though no owner believed, or though nobody owned and nobody could acquire.
+    /// Time during which a worker waited while no owner believed, or while the lock was free but unavailable.
     pub stuck_ns: u64,
-    /// Somebody waited while every owner that believed was stopped.
+    /// Time during which a worker waited while every believing owner was paused.
     pub blocked_ns: u64,
-    /// Of [`Times::stale_belief_ns`], the intervals longer than the tolerance, at full length.
+    /// The full length of those intervals in [`Times::stale_belief_ns`] that exceed the tolerance.
     pub stale_belief_over_ns: u64,
-    /// Of [`Times::ghost_owner_ns`], the intervals longer than the tolerance, at full length.
+    /// The full length of those intervals in [`Times::ghost_owner_ns`] that exceed the tolerance.
     pub ghost_owner_over_ns: u64,
-    /// Of [`Times::stuck_ns`], the intervals longer than the tolerance, at full length.
+    /// The full length of those intervals in [`Times::stuck_ns`] that exceed the tolerance.
     pub stuck_over_ns: u64,
-    /// Of [`Times::blocked_ns`], the intervals longer than the tolerance, at full length.
+    /// The full length of those intervals in [`Times::blocked_ns`] that exceed the tolerance.
     pub blocked_over_ns: u64,
     /// The longest interval in which a lock was stuck.
     pub longest_stuck_ns: u64,
-    /// When that interval began.
+    /// Start of the longest stuck interval, or `None` if no lock was stuck.
     pub longest_stuck_from_ns: Option<u64>,
-    /// When a lock was stuck for the first time.
+    /// Start of the first stuck interval, or `None` if no lock was stuck.
     pub stuck_from_ns: Option<u64>,
-    /// When a lock was last stuck.
+    /// End of the last stuck interval, or `None` if no lock was stuck.
     pub stuck_to_ns: Option<u64>,
-    /// The largest number of workers that believed at once.
+    /// Peak number of workers that believed they held the same lock.
     pub max_holders: u32,
-    /// What a healthy system shows of every interval: the largest round trip and one turn of the server.
+    /// The interval length expected even in a healthy system: the longest round trip plus the service's time
+    /// granularity.
     pub tolerance_ns: u64,
-    /// The largest round trip of an operation that no fault touched.
+    /// The longest round trip of an operation unaffected by faults.
     pub round_trip_ns: u64,
 }
 
-/// A maximal interval in which two or more workers believed that they hold one lock.
+/// A maximal interval in which several workers believed they held the same lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// Which lock.
+    /// The contended lock.
     pub lock: LockId,
-    /// From when.
+    /// Inclusive start, in nanoseconds of true time.
     pub from_ns: u64,
-    /// To when, exclusive.
+    /// Exclusive end, in nanoseconds of true time.
     pub to_ns: u64,
-    /// The largest number at once.
+    /// Peak number of concurrent holders.
     pub holders: u32,
 }

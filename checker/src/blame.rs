@@ -1,7 +1,7 @@
-//! Whose fault a finding is: the first rule that holds, tested in true time.
+//! Root-cause analysis: blames each finding on the first rule that explains it, evaluated in true time.
 //!
-//! A finding is about an older grant *A* and a newer grant *B*. Only safety is blamed. Each rule is one
-//! function, and says in its documentation what the rule's line in the table says.
+//! A finding involves an older grant *A* and a newer grant *B*. Only safety violations are blamed. Each rule
+//! is one function, whose documentation mirrors the rule's row in `docs/contract.md`.
 
 mod holder;
 mod resource;
@@ -23,8 +23,10 @@ use crate::lock::overlap::Overlap;
 
 type Rule = fn(&Case<'_>) -> Option<Ruling>;
 
-/// The rules in the order in which they are tried; the first one that holds is the root cause. Results that people
-/// have kept name a rule by its number: a new one gets the next that is free, wherever its place is.
+/// The rules, in evaluation order. The first one that explains a finding is its root cause.
+///
+/// Saved results refer to rules by number, so a new rule takes the next free number regardless of its
+/// position.
 const RULES: &[(u8, Rule)] = &[
     (1, service::tenure_was_tampered_with),
     (2, service::lock_was_granted_twice),
@@ -36,16 +38,15 @@ const RULES: &[(u8, Rule)] = &[
     (8, holder::holder_was_delayed),
 ];
 
-/// The rule of a finding that no rule explains.
+/// The rule number for a finding that no rule explains.
 const UNEXPLAINED: u8 = 9;
 
-/// What a rule says about a case for which it holds.
+/// The result of a matching rule.
 #[derive(Clone, Copy, Debug)]
 struct Ruling {
     blame: Blame,
     assumption: Option<Assumption>,
-    /// Whether it explains the finding. Otherwise something was broken, but the finding would be there
-    /// without it.
+    /// Whether the violation explains the finding. If `false`, the finding would have occurred without it.
     is_root: bool,
 }
 
@@ -59,39 +60,39 @@ impl Ruling {
     }
 }
 
-/// A finding before it is judged.
+/// A finding that has not been assigned blame yet.
 #[derive(Clone, Copy, Debug)]
 struct Case<'a> {
     court: Court<'a>,
     harm: Harm,
-    /// When it is judged: nothing later counts.
+    /// The moment of evaluation. Later events are ignored.
     at: Moment,
     older: Side<'a>,
     newer: Side<'a>,
 }
 
-/// One side of a case.
+/// One of the two participants in a [`Case`].
 #[derive(Clone, Copy, Debug, Default)]
 struct Side<'a> {
     grant: Option<&'a Grant>,
     worker: Option<WorkerId>,
-    /// How its grant stood when it did its part.
+    /// The state of the grant when this side contributed to the finding.
     then: Option<Standing>,
-    /// What it did to the data.
+    /// The request that this side sent to the resource, if any.
     act: Option<&'a Act>,
 }
 
-/// What kind of harm a case is about.
+/// The anomaly that a [`Case`] concerns.
 #[derive(Clone, Copy, Debug)]
 enum Harm {
-    /// Two believed, from one moment to another.
+    /// Two workers believed they held the lock during this interval.
     Overlap { since: Moment, until: Moment },
-    /// A resource behind this fence was harmed.
+    /// The data of a resource was corrupted.
     Data { resource: ResourceId, fence: FenceMode, kind: FindingKind },
 }
 
 impl<'a> Side<'a> {
-    /// Who made a request, if there was one.
+    /// Creates the side that sent `act`, or an empty side for `None`.
     fn of(grants: &'a Grants, act: Option<&'a Act>) -> Self {
         Side {
             grant: act.and_then(|act| act.slot).map(|slot| &grants[slot]),
@@ -105,17 +106,17 @@ impl<'a> Side<'a> {
         self.worker
     }
 
-    /// What its worker knows and did under its grant.
+    /// Returns the worker's state under its grant.
     fn holding(&self) -> Option<&'a Holding> {
         self.grant?.holding(self.worker?)
     }
 
-    /// The token that it showed, or that it could have shown.
+    /// Returns the token of the request or, if there is no request, of the grant.
     fn token(&self) -> Option<u64> {
         self.act.map_or_else(|| self.grant.and_then(|grant| grant.token), |act| act.token)
     }
 
-    /// How its grant stood for its worker when it did its part.
+    /// Returns the state of the grant when this side contributed to the finding.
     fn standing(&self) -> Option<Standing> {
         Some(self.grant?.standing_as_of(self.worker?, self.then))
     }
@@ -127,7 +128,7 @@ impl<'a> Side<'a> {
     }
 }
 
-/// What is needed to judge.
+/// The evidence that the blame rules read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Court<'a> {
     pub(crate) header: &'a Header,
@@ -138,17 +139,16 @@ pub(crate) struct Court<'a> {
 }
 
 impl<'a> Court<'a> {
-    /// The machine and the habits of a worker, as the header tells them.
     fn holder(self, worker: WorkerId) -> Holder<'a> {
         Holder::of(self.header, self.faults, worker)
     }
 
-    /// Whether the service of a lock recorded anything.
+    /// Returns `true` if the service of `lock` recorded any event.
     fn is_recorded(self, lock: LockId) -> bool {
         self.locks.get(lock.0 as usize).is_some_and(|views| views.owners.is_recorded)
     }
 
-    /// Judges an overlap of two beliefs, when the older one has ended.
+    /// Assigns blame for an overlap. Called once the older belief has ended.
     pub(crate) fn overlap(self, overlap: Overlap, at: Moment) -> Finding {
         let Overlap { older, newer, since, until, standings, dormant } = overlap;
         let side = |believer: Believer, then: Standing| Side {
@@ -208,15 +208,15 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// The two grants, if there are two, and a service granted both of one lock.
+    /// Returns `(older, newer)` if they are distinct grants of the same service-backed lock.
     fn two_grants_of_one_lock(&self) -> Option<(&Grant, &Grant)> {
         let (older, newer) = (self.older.grant?, self.newer.grant?);
         let is_one_lock = older.lock == newer.lock && self.has_service(older);
         (older.hold != newer.hold && is_one_lock).then_some((older, newer))
     }
 
-    /// Whether one of the two harmed the data within its own time: otherwise no promise of the service covers
-    /// what they did.
+    /// Returns `true` for an overlap, or if either request took effect within its guaranteed lease. Otherwise
+    /// no guarantee of the service covers the requests.
     fn was_within_rights(&self) -> bool {
         let is_rightful = |side: &Side<'_>| {
             let until_ns = side.standing().map(|standing| standing.rightful_until_ns);
@@ -225,8 +225,8 @@ impl<'a> Case<'a> {
         matches!(self.harm, Harm::Overlap { .. }) || [self.older, self.newer].iter().any(is_rightful)
     }
 
-    /// Where the service recorded nothing: whether one was told that it has the lock while the lease of the
-    /// other one ran, who had not given it up.
+    /// Returns `true` if one side started to believe while the other's lease was neither expired nor given
+    /// up. Detects double grants when the service recorded nothing.
     fn was_acknowledged_within_anothers_lease(&self) -> bool {
         let told = |side: &Side<'_>| side.holding().and_then(|holding| holding.believed_from);
         let within = |first: &Side<'_>, second: &Side<'_>| {
@@ -244,7 +244,7 @@ impl<'a> Case<'a> {
         grant.lock.is_some_and(|lock| self.court.is_recorded(lock))
     }
 
-    /// Where the two guard one resource by different locks: the side whose lock is the odd one.
+    /// Returns the side that uses the minority lock, if the two guard one resource with different locks.
     fn odd_lock(&self) -> Option<Side<'a>> {
         let Harm::Data { resource, .. } = self.harm else { return None };
         let (older, newer) = (self.older.grant?.lock?, self.newer.grant?.lock?);
@@ -252,7 +252,7 @@ impl<'a> Case<'a> {
         Some(if odd == older { self.older } else { self.newer })
     }
 
-    /// The two acts in the order in which they took effect.
+    /// Returns both requests in the order in which they took effect.
     fn acts_in_order(&self) -> Option<[(Side<'a>, &'a Act); 2]> {
         let (one, other) = ((self.older, self.older.act?), (self.newer, self.newer.act?));
         let is_in_order = one.1.took_effect() <= other.1.took_effect();
@@ -263,7 +263,6 @@ impl<'a> Case<'a> {
         grant.lock.and_then(|lock| self.court.header.locks.get(lock.0 as usize))
     }
 
-    /// Whether a grant is of a lock that a service grants.
     fn has_service(&self, grant: &Grant) -> bool {
         self.lock(grant).is_some_and(|lock| lock.service)
     }

@@ -1,4 +1,4 @@
-//! One pass over a history: each entry goes to the views that it concerns.
+//! The single-pass checker, which dispatches each entry to the views it affects.
 
 mod chronicler;
 mod client;
@@ -24,9 +24,10 @@ use crate::history::{Entry, Event, Header, Hold, Lock, LockId, NodeId, WorkerId}
 use crate::lock::Views;
 use crate::lock::toll::Toll;
 
-/// Reads a history entry by entry, and says in the end what it was worth.
+/// A streaming checker that consumes a history entry by entry and produces an [`Analysis`].
 ///
-/// It keeps only what is open, and the debits: a history may be longer than memory.
+/// It retains open operations, open grants and debits rather than entries, so the history need not fit in
+/// memory.
 ///
 /// ```
 /// # use fencepost_checker::history::{Header, SCHEMA};
@@ -66,7 +67,7 @@ pub struct Checker {
 }
 
 impl Checker {
-    /// Begins with the header of a history.
+    /// Creates a checker for the history that `header` describes.
     pub fn new(header: &Header) -> Self {
         let views = |(lock, granularity_ns)| Views::new(LockId(lock), granularity_ns);
         Checker {
@@ -89,13 +90,15 @@ impl Checker {
         }
     }
 
-    /// Takes the next entry. Entries come in the order of their time and index, and name only what the header
-    /// lists; what it does not list is passed over.
+    /// Processes the next entry.
+    ///
+    /// Entries must be ordered by time and index. References to IDs that the header does not declare are
+    /// ignored.
     pub fn push(&mut self, entry: &Entry) {
         self.push_line(entry, None);
     }
 
-    /// Takes the next entry, which stood at a line of a text, counted from 1: a contradiction names it.
+    /// Processes the next entry, remembering its one-based source `line` for use in a [`Contradiction`].
     pub fn push_line(&mut self, entry: &Entry, line: Option<u64>) {
         if self.consistency.push(entry, line) {
             self.judge(entry);
@@ -127,7 +130,7 @@ impl Checker {
             Event::Check(check) => self.check(check, at),
             Event::Lost(lost) => self.learn_of_loss(lost.hold, lost.worker, at),
             Event::Cease(cease) => self.cease(cease, at),
-            // Only the jobs need to know.
+            // Already handled by `self.jobs`.
             Event::Begin(_) | Event::GiveUp(_) => {}
 
             Event::Apply(apply) => self.apply(apply, at),
@@ -138,28 +141,28 @@ impl Checker {
         }
     }
 
-    /// The history ends with its last entry.
+    /// Ends the history at its last entry and returns the analysis.
     ///
     /// # Errors
     ///
-    /// If the history contradicts itself: with its first contradiction.
+    /// Returns the first [`Contradiction`] if the history is inconsistent.
     pub fn finish(self) -> Result<Analysis, Contradiction> {
         let end_ns = self.last_ns;
         self.finish_at(end_ns)
     }
 
-    /// The history ends at a time after its last entry, though nothing more happened.
+    /// Ends the history at `end_ns`, or at its last entry if that is later, and returns the analysis.
     ///
     /// # Errors
     ///
-    /// If the history contradicts itself: with its first contradiction.
+    /// Returns the first [`Contradiction`] if the history is inconsistent.
     pub fn finish_at(self, end_ns: u64) -> Result<Analysis, Contradiction> {
         self.consistency.finish()?;
         let end_ns = end_ns.max(self.last_ns);
         Ok(self.conclude(Moment::end(end_ns)))
     }
 
-    /// For tests of the memory bound: the largest number of grants that were remembered at once.
+    /// Returns the peak number of grants retained. Used to test the memory bound.
     #[doc(hidden)]
     pub fn most_grants_at_once(&self) -> usize {
         self.grants.most_at_once()
@@ -185,17 +188,18 @@ impl Checker {
         waiting.update(grants, owners.current(), is_stopped, is_out_of_reach, at.time_ns);
     }
 
-    /// The grant of that name, of that lock; none if the header does not list the lock.
+    /// Returns the slot for `hold`, creating it if needed. Returns `None` if `lock` is undeclared or `hold`
+    /// belongs to another lock.
     fn grant_of(&mut self, lock: LockId, hold: Hold, at: Moment) -> Option<Slot> {
         self.locks.get(lock.0 as usize)?;
         let slot = self.grants.named(hold, at);
-        // A name belongs to the lock for which it was first used.
+        // A hold belongs to the lock with which it first appeared.
         let known = *self.grants[slot].lock.get_or_insert(lock);
         (known == lock).then_some(slot)
     }
 
-    /// Something about a grant changed: compare its views, see who waits, and remember it only for a while if
-    /// it is closed.
+    /// Updates the view and wait meters after a grant changed, and queues the grant for eviction if it is
+    /// unused.
     fn settle(&mut self, slot: Slot, at: Moment) {
         if let Some(lock) = self.grants[slot].lock {
             let views = &mut self.locks[lock.0 as usize];
@@ -225,7 +229,7 @@ impl Checker {
 ///
 /// # Errors
 ///
-/// If the history contradicts itself: with its first contradiction.
+/// Returns the first [`Contradiction`] if the history is inconsistent.
 pub fn analyse<'a>(
     header: &Header,
     entries: impl IntoIterator<Item = &'a Entry>,

@@ -1,7 +1,7 @@
-//! What became of each grant and of each debit: for whoever tells a run, and does not only count.
+//! The life cycle of every grant and debit, for reports that narrate a run.
 //!
-//! [`Chronicle::of`] makes the same pass as [`analyse`](crate::analyse), and notes after each entry who owns a
-//! lock, who believes, and what the ledgers hold. An analysis without a chronicle pays nothing for it.
+//! [`Chronicle::of`] makes the same pass as [`analyse`](crate::analyse), and records the owners, believers
+//! and ledger contents after each entry. A plain analysis does not incur this cost.
 
 use std::collections::BTreeMap;
 
@@ -9,131 +9,134 @@ use crate::history::{CeaseReason, Debit, DebitId, EndCause, Hold, LockId, Resour
 
 pub use crate::evidence::moment::Moment;
 
-/// The course of a history, by those to whom it happened.
+/// A history organised by grant, debit and ledger.
 #[derive(Clone, Debug, Default)]
 pub struct Chronicle {
-    /// All grants that were ever owned or believed, in the order in which they began.
+    /// All grants that ever had ownership or a believer, in start order.
     pub grants: Vec<GrantFate>,
-    /// All debits, by their number.
+    /// All debits, by ID.
     pub debits: BTreeMap<DebitId, DebitFate>,
-    /// The ledgers as they were left, in the order of the header.
+    /// The final ledgers, in header order.
     pub accounts: Vec<Account>,
-    /// What each accepted write or charge did to its ledger, by the index of its entry.
+    /// The effect of each accepted write or charge, by entry index.
     pub bookings: BTreeMap<u64, Booking>,
-    /// Where each grant stands in [`Chronicle::grants`].
+    /// The index of each grant in [`Chronicle::grants`].
     places: BTreeMap<Hold, usize>,
 }
 
-/// What became of one grant.
+/// The life cycle of one grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrantFate {
-    /// Its name.
+    /// The grant's ID.
     pub hold: Hold,
-    /// Which lock it is of.
+    /// The granted lock.
     pub lock: LockId,
-    /// Who asked for it; absent if the history does not tell.
+    /// The requesting worker, or `None` if the history does not record it.
     pub worker: Option<WorkerId>,
-    /// Its fencing token, and when it was first told: more than one only if the lock was granted anew under its name.
+    /// The fencing tokens, each with the moment it first appeared. There are several only if the same hold
+    /// was granted again.
     pub tokens: Vec<(Moment, u64)>,
-    /// When it was owner according to the service: more than once only if it was forgotten or ran out, and came back.
+    /// The periods of ownership at the service. There are several only if the grant was revived after being
+    /// lost or expiring.
     pub owned: Vec<Owned>,
-    /// Who believed to hold the lock under it, and when.
+    /// The periods in which workers believed they held the lock under this grant.
     pub believed: Vec<Believed>,
 }
 
-/// A time in which a grant was owner.
+/// A period in which a grant owned the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owned {
-    /// When the first server would have confirmed it.
+    /// The moment at which the first server became an authority for the grant.
     pub from: Moment,
-    /// When and why the last server would not any more; absent if it still would when the history ended.
+    /// The moment and cause of losing the last authority, or `None` if ownership lasted to the end of the
+    /// history.
     pub to: Option<(Moment, EndCause)>,
 }
 
-/// A time in which a worker believed that it holds the lock.
+/// A period in which a worker believed it held the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Believed {
-    /// Who believed.
+    /// The believing worker.
     pub worker: WorkerId,
-    /// When it was told, or concluded, that it holds the lock.
+    /// The moment at which the worker was notified, or concluded, that it held the lock.
     pub from: Moment,
-    /// Whether it concluded that by itself.
+    /// Whether the belief began with the worker's own conclusion rather than an acknowledged acquire.
     pub is_concluded: bool,
-    /// When it learnt that the lock is lost: it was told so, or its own check failed. Absent if it never did, or if
-    /// a renewal that was confirmed later proved the news wrong.
+    /// The moment at which a notification or failed check showed the worker that it had lost the lock. `None`
+    /// if that never happened, or if a later acknowledged renewal disproved it.
     pub learnt: Option<Moment>,
-    /// When and how it ended; absent if it still believed when the history ended.
+    /// The moment and cause of the end, or `None` if the belief lasted to the end of the history.
     pub to: Option<(Moment, BeliefEnd)>,
 }
 
-/// How a worker ceases to believe.
+/// The event that ended a belief.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BeliefEnd {
-    /// It sends its release.
+    /// The worker invoked a release.
     GivesBack,
-    /// Its code stops acting on the lock.
+    /// The worker stopped acting on the lock.
     Ceases(CeaseReason),
-    /// Its machine dies.
+    /// The worker's node died.
     Dies,
 }
 
-/// What became of one debit.
+/// The life cycle of one debit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DebitFate {
-    /// What should be booked.
+    /// The requested debit.
     pub debit: Debit,
-    /// In which ledger.
+    /// The target ledger.
     pub resource: ResourceId,
-    /// Who asked for it last; absent if nobody did.
+    /// The last worker to request the debit, or `None` if none did.
     pub worker: Option<WorkerId>,
-    /// Whether its worker was told that it is booked.
+    /// Whether the worker received an acknowledgement.
     pub is_confirmed: bool,
-    /// Whether somebody read it in the ledger.
+    /// Whether any read observed the debit.
     pub was_read: bool,
-    /// When it was last taken out of the ledger, if it ever was.
+    /// The moment at which the debit was last removed from the ledger, if ever.
     pub gone: Option<Moment>,
-    /// What is left of it when the history ends.
+    /// The debit's state at the end of the history.
     pub end: DebitEnd,
 }
 
-/// What is left of a debit in the end.
+/// The final state of a debit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DebitEnd {
-    /// It is in the ledger.
+    /// In the ledger.
     Booked,
-    /// It is in the ledger, though nobody asked for it or it was certainly refused.
+    /// In the ledger, although it was never requested or definitely failed.
     Phantom,
-    /// It is not in the ledger, though it was booked for certain.
+    /// Missing from the ledger, although it was definitely applied.
     Lost,
-    /// It is not in the ledger, and nobody was ever told what became of it.
+    /// Missing from the ledger, and no worker learnt its outcome.
     Unknown,
-    /// It is not in the ledger, and should not be.
+    /// Correctly absent from the ledger.
     Refused,
 }
 
-/// A ledger as it was left.
+/// The final state of a ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Account {
-    /// The balance that it started with.
+    /// The initial balance.
     pub start: i128,
-    /// What is left.
+    /// The final balance.
     pub balance: i128,
-    /// The debits that are in it, in its own order.
+    /// The debits, in ledger order.
     pub debits: Vec<DebitId>,
-    /// Whether the resource recorded anything; if not, nothing else is known of it.
+    /// Whether the resource recorded any event. If not, its final balance and debits are unknown.
     pub is_recorded: bool,
 }
 
-/// What an accepted write or charge did to its ledger.
+/// The effect of an accepted write or charge on its ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Booking {
-    /// What is left afterwards.
+    /// The resulting balance.
     pub balance: i128,
-    /// Debits that stood in the ledger and do not any more.
+    /// The debits that the request removed.
     pub gone: Vec<DebitId>,
-    /// Debits that had gone and are there again.
+    /// Previously removed debits that the request restored.
     pub back: Vec<DebitId>,
-    /// The debit that had settled the same invoice before.
+    /// The debit that had already settled the same invoice, if any.
     pub settled_by: Option<DebitId>,
 }
 
@@ -144,12 +147,12 @@ impl Chronicle {
         self.grants = grants;
     }
 
-    /// What became of a grant; nothing if nobody ever owned it or believed in it.
+    /// Returns the life cycle of `hold`, or `None` if it never had ownership or a believer.
     pub fn grant(&self, hold: Hold) -> Option<&GrantFate> {
         self.place(hold).map(|place| &self.grants[place])
     }
 
-    /// Its place in [`Chronicle::grants`].
+    /// Returns the index of `hold` in [`Chronicle::grants`], or `None` if it is not listed.
     pub fn place(&self, hold: Hold) -> Option<usize> {
         self.places.get(&hold).copied()
     }
@@ -160,25 +163,25 @@ impl GrantFate {
         self.believed.iter_mut().rfind(|believed| believed.worker == worker)
     }
 
-    /// The first entry that says that somebody owned it or believed in it.
+    /// Returns the first moment of ownership or belief.
     pub fn began(&self) -> Moment {
         let owned = self.owned.first().map(|owned| owned.from);
         let believed = self.believed.first().map(|believed| believed.from);
         owned.into_iter().chain(believed).min().unwrap_or_default()
     }
 
-    /// Its fencing token, as far as it had been told before the entry of this index; nothing if it has none.
+    /// Returns the latest fencing token recorded before entry `index`, if any.
     pub fn token_before(&self, index: u64) -> Option<u64> {
         self.tokens.iter().rfind(|(told, _)| told.index < index).map(|&(_, token)| token)
     }
 
-    /// When it last was owner, of what had happened before the entry of this index.
+    /// Returns the latest period of ownership, as known before entry `index`.
     pub fn owned_before(&self, index: u64) -> Option<Owned> {
         let owned = self.owned.iter().rfind(|owned| owned.from.index < index)?;
         Some(Owned { to: owned.to.filter(|(to, _)| to.index < index), ..*owned })
     }
 
-    /// Who has believed in it and when, as far as it had happened before the entry of this index.
+    /// Returns the periods of belief, as known before entry `index`.
     pub fn believed_before(&self, index: u64) -> impl Iterator<Item = Believed> {
         let begun = self.believed.iter().filter(move |believed| believed.from.index < index);
         begun.map(move |believed| Believed {

@@ -1,4 +1,4 @@
-//! What a history says against itself: the conflicts that there are, and the pass that looks for them.
+//! Detection of malformed histories whose entries contradict each other.
 
 mod consistency;
 mod holds;
@@ -12,138 +12,138 @@ use crate::history::{F, Hold, LockId, NodeId, OpId, ResourceId, WorkerId};
 
 pub(crate) use consistency::Consistency;
 
-/// A history that contradicts itself is bad input: nothing can be concluded from it. Missing records are no
-/// contradiction; only what no real system could have done is one.
+/// An inconsistency that makes a history invalid input, so that nothing can be concluded from it.
+///
+/// Only behaviour that no real system could produce is a contradiction. Missing records are not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Contradiction {
-    /// The entry that the other one contradicts; none if it contradicts the absence of one, or itself.
+    /// The contradicted entry, or `None` if `later` is invalid by itself or lacks a required earlier entry.
     pub earlier: Option<Place>,
-    /// The entry that cannot be true as well; none if it is the header.
+    /// The entry that revealed the contradiction, or `None` for the header.
     pub later: Option<Place>,
-    /// What the two say against each other.
+    /// The kind of inconsistency.
     pub conflict: Conflict,
 }
 
-/// A conflict, and the entry that is contradicted.
+/// A conflict and the earlier entry involved, if any.
 type Found = (Conflict, Option<Place>);
 
-/// Where an entry stands.
+/// The location of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
-    /// Its index.
+    /// The entry's index in the history.
     pub index: u64,
-    /// Its line, counted from 1, if it was read from a text.
+    /// The one-based line number, or `None` if the entry was not read from text.
     pub line: Option<u64>,
 }
 
-/// What two entries say against each other.
+/// A kind of inconsistency between entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#[expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 pub enum Conflict {
-    /// An entry is not later in order than the one before it.
+    /// An entry is not ordered after its predecessor.
     OutOfOrder,
-    /// An operation is answered before anybody asked for it.
+    /// A completion has no preceding invocation.
     NeverAsked {
         op: OpId,
-        /// How it is answered.
+        /// The outcome of the completion.
         answer: Answer,
     },
-    /// An operation is answered twice, and not with the same.
+    /// An operation has two conflicting completions.
     AnsweredTwice {
         op: OpId,
-        /// How it was answered.
+        /// The earlier outcome.
         before: Answer,
-        /// How it is answered now.
+        /// The later outcome.
         now: Answer,
     },
-    /// Two invocations have one number.
+    /// Two invocations share an ID.
     AskedTwice {
-        /// The number.
+        /// The duplicate ID.
         op: OpId,
     },
-    /// An operation had its effect before anybody asked for it.
+    /// An operation took effect before its invocation.
     EffectBeforeQuestion { op: OpId },
-    /// Somebody else asked for the operation.
+    /// An entry and the operation's invocation name different workers.
     OtherWorker {
         op: OpId,
-        /// Who asked.
+        /// The worker in the invocation.
         asked: WorkerId,
-        /// Whose the later entry says that it is.
+        /// The worker in the later entry.
         here: WorkerId,
     },
-    /// Something else was asked.
+    /// An entry and the invocation name different kinds of operation.
     OtherFunction {
         op: OpId,
-        /// What was asked.
+        /// The kind in the invocation.
         asked: F,
-        /// What the later entry says.
+        /// The kind in the later entry.
         here: F,
     },
-    /// The operation was about another lock.
+    /// An entry and the operation's invocation name different locks.
     OtherLock {
         op: OpId,
-        /// The lock that it was about.
+        /// The lock in the invocation.
         asked: LockId,
-        /// The lock that the later entry says.
+        /// The lock in the later entry.
         here: LockId,
     },
-    /// The operation was about another resource.
+    /// An entry and the operation's invocation name different resources.
     OtherResource {
         op: OpId,
-        /// The resource that it was about.
+        /// The resource in the invocation.
         asked: ResourceId,
-        /// The resource that the later entry says.
+        /// The resource in the later entry.
         here: ResourceId,
     },
     /// A tenure ends at a server that never had it.
     EndWithoutGrant { hold: Hold, server: NodeId },
-    /// A tenure is renewed that no server ever granted.
+    /// A server renews a tenure that was never granted.
     RenewalWithoutGrant { hold: Hold },
-    /// A tenure is back at a server where it had not ended.
+    /// A tenure is revived at a server where it had not ended.
     RevivalWithoutEnd { hold: Hold, server: NodeId },
-    /// One grant is of two locks.
+    /// One grant belongs to two locks.
     TwoLocks {
         hold: Hold,
-        /// The lock that it was of.
+        /// The lock in the earlier entry.
         before: LockId,
-        /// The lock that it is of now.
+        /// The lock in the later entry.
         now: LockId,
     },
-    /// A worker is told another token than its grant was given.
+    /// An acquire returns a token other than the one minted with its grant.
     OtherToken {
         hold: Hold,
-        /// The token that the service minted with it.
+        /// The token that the service minted.
         granted: u64,
-        /// The token that its worker was told.
+        /// The token that the worker received.
         told: u64,
     },
     /// One version of a resource has two values.
     TwoValues { resource: ResourceId, version: u64 },
-    /// A resource writes a version that it had passed, though it neither recovered from a crash nor showed
-    /// anybody that it lost something.
+    /// A resource's version decreases without a crash recovery or a response that revealed data loss.
     VersionGoesBack {
         resource: ResourceId,
-        /// The version that it had reached.
+        /// The version previously reached.
         before: u64,
-        /// The version that it writes.
+        /// The version now written.
         now: u64,
     },
-    /// A lease lasts no time at all.
+    /// A lease has zero duration.
     NoLease,
 }
 
-/// How an operation is answered.
+/// The outcome that a completion reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It took effect.
+    /// The operation took effect.
     Ok {
-        /// The token that came with the answer.
+        /// The fencing token in the response, if any.
         token: Option<u64>,
     },
-    /// It certainly did not take effect.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Its outcome is unknown.
+    /// The outcome is indeterminate.
     Info,
 }
 
@@ -221,7 +221,7 @@ impl fmt::Display for Contradiction {
     }
 }
 
-/// An entry in words.
+/// A display adapter for the location of an entry. `None` is the header.
 #[derive(Clone, Copy)]
 struct Named(Option<Place>);
 

@@ -1,7 +1,7 @@
-//! The data view: what the resources accepted, in their own order.
+//! The data view: the requests that each resource accepted, in that resource's order.
 //!
-//! The checker keeps each ledger as its `apply` entries say it must be: a write replaces the record whole, a
-//! charge adds to it. Debits are followed from their invocation to the final ledger.
+//! The checker reconstructs each ledger from its `apply` entries: a write replaces the whole record, and a
+//! charge appends to it. Each debit is tracked from its invocation to the final ledger.
 
 mod account;
 mod doubled;
@@ -28,9 +28,10 @@ use fate::{Fate, Fates};
 use fence::Fence;
 use ledger::{Commit, Ledger};
 
-/// Who says whose fault harm is: here it is only known what was done to the data, and by which requests.
+/// A source of blame for data anomalies. The data view itself knows only the anomaly and the requests
+/// involved.
 pub(crate) trait Judge {
-    /// Judges harm that one or two requests did to a resource.
+    /// Builds the finding for an anomaly that involves up to two requests.
     fn finds(
         &self,
         kind: FindingKind,
@@ -41,24 +42,24 @@ pub(crate) trait Judge {
     ) -> Finding;
 }
 
-/// How often the data was harmed.
+/// Counts of data anomalies.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Harms {
     pub(crate) lost: u64,
     pub(crate) destroyed: u64,
-    /// Of those, the ones that had booked a confirmed debit.
+    /// Destroyed updates whose debit was acknowledged or read.
     pub(crate) destroyed_confirmed: u64,
     pub(crate) doubled: u64,
     pub(crate) phantom: u64,
 }
 
-/// The ledgers, and the fate of every debit.
+/// The reconstructed ledgers and the state of every debit.
 #[derive(Debug)]
 pub(crate) struct Data {
     pub(crate) harms: Harms,
     ledgers: Vec<Ledger>,
     fates: Fates,
-    /// The debits of destroyed versions, once for each time.
+    /// The debit of each destroyed version, repeated if it was destroyed more than once.
     destroyed: Vec<DebitId>,
 }
 
@@ -76,18 +77,18 @@ impl Data {
         }
     }
 
-    /// Whether a resource promises nothing at all.
+    /// Returns `true` if the resource offers no guarantees.
     pub(crate) fn takes_everything(&self, resource: ResourceId) -> bool {
         self.ledgers.get(resource.0 as usize).is_some_and(|it| it.fence.promise == FencePromise::NOTHING)
     }
 
-    /// Line 3 of the contract, over all resources.
+    /// Returns the status of guarantee 3 across all resources.
     pub(crate) fn line(&self) -> Line {
         let line = |ledger: &Ledger| ledger.fence.line(ledger.is_recorded);
         self.ledgers.iter().map(line).fold(Line::NotApplicable, Line::and)
     }
 
-    /// An operation was invoked; of a write or charge the debit.
+    /// Records an invocation. Returns the debit if the operation is a write or charge.
     pub(crate) fn invoke(&mut self, op: &Op) -> Option<DebitId> {
         if let Some(ledger) = op.resource.and_then(|resource| self.ledgers.get_mut(resource.0 as usize)) {
             ledger.is_asked = true;
@@ -100,7 +101,7 @@ impl Data {
         Some(debit.id)
     }
 
-    /// A write or charge was acknowledged.
+    /// Records the acknowledgement of a write or charge.
     pub(crate) fn is_confirmed(&mut self, debit: DebitId, op: OpId, at: Moment) {
         let Some(fate) = self.fates.find_mut(debit) else { return };
         fate.certain.get_or_insert(at);
@@ -110,7 +111,7 @@ impl Data {
         }
     }
 
-    /// Somebody read a debit.
+    /// Records that a read observed `debit`.
     fn was_read(&mut self, debit: DebitId, at: Moment) {
         if let Some(fate) = self.fates.find_mut(debit) {
             fate.certain.get_or_insert(at);
@@ -118,45 +119,44 @@ impl Data {
         }
     }
 
-    /// A write or charge certainly did not happen.
+    /// Records that a write or charge definitely failed.
     pub(crate) fn fail(&mut self, debit: DebitId) {
         if let Some(fate) = self.fates.find_mut(debit) {
             fate.failed += 1;
         }
     }
 
-    /// An answer to a request arrived: the resource must not forget it any more.
+    /// Records that a response arrived, after which the resource must not forget the request.
     pub(crate) fn confirm(&mut self, resource: ResourceId, op: OpId) {
         if let Some(ledger) = self.ledgers.get_mut(resource.0 as usize) {
             ledger.fence.confirm(op);
         }
     }
 
-    /// The version of a resource, if it records what it does.
+    /// Returns the resource's current version, or `None` if it has recorded nothing.
     pub(crate) fn version(&self, resource: ResourceId) -> Option<u64> {
         let ledger = self.ledgers.get(resource.0 as usize)?;
         ledger.is_recorded.then_some(ledger.version)
     }
 
-    /// Whether a resource came back from a crash after a moment.
     pub(crate) fn has_recovered_since(&self, resource: ResourceId, since: Moment) -> bool {
         let ledger = self.ledgers.get(resource.0 as usize);
         ledger.and_then(|ledger| ledger.recovered).is_some_and(|recovered| since < recovered)
     }
 
-    /// Whether each resource that was asked for something recorded what it did.
+    /// Returns `true` if every resource that was sent a request recorded its own events.
     pub(crate) fn is_known(&self) -> bool {
         self.ledgers.iter().all(|ledger| ledger.is_recorded || !ledger.is_asked)
     }
 
-    /// Whether an answer hides a charge of its invoice that was there when the question was asked.
+    /// Returns `true` if a read result omits a charge that its invoice already had when the read was invoked.
     pub(crate) fn hides_a_charge(&self, resource: ResourceId, value: &Value, asked: Moment) -> bool {
         let Value::Charged(charged) = value else { return false };
         self.charges_missing_in(charged, resource, asked).next().is_some()
     }
 
-    /// A read returned that was asked at a moment; perhaps what the resource had held before, and not what it
-    /// held then.
+    /// Records the result of a read. `is_past` means that the result was already stale when the read was
+    /// invoked.
     pub(crate) fn see(
         &mut self,
         resource: ResourceId,
@@ -190,7 +190,7 @@ impl Data {
         }
     }
 
-    /// What was in a ledger at a moment, and is there still, but not in this record of it.
+    /// Returns the debits that `record` omits although they were in the ledger at `invoked` and still are.
     fn debits_missing_in(&self, record: &Record, resource: ResourceId, asked: Moment) -> Vec<DebitId> {
         let shown: FxHashSet<DebitId> = record.debits.iter().copied().collect();
         let was_there = |id: &&DebitId| self.fates.find(**id).is_some_and(|fate| fate.was_there(asked));
@@ -198,7 +198,8 @@ impl Data {
         debits.filter(|id| !shown.contains(id)).filter(was_there).copied().collect()
     }
 
-    /// What was charged for an invoice at a moment, and is there still, but not in this answer.
+    /// Returns the invoice's debits that `charged` omits although they were in the ledger at `invoked` and
+    /// still are.
     fn charges_missing_in(
         &self,
         charged: &Charged,
@@ -210,14 +211,13 @@ impl Data {
             .filter(move |fate| fate.was_there(asked) && !charged.debits.contains(&fate.debit.id))
     }
 
-    /// A resource refused a request.
     pub(crate) fn refuse(&mut self, refuse: &Refuse) {
         if let Some(ledger) = self.ledgers.get_mut(refuse.resource.0 as usize) {
             ledger.is_recorded = true;
         }
     }
 
-    /// A resource accepted a request.
+    /// Applies an accepted request to its ledger and detects the anomalies it causes.
     pub(crate) fn apply(
         &mut self,
         apply: &Apply,
@@ -258,7 +258,7 @@ impl Data {
         }
     }
 
-    /// A resource is back after a crash.
+    /// Resets a ledger to the state that its resource recovered after a crash.
     pub(crate) fn recover(&mut self, recover: &Recover, at: Moment, judge: &dyn Judge) {
         let Some(ledger) = self.ledgers.get_mut(recover.resource.0 as usize) else { return };
         let record: &Arc<Record> = &recover.record;
@@ -270,7 +270,7 @@ impl Data {
         self.replace(recover.resource, (record.balance, &record.debits), None, at, judge);
     }
 
-    /// The history is over: what is not in the ledger now is lost.
+    /// Checks the final ledgers for lost, phantom and double debits and for wrong balances.
     pub(crate) fn finish(&mut self, end: Moment, judge: &dyn Judge, findings: &mut Docket) {
         for position in 0..self.fates.len() {
             let fate = &self.fates[position];
@@ -324,8 +324,8 @@ impl Data {
         ledger.versions.insert(apply.version, Commit { debit, act });
     }
 
-    /// The versions between the one that a write was computed from and the current one are gone. A write that
-    /// is only sent again destroys nothing of its own.
+    /// Reports the versions after a write's base version as destroyed. A resent write does not destroy its
+    /// own earlier copy.
     fn find_destroyed(
         &mut self,
         apply: &Apply,
@@ -356,7 +356,7 @@ impl Data {
     }
 }
 
-/// The debit that a write or charge books.
+/// Returns the debit of a write or charge, or `None` for a read result.
 pub(crate) fn debit_of(value: &Value) -> Option<Debit> {
     match value {
         Value::Write(write) => Some(write.debit),

@@ -1,4 +1,4 @@
-//! The fingerprint of a history: two runs are the same if theirs are.
+//! History digests, used to check that two runs are identical.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 use crate::formats::jsonl;
 use crate::history::{Entry, Header};
 
-/// BLAKE3 of exactly the bytes that [`jsonl::write`] writes.
+/// The BLAKE3 hash of exactly the bytes that [`jsonl::write`] produces.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Digest([u8; 32]);
 
-/// A text that is not 64 hexadecimal digits.
+/// The error returned when parsing a [`Digest`] from a string that is not 64 hexadecimal digits.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a digest is 64 hexadecimal digits, this is {0:?}")]
 pub struct NotADigest(String);
 
-/// Bytes that are gathered before they are hashed: BLAKE3 is fastest on large pieces.
+/// Number of bytes to buffer before hashing. BLAKE3 is fastest on large inputs.
 const PIECE: usize = 64 * 1024;
 
-/// The digest of a history, without writing it anywhere.
+/// Computes the digest of a history without writing it out.
 pub fn digest(header: &Header, entries: &[Entry]) -> Digest {
     let mut hasher = blake3::Hasher::new();
     let mut text = Vec::with_capacity(PIECE + 4096);
@@ -38,17 +38,17 @@ pub fn digest(header: &Header, entries: &[Entry]) -> Digest {
 }
 
 impl Digest {
-    /// The digest of any bytes.
+    /// Computes the digest of arbitrary bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Digest(*blake3::hash(bytes).as_bytes())
     }
 
-    /// The bytes themselves.
+    /// Returns the raw hash.
     pub fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// The first 16 hexadecimal digits: enough to tell runs apart by eye.
+    /// Returns the first 16 hexadecimal digits, enough to distinguish runs by eye.
     pub fn short(&self) -> String {
         self.hex(8)
     }

@@ -1,7 +1,7 @@
-//! What happened, noted down for whoever counts and judges: grants, acts, operations, faults.
+//! Facts collected from the history: grants, resource requests, operations and faults.
 //!
-//! Everything here only remembers and answers. What it means for a lock is in `lock`, what it
-//! means for the data in `data`, and whose fault it is in `blame`.
+//! These modules only store facts and answer queries. `lock` and `data` derive anomalies from them, and
+//! `blame` finds the root cause.
 
 pub(crate) mod acts;
 pub(crate) mod excuse;

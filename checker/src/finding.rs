@@ -1,4 +1,4 @@
-//! Harm that was done, who is to blame for it, and what had to go wrong first.
+//! Safety violations, the parties to blame for them, and the assumptions that failed.
 
 pub(crate) mod docket;
 
@@ -8,149 +8,150 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{DebitId, EndCause, Hold, LockId, ResourceId, TokenOrigin, WorkerId};
 
-/// One piece of harm with its root cause.
+/// A safety violation and its root cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// What kind of harm.
+    /// The kind of anomaly.
     pub kind: FindingKind,
-    /// True time at which it was done.
+    /// True time of the anomaly, in nanoseconds.
     pub time_ns: u64,
-    /// The entry that did it.
+    /// The index of the entry that caused the anomaly.
     pub index: u64,
-    /// The lock that should have prevented it.
+    /// The lock that should have prevented the anomaly, if any.
     pub lock: Option<LockId>,
-    /// The resource that was harmed.
+    /// The affected resource, or `None` for an overlap.
     pub resource: Option<ResourceId>,
-    /// The earlier one of the two grants, in true grant order.
+    /// The earlier of the two grants in true grant order, or `None` if that side had no grant.
     pub older: Option<Hold>,
-    /// The later one; absent if only one grant is involved.
+    /// The later grant, or `None` if only one grant is involved.
     pub newer: Option<Hold>,
-    /// The debit that was lost, doubled or made up, or that a destroyed version had booked.
+    /// The lost, double or phantom debit, or the debit of the destroyed version.
     pub debit: Option<DebitId>,
-    /// The number of the first rule that holds, as docs/contract.md has it.
+    /// The number of the root-cause rule, as listed in `docs/contract.md`.
     pub rule: u8,
-    /// Whom that rule blames.
+    /// The blame that the root-cause rule assigns.
     pub blame: Blame,
-    /// Further rules that hold, and whom they blame.
+    /// The other matching rules, each with the blame it assigns.
     pub also: Vec<(u8, Blame)>,
-    /// What the history did that was assumed not to happen.
+    /// The violated assumption, if the root cause names one.
     pub assumption: Option<Assumption>,
-    /// Whether the older holder slept through an overlap, and did not act afterwards before it had looked.
+    /// Whether the older holder was inactive throughout an overlap, and checked its lease before any later
+    /// request.
     pub dormant: bool,
 }
 
-/// A kind of harm.
+/// A kind of anomaly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FindingKind {
-    /// Two workers believed that they hold one lock.
+    /// Two workers believed they held the same lock.
     Overlap,
-    /// A debit that was applied for certain is gone.
+    /// A debit that was definitely applied is missing.
     LostDebit,
     /// A committed version was overwritten by a write computed from an older one.
     DestroyedUpdate,
-    /// An invoice was charged again.
+    /// An invoice was charged more than once.
     DoubleDebit,
-    /// A debit is in the ledger though nobody invoked it or it certainly failed.
+    /// A debit is in the ledger although it was never invoked or definitely failed.
     PhantomDebit,
-    /// The balance is not what the debits in the ledger leave.
+    /// The balance does not match the debits in the ledger.
     SumMismatch,
 }
 
-/// Who caused a finding.
+/// The party responsible for a finding, and its error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(tag = "party", content = "fault", rename_all = "kebab-case")]
 pub enum Blame {
-    /// The code of a client is wrong.
+    /// A client has a bug.
     ClientBug {
-        /// Whose.
+        /// The worker that exhibited the bug.
         of: WorkerId,
-        /// What it does wrong.
+        /// The kind of bug.
         bug: ClientBug,
     },
-    /// The lock service broke a promise.
+    /// The lock service violated a guarantee.
     Service(ServiceFault),
     /// The service's fencing tokens do not order its grants.
     Token(TokenFault),
-    /// The resource broke a promise.
+    /// The resource violated a guarantee.
     Resource(ResourceFault),
-    /// Nobody's code is wrong: a holder was stopped, its clock moved or its message was held.
+    /// All code is correct, but a holder suffered a pause, a clock fault or a message delay.
     Holder,
-    /// No rule holds.
+    /// No rule explains the finding.
     Unexplained,
 }
 
-/// What a client's code does wrong.
+/// A client's violation of the locking protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientBug {
-    /// It ended a tenure that was not its own.
+    /// The client ended a tenure that it did not own.
     EndedAnothersTenure,
-    /// It extended a tenure that was not its own.
+    /// The client extended a tenure that it did not own.
     ExtendedAnothersTenure,
-    /// Its library concluded that it holds the lock when it never did.
+    /// The client library reported holding a lock that it never held.
     WrongConclusion,
-    /// Its library took its lease for longer than the service had it.
+    /// The client library assumed a longer lease than the service granted.
     OverstatedLease,
-    /// Its tokens do not order the grants: they are not minted with the grant.
+    /// The client's tokens are not minted with the grant, so they do not order the grants.
     Token(TokenOrigin),
-    /// It works without a lock.
+    /// The client worked without a lock.
     NoLock,
-    /// It acted after it had given the lock back.
+    /// The client sent a request after releasing the lock.
     ActedAfterRelease,
-    /// It acted after it had learnt that the lock is lost.
+    /// The client sent a request after learning that it had lost the lock.
     ActedAfterLoss,
-    /// It acted after it had given the lock up.
+    /// The client sent a request after abandoning the lock.
     ActedAfterGivingUp,
-    /// It still believed when it had learnt that the lock is lost.
+    /// The client stayed in its critical section after learning that it had lost the lock.
     StayedAfterLoss,
-    /// It wrote after its deadline and had not looked since it read.
+    /// The client wrote after its deadline, with no lease check since its read.
     NoCheck,
-    /// It wrote though its check had failed.
+    /// The client wrote although its lease check had failed.
     IgnoredCheck,
-    /// Its check let it through though its deadline was over, and no clock explains that.
+    /// The client's lease check passed after the deadline, and no clock fault explains it.
     WrongCheck,
-    /// It looked, went on with something else, and wrote when the deadline had passed.
+    /// The client checked its lease, did other work, and then wrote after the deadline.
     CheckedTooEarly,
-    /// Its code ran on past the deadline.
+    /// The client kept running past its deadline.
     Overstayed,
-    /// It gave the lock back while a write of its own was still on its way.
+    /// The client released the lock while one of its writes was in flight.
     ReleasedWithOpenWrite,
-    /// It sent a request of unknown outcome again, and the resource could not recognise it.
+    /// The client retried an indeterminate request that the resource could not deduplicate.
     RetriedWithoutIdempotence,
-    /// It read the data before it had the lock.
+    /// The client read the data before acquiring the lock.
     ReadBeforeLock,
-    /// It wrote or charged without having read the data under the lock.
+    /// The client wrote or charged without reading the data under the lock.
     DidNotRead,
-    /// It wrote from a read that was older than a write of its own.
+    /// The client computed a write from a read that predates one of its own writes.
     OldRead,
-    /// It charged what its own read showed as charged.
+    /// The client charged an invoice that its own read showed as charged.
     ChargedAgain,
-    /// The idempotency key that it shows does not name the invoice, or it shows none.
+    /// The client's idempotency key is missing or does not identify the invoice.
     WrongKey,
-    /// It acted under a grant before it was told that it has the lock.
+    /// The client sent a request under a grant before its acquire was acknowledged.
     ActedBeforeLock,
-    /// It guards the data by another lock than the others.
+    /// The client guards the data with a different lock from the other clients.
     AnotherLock,
-    /// It wrote a record that does not follow from what it had read.
+    /// The client wrote a record that does not follow from the one it read.
     WrongRecord,
 }
 
-/// Which promise a lock service broke.
+/// A lock service's violation of a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ServiceFault {
-    /// Two grants were owner at once.
+    /// Two grants owned the lock at the same time.
     DoubleGrant,
-    /// It ended a tenure before its time, or forgot it.
+    /// The service ended a tenure early, or lost it.
     EarlyEnd(EndCause),
-    /// It granted the lock again within the promised delay.
+    /// The service granted the lock again within the lock-delay.
     BrokenDelay,
-    /// It acknowledged what was not true.
+    /// The service acknowledged an acquire or renewal for a grant that did not own the lock.
     FalseOk,
 }
 
-/// What is wrong with the tokens of a service.
+/// A defect in a service's fencing tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenFault {
@@ -162,22 +163,22 @@ pub enum TokenFault {
     Absent,
 }
 
-/// Which promise a resource broke.
+/// A resource's violation of a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ResourceFault {
-    /// It accepted what its fence forbids.
+    /// The resource accepted a request that its fence forbids.
     BrokenFence,
-    /// It lost a write that it had acknowledged.
+    /// The resource lost an acknowledged write.
     LostWrite,
-    /// It answered a read with an older version than it had confirmed.
+    /// The resource served a stale read: a version older than one it had acknowledged.
     ShowedThePast,
-    /// It holds what nobody asked for, or what it had refused.
+    /// The resource contains data that was never requested, or that it had refused.
     MadeUp,
 }
 
 impl Blame {
-    /// The fault in a few words.
+    /// Returns a short description of the cause.
     pub fn phrase(self) -> &'static str {
         match self {
             Blame::ClientBug { bug, .. } => bug.phrase(),
@@ -189,7 +190,7 @@ impl Blame {
         }
     }
 
-    /// The party that is at fault.
+    /// Returns the responsible party.
     pub fn party(self) -> Party {
         match self {
             Blame::ClientBug { .. } => Party::Client,
@@ -203,7 +204,7 @@ impl Blame {
 }
 
 impl ClientBug {
-    /// The bug in a few words.
+    /// Returns a short description of the bug.
     pub fn phrase(self) -> &'static str {
         match self {
             ClientBug::EndedAnothersTenure => "ended somebody else's tenure",
@@ -241,7 +242,7 @@ impl ClientBug {
 }
 
 impl ServiceFault {
-    /// The fault in a few words.
+    /// Returns a short description of the violation.
     pub fn phrase(self) -> &'static str {
         match self {
             ServiceFault::DoubleGrant => "granted the lock twice",
@@ -256,7 +257,7 @@ impl ServiceFault {
 }
 
 impl TokenFault {
-    /// The fault in a few words.
+    /// Returns a short description of the defect.
     pub fn phrase(self) -> &'static str {
         match self {
             TokenFault::Repeated => "gave two grants the same token",
@@ -267,7 +268,7 @@ impl TokenFault {
 }
 
 impl ResourceFault {
-    /// The fault in a few words.
+    /// Returns a short description of the violation.
     pub fn phrase(self) -> &'static str {
         match self {
             ResourceFault::BrokenFence => "accepted what its fence forbids",
@@ -278,26 +279,26 @@ impl ResourceFault {
     }
 }
 
-/// What a system relies on without being able to enforce it.
+/// A property that a system relies on but cannot enforce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Assumption {
-    /// A process is never stopped for long.
+    /// Process pauses are bounded.
     BoundedPause,
-    /// A message never takes long.
+    /// Message delays are bounded.
     BoundedDelay,
     /// Clocks do not jump, and run at about the right rate.
     ClockDoesNotJump,
-    /// What was granted is not forgotten.
+    /// The service does not lose grants.
     DurableGrant,
-    /// Somebody notices when a peer is dead.
+    /// The failure of a peer is detected.
     DeadPeersNoticed,
-    /// The resource checks what it is asked to do.
+    /// The resource validates the requests it receives.
     ResourceCooperates,
 }
 
 impl Assumption {
-    /// All of them, in the order in which sets list them.
+    /// All assumptions, in the iteration order of [`Assumptions`].
     pub const ALL: [Assumption; 6] = [
         Assumption::BoundedPause,
         Assumption::BoundedDelay,
@@ -307,7 +308,7 @@ impl Assumption {
         Assumption::ResourceCooperates,
     ];
 
-    /// The assumption in a few words.
+    /// Returns a short description of the assumption.
     pub fn phrase(self) -> &'static str {
         match self {
             Assumption::BoundedPause => "bounded pause",
@@ -324,7 +325,7 @@ impl Assumption {
     }
 }
 
-/// A set of broken [`Assumption`]s; serialised as a list.
+/// A set of violated [`Assumption`]s, serialised as a list.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "Vec<Assumption>", from = "Vec<Assumption>")]
 pub struct Assumptions(u8);
@@ -340,17 +341,17 @@ impl Assumptions {
         self.0 |= others.0;
     }
 
-    /// Whether an assumption is in the set.
+    /// Returns `true` if the set contains `assumption`.
     pub fn contains(self, assumption: Assumption) -> bool {
         self.0 & assumption.bit() != 0
     }
 
-    /// Whether the set is empty.
+    /// Returns `true` if the set is empty.
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Its assumptions in the order of [`Assumption::ALL`].
+    /// Iterates over the set in the order of [`Assumption::ALL`].
     pub fn iter(self) -> impl Iterator<Item = Assumption> {
         Assumption::ALL.into_iter().filter(move |&assumption| self.contains(assumption))
     }
@@ -390,32 +391,32 @@ impl fmt::Debug for Assumptions {
 pub enum Party {
     /// The lock service.
     Service,
-    /// Its tokens.
+    /// The service's fencing tokens.
     Token,
     /// The resource.
     Resource,
-    /// The code of a client.
+    /// A client's code.
     Client,
-    /// Nobody's code: the holder was stopped, its clock moved or its message was held.
+    /// A correct holder that suffered a pause, a clock fault or a message delay.
     Holder,
-    /// Nobody that we know of.
+    /// No known party: no rule explains the finding.
     Unexplained,
 }
 
-/// Which parties are blamed by at least one finding.
+/// The set of parties blamed by at least one finding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct BlameSet {
     /// The lock service.
     pub service: bool,
-    /// Its tokens.
+    /// The service's fencing tokens.
     pub token: bool,
     /// The resource.
     pub resource: bool,
-    /// The code of a client.
+    /// A client's code.
     pub client: bool,
-    /// The holder, through no fault of its code.
+    /// A correct holder whose timing assumptions failed.
     pub holder: bool,
-    /// No rule explains a finding: the fault is ours.
+    /// Whether some finding is explained by no rule, which is an internal error.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unexplained: bool,
 }
@@ -433,7 +434,7 @@ impl BlameSet {
         }
     }
 
-    /// The parties in the set, in the order of [`Party`].
+    /// Iterates over the set in the declaration order of [`Party`].
     pub fn iter(self) -> impl Iterator<Item = Party> {
         let blamed = [
             (self.service, Party::Service),
@@ -446,7 +447,7 @@ impl BlameSet {
         blamed.into_iter().filter(|(is_blamed, _)| *is_blamed).map(|(_, party)| party)
     }
 
-    /// Whether nobody is blamed.
+    /// Returns `true` if no party is blamed.
     pub fn is_empty(self) -> bool {
         self == BlameSet::default()
     }

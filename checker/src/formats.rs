@@ -1,3 +1,3 @@
-//! How histories are written down, and read back.
+//! Serialization formats for histories.
 
 pub mod jsonl;

@@ -1,9 +1,9 @@
-//! What is recorded of a run: a [`Header`] and [`Entry`]s in true time.
+//! The recorded history of a run: a [`Header`] followed by [`Entry`]s in true time.
 //!
-//! Entries are totally ordered by `(time_ns, index)`; every interval made from them is half-open and ties
-//! are broken by the index. Only what somebody could have seen is recorded, each by who saw it:
-//! operations by their worker, grants and ends by the lock service, applied and refused requests by the
-//! resource, faults by the nemesis.
+//! Entries are totally ordered by `(time_ns, index)`. Intervals derived from them are half-open, and the
+//! index breaks ties. A history contains only observable events, each recorded by its observer: workers
+//! record operations, the lock service records the start and end of tenures, resources record applied and
+//! refused requests, and the nemesis records faults.
 
 mod client;
 mod fence;
@@ -30,16 +30,16 @@ pub use service::{Authority, Block, By, End, EndCause, Tenure};
 /// One line of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Position in the history, counted from 0; breaks ties of `time_ns`.
+    /// Zero-based position in the history. Breaks ties in `time_ns`.
     pub index: u64,
     /// True time since the start of the run, in nanoseconds.
     pub time_ns: u64,
-    /// What happened.
+    /// The recorded event.
     #[serde(flatten)]
     pub event: Event,
 }
 
-/// What happened, told by who saw it.
+/// An event, as recorded by the component that observed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Event {
@@ -47,9 +47,9 @@ pub enum Event {
     Invoke(Op),
     /// The operation took effect.
     Ok(Op),
-    /// The operation certainly did not take effect.
+    /// The operation definitely did not take effect.
     Fail(Op),
-    /// The outcome is unknown: it may have taken effect, or still may.
+    /// The outcome is indeterminate: the operation may have taken effect, or may do so later.
     Info(Op),
 
     /// A server granted the lock.
@@ -58,34 +58,34 @@ pub enum Event {
     Renew(Tenure),
     /// A tenure ended at a server.
     End(End),
-    /// A tenure that had ended is there again, the same hold (the clock was stepped back).
+    /// An ended tenure resumed under the same hold, because the server's clock was stepped back.
     Revive(Tenure),
-    /// From here on a server would, or would not, acknowledge a renewal of the hold.
+    /// A server started or stopped being willing to acknowledge renewals of a hold.
     Authority(Authority),
-    /// From here on nobody can, or somebody can again, acquire the lock though nobody owns it (lock-delay).
+    /// A server started or stopped refusing to grant a free lock, as during a lock-delay.
     Block(Block),
 
-    /// A worker concluded, without an acquire of its own being acknowledged just now, that it holds the lock.
+    /// A worker concluded that it holds the lock, other than by completing an acquire.
     Believe(Belief),
-    /// A worker looked whether it still holds the lock.
+    /// A worker checked whether it still holds the lock.
     Check(Check),
-    /// A worker learnt that it lost the lock: its own task was polled with the news.
+    /// A worker learnt that it lost the lock. Recorded when its own task is polled with the notification.
     Lost(Lost),
-    /// A worker's code stops acting on the lock without releasing it.
+    /// A worker stopped acting on the lock without releasing it.
     Cease(Cease),
-    /// A worker begins a job: from here on its work costs something.
+    /// A worker started a job. Work done from here on has a cost.
     Begin(Begin),
-    /// A worker gives a job up.
+    /// A worker abandoned a job.
     GiveUp(GiveUp),
 
     /// A resource accepted a request.
     Apply(Apply),
     /// A resource refused a request.
     Refuse(Refuse),
-    /// A resource is back after a crash, with what its disk kept.
+    /// A resource recovered its durable state after a crash.
     Recover(Recover),
 
-    /// The nemesis did something.
+    /// The nemesis injected or ended a fault.
     Nemesis(Nemesis),
 }
 

@@ -1,17 +1,17 @@
-//! Histories of locks and ledgers, and the checks that judge them.
+//! Safety and liveness checks for histories of distributed locks and the ledgers they protect.
 //!
-//! A [history] says in true time what everybody saw: operations as their workers saw them, grants as the lock
-//! service saw them, writes as the resource saw them, faults as the nemesis made them. A [`Checker`] reads it
-//! once, from the first entry to the last, and keeps three views apart:
+//! A [history] records, in true time, the operations of workers, the grants of the lock service, the writes
+//! that reached each resource and the faults that the nemesis injected. A [`Checker`] reads it in a single
+//! pass and maintains three separate views:
 //!
 //! - *owner*: who holds the lock according to the service;
 //! - *belief*: who acts as if it held the lock;
 //! - *data*: what the resource accepted.
 //!
-//! From where they differ it counts harm and time, says which promises were [broken](analysis::Contract), and
-//! names for each [finding](finding::Finding) who is to blame. A [`Chronicle`] tells besides what became of each
-//! grant and each debit. [`jsonl`] reads and writes histories, and
-//! [`digest()`] tells whether two are the same.
+//! From the differences between these views, the checker counts and times anomalies, reports which guarantees
+//! of the [contract](analysis::Contract) were violated, and assigns blame for each
+//! [finding](finding::Finding). A [`Chronicle`] adds the life cycle of every grant and debit. [`jsonl`] reads
+//! and writes histories, and [`digest()`] hashes them for comparison.
 //!
 //! ```
 //! use fencepost_checker::analyse;
@@ -19,7 +19,7 @@
 //! use fencepost_checker::history::Hold;
 //! use fencepost_checker::jsonl;
 //!
-//! // A holds a lock for ten seconds, and is stopped for twelve. Meanwhile B gets it.
+//! // A holds a lock for ten seconds, and is paused for twelve. Meanwhile B acquires it.
 //! let text = r#"
 //! {"schema":"fencepost.history/1","nodes":["server","a","b"],"workers":[{"name":"A","node":1,"check":"before-write","retry":"never"},{"name":"B","node":2,"check":"before-write","retry":"never"}],"locks":[{"name":"lock","service":true,"ttl_ns":10000000000,"tokens":"with-grant"}],"resources":[]}
 //! {"index":0,"time_ns":0,"type":"invoke","op":1,"worker":0,"f":"acquire","lock":0,"hold":1}
@@ -41,7 +41,7 @@
 //! assert_eq!(analysis.counts.double_grants, 0);
 //! assert_eq!(analysis.pairs, [(Hold(1), Hold(2))]);
 //! assert_eq!(analysis.times.double_holder_ns, 1_004_000_000);
-//! // The service kept its promises, and A checked before it would have written.
+//! // The service upheld its guarantees, and A checked its lease before writing.
 //! assert_eq!(analysis.blame.iter().collect::<Vec<_>>(), [Party::Holder]);
 //! assert!(analysis.assumptions.contains(Assumption::BoundedPause));
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -1,7 +1,7 @@
-//! One lock: the owner view and the belief view side by side, and what each of them lacks of the other.
+//! The owner and belief views of one lock, and the differences between them.
 //!
-//! From the two follow the overlaps, the waiting in vain, the order of the tokens, and what its service kept of
-//! its promises.
+//! Overlaps, stalled waits, token order and the status of the service's guarantees are derived from these two
+//! views.
 
 pub(crate) mod belief;
 pub(crate) mod overlap;
@@ -21,7 +21,7 @@ use owner::Owners;
 use tokens::Tokens;
 use waiting::Waiting;
 
-/// Everything about one lock.
+/// The tracked state of one lock.
 #[derive(Debug)]
 pub(crate) struct Views {
     pub(crate) owners: Owners,
@@ -48,7 +48,7 @@ impl Views {
         views
     }
 
-    /// A longer round trip was seen: shorter intervals will not matter.
+    /// Raises the tolerance after a longer round trip, discarding the intervals that no longer exceed it.
     pub(crate) fn raise_tolerance(&mut self, tolerance_ns: u64) {
         let Views { stale_belief, ghost_owner, waiting, .. } = self;
         for sum in [stale_belief, ghost_owner, &mut waiting.stuck, &mut waiting.blocked] {
@@ -64,21 +64,21 @@ impl Views {
         grant.ghost_owner.set(owns && !believes, now_ns, &mut self.ghost_owner);
     }
 
-    /// Nobody will change the views of a grant any more.
+    /// Finalises the measurements of a grant whose views can no longer change.
     pub(crate) fn close(&mut self, grant: &mut Grant, now_ns: u64) {
-        // 1c: what was acknowledged was never granted, even where that was not to be told at once.
+        // Guarantee 1c: catch acknowledgements without a grant that were undetectable when they arrived.
         self.owners.promises.truth_broken |= grant.was_concluded_too_early();
         grant.stale_belief.finish(now_ns, &mut self.stale_belief);
         grant.ghost_owner.finish(now_ns, &mut self.ghost_owner);
         self.tokens.forget(grant.hold);
     }
 
-    /// Whether the service's view can be told: there is a service, and it recorded something.
+    /// Returns `true` if the lock has a service that recorded at least one event.
     pub(crate) fn has_owner_view(&self, lock: &Lock) -> bool {
         lock.service && self.owners.is_recorded
     }
 
-    /// The lines of the contract that are about this lock.
+    /// Returns the status of the guarantees that concern this lock.
     pub(crate) fn contract(&self, lock: &Lock) -> Contract {
         let promises = self.owners.promises;
         let is_recorded = self.owners.is_recorded;

@@ -1,64 +1,64 @@
-//! The contract between a lock, its clients and the resource, line by line.
+//! The contract between a lock service, its clients and the resource.
 
 use serde::{Deserialize, Serialize};
 
-/// Which promises were kept: four of the service, one about tokens, one of the resource.
+/// The status of each guarantee: four for the service, one for tokens and one for the resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contract {
-    /// 1a: at every instant at most one owner.
+    /// 1a: the lock has at most one owner at any instant.
     pub exclusion: Line,
     /// 1b: no tenure ends early, except by its own holder's release.
     pub tenure: Line,
     /// 1c: an acknowledged acquire or renewal was true at some instant between its invocation and its return.
     pub truth: Line,
-    /// 1d: a promised lock-delay is kept.
+    /// 1d: the service honours its declared lock-delay.
     pub delay: Line,
     /// 2: tokens are distinct, and larger than every token returned before their acquire was invoked.
     pub tokens: Line,
-    /// 3: the resource did what its fence mode promises.
+    /// 3: the resource upholds the guarantees of its fence mode.
     pub resource: Line,
 }
 
-/// How a promise fared.
+/// The status of one guarantee in a [`Contract`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Line {
-    /// It was kept as far as the history goes.
+    /// The guarantee held throughout the history.
     Kept,
-    /// It was broken at least once.
+    /// The guarantee was violated at least once.
     Broken,
-    /// The history does not record what it takes to tell.
+    /// The history lacks the records needed to decide.
     Unknown,
-    /// Nobody made this promise.
+    /// The system does not offer this guarantee.
     #[serde(rename = "n/a")]
     NotApplicable,
 }
 
-/// A line of the contract.
+/// One of the guarantees in a [`Contract`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Promise {
-    /// 1a: at every instant at most one owner.
+    /// 1a: the lock has at most one owner at any instant.
     Exclusion,
     /// 1b: no tenure ends early, except by its own holder's release.
     Tenure,
     /// 1c: an acknowledged acquire or renewal was true.
     Truth,
-    /// 1d: a promised lock-delay is kept.
+    /// 1d: the service honours its declared lock-delay.
     Delay,
-    /// 2: tokens grow from grant to grant.
+    /// 2: tokens increase with every grant.
     Tokens,
-    /// 3: the resource did what its fence mode promises.
+    /// 3: the resource upholds the guarantees of its fence mode.
     Resource,
 }
 
 impl Promise {
-    /// All of them, in the order of the contract.
+    /// All guarantees, in contract order.
     pub const ALL: [Promise; 6] = {
         use Promise::{Delay, Exclusion, Resource, Tenure, Tokens, Truth};
         [Exclusion, Tenure, Truth, Delay, Tokens, Resource]
     };
 
-    /// What it is called.
+    /// Returns the name of the guarantee.
     pub fn name(self) -> &'static str {
         match self {
             Promise::Exclusion => "exclusion",
@@ -70,7 +70,7 @@ impl Promise {
         }
     }
 
-    /// What happened where it was broken, in a few words.
+    /// Returns a short description of a violation of this guarantee.
     pub fn breach(self) -> &'static str {
         match self {
             Promise::Exclusion => "two grants were in force at once",
@@ -84,13 +84,13 @@ impl Promise {
 }
 
 impl Contract {
-    /// Where nobody has promised anything.
+    /// The contract in which no guarantee applies.
     pub const NONE: Contract = {
         let line = Line::NotApplicable;
         Contract { exclusion: line, tenure: line, truth: line, delay: line, tokens: line, resource: line }
     };
 
-    /// That of two histories together, line by line.
+    /// Merges the results of two histories by applying [`Line::and`] to each guarantee.
     #[must_use]
     pub fn and(self, other: Contract) -> Contract {
         Contract {
@@ -103,7 +103,7 @@ impl Contract {
         }
     }
 
-    /// How one of its lines fared.
+    /// Returns the status of `promise`.
     pub fn line(&self, promise: Promise) -> Line {
         match promise {
             Promise::Exclusion => self.exclusion,
@@ -115,14 +115,14 @@ impl Contract {
         }
     }
 
-    /// The lines that were broken.
+    /// Returns the violated guarantees.
     pub fn broken(&self) -> Vec<Promise> {
         Promise::ALL.into_iter().filter(|promise| self.line(*promise) == Line::Broken).collect()
     }
 }
 
 impl Line {
-    /// The line of two promisers together: broken if one broke it, unknown if one is unknown.
+    /// Merges two statuses. The order of precedence is `Broken`, `Unknown`, `Kept`, `NotApplicable`.
     #[must_use]
     pub fn and(self, other: Line) -> Line {
         use Line::{Broken, Kept, NotApplicable, Unknown};

@@ -1,4 +1,4 @@
-//! Rules 7 and 8: a client that should have known better, and a holder that could not.
+//! Blame rules 7 and 8: client bugs, and correct holders whose timing assumptions failed.
 
 use super::{Case, Harm, Ruling, Side};
 use crate::evidence::acts::{Act, Basis, Entitlement};
@@ -9,12 +9,14 @@ use crate::evidence::moment::Moment;
 use crate::finding::{Assumption, Blame, ClientBug, FindingKind};
 use crate::history::FenceMode;
 
-/// Rule 7: *A* acted after it had released, learnt of the loss, or passed its deadline with running code and
-/// no check; released with an unknown write open; retried without idempotence; read the data before it had
-/// the lock, or not at all; or the two guard the data by different locks: client bug of *A*. A lock without a
-/// service is no lock: client bug, whatever was done.
+/// Rule 7: blames *A*'s client for a protocol violation.
 ///
-/// A newer grant that read too early or retried caused the finding itself.
+/// Matches if *A* acted after releasing, after learning of the loss, or after running past its deadline
+/// without a check; released with an indeterminate write pending; retried without idempotence; read the data
+/// before acquiring, or not at all; or used a different lock from *B*. A lock without a service is no lock,
+/// and always counts as a client bug.
+///
+/// *B* is blamed instead if its own early read or retry caused the finding.
 pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<Ruling> {
     let (side, bug) = match case.harm {
         Harm::Overlap { since, .. } => (case.older, bug_in_overlap(case, since)?),
@@ -23,8 +25,8 @@ pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<Ruling> 
     side.worker().map(|of| Ruling::blames(Blame::ClientBug { of, bug }))
 }
 
-/// Rule 8: *A* passed its last due check in time and was then stopped, or its clock moved, or its message was
-/// held: the holder, who could not know; names the assumption: pause, clock, delay.
+/// Rule 8: blames the holder if *A* passed its last due check in time and then suffered a pause, a clock
+/// fault or a message delay that it could not detect. Names the violated assumption.
 pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<Ruling> {
     let assumption = match case.harm {
         Harm::Overlap { since, .. } => excuse_in_overlap(case, since)?,
@@ -37,7 +39,7 @@ pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<Ruling> {
     Some(Ruling { assumption: Some(assumption), ..Ruling::blames(Blame::Holder) })
 }
 
-/// What the older holder did wrong: while both believed, or when it woke up afterwards.
+/// Returns the bug that the older holder exhibited during the overlap or on resuming after it.
 fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
     let grant = case.older.grant?;
     if !case.has_service(grant) {
@@ -64,8 +66,8 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
     })
 }
 
-/// How far the older holder went beyond what it knew to be its time: to the end of its belief, or, if a later
-/// renewal put its deadline off, until then.
+/// Returns the period by which the older holder exceeded its lease, as it knew it. The period ends with the
+/// belief, or when a later renewal extended the deadline.
 fn overrun<'a>(case: &Case<'a>, grant: &'a Grant) -> Option<Overrun<'a>> {
     let Harm::Overlap { until, .. } = case.harm else { return None };
     let holding = case.older.holding()?;
@@ -77,18 +79,18 @@ fn overrun<'a>(case: &Case<'a>, grant: &'a Grant) -> Option<Overrun<'a>> {
     Some(Overrun { grant, then, holding, holder, from_ns, to_ns })
 }
 
-/// Why the older holder still believed when the other one came, through no fault of its code.
+/// Returns the violated assumption that explains why a correct older holder still believed at `since`.
 fn excuse_in_overlap(case: &Case<'_>, since: Moment) -> Option<Assumption> {
     let grant = case.older.grant.filter(|grant| case.has_service(grant))?;
     match overrun(case, grant) {
         Some(overrun) => overrun.of_belief(since),
-        // Its time at the service was over before its own clock said so.
+        // The lease expired at the service before it did on the holder's clock.
         None => was_over_by_other_clocks(&case.older, since).then_some(Assumption::ClockDoesNotJump),
     }
 }
 
-/// Whether a tenure was over before a moment by another clock than its holder's: it had ended at the service
-/// and was not cut short, or the promise was over.
+/// Returns `true` if the tenure had expired by `at` on a clock other than the holder's: it had ended at the
+/// service without being cut short, or its guaranteed lease had elapsed.
 fn was_over_by_other_clocks(side: &Side<'_>, at: Moment) -> bool {
     side.standing().is_some_and(|then| {
         let was_cut_short = then.early_end.is_some() || then.tampering.is_some();
@@ -99,16 +101,16 @@ fn was_over_by_other_clocks(side: &Side<'_>, at: Moment) -> bool {
     })
 }
 
-/// What one of two requests to a resource did wrong, and which of them.
+/// Returns the client bug behind a data anomaly, and the side that has it.
 fn bug_in_data<'a>(case: &Case<'a>, kind: FindingKind, fence: FenceMode) -> Option<(Side<'a>, ClientBug)> {
     match kind {
         FindingKind::SumMismatch => return Some((case.older, ClientBug::WrongRecord)),
-        // Nobody but the resource had a hand in these.
+        // Only the resource can cause these.
         FindingKind::PhantomDebit => return None,
         FindingKind::LostDebit if case.newer.act.is_none() => return None,
         _ => {}
     }
-    // Of two requests of one worker, the repeated one is at fault, not the lack of a lock.
+    // If one worker sent both requests, the cause is the repetition, not a lack of mutual exclusion.
     if kind == FindingKind::DoubleDebit && case.older.worker() == case.newer.worker() {
         let knew_better = || bug_of_the_later_one(case, kind, fence).filter(|_| was_told_of_the_first(case));
         return knew_better().or(Some((case.newer, ClientBug::RetriedWithoutIdempotence)));
@@ -129,14 +131,14 @@ fn bug_in_data<'a>(case: &Case<'a>, kind: FindingKind, fence: FenceMode) -> Opti
         })
 }
 
-/// Whether the earlier of two requests had been confirmed when the later one was sent: that is no retry.
+/// Returns `true` if the earlier request was acknowledged before the later was sent, which rules out a retry.
 fn was_told_of_the_first(case: &Case<'_>) -> bool {
     case.acts_in_order().is_some_and(|[(_, earlier), (_, later)]| {
         earlier.confirmed.is_some_and(|confirmed| confirmed < later.invoked)
     })
 }
 
-/// What a worker did wrong by the time of a request.
+/// Returns the bug that the worker had exhibited by the time of `act`.
 fn bug_in_act(act: &Act, grant: &Grant) -> Option<ClientBug> {
     if let Entitlement::Bug(bug) = act.entitlement {
         return Some(bug);
@@ -150,7 +152,7 @@ fn bug_in_act(act: &Act, grant: &Grant) -> Option<ClientBug> {
     (was_on_its_way && !act.was_answered).then_some(ClientBug::ReleasedWithOpenWrite)
 }
 
-/// What the later one of two requests was computed from, where that is what harmed the earlier one.
+/// Returns the bug in how the later request was computed, if that made it conflict with the earlier one.
 fn bug_of_the_later_one<'a>(
     case: &Case<'a>,
     kind: FindingKind,
@@ -164,8 +166,8 @@ fn bug_of_the_later_one<'a>(
     let believed = side.holding().and_then(|holding| holding.believed_from);
     let began = side.standing().and_then(|standing| standing.granted).or(believed);
     let was_there_before_the_lock = began.is_some_and(|began| earlier.took_effect() < began);
-    // It should wait for its own requests before it reads, if it made them under a grant that it still has, or that
-    // it had beside this one. What it sent under a grant that it has given up since is out of its hands.
+    // Before reading, a worker must wait for requests that it sent under a grant it still holds, or held
+    // concurrently with this one. It is not responsible for requests under a grant it has since given up.
     let had = |side: &Side<'_>| {
         let gone = side.holding().map(|holding| holding.released.or(holding.ceased));
         gone.is_some_and(|gone| gone.is_none_or(|gone| earlier.took_effect() < gone))
@@ -180,8 +182,8 @@ fn bug_of_the_later_one<'a>(
         _ if had_it_before_its_eyes && is_charge => ClientBug::ChargedAgain,
         _ if had_it_before_its_eyes => ClientBug::WrongRecord,
         _ if knew_it => ClientBug::OldRead,
-        // It read in an earlier tenure of the same grant; or it cannot have read under the lock what it did not
-        // see, though no read is recorded.
+        // Either the read dates from an earlier tenure of this grant, or it is unrecorded and missed a change
+        // that any read under the lock would have seen.
         _ if was_there_before_the_lock && later.read.is_none_or(|read| Some(read) < began) => {
             ClientBug::ReadBeforeLock
         }
@@ -190,7 +192,7 @@ fn bug_of_the_later_one<'a>(
     Some((side, bug))
 }
 
-/// Why a request was carried out after its time, through no fault of the worker's code.
+/// Returns the violated assumption that explains why a correct worker's request took effect late.
 fn excuse_of_act(case: &Case<'_>, side: &Side<'_>) -> Option<Assumption> {
     let (act, then) = (side.act?, side.standing()?);
     side.grant.filter(|grant| case.has_service(grant))?;
@@ -207,7 +209,7 @@ fn excuse_of_act(case: &Case<'_>, side: &Side<'_>) -> Option<Assumption> {
     let is_over = then.ended.is_some_and(|ended| ended < effect);
     let was_held = case.court.faults.was_held(act.op);
     let is_past_end = is_over && (then.given_back || was_held || was_over_by_other_clocks(side, effect));
-    // It was sent in an earlier tenure of the same grant.
+    // The request was sent in an earlier tenure of the same grant.
     let is_of_another_tenure = then.granted.is_some_and(|granted| act.invoked < granted);
     let is_late = is_past_deadline || is_past_end || is_of_another_tenure;
     (act.invoked < effect && is_late).then_some(Assumption::BoundedDelay)

@@ -1,4 +1,4 @@
-//! Rules 5 and 6: tokens that could not help, and a resource that did not.
+//! Blame rules 5 and 6: non-monotonic tokens and faulty resources.
 
 use super::{Case, Harm, Ruling};
 use crate::evidence::acts::Basis;
@@ -6,8 +6,10 @@ use crate::evidence::grants::Grant;
 use crate::finding::{Blame, ClientBug, FindingKind, ResourceFault, TokenFault};
 use crate::history::{Compared, FenceMode, ResourceId, TokenOrigin};
 
-/// Rule 5: the finding depends on equal or falling tokens. Minted with the grant: the service's tokens are at
-/// fault; minted apart, from a clock, shared, read late: client bug.
+/// Rule 5: matches if the finding depends on equal, decreasing or missing tokens.
+///
+/// Blames the service's tokens if they are minted with the grant. Blames the client if they are minted
+/// separately, taken from a clock, shared or read late.
 pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<Ruling> {
     let Harm::Data { resource, fence, .. } = case.harm else { return None };
     let (older, newer) = case.two_grants_of_one_lock()?;
@@ -29,8 +31,8 @@ pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<Ruling> 
     Some(Ruling::blames(blame))
 }
 
-/// Whether a larger token of the newer grant had been seen before the older one's act: only then would
-/// tokens in order have kept that out.
+/// Returns `true` if the fence saw the newer grant's token before the older grant's request. Only then would
+/// increasing tokens have stopped that request.
 fn would_have_helped(fence: FenceMode, resource: ResourceId, newer: &Grant, case: &Case<'_>) -> bool {
     let shown = newer.shown.iter().find(|shown| shown.resource == resource);
     let raised = match fence.promise().tokens {
@@ -42,15 +44,17 @@ fn would_have_helped(fence: FenceMode, resource: ResourceId, newer: &Grant, case
     raised.zip(late).is_some_and(|(raised, late)| raised < late)
 }
 
-/// Rule 6: the resource accepted what its mode forbids, lost its bar, or lost an acknowledged write with no
-/// stale operation in play – whether or not a crash is recorded: one that shows the past has lost it.
+/// Rule 6: blames the resource if it accepted a request that its mode forbids, forgot its highest token, or
+/// lost an acknowledged write with no stale operation involved.
+///
+/// A stale read counts as a lost write whether or not a crash is recorded.
 pub(super) fn resource_broke_its_promise(case: &Case<'_>) -> Option<Ruling> {
     let Harm::Data { kind, .. } = case.harm else { return None };
     let acts = || [case.older.act, case.newer.act].into_iter().flatten();
     let fault = if acts().any(|act| act.broke_fence) {
         ResourceFault::BrokenFence
     } else if kind == FindingKind::LostDebit && case.newer.act.is_none() {
-        // Nobody wrote over it: the resource itself came back without it, or never stored it.
+        // No write overwrote the debit: the resource recovered without it, or never stored it.
         ResourceFault::LostWrite
     } else if kind == FindingKind::PhantomDebit
         || (kind == FindingKind::SumMismatch && case.older.act.is_none())

@@ -1,18 +1,19 @@
-//! Rules 1 to 4: what happened to the tenures at the service.
+//! Blame rules 1 to 4: violations that affect tenures at the service.
 //!
-//! A line that was broken is the root of a finding only if the newer grant fell into the time that the line
-//! protects, and, where data was harmed, somebody acted within its own time. Otherwise it is mentioned only.
+//! A violated guarantee is the root cause only if the newer grant began in the period that the guarantee
+//! protects and, for a data anomaly, one side acted within its own lease. Otherwise it is listed under
+//! `also`.
 
 use super::{Case, Ruling};
 use crate::evidence::grants::EarlyEnd;
 use crate::finding::{Assumption, Blame, ClientBug, ServiceFault};
 use crate::history::{Decider, EndCause};
 
-/// Rule 1: *A*'s tenure was ended or altered by an operation of *X* ≠ *A* that did not own it (plain `DEL`,
-/// owner-less extend, unlock by name, reaper, a candidate that judges by its own TTL): client bug of *X*.
+/// Rule 1: blames a client *X* ≠ *A* that ended or altered *A*'s tenure without owning it (plain `DEL`, an
+/// extension without an owner check, unlock by name, a reaper, a candidate that applies its own TTL).
 ///
-/// The other way round counts too: an *A* that extends *B*'s tenure takes it for its own; and whoever ends *B*'s tenure
-/// while *A* works within its time lets *B* write on without a lock.
+/// Tampering with *B*'s tenure also matches. If *A* extends it, *A* mistakes it for its own. If a client ends
+/// it while *A* works within its lease, *B* goes on writing without a lock.
 pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<Ruling> {
     let (older, _) = case.two_grants_of_one_lock()?;
     let (then, of_newer) = (case.older.standing()?, case.newer.standing()?);
@@ -30,8 +31,10 @@ pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<Ruling> {
     then.tampering.map(ruling(is_in_time)).or_else(|| of_newer.map(ruling(true)))
 }
 
-/// Rule 2: 1a broken, *A* and *B* were owner at one instant: the service granted twice. Root if that lasted
-/// for some time and began, at the latest, with the newer grant.
+/// Rule 2: blames the service if *A* and *B* owned the lock at the same time (guarantee 1a).
+///
+/// This is the root cause if the double ownership lasted for a non-zero time and began no later than the
+/// newer grant.
 pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<Ruling> {
     let (older, newer) = case.two_grants_of_one_lock()?;
     let blame = Blame::Service(ServiceFault::DoubleGrant);
@@ -49,8 +52,10 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<Ruling> {
     Some(Ruling { assumption, ..Ruling::blames(blame) }.as_root(is_root && case.was_within_rights()))
 }
 
-/// Rule 3: 1b or 1d broken: the service ended the tenure early (clock, lost state, session killed), or did not
-/// keep its lock-delay. Root if the newer grant came before the rightful end, or within the delay.
+/// Rule 3: blames the service if it ended a tenure early (1b: clock fault, lost state, killed session) or cut
+/// its lock-delay short (1d).
+///
+/// This is the root cause if the newer grant began within the guaranteed lease or within the delay.
 pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<Ruling> {
     let (older, _) = case.two_grants_of_one_lock()?;
     let ruling = |early: EarlyEnd, is_root| {
@@ -76,8 +81,8 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<Ruling> {
     broken_delay.or(early_end)
 }
 
-/// A newer grant that came while the older one lasted, and was ended at once: its holder acted after that, and
-/// the older one's within its own time.
+/// Returns the early end of a newer grant that was issued during the older one, provided that its holder
+/// acted after that end and the older holder acted within its lease.
 fn was_cut_short_beside_another(case: &Case<'_>) -> Option<EarlyEnd> {
     let (older, newer) = (case.older.standing()?, case.newer.standing()?);
     let (before, after) = (case.older.act?.took_effect(), case.newer.act?.took_effect());
@@ -85,9 +90,11 @@ fn was_cut_short_beside_another(case: &Case<'_>) -> Option<EarlyEnd> {
     newer.early_end.filter(|_| is_beside && newer.ended.is_some_and(|ended| ended < after))
 }
 
-/// Rule 4: 1c broken. Decided in a server: the service's fault; decided in a client library (missing
-/// re-check, no second clock check, old session's node): client bug of the one who was told so. A worker that
-/// believes, or acts, with no grant of its own has concluded what is not true.
+/// Rule 4: matches a false acknowledgement (guarantee 1c).
+///
+/// Blames the service if a server declared success, and the client if its library did (no re-check, no second
+/// clock check, an old session's node). A worker that believes or acts without a grant of its own is also a
+/// client bug.
 pub(super) fn acknowledgement_was_not_true(case: &Case<'_>) -> Option<Ruling> {
     let sides = || [case.older, case.newer].into_iter();
     let told = sides().find_map(|side| {
@@ -109,14 +116,14 @@ pub(super) fn acknowledgement_was_not_true(case: &Case<'_>) -> Option<Ruling> {
     Some(Ruling::blames(blame).as_root(case.was_within_rights()))
 }
 
-/// Whether the newer grant came before the older one's time was rightfully over.
+/// Returns `true` if the newer grant began within the older grant's guaranteed lease.
 fn came_before_rightful_end(case: &Case<'_>) -> bool {
     let (Some(older), Some(newer)) = (case.older.standing(), case.newer.standing()) else { return false };
     let first_seen = case.newer.grant.map_or(0, |grant| grant.first_seen.time_ns);
     newer.granted.map_or(first_seen, |granted| granted.time_ns) < older.rightful_until_ns
 }
 
-/// What must not happen for a service to keep its grants.
+/// Returns the assumption that was violated when a tenure ended with `cause`, if any.
 fn assumption_of(cause: EndCause, by_clock: bool) -> Option<Assumption> {
     match cause {
         EndCause::Forgotten => Some(Assumption::DurableGrant),

@@ -1,4 +1,4 @@
-//! The pass that writes a chronicle: what changed with each entry.
+//! Builds a [`Chronicle`] by comparing the checker's state before and after each entry.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -9,21 +9,22 @@ use crate::evidence::grants::Slot;
 use crate::evidence::moment::Moment;
 use crate::history::{Apply, Debit, DebitId, EndCause, Entry, Event, Header, Hold, ResourceId, WorkerId};
 
-/// A checker, and what it thought before the last entry.
+/// A checker paired with a copy of its state before the current entry.
 struct Chronicler {
     checker: Checker,
     grants: FxHashMap<Hold, GrantFate>,
     owners: Vec<Hold>,
     believers: Vec<(Hold, WorkerId)>,
-    /// What each ledger held.
+    /// The previous contents of each ledger.
     ledgers: Vec<Vec<DebitId>>,
-    /// When each debit was last taken out of its ledger.
+    /// The moment at which each debit was last removed from its ledger.
     gone: FxHashMap<DebitId, Moment>,
     chronicle: Chronicle,
 }
 
 impl Chronicle {
-    /// Reads a history to its end. Of one that contradicts itself it tells only what comes before that.
+    /// Builds the chronicle of a history. For an inconsistent history, it covers only the entries before the
+    /// first contradiction.
     pub fn of<'a>(header: &Header, entries: impl IntoIterator<Item = &'a Entry>) -> Chronicle {
         let mut chronicler = Chronicler {
             checker: Checker::new(header),
@@ -103,7 +104,7 @@ impl Chronicler {
         self.believers = now;
     }
 
-    /// What becomes of a grant that is in use, with what is known of it by now.
+    /// Returns the record of a live grant, updated with its current worker and token.
     fn fate(&mut self, hold: Hold, at: Moment) -> Option<&mut GrantFate> {
         let grant = self.checker.grants.find(hold)?;
         let (lock, worker, token) = (grant.lock?, grant.worker, grant.token);
@@ -125,7 +126,7 @@ impl Chronicler {
         self.chronicle.bookings.insert(at.index, Booking { balance, gone, back, settled_by });
     }
 
-    /// The first debit in a ledger that had settled the invoice of this one.
+    /// Returns the first debit in the ledger that had already settled the invoice of `debit`.
     fn settled_by(&self, resource: ResourceId, debit: Debit) -> Option<DebitId> {
         let others = self.checker.data.debits_for(resource, debit.invoice).filter(|&id| id != debit.id);
         let others: Vec<DebitId> = others.collect();
@@ -133,7 +134,7 @@ impl Chronicler {
         before.iter().copied().find(|id| others.contains(id))
     }
 
-    /// The debits that a ledger held before and does not hold now, and those that it holds again.
+    /// Updates the copy of a ledger and returns the debits that were `(removed, restored)`.
     fn note_ledger(&mut self, resource: ResourceId, at: Moment) -> Option<(Vec<DebitId>, Vec<DebitId>)> {
         let before = self.ledgers.get_mut(resource.0 as usize)?;
         let now = self.checker.data.debits_in(resource);

@@ -1,4 +1,4 @@
-//! What workers do: their operations, beliefs and checks.
+//! Handlers for worker events: operations, beliefs and lease checks.
 
 use super::Checker;
 use crate::blame::Court;
@@ -59,7 +59,8 @@ impl Checker {
         }
     }
 
-    /// What a read, write or charge knows at its invocation.
+    /// Captures the worker's state at the invocation of a read, write or charge. Returns `None` for other
+    /// operations.
     fn act(&self, op: &Op, slot: Option<Slot>, at: Moment) -> Option<Act> {
         if !matches!(op.f, F::Read | F::Write | F::Charge) {
             return None;
@@ -76,7 +77,7 @@ impl Checker {
         Some(act)
     }
 
-    /// A worker begins a read, write, charge or call under a grant.
+    /// Records the start of a read, write, charge or call under a grant.
     fn begin_act(&mut self, op: &Op, slot: Slot, act: Option<&Act>, at: Moment) {
         let grant = &mut self.grants[slot];
         let needed_ns = grant.needs_excuse_from(op.worker);
@@ -154,7 +155,6 @@ impl Checker {
         self.close(&operation, at);
     }
 
-    /// A read returned.
     fn see(&mut self, resource: ResourceId, op: &Op, operation: &Operation, at: Moment) {
         let (version, asked) = (op.value.as_ref().and_then(version_of), operation.invoked);
         let is_older = version.is_some() && version < operation.version;
@@ -172,7 +172,7 @@ impl Checker {
         }
     }
 
-    /// An acquire or a renewal was acknowledged: a promise is made, and a deadline set.
+    /// Handles an acknowledged acquire or renewal, which sets the guaranteed lease and the worker's deadline.
     fn acknowledge_lease(&mut self, op: &Op, operation: &Operation, at: Moment) {
         if op.f == F::Acquire {
             self.acquire_ns.push(at.time_ns.saturating_sub(operation.invoked.time_ns));
@@ -180,7 +180,7 @@ impl Checker {
             let token = op.token.filter(|_| !self.is_re_entrant(op, operation));
             self.stop_waiting(op, operation, token);
         }
-        // A server that extends the key that it is told to extend does not say whose it is.
+        // A server that extends a key unconditionally makes no claim about its owner.
         let is_concluded = operation.extended_anothers;
         let decider = if is_concluded { Decider::Client } else { op.decided_by.unwrap_or(Decider::Server) };
         let lock = op.lock.or(operation.lock);
@@ -199,27 +199,29 @@ impl Checker {
             decider == Decider::Client && self.is_over_by_its_own_clock(op.worker, sent_ns, deadline_ns, at);
         let views = &mut self.locks[lock.0 as usize];
         let grant = &mut self.grants[slot];
-        // What a library tells may be what is left of the lease; a renewal puts the deadline off by all of it.
+        // A library may report only the remaining lease, but a renewal extends the deadline by the full
+        // lease.
         let lease_ns = op.deadline_ns.map_or(lease_ns, |deadline_ns| deadline_ns.saturating_sub(sent_ns));
         grant.is_acknowledged(deadline_ns, (sent_ns, at.time_ns), lease_ns);
         grant.holding_mut(op.worker).is_renewed();
         grant.concluded.get_or_insert(Conclusion { at, worker: op.worker, decider, is_alone: false });
         grant.token = op.token.or(grant.token);
         views.owners.learn_token(hold, op.token);
-        // Without a service nobody promised anything.
+        // A lock without a service has no guarantees.
         if terms.service {
-            // An acquire may have been granted before, under another name, without the worker hearing of it. A grant
-            // that does not say which operation caused it was caused by the acquire.
+            // The acquire may have been granted earlier under another hold, without the worker's knowledge. A
+            // grant that names no causing operation is attributed to the acquire.
             let lease = operation.lease.filter(|_| operation.slot == Some(slot));
             let lease = lease.or(grant.executed.filter(|_| op.f == F::Acquire));
-            // What the reply told, or else what was asked, is the promise; not what the service applied.
+            // The guarantee is the TTL in the response, or else in the request, not the TTL that the service
+            // applied.
             let told = |lease: Lease| match ttl_ns {
                 Some(_) => Lease { until_ns: promised_until(terms, lease.executed.time_ns, ttl_ns), ..lease },
                 None => lease,
             };
             let lease = lease.map(|lease| match decider {
                 Decider::Server => told(lease),
-                // The service does not answer for what a library makes of it.
+                // The service is not responsible for a library that overstates the lease.
                 Decider::Client => {
                     if told(lease).until_ns > lease.until_ns {
                         grant.holding_mut(op.worker).first_bug.get_or_insert(ClientBug::OverstatedLease);
@@ -245,7 +247,7 @@ impl Checker {
         }
     }
 
-    /// Whether a lease was over when a library concluded that its worker has it, and the worker's clock said so.
+    /// Returns `true` if the lease had expired by `at`, both in true time and on the worker's own clock.
     fn is_over_by_its_own_clock(
         &self,
         worker: WorkerId,
@@ -259,7 +261,7 @@ impl Checker {
             .is_some_and(|late_ns| !faults.fell_behind(node, late_ns, sent_ns, at.time_ns))
     }
 
-    /// Whether a worker that has the lock is granted it once more, with the token that it has.
+    /// Returns `true` if the worker already holds the lock with the token that `op` returned.
     fn is_re_entrant(&self, op: &Op, operation: &Operation) -> bool {
         let Some(views) = operation.lock.and_then(|lock| self.locks.get(lock.0 as usize)) else {
             return false;
@@ -283,8 +285,8 @@ impl Checker {
         self.close(&operation, at);
     }
 
-    /// The outcome of an operation is unknown: it may still take effect, but its worker no longer waits for
-    /// it.
+    /// Handles an indeterminate completion. The worker stops waiting, but the operation may still take
+    /// effect.
     pub(super) fn lose_track(&mut self, op: &Op, at: Moment) {
         if op.f == F::Read {
             if let Some(operation) = self.operations.remove(op.op) {
@@ -311,7 +313,7 @@ impl Checker {
         }
     }
 
-    /// Its worker waits for the answer to an operation no longer.
+    /// Records that the worker no longer waits for a response to `op`.
     fn end_flight(&mut self, op: &Op, slot: Option<Slot>, at: Moment) {
         let Some(slot) = slot else { return };
         let grant = &mut self.grants[slot];
@@ -325,7 +327,7 @@ impl Checker {
         }
     }
 
-    /// An operation is over.
+    /// Releases the state of a completed operation.
     fn close(&mut self, operation: &Operation, at: Moment) {
         if let Some(act) = operation.act {
             self.operations.remember(act);
@@ -349,7 +351,8 @@ impl Checker {
         }
     }
 
-    /// A worker concludes that it holds the lock: true only if it does.
+    /// Handles a worker's own conclusion that it holds the lock, which violates guarantee 1c unless it is the
+    /// owner.
     pub(super) fn conclude_to_hold(&mut self, belief: &Belief, at: Moment) {
         let Belief { worker, lock, hold } = *belief;
         if let Some(slot) = self.grant_of(lock, hold, at) {
@@ -368,7 +371,7 @@ impl Checker {
         self.believe(lock, hold, worker, at);
     }
 
-    /// A worker no longer believes: overlaps in which it was the older holder are judged.
+    /// Ends a belief and assigns blame for the overlaps in which it was the older one.
     pub(super) fn end_belief(&mut self, who: Believer, at: Moment) {
         let Some(lock) = self.grants[who.slot].lock else { return };
         let Checker { locks, grants, .. } = self;
@@ -393,7 +396,7 @@ impl Checker {
         self.settle(slot, at);
     }
 
-    /// Whether a check passed though the deadline was over, and why.
+    /// Returns the reason a check passed after the deadline, or `None` if it failed or was in time.
     fn let_through(&self, check: &Check, slot: Slot, at: Moment) -> Option<LetThrough> {
         let grant = &self.grants[slot];
         let deadline_ns =
@@ -401,7 +404,7 @@ impl Checker {
         let Holder { node, faults, .. } = self.holder(check.worker);
         let since_ns = grant.sent_ns.unwrap_or(grant.first_seen.time_ns);
         let is_behind = faults.fell_behind(node, at.time_ns - deadline_ns, since_ns, at.time_ns);
-        // Its own clock had not reached the deadline, and was not left alone.
+        // The worker's clock had not reached the deadline, and a fault had altered that clock.
         let says_so = check.deadline_ns.is_some_and(|deadline_ns| at.time_ns < deadline_ns)
             && faults.was_clock_changed(node, since_ns, at.time_ns);
         Some(if is_behind || says_so { LetThrough::Clock } else { LetThrough::Nothing })

@@ -1,4 +1,4 @@
-//! What the nemesis does, and who dies or waits in vain because of it.
+//! Handlers for nemesis events, which can kill workers and stall waiters.
 
 use super::Checker;
 use crate::evidence::moment::Moment;
@@ -32,7 +32,7 @@ impl Checker {
         }
     }
 
-    /// The workers of a machine died: they neither believe nor wait any more.
+    /// Ends the beliefs and pending acquires of all workers on a dead node.
     fn bury_workers(&mut self, node: NodeId, at: Moment) {
         for lock in 0..self.locks.len() {
             let dead: Vec<Believer> = self.locks[lock]

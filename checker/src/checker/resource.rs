@@ -1,4 +1,4 @@
-//! What resources do.
+//! Handlers for resource events.
 
 use super::Checker;
 use crate::blame::Court;
@@ -37,7 +37,7 @@ impl Checker {
         }
     }
 
-    /// The request that a resource carries out.
+    /// Returns the request that `apply` executes, updated with the state at the time it took effect.
     fn carried_out(&mut self, apply: &Apply, at: Moment) -> Act {
         let known = self.operations.act(apply.op);
         let slot = apply.hold.map(|hold| self.grants.named(hold, at));
@@ -76,7 +76,7 @@ impl Checker {
         data.recover(recover, at, &Court { header, grants, faults, locks, guards });
     }
 
-    /// The latest grant of the lock under which a request is made, if that is another one.
+    /// Returns the latest grant of the lock if it supersedes `hold`.
     fn later_grant(&self, hold: Option<Hold>) -> Option<Latest> {
         let grant = self.grants.find(hold?)?;
         let lock = grant.lock?;
@@ -90,7 +90,7 @@ impl Checker {
     }
 }
 
-/// Whether a token does not tell that its grant is not the latest.
+/// Returns `true` if comparing tokens cannot reveal that the request is stale.
 fn is_undetectable(token: Option<u64>, latest: Latest) -> bool {
     match (token, latest.token) {
         (Some(token), Some(latest)) => token >= latest,

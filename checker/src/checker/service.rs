@@ -1,4 +1,4 @@
-//! What lock services do.
+//! Handlers for lock service events.
 
 use super::Checker;
 use crate::evidence::grants::{Grant, Lease, Slot};
@@ -16,7 +16,7 @@ impl Checker {
         let views = &mut locks[tenure.lock.0 as usize];
         let terms = &header.locks[tenure.lock.0 as usize];
         let grant = &mut grants[slot];
-        // What is granted anew under its old name has a new token.
+        // A hold that is granted again receives a new token.
         let is_granted_anew = grant.ended.is_some() && !grant.owns();
         grant.token =
             if is_granted_anew { tenure.token.or(grant.token) } else { grant.token.or(tenure.token) };
@@ -45,7 +45,7 @@ impl Checker {
         self.settle(slot, at);
     }
 
-    /// A server of a lock does something.
+    /// Records that `server` is alive and serves `lock`.
     fn hear_of(&mut self, server: NodeId, lock: LockId, at: Moment) {
         self.faults.is_alive(server, at.time_ns);
         if let Some(views) = self.locks.get_mut(lock.0 as usize) {
@@ -53,7 +53,7 @@ impl Checker {
         }
     }
 
-    /// A grant or renewal took effect: from here on its lease runs.
+    /// Starts the lease of a grant or renewal that has just taken effect.
     fn execute(&mut self, tenure: &Tenure, at: Moment) {
         let terms = &self.header.locks[tenure.lock.0 as usize];
         let until_ns = promised_until(terms, at.time_ns, tenure.ttl_ns);
@@ -79,7 +79,7 @@ impl Checker {
         self.settle(slot, at);
     }
 
-    /// Whose operation it was.
+    /// Attributes a service event to the worker whose operation caused it.
     fn cause(&self, slot: Slot, server: NodeId, by: By, at: Moment) -> Cause {
         let Grant { hold, executed, first_seen, .. } = self.grants[slot];
         let operation = by.op.and_then(|op| self.operations.get(op));
@@ -89,7 +89,7 @@ impl Checker {
         let worker = operation.map(|operation| operation.worker).or(under.and_then(worker_of));
         let is_own = match under {
             Some(under) => under == hold,
-            // A request without a grant of its own: its worker may still be the holder.
+            // The request names no grant, but its worker may still be the holder.
             None => worker.is_some() && worker == worker_of(hold),
         };
         let since_ns = executed.map_or(first_seen, |lease| lease.executed).time_ns;
@@ -112,7 +112,7 @@ impl Checker {
         if acknowledges {
             owners.add_authority(&mut self.grants, slot, server, at);
         } else {
-            // A server that stops to acknowledge without an end of its own has lost the grant.
+            // A server that stops acknowledging without recording an end has lost the grant.
             let cause = Cause { worker: None, is_own: false, by_clock: false };
             owners.end(&mut self.grants, slot, server, (EndCause::Forgotten, cause), at);
         }

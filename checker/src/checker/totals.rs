@@ -1,4 +1,4 @@
-//! The end of a history: what all that was counted and measured comes to.
+//! Aggregates counts and durations into an [`Analysis`] at the end of a history.
 
 use super::Checker;
 use crate::analysis::{Analysis, Contract, Line, Times};
@@ -43,7 +43,7 @@ impl Checker {
         workers.len() as u64
     }
 
-    /// What is believed at the end is believed until the end; stale belief is measured first.
+    /// Ends the beliefs that are still open at `end`, after closing the wait and owner meters.
     fn end_all_beliefs(&mut self, end: Moment) {
         for lock in 0..self.locks.len() {
             let views = &mut self.locks[lock];
@@ -143,7 +143,7 @@ impl Checker {
         counts.phantom_debits = harms.phantom;
     }
 
-    /// Overlapping pairs in the order in which they began to overlap.
+    /// Returns the overlapping pairs, ordered by the start of the overlap.
     fn pairs(&self) -> Vec<(Hold, Hold)> {
         let mut pairs: Vec<_> = self.locks.iter().flat_map(|views| &views.overlaps.pairs).collect();
         pairs.sort_by_key(|(since, older, newer)| (*since, *older, *newer));

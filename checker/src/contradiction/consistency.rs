@@ -1,9 +1,9 @@
-//! Whether a history can be true at all.
+//! The well-formedness check that runs alongside the analysis.
 //!
-//! A pass of its own beside the one that judges: it looks for two entries that cannot both be true, and leaves
-//! alone what is only missing, surprising or a fault of somebody. What is closed is remembered for a while and
-//! then dropped, so that memory follows what is open; after that it says nothing of it any more, and so it
-//! never names a contradiction that is none.
+//! It looks for two entries that cannot both be true, and ignores missing records, surprising behaviour and
+//! ordinary violations. Closed operations and grants are evicted after a while, so memory is proportional to
+//! what is open. Evicted items are no longer checked: eviction can hide a contradiction but never causes a
+//! false one.
 
 use super::holds::Holds;
 use super::questions::Questions;
@@ -11,10 +11,10 @@ use super::versions::Versions;
 use super::{Answer, Conflict, Contradiction, Found, Place};
 use crate::history::{By, Entry, Event, F, Header, Lock, LockId, Op, Tenure, TokenOrigin, Value};
 
-/// What a history has said so far, as far as something later may contradict it.
+/// The facts seen so far that a later entry could contradict.
 #[derive(Debug)]
 pub(crate) struct Consistency {
-    /// The first contradiction: what comes after it means nothing.
+    /// The first contradiction. Entries after it are ignored.
     found: Option<Contradiction>,
     last: Option<(u64, Place)>,
     locks: Vec<Terms>,
@@ -23,12 +23,12 @@ pub(crate) struct Consistency {
     versions: Versions,
 }
 
-/// What matters of a lock's declaration.
+/// The parts of a lock's declaration that validation needs.
 #[derive(Clone, Copy, Debug)]
 struct Terms {
-    /// Whether a service grants it: else nothing is said of grants.
+    /// Whether a service grants the lock. If not, its grants are not validated.
     service: bool,
-    /// Whether the token of a grant is minted with it.
+    /// Whether tokens are minted atomically with the grant.
     is_minted: bool,
 }
 
@@ -40,7 +40,7 @@ impl Terms {
 
 impl Consistency {
     pub(crate) fn new(header: &Header) -> Self {
-        // Without a service nobody grants a lease, and its length means nothing.
+        // A lock without a service has no leases, so its TTL is irrelevant.
         let no_lease = header.locks.iter().any(|lock| lock.service && lock.ttl_ns == 0);
         Consistency {
             found: no_lease.then_some(Contradiction {
@@ -56,7 +56,7 @@ impl Consistency {
         }
     }
 
-    /// Takes the next entry. False if the history contradicts itself, with this entry or before it.
+    /// Validates the next entry. Returns `false` if this or an earlier entry revealed a contradiction.
     pub(crate) fn push(&mut self, entry: &Entry, line: Option<u64>) -> bool {
         if self.found.is_some() {
             return false;
@@ -68,7 +68,7 @@ impl Consistency {
         self.found.is_none()
     }
 
-    /// The history is over.
+    /// Returns the first contradiction, if any, as an error.
     pub(crate) fn finish(&self) -> Result<(), Contradiction> {
         self.found.map_or(Ok(()), Err)
     }
@@ -125,8 +125,8 @@ impl Consistency {
                 Ok(())
             }
 
-            // Belief belongs to a worker: it may believe, look and stop under any name it likes. And a fault
-            // that is there already, or no longer, is only told once too often.
+            // A worker may believe, check or cease under any hold. Starting an active fault, or ending an
+            // inactive one, is merely redundant.
             Event::Block(_)
             | Event::Believe(_)
             | Event::Check(_)
@@ -158,14 +158,14 @@ impl Consistency {
         Ok(())
     }
 
-    /// What is true of grants, renewals and revivals alike.
+    /// Runs the checks common to grants, renewals and revivals.
     fn is_caused(&mut self, tenure: &Tenure, here: Place) -> Result<Terms, Found> {
         self.cause(tenure.by, here);
         has_lease(tenure.ttl_ns)?;
         Ok(self.terms(tenure.lock))
     }
 
-    /// A service did something for an operation, which must not be asked for only later.
+    /// Records that an operation took effect at the service, so that a later invocation of it is rejected.
     fn cause(&mut self, by: By, here: Place) {
         if let Some(op) = by.op {
             self.questions.has_effect(op, here);

@@ -1,4 +1,4 @@
-//! Grants: each is of one lock, and only what a server has can end there.
+//! Validates grants: each belongs to one lock, and can end only at a server that had it.
 
 use rustc_hash::FxHashMap;
 
@@ -6,22 +6,22 @@ use super::remembered::Remembered;
 use super::{Conflict, Found, Place};
 use crate::history::{Authority, End, EndCause, Hold, LockId, NodeId, Tenure};
 
-/// What the service said of one grant.
+/// The service's records of one grant.
 #[derive(Clone, Debug)]
 struct Granted {
     lock: LockId,
     first: Place,
     token: Token,
     servers: Vec<AtServer>,
-    /// Whether it is in the queue of those that are over.
+    /// Whether the grant is queued for eviction.
     is_queued: bool,
 }
 
-/// What one server said of it.
+/// The state of a grant at one server.
 #[derive(Clone, Copy, Debug)]
 struct AtServer {
     server: NodeId,
-    /// Since when it would acknowledge a renewal, if it would.
+    /// The entry since which the server would acknowledge a renewal, or `None` if it would not.
     has_it: Option<Place>,
 }
 
@@ -30,11 +30,12 @@ struct AtServer {
 enum Token {
     Unknown,
     One(u64, Place),
-    /// Several servers, or several grants to one holder: any of them may be told.
+    /// Several servers, or repeated grants to one holder, minted different tokens. The worker may receive any
+    /// of them.
     Several,
 }
 
-/// The grants that some server has, and those that are over not long.
+/// Active and recently ended grants.
 #[derive(Debug, Default)]
 pub(super) struct Holds {
     known: FxHashMap<Hold, Granted>,
@@ -88,7 +89,7 @@ impl Holds {
         };
         match granted.servers.iter_mut().find(|at| at.server == server) {
             Some(at) => at.has_it = None,
-            // A service may say of any of its servers that the whole of it forgot a grant.
+            // A service that loses a grant entirely may attribute the loss to any of its servers.
             None if cause == EndCause::Forgotten || self.over.may_have_known(hold) => {}
             None => return Err((Conflict::EndWithoutGrant { hold, server }, None)),
         }
@@ -107,7 +108,7 @@ impl Holds {
         }
     }
 
-    /// A worker is told the token of its grant.
+    /// Checks that the token a worker received is the one minted with its grant.
     pub(super) fn tell(&self, hold: Hold, told: u64) -> Result<(), Found> {
         match self.known.get(&hold).map(|granted| granted.token) {
             Some(Token::One(granted, at)) if granted != told => {
@@ -126,7 +127,7 @@ impl Holds {
         self.known.contains_key(&hold) || self.over.may_have_known(hold)
     }
 
-    /// What is known of a grant, which must be of this lock.
+    /// Returns the state of `hold`, creating it if needed. Fails if it belongs to another lock.
     fn of_lock(&mut self, hold: Hold, lock: LockId, here: Place) -> Result<&mut Granted, Found> {
         let granted = self.known.entry(hold).or_insert_with(|| Granted::new(lock, here));
         if granted.lock != lock {

@@ -1,4 +1,4 @@
-//! Operations: each is asked for once, by one worker, before anything comes of it.
+//! Validates operations: each is invoked once, by one worker, before it takes effect or completes.
 
 use rustc_hash::FxHashMap;
 
@@ -6,7 +6,7 @@ use super::remembered::Remembered;
 use super::{Answer, Conflict, Found, Place};
 use crate::history::{F, LockId, Op, OpId, ResourceId, WorkerId};
 
-/// An operation that somebody asked for.
+/// An invocation and its latest completion.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Question {
     worker: WorkerId,
@@ -14,17 +14,17 @@ pub(super) struct Question {
     lock: Option<LockId>,
     pub(super) resource: Option<ResourceId>,
     pub(super) asked: Place,
-    /// The version of its resource when it was asked: no true answer shows an older one.
+    /// The resource's version at invocation. A response with an older version is stale.
     pub(super) version: Option<u64>,
     answered: Option<(Answer, Place)>,
 }
 
-/// The operations that are open, and those that were answered not long ago.
+/// Pending and recently completed operations.
 #[derive(Debug, Default)]
 pub(super) struct Questions {
     known: FxHashMap<OpId, Question>,
     answered: Remembered<OpId>,
-    /// The first effect of operations for which nobody has asked yet.
+    /// The first effect of each operation that has no invocation yet.
     effects: FxHashMap<OpId, Place>,
     effects_seen: Remembered<OpId>,
 }
@@ -49,8 +49,9 @@ impl Questions {
         }
     }
 
-    /// An answer. After an unknown outcome another one may follow: it was learnt later. The same answer again
-    /// says nothing new.
+    /// Validates a completion and returns its invocation.
+    ///
+    /// An indeterminate outcome may be resolved by a later completion. Repeating the same outcome is allowed.
     pub(super) fn answer(&mut self, op: &Op, answer: Answer, here: Place) -> Result<Question, Found> {
         let Some(question) = self.known.get_mut(&op.op) else {
             if self.answered.may_have_known(op.op) {
@@ -72,8 +73,8 @@ impl Questions {
         }
     }
 
-    /// A resource carried the operation out, or refused it. It may do so more than once: messages are
-    /// delivered twice, and late.
+    /// Validates that a resource applied or refused `op`. This may happen repeatedly, because messages can be
+    /// duplicated and delayed.
     pub(super) fn carry_out(
         &mut self,
         op: OpId,
@@ -88,8 +89,10 @@ impl Questions {
         question.is_about_resource(op, resource)
     }
 
-    /// The operation had an effect. If nobody asked for it, a record is missing, or it is a made-up one: a
-    /// fault that is counted. Only if somebody asks for it later, this entry cannot be true.
+    /// Records that `op` took effect.
+    ///
+    /// An effect without an invocation is a missing record or a phantom, which the analysis counts. It
+    /// becomes a contradiction only if the invocation appears later.
     pub(super) fn has_effect(&mut self, op: OpId, here: Place) {
         if self.known.contains_key(&op) || self.effects.contains_key(&op) {
             return;
@@ -114,7 +117,7 @@ impl Questions {
 }
 
 impl Question {
-    /// All that is known of a question that was asked and answered long ago: what its late answer says.
+    /// Reconstructs an evicted invocation from its late completion.
     fn forgotten(op: &Op, here: Place) -> Self {
         let (worker, f, lock, resource) = (op.worker, op.f, op.lock, op.resource);
         Question { worker, f, lock, resource, asked: here, version: None, answered: None }

@@ -1,15 +1,15 @@
-//! What is over, for a while.
+//! Bounded retention of closed operations and grants.
 
 use std::collections::VecDeque;
 
-/// How many things are remembered after they are over.
+/// Number of closed IDs to retain.
 const REMEMBERED: usize = 2048;
 
-/// Names of what is over, the first that was over first; and how far they reached that were forgotten.
+/// A FIFO queue of closed IDs, with a high-water mark of the evicted ones.
 #[derive(Debug)]
 pub(super) struct Remembered<T> {
     names: VecDeque<T>,
-    /// The largest name that was forgotten: names count up, so a larger one that is unknown is new.
+    /// The largest evicted ID. IDs increase, so an unknown ID above this one is new.
     forgotten: Option<T>,
 }
 
@@ -20,8 +20,8 @@ impl<T> Default for Remembered<T> {
 }
 
 impl<T: Copy + Ord> Remembered<T> {
-    /// Something is over. Returns what is over for so long that it may be forgotten: say so with
-    /// [`forget`](Self::forget).
+    /// Queues a closed ID and returns the oldest one if the queue overflows. A caller that evicts the
+    /// returned ID must report it with [`forget`](Self::forget).
     pub(super) fn push(&mut self, name: T) -> Option<T> {
         self.names.push_back(name);
         if self.names.len() > REMEMBERED { self.names.pop_front() } else { None }
@@ -31,7 +31,7 @@ impl<T: Copy + Ord> Remembered<T> {
         self.forgotten = self.forgotten.max(Some(name));
     }
 
-    /// Whether a name that is not known may be one that was forgotten.
+    /// Returns `true` if an unknown ID may have been evicted.
     pub(super) fn may_have_known(&self, name: T) -> bool {
         self.forgotten.is_some_and(|forgotten| name <= forgotten)
     }

@@ -1,7 +1,7 @@
-//! Versions of a resource: they count up, and each has one value.
+//! Validates resource versions: they increase, and each has one value.
 //!
-//! A resource that lost something may begin again from an older version: it recovered, or it showed the past
-//! to somebody, which is a fault of the resource but no contradiction.
+//! A resource may continue from an older version after a recovery or a stale response has revealed data loss.
+//! That is blamed on the resource, but is not a contradiction.
 
 use std::hash::{Hash, Hasher};
 
@@ -11,7 +11,7 @@ use super::questions::Question;
 use super::{Conflict, Found, Place};
 use crate::history::{Apply, DebitId, F, OpId, Record, Recover, ResourceId, Value};
 
-/// The version that each resource reached last, if it is known.
+/// The latest version of each resource, if known.
 #[derive(Debug)]
 pub(super) struct Versions(Vec<Option<Version>>);
 
@@ -19,12 +19,12 @@ pub(super) struct Versions(Vec<Option<Version>>);
 struct Version {
     number: u64,
     since: Place,
-    /// The operation that wrote it.
+    /// The operation that wrote this version, or `None` after a recovery.
     by: Option<OpId>,
     value: Option<Fingerprint>,
 }
 
-/// Stands for a balance and a list of debits: equal ones have the same.
+/// A hash of a balance and a list of debits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Fingerprint(u64);
 
@@ -38,7 +38,7 @@ impl Versions {
         Some(version.number)
     }
 
-    /// A request was carried out; only a write or a charge makes a new version.
+    /// Validates an applied request. Only writes and charges create a version.
     pub(super) fn apply(&mut self, apply: &Apply, here: Place) -> Result<(), Found> {
         if apply.f == F::Read {
             self.show(apply.resource, apply.version);
@@ -66,15 +66,16 @@ impl Versions {
         Ok(())
     }
 
-    /// The resource shows a version. An older one than it had reached means that it lost the newer ones.
+    /// Records a version that the resource exposed. An older version than the latest means that it lost the
+    /// newer ones.
     pub(super) fn show(&mut self, resource: ResourceId, version: u64) {
         if let Some(current) = self.0.get_mut(resource.0 as usize) {
             *current = current.filter(|current| current.number <= version);
         }
     }
 
-    /// Somebody read the record. Reads are answered late: only a version that was there before the question
-    /// can be compared.
+    /// Validates the record that a read returned. Responses can be delayed, so only a version that existed
+    /// before the invocation is compared.
     pub(super) fn read(
         &mut self,
         resource: ResourceId,
@@ -94,7 +95,7 @@ impl Versions {
                     let conflict = Conflict::TwoValues { resource, version: record.version };
                     return Err((conflict, Some(current.since)));
                 }
-                // A charge tells only what it adds; the first who reads tells what that makes.
+                // A charge records only its delta, so the first read establishes the resulting value.
                 if current.value.is_none() {
                     (current.value, current.since) = (value, here);
                 }

@@ -1,4 +1,4 @@
-//! What a chronicle wants to know of the data.
+//! Queries on the data view that are used to build a chronicle.
 
 use rustc_hash::FxHashMap;
 
@@ -8,7 +8,7 @@ use crate::evidence::moment::Moment;
 use crate::history::{DebitId, JobId, ResourceId};
 
 impl Data {
-    /// A ledger as it is now.
+    /// Returns a snapshot of a ledger, or `None` if the resource is undeclared.
     pub(crate) fn account(&self, resource: ResourceId) -> Option<Account> {
         let ledger = self.ledgers.get(resource.0 as usize)?;
         Some(Account {
@@ -19,17 +19,17 @@ impl Data {
         })
     }
 
-    /// The debits that are in a ledger now, in its order.
+    /// Returns a ledger's current debits, in ledger order.
     pub(crate) fn debits_in(&self, resource: ResourceId) -> &[DebitId] {
         self.ledgers.get(resource.0 as usize).map_or(&[], |ledger| &ledger.debits)
     }
 
-    /// All debits that were ever named for an invoice.
+    /// Returns every debit seen for `invoice`.
     pub(crate) fn debits_for(&self, resource: ResourceId, invoice: JobId) -> impl Iterator<Item = DebitId> {
         self.fates.of_invoice(resource, invoice).map(|fate| fate.debit.id)
     }
 
-    /// What has become of each debit, if the history ends here.
+    /// Returns the outcome of each debit, assuming that the history ends now.
     pub(crate) fn debits(&self, gone: &FxHashMap<DebitId, Moment>) -> impl Iterator<Item = DebitFate> {
         let is_recorded = |resource: ResourceId| {
             self.ledgers.get(resource.0 as usize).is_some_and(|ledger| ledger.is_recorded)

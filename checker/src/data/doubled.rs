@@ -9,7 +9,7 @@ use crate::finding::docket::Docket;
 use crate::history::{FenceMode, ResourceId};
 
 impl Data {
-    /// A write booked a debit whose invoice has another one in the ledger.
+    /// Stores a provisional finding if a write booked a debit whose invoice already has one in the ledger.
     pub(super) fn find_doubled_by_write(&mut self, fate: usize, act: &Act, at: Moment, judge: &dyn Judge) {
         let other = self
             .fates
@@ -22,8 +22,8 @@ impl Data {
         self.fates[fate].doubled = Some(Box::new(finding));
     }
 
-    /// The resource books a charge whose invoice was charged: that cannot be undone, whatever the ledger says
-    /// in the end.
+    /// Reports a charge for an invoice that was already charged. Charges are irreversible, so this counts
+    /// regardless of the final ledger.
     pub(super) fn find_doubled_by_charge(
         &mut self,
         fate: usize,
@@ -41,7 +41,7 @@ impl Data {
         findings.add(judge.finds(FindingKind::DoubleDebit, at, resource, debit, (Some(&earlier), Some(act))));
     }
 
-    /// Debits of one invoice that writes put into the final ledger, beyond the first.
+    /// Reports all but the first of the debits that writes left in the final ledger for one invoice.
     pub(super) fn count_doubled(
         &mut self,
         last: usize,

@@ -1,4 +1,4 @@
-//! What became of each debit, from its invocation to the final ledger.
+//! Tracks each debit from its invocation to the final ledger.
 
 use std::ops::{Index, IndexMut};
 
@@ -10,41 +10,40 @@ use crate::evidence::moment::Moment;
 use crate::finding::Finding;
 use crate::history::{Debit, DebitId, JobId, ResourceId, WorkerId};
 
-/// What became of one debit.
+/// The tracked state of one debit.
 #[derive(Debug)]
 pub(super) struct Fate {
     pub(super) debit: Debit,
     pub(super) resource: ResourceId,
-    /// The debit seen before it for the same invoice.
+    /// The index of the previous debit for the same invoice, if any.
     pub(super) previous: Option<usize>,
-    /// Who asked for it last.
+    /// The last worker to request the debit.
     pub(super) asked_by: Option<WorkerId>,
     pub(super) invoked: u32,
     pub(super) failed: u32,
-    /// When somebody first knew for certain that it was applied.
+    /// The moment at which an acknowledgement or read first proved that the debit was applied.
     pub(super) certain: Option<Moment>,
-    /// Whether its worker was told that it is booked.
+    /// Whether the worker received an acknowledgement.
     pub(super) is_confirmed: bool,
-    /// Whether somebody read it.
     pub(super) was_read: bool,
     pub(super) is_present: bool,
     pub(super) is_charge: bool,
-    /// The request that last put it there.
+    /// The request that last added the debit to the ledger.
     pub(super) act: Option<Act>,
-    /// What took it out of the ledger last.
+    /// The provisional finding for the debit's latest removal from the ledger.
     pub(super) wiped: Option<Box<Finding>>,
-    /// What put it there though its invoice was charged already.
+    /// The provisional finding for adding the debit when its invoice was already charged.
     pub(super) doubled: Option<Box<Finding>>,
 }
 
 impl Fate {
-    /// Whether it is in the ledger, and was there at a moment.
+    /// Returns `true` if the debit is in the ledger and was added before `then`.
     pub(super) fn was_there(&self, then: Moment) -> bool {
         let since = self.act.and_then(|act| act.applied);
         self.is_present && since.is_none_or(|since| since < then)
     }
 
-    /// What is left of it, if the history ends here.
+    /// Returns the debit's final state, assuming that the history ends now.
     pub(super) fn end(&self) -> DebitEnd {
         match (self.is_present, self.failed < self.invoked) {
             (true, true) => DebitEnd::Booked,
@@ -56,7 +55,7 @@ impl Fate {
     }
 }
 
-/// The fates of all debits, in the order in which they were first named.
+/// The state of all debits, in order of first appearance.
 #[derive(Debug, Default)]
 pub(super) struct Fates {
     all: Vec<Fate>,
@@ -65,7 +64,7 @@ pub(super) struct Fates {
 }
 
 impl Fates {
-    /// The place of a debit's fate, which is new if nobody has named it yet.
+    /// Returns the index of `debit`, starting to track it if it is new.
     pub(super) fn follow(&mut self, debit: Debit, resource: ResourceId) -> usize {
         if let Some(&fate) = self.by_id.get(&debit.id) {
             return fate;
@@ -100,7 +99,6 @@ impl Fates {
         self.all.iter()
     }
 
-    /// The fate of a debit that somebody has named.
     pub(super) fn find(&self, debit: DebitId) -> Option<&Fate> {
         self.by_id.get(&debit).map(|&fate| &self.all[fate])
     }
@@ -109,25 +107,25 @@ impl Fates {
         self.by_id.get(&debit).map(|&fate| &mut self.all[fate])
     }
 
-    /// Whether a debit is the last one that was named for its invoice.
+    /// Returns `true` if the debit is the most recently seen for its invoice.
     pub(super) fn is_last_of_invoice(&self, fate: usize) -> bool {
         let Fate { resource, debit, .. } = &self.all[fate];
         self.last_of_invoice.get(&(*resource, debit.invoice)) == Some(&fate)
     }
 
-    /// All debits of the same invoice, itself included, the last seen first.
+    /// Returns this debit and all others for the same invoice, newest first.
     pub(super) fn same_invoice(&self, fate: usize) -> impl Iterator<Item = &Fate> {
         let Fate { resource, debit, .. } = &self.all[fate];
         self.of_invoice(*resource, debit.invoice)
     }
 
-    /// All debits of an invoice, the last seen first.
+    /// Returns all debits for `invoice`, newest first.
     pub(super) fn of_invoice(&self, resource: ResourceId, invoice: JobId) -> impl Iterator<Item = &Fate> {
         let last = self.last_of_invoice.get(&(resource, invoice)).copied();
         std::iter::successors(last, |&fate| self.all[fate].previous).map(|fate| &self.all[fate])
     }
 
-    /// What debits come to; one that nobody asked for counts nothing.
+    /// Sums the amounts of `debits`. Unknown debits count as zero.
     pub(super) fn sum(&self, debits: &[DebitId]) -> i128 {
         debits.iter().map(|&id| self.find(id).map_or(0, |fate| i128::from(fate.debit.amount))).sum()
     }

@@ -1,4 +1,4 @@
-//! What a resource may accept, and what it did accept.
+//! Checks the requests that a resource accepted against its fence guarantees.
 
 use rustc_hash::FxHashSet;
 
@@ -6,18 +6,18 @@ use crate::analysis::Line;
 use crate::evidence::acts::base_version;
 use crate::history::{Apply, F, FenceMode, FencePromise, OpId, Recover, Resource};
 
-/// The promise of one resource, kept by us as it should be kept.
+/// A reference model of one resource's fence.
 #[derive(Debug)]
 pub(crate) struct Fence {
     pub(crate) mode: FenceMode,
     pub(crate) promise: FencePromise,
     pub(crate) is_broken: bool,
-    /// The highest token that it accepted: what its own bar must never fall below while it runs.
+    /// The highest accepted token, which the resource must remember while it is running.
     bar: Option<u64>,
     keys: FxHashSet<u64>,
-    /// The highest token of a request that was answered: what its bar must not fall below in a crash.
+    /// The highest token of an acknowledged request, which the resource must remember across crashes.
     promised_bar: Option<u64>,
-    /// Accepted requests whose answer has not arrived: a crash may take them.
+    /// Accepted requests whose response has not arrived. A crash may legitimately lose them.
     unconfirmed: Vec<Unconfirmed>,
 }
 
@@ -26,7 +26,7 @@ struct Unconfirmed {
     op: OpId,
     token: Option<u64>,
     key: Option<u64>,
-    /// Whether a crash took it.
+    /// Whether the resource has crashed since accepting the request.
     is_gone: bool,
 }
 
@@ -43,7 +43,7 @@ impl Fence {
         }
     }
 
-    /// Line 3 of the contract: only a resource with a fence promises anything.
+    /// Returns the status of guarantee 3, which applies only to a fenced resource.
     pub(crate) fn line(&self, is_recorded: bool) -> Line {
         match (self.promise, is_recorded, self.is_broken) {
             (FencePromise::NOTHING, _, _) => Line::NotApplicable,
@@ -53,7 +53,7 @@ impl Fence {
         }
     }
 
-    /// The answer to a request arrived: from now on it must not be forgotten.
+    /// Records that a response arrived, after which the resource must not forget the request.
     pub(crate) fn confirm(&mut self, op: OpId) {
         let Some(place) = self.unconfirmed.iter().position(|request| request.op == op) else { return };
         let request = self.unconfirmed.swap_remove(place);
@@ -62,8 +62,9 @@ impl Fence {
         self.is_broken |= request.is_gone && has_bar && self.bar < request.token;
     }
 
-    /// The resource accepted a request, which is stale if somebody else had been granted the lock by then. True if
-    /// it had promised not to.
+    /// Records an accepted request. Returns `true` if the fence should have rejected it.
+    ///
+    /// `is_stale` means that another worker had been granted the lock by then.
     pub(crate) fn accept(&mut self, apply: &Apply, version_before: u64, is_stale: bool) -> bool {
         let (is_read, promise) = (apply.f == F::Read, self.promise);
         let is_remembered = promise.compares_tokens(is_read) || (promise.keys && !is_read);
@@ -80,7 +81,7 @@ impl Fence {
             let read = apply.version_read.or(apply.value.as_ref().and_then(base_version));
             is_forbidden |= match read {
                 Some(read) => read != version_before,
-                // A charge may be made without having looked; a write may not.
+                // A blind charge is allowed, but a blind write is not.
                 None => apply.f == F::Write,
             };
         }
@@ -91,7 +92,7 @@ impl Fence {
         is_forbidden
     }
 
-    /// The resource is back after a crash, with the bar that it remembers: what it had answered must be in it.
+    /// Checks that the highest token recovered after a crash covers every acknowledged request.
     pub(crate) fn recover(&mut self, recover: &Recover) {
         self.is_broken |= self.promise.has_bar() && recover.bar < self.promised_bar;
         self.bar = recover.bar.max(self.promised_bar);

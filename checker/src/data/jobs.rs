@@ -1,20 +1,19 @@
-//! What became of the jobs: a lock under which nothing gets done has not held.
+//! Tracks job outcomes, so that a lock that prevents all progress does not pass as correct.
 //!
-//! Only from the history: who was asked for what, and what was confirmed. A job that nobody even asked for is
-//! not in it.
+//! Outcomes are derived from the history alone. A job that no entry mentions is not counted.
 
 use rustc_hash::FxHashMap;
 
 use crate::analysis::Counts;
 use crate::history::{DebitId, Event, F, JobId, Op, OpId, RefuseReason, Value};
 
-/// The jobs that somebody began, or asked for something for.
+/// The jobs that workers started or invoked an operation for.
 #[derive(Debug, Default)]
 pub(crate) struct Jobs {
     jobs: FxHashMap<JobId, Job>,
-    /// Writes and charges that are on their way.
+    /// In-flight writes and charges.
     open: FxHashMap<OpId, Request>,
-    /// Debits of unknown outcome: whoever reads one knows that its job is done.
+    /// Indeterminate debits. A read that observes one proves that its job finished.
     unknown: FxHashMap<DebitId, JobId>,
     counts: Tally,
 }
@@ -30,7 +29,7 @@ struct Job {
     was_begun: bool,
     is_finished: bool,
     was_given_up: bool,
-    /// Writes and charges for it whose outcome nobody knows, or not yet; of no matter once it is finished.
+    /// Number of pending or indeterminate writes and charges. Irrelevant once the job has finished.
     unknown: u32,
 }
 
@@ -38,17 +37,16 @@ struct Job {
 struct Tally {
     begun: u64,
     begun_again: u64,
-    /// Begun, or written or charged for: whoever does that has begun, whether or not the history tells.
+    /// Jobs that were started. A write or charge implies a start even if none is recorded.
     touched: u64,
     finished: u64,
-    /// Not finished, and not for certain undone either.
+    /// Unfinished jobs with a pending or indeterminate write or charge.
     unknown: u64,
-    /// Not finished, and somebody tried no more, or nobody knows.
+    /// Unfinished jobs that were abandoned or are counted in `unknown`.
     given_up: u64,
 }
 
 impl Jobs {
-    /// Takes the next event of the history.
     pub(crate) fn push(&mut self, event: &Event) {
         match event {
             Event::Begin(begin) => self.begin(begin.job),
@@ -60,7 +58,7 @@ impl Jobs {
                     self.change(request.job, |job| job.unknown -= 1);
                 }
             }
-            // It stays unknown: nobody waits for it any more.
+            // The worker stopped waiting, so the outcome remains unknown.
             Event::Info(op) => {
                 if let Some(Request { job, debit: Some(debit) }) = self.open.remove(&op.op) {
                     self.unknown.insert(debit, job);
@@ -75,7 +73,7 @@ impl Jobs {
         }
     }
 
-    /// Adds what it knows in the end.
+    /// Writes the job totals into `counts`.
     pub(crate) fn add_to(&self, counts: &mut Counts) {
         let Tally { begun, begun_again, touched, finished, unknown, given_up } = self.counts;
         counts.jobs = begun;

@@ -1,4 +1,4 @@
-//! One ledger, kept as its resource's own entries say it must be.
+//! A ledger reconstructed from the entries of its resource.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,27 +16,26 @@ use crate::history::{Debit, DebitId, FenceMode, Record, Resource, ResourceId};
 #[derive(Debug)]
 pub(super) struct Ledger {
     pub(super) fence: Fence,
-    /// Whether it was asked for anything.
+    /// Whether any worker invoked an operation on the resource.
     pub(super) is_asked: bool,
     /// Whether the resource recorded anything.
     pub(super) is_recorded: bool,
-    /// When it last came back from a crash.
+    /// The moment of the latest crash recovery, if any.
     pub(super) recovered: Option<Moment>,
-    /// Debits that the last answer about them did not show though they were there, if nothing was accepted
-    /// since.
+    /// Debits that were present but omitted from the latest read that covered them. Cleared when the ledger
+    /// changes.
     pub(super) denied: FxHashMap<DebitId, Finding>,
     pub(super) version: u64,
-    /// Who committed each version.
+    /// The request that committed each version.
     pub(super) versions: BTreeMap<u64, Commit>,
     pub(super) initial: i128,
-    /// What is left.
     pub(super) balance: i128,
-    /// What the debits in it come to.
+    /// The sum of the amounts of `debits`.
     booked: i128,
     pub(super) debits: Vec<DebitId>,
-    /// The last record that a read returned: what follows it was not seen yet.
+    /// The last record that a read returned. Debits appended after it have not been observed yet.
     seen: Option<Arc<Record>>,
-    /// The request that made balance and debits differ; absent if the resource itself did.
+    /// The request that made the balance disagree with the debits, or `None` if the resource did.
     culprit: Option<Act>,
     is_wrong: bool,
     changed: Option<Moment>,
@@ -69,14 +68,13 @@ impl Ledger {
         }
     }
 
-    /// The resource itself books a debit.
     pub(super) fn charge(&mut self, debit: Debit) {
         self.debits.push(debit.id);
         self.booked += i128::from(debit.amount);
         self.balance -= i128::from(debit.amount);
     }
 
-    /// The resource came back at an earlier version.
+    /// Discards the versions after `version`, following a crash recovery.
     pub(super) fn roll_back(&mut self, version: u64) {
         self.version = version;
         if let Some(later) = version.checked_add(1) {
@@ -84,7 +82,7 @@ impl Ledger {
         }
     }
 
-    /// From where on a record holds debits that no read before it returned.
+    /// Records a read and returns the index in `record.debits` from which debits may be newly observed.
     pub(super) fn newly_seen(&mut self, record: &Arc<Record>) -> usize {
         let known = match &self.seen {
             Some(seen) if record.debits.starts_with(&seen.debits) => seen.debits.len(),
@@ -96,7 +94,7 @@ impl Ledger {
 }
 
 impl Data {
-    /// A write, or a recovery, replaces the record whole: what is missing in it was wiped.
+    /// Replaces the whole record after a write or recovery, marking the debits it omits as wiped.
     pub(super) fn replace(
         &mut self,
         resource: ResourceId,
@@ -116,11 +114,11 @@ impl Data {
             debits
         };
         for id in added {
-            // If nobody invoked it, its amount is not known.
+            // The amount of a debit that was never invoked is unknown.
             let unknown = Debit { id: *id, invoice: Default::default(), amount: 0 };
             let fate = self.fates.follow(unknown, resource);
             let fate = &mut self.fates[fate];
-            // Who writes back what was gone has put it there.
+            // A write that restores a removed debit becomes responsible for it.
             let is_back = !fate.is_present && fate.wiped.is_some();
             fate.is_present = true;
             if fate.act.is_none() || is_back {
@@ -161,7 +159,7 @@ impl Data {
         }
     }
 
-    /// Ledgers whose balance is not what their debits leave.
+    /// Reports ledgers whose balance does not match their debits.
     pub(super) fn find_wrong_sums(&mut self, end: Moment, judge: &dyn Judge, findings: &mut Docket) {
         for (position, ledger) in (0..).zip(&self.ledgers) {
             let is_known = |&id: &DebitId| self.fates.find(id).is_some_and(|fate| fate.invoked > 0);

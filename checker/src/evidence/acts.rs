@@ -1,5 +1,5 @@
-//! What a worker knew when it invoked a read, write or charge: was it still entitled to it, and if not,
-//! could it have known?
+//! Requests to resources. Classifies whether the worker was still entitled to send each one and, if not,
+//! whether it could have known.
 
 use crate::evidence::excuse;
 use crate::evidence::grants::{self, Grant, Slot};
@@ -9,7 +9,7 @@ use crate::evidence::moment::Moment;
 use crate::finding::{Assumption, ClientBug};
 use crate::history::{CheckDepth, F, OpId, Value, WorkerId};
 
-/// A request to a resource, with what its worker knew.
+/// A read, write or charge, together with the worker's state when it was invoked.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Act {
     pub(crate) op: OpId,
@@ -18,50 +18,50 @@ pub(crate) struct Act {
     pub(crate) token: Option<u64>,
     pub(crate) invoked: Moment,
     pub(crate) applied: Option<Moment>,
-    /// The version that it was computed from, and the one that it made.
+    /// The version that the request was computed from. `version` is the one it produced.
     pub(crate) base_version: Option<u64>,
     pub(crate) version: Option<u64>,
-    /// How its grant stood when it took effect.
+    /// The state of the grant when the request took effect.
     pub(crate) tenure: Option<grants::Standing>,
     pub(crate) entitlement: Entitlement,
     pub(crate) basis: Basis,
-    /// When the read was invoked that it is computed from.
+    /// The invocation of the read that the request was computed from, if known.
     pub(crate) read: Option<Moment>,
-    /// Whether it was answered before it took effect.
+    /// Whether the operation completed before the request took effect.
     pub(crate) was_answered: bool,
-    /// When its worker was told that it was carried out.
+    /// The moment at which the worker received the acknowledgement, if it did.
     pub(crate) confirmed: Option<Moment>,
-    /// Whether somebody else had been granted the lock by then.
+    /// Whether another worker had been granted the lock when the request took effect.
     pub(crate) is_stale: bool,
-    /// Whether the resource accepted it against its fence.
+    /// Whether the resource accepted the request in violation of its fence.
     pub(crate) broke_fence: bool,
 }
 
-/// Whether a worker was entitled to a request when it invoked it.
+/// A worker's right to send a request, at the time of invocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Entitlement {
-    /// It was, as far as it could know.
+    /// The lease was valid, as far as the worker could know.
     InTime,
-    /// It was not, and should have known.
+    /// The lease was invalid, and the worker should have known.
     Bug(ClientBug),
-    /// It was not, through no fault of its code.
+    /// The lease was invalid, but a violated assumption hid that from correct code.
     Excused(Assumption),
 }
 
-/// What a write or charge was computed from.
+/// The read that a write or charge was computed from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Basis {
-    /// A read of that resource under the lock; or one of which the history says nothing.
+    /// A read of the resource under the lock, or an unrecorded read.
     Read,
-    /// A read of that resource from before the worker had the lock.
+    /// A read of the resource before the worker acquired the lock.
     ReadBeforeLock,
-    /// A read that was answered with an older version than the resource had.
+    /// A read that returned an older version than the resource had.
     ReadOfThePast,
     Nothing,
 }
 
 impl Act {
-    /// An act at its invocation; if that was not recorded, when the resource carries it out.
+    /// Creates a request at its invocation or, if that was not recorded, when the resource applies it.
     pub(crate) fn begun(
         (op, worker, f): (OpId, WorkerId, F),
         at: Moment,
@@ -93,13 +93,13 @@ impl Act {
         act
     }
 
-    /// When it took effect; when it was invoked, if that is not known.
+    /// Returns the moment at which the request was applied, falling back to its invocation.
     pub(crate) fn took_effect(&self) -> Moment {
         self.applied.unwrap_or(self.invoked)
     }
 }
 
-/// The version that a write or charge was computed from.
+/// Returns the version that a write or charge was computed from, if it names one.
 pub(crate) fn base_version(value: &Value) -> Option<u64> {
     match value {
         Value::Write(write) => write.base_version,
@@ -109,7 +109,7 @@ pub(crate) fn base_version(value: &Value) -> Option<u64> {
 }
 
 fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder<'_>) -> Entitlement {
-    // Of a worker that was never told anything it may be that the history does not tell.
+    // The history may simply omit the worker's acquire, so assume that it was entitled.
     let Some(holding) = grant.holding(worker) else { return Entitlement::InTime };
     if holding.released.is_some() {
         return Entitlement::Bug(ClientBug::ActedAfterRelease);
@@ -122,7 +122,7 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     if holding.ceased.is_some() {
         return Entitlement::Bug(ClientBug::ActedAfterGivingUp);
     }
-    // A check is due immediately before each write, whatever the worker's habit.
+    // A check is due immediately before each write, regardless of the worker's declared policy.
     let deadline_ns = grant.effective_deadline_ns().filter(|&deadline_ns| deadline_ns <= at.time_ns);
     let Some(deadline_ns) = deadline_ns.filter(|_| f != F::Read) else { return Entitlement::InTime };
     let then = grant.standing(worker);

@@ -1,7 +1,9 @@
-//! What excuses a holder that went on for too long, and whether it accounts for all of it.
+//! Decides whether a fault excuses a holder that outlived its lease.
 //!
-//! An excuse must account for the *overrun*: the time from the moment that needs an excuse – the deadline, or
-//! the news that the lock is lost, whichever came first – to the act, or to the end of the belief.
+//! An excuse must account for the whole *overrun*. The overrun starts at the deadline or when the worker
+//! learns that it lost the lock, whichever is first, and ends with the request or the end of the belief. Each
+//! `by_*` method tests one excuse and returns the violated assumption, or `None` if the excuse does not
+//! apply.
 
 use crate::evidence::faults::{Interval, OPEN};
 use crate::evidence::grants::{Grant, Standing};
@@ -11,17 +13,17 @@ use crate::evidence::moment::Moment;
 use crate::finding::Assumption;
 use crate::history::CheckDepth;
 
-/// A holder that went on for too long.
+/// The period by which a holder outlived its lease.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Overrun<'a> {
     pub(crate) grant: &'a Grant,
-    /// How the grant stood.
+    /// The state of the grant at the time.
     pub(crate) then: Standing,
     pub(crate) holding: &'a Holding,
     pub(crate) holder: Holder<'a>,
-    /// The moment that needs an excuse.
+    /// The time at which the holder should have stopped.
     pub(crate) from_ns: u64,
-    /// The act, or the end of the belief.
+    /// The time of the request, or the end of the belief.
     pub(crate) to_ns: u64,
 }
 
@@ -30,13 +32,13 @@ impl Overrun<'_> {
         self.to_ns.saturating_sub(self.from_ns)
     }
 
-    /// From when its time ran: the sending of its last acknowledged acquire or renewal.
+    /// Returns the start of the lease: the send time of the last acknowledged acquire or renewal.
     fn since_ns(&self) -> u64 {
         let sent_ns = self.then.sent_ns;
         sent_ns.or(self.holding.believed_from.map(|believed| believed.time_ns)).unwrap_or(0)
     }
 
-    /// It was stopped for at least as long: without the stop it would have been done in time.
+    /// Excuses a holder that was paused for at least the overrun, and would otherwise have finished in time.
     pub(crate) fn by_pause(&self) -> Option<Assumption> {
         self.is_accounted_for(&[]).then_some(Assumption::BoundedPause)
     }
@@ -46,20 +48,19 @@ impl Overrun<'_> {
         faults.away_ns(node, self.since_ns(), self.to_ns, flights) >= self.length_ns()
     }
 
-    /// A deadline timer cannot go off while its process is stopped, and goes off late by a clock that fell
-    /// behind.
+    /// Excuses a deadline timer that fired late because its process was paused or its clock fell behind.
     pub(crate) fn of_timer(&self) -> Option<Assumption> {
         self.by_pause_at_the_deadline().or_else(|| self.by_late_timer())
     }
 
-    /// Its clock fell behind by as much: what was due by it came late.
+    /// Excuses a holder whose clock fell behind by at least the overrun, delaying its timers.
     fn by_late_timer(&self) -> Option<Assumption> {
         let Holder { node, faults, .. } = self.holder;
         let is_late = faults.fell_behind(node, self.length_ns(), self.since_ns(), self.to_ns);
         is_late.then_some(Assumption::ClockDoesNotJump)
     }
 
-    /// Its renewals were due by a clock that fell behind.
+    /// Excuses a holder whose renewals were scheduled on a clock that fell behind.
     fn by_late_renewal(&self) -> Option<Assumption> {
         self.holder.renew_every_ns.and_then(|_| self.by_late_timer())
     }
@@ -69,9 +70,9 @@ impl Overrun<'_> {
         self.by_pause().filter(|_| faults.was_stopped_at(node, self.from_ns))
     }
 
-    /// A renewal that was due before the deadline was held or cut off on the link to the lock's server, and
-    /// its answer would have moved the deadline far enough; or would have let the next one do so that was lost,
-    /// too.
+    /// Excuses a holder whose renewal, due before the deadline, was held or could not reach the lock server.
+    /// That renewal, or a chain of lost renewals starting with it, must have been enough to cover the
+    /// overrun.
     pub(crate) fn by_lost_renewal(&self) -> Option<Assumption> {
         let every_ns = self.holder.renew_every_ns.filter(|&every_ns| every_ns > 0)?;
         let mut reached_ns = self.then.deadline_ns?;
@@ -82,7 +83,7 @@ impl Overrun<'_> {
             reached_ns
         };
         let is_enough = if self.grant.renewals.is_empty() {
-            // None is recorded: they were due one after the other, and each must have been lost.
+            // No renewals are recorded, so each one on the schedule must have been lost.
             (1..=DUES)
                 .map(|n| self.since_ns().saturating_add(every_ns.saturating_mul(n)))
                 .take_while(|&due_ns| self.cannot_reach_the_server(due_ns, due_ns))
@@ -103,7 +104,7 @@ impl Overrun<'_> {
         self.grant.servers.iter().any(|&server| faults.was_out_of_reach(node, server, from_ns, to_ns))
     }
 
-    /// The answer to the acquire came when the deadline was over, and no check was due yet.
+    /// Excuses a holder whose acquire completed after the deadline, provided that no check was due yet.
     fn by_late_answer(&self) -> Option<Assumption> {
         let deadline_ns = self.then.deadline_ns?;
         let was_late = self.holding.believed_from.is_some_and(|believed| deadline_ns <= believed.time_ns);
@@ -111,13 +112,13 @@ impl Overrun<'_> {
             .then_some(Assumption::BoundedDelay)
     }
 
-    /// Its acts were on their way for as long, or it was stopped meanwhile.
+    /// Excuses a holder whose in-flight requests and pauses together cover the overrun.
     fn by_flight(&self) -> Option<Assumption> {
         let flights = self.flights();
         (!flights.is_empty() && self.is_accounted_for(&flights)).then_some(Assumption::BoundedDelay)
     }
 
-    /// When its acts were on their way.
+    /// Returns the intervals in which the holder's requests were in flight.
     fn flights(&self) -> Vec<Interval> {
         let Holder { node, faults, .. } = self.holder;
         self.holding
@@ -134,7 +135,7 @@ impl Overrun<'_> {
             .collect()
     }
 
-    /// Why it still believed when the other one came.
+    /// Returns the excuse for still believing when the overlap began, if any.
     pub(crate) fn of_belief(&self, other_came: Moment) -> Option<Assumption> {
         match self.holder.check {
             CheckDepth::None => self.by_pause_at_the_deadline().or_else(|| self.by_checked_flight()),
@@ -150,13 +151,13 @@ impl Overrun<'_> {
         }
     }
 
-    /// A check passed that would have failed without the error of its clock.
+    /// Excuses a holder whose check passed only because of a clock error.
     fn by_clock(&self) -> Option<Assumption> {
         (self.holding.let_through == Some(LetThrough::Clock)).then_some(Assumption::ClockDoesNotJump)
     }
 
-    /// An act that was late for a reason explains the belief that went with it; and what the worker still did
-    /// afterwards, if all of it would have been done before the other one came.
+    /// Extends the excuse for a late request to the accompanying belief. It also covers the worker's
+    /// subsequent work, if all of that would otherwise have finished before the overlap began.
     fn by_excused_act(&self, other_came: Moment) -> Option<Assumption> {
         let assumption = self.holding.first_excuse?;
         let Holder { node, faults, .. } = self.holder;
@@ -165,12 +166,13 @@ impl Overrun<'_> {
         (would_have_been_done || self.by_flight().is_some()).then_some(assumption)
     }
 
-    /// Without a habit of looking, only an act after a look of its own is on its way rightly.
+    /// Excuses the in-flight time of a worker that does not check before every write, but only after a passed
+    /// check.
     fn by_checked_flight(&self) -> Option<Assumption> {
         self.holding.last_check?;
         self.by_flight()
     }
 }
 
-/// How many renewals that were due are looked at.
+/// Maximum number of scheduled renewals to examine.
 const DUES: u64 = 1_000;

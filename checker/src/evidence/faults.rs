@@ -1,31 +1,32 @@
-//! What the nemesis did to each node, each link and each clock, and when.
+//! A timeline of the faults injected into each node, link and clock.
 
 use rustc_hash::FxHashSet;
 
 use crate::evidence::moment::Moment;
 use crate::history::{Nemesis, NodeId, OpId};
 
-/// An interval of true time, half-open; it may still be open.
+/// A half-open interval of true time. `to_ns` is [`OPEN`] until the interval ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Interval {
     pub(crate) from_ns: u64,
     pub(crate) to_ns: u64,
 }
 
-/// The end of an interval that is not over.
+/// The end time of an interval that has not ended.
 pub(crate) const OPEN: u64 = u64::MAX;
 
-/// By how much two healthy clocks may run apart: one part in a thousand.
+/// The tolerated drift between healthy clocks, as a divisor: one part in a thousand.
 const DRIFT: u64 = 1_000;
 
 #[derive(Clone, Debug, Default)]
 struct Node {
     stops: Vec<Interval>,
-    /// When a computation of its own kept it busy. That excuses nobody who runs it: its code ran.
+    /// Intervals in which a computation starved the node. They do not excuse its workers, since their own
+    /// code was running.
     busy: Vec<Interval>,
-    /// When its process was dead.
+    /// Intervals in which the process was down.
     deaths: Vec<Interval>,
-    /// Cut links, and messages held without naming their operation, each with the other end.
+    /// Partitions, and held messages that name no operation, each with the peer node.
     links: Vec<(NodeId, Interval)>,
     clock: Vec<ClockChange>,
 }
@@ -34,7 +35,7 @@ struct Node {
 struct ClockChange {
     at_ns: u64,
     by_ns: i64,
-    /// From here on, if it changed.
+    /// The new rate, or `None` if it is unchanged.
     rate: Option<Rate>,
 }
 
@@ -48,11 +49,11 @@ struct Rate {
 #[derive(Debug)]
 pub(crate) struct Faults {
     nodes: Vec<Node>,
-    /// Stops, cuts and held messages that are not over: no round trip is healthy while there are any.
+    /// Active faults. No round trip counts as healthy while there are any.
     open: Vec<Trouble>,
     /// Operations whose message was held.
     held: FxHashSet<OpId>,
-    /// When the last fault began or ended.
+    /// The moment at which a fault last began or ended.
     last: Option<Moment>,
 }
 
@@ -77,7 +78,7 @@ impl Interval {
 }
 
 impl Node {
-    /// When it answered nobody.
+    /// Returns the intervals in which the node was unresponsive.
     fn absences(&self) -> impl Iterator<Item = &Vec<Interval>> {
         [&self.stops, &self.busy, &self.deaths].into_iter()
     }
@@ -103,7 +104,7 @@ impl Faults {
                     self.change(node, |node| begin(&mut node.stops, now_ns));
                 }
             }
-            // A process that is gone is not stopped any more: what follows is about its death.
+            // A pause ends on resumption or, below, when the process dies and counts as down instead.
             Nemesis::Resume { node } => self.end_stop(node, now_ns),
             Nemesis::Busy { node } => {
                 self.open.push(Trouble::Busy(node));
@@ -147,8 +148,8 @@ impl Faults {
                 self.open.retain(|open| *open != Trouble::Cut(from, to));
                 self.end_link(from, to, now_ns);
             }
-            // Both excuse nobody: a message that is late shows by its own times, and what a disk loses is the
-            // fault of whoever confirmed it.
+            // Neither fault is an excuse: a late message is evident from its own timestamps, and data that a
+            // disk loses is blamed on the component that acknowledged it.
             Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent } => {
                 let percent = [lost_percent, duplicated_percent, reordered_percent];
                 let is_usual = slower_by_ns == 0 && percent == [0; 3];
@@ -161,7 +162,7 @@ impl Faults {
         }
     }
 
-    /// Something works in another way from now on, or as usual.
+    /// Marks a link or disk degradation as active, or as ended if `is_over`.
     fn trouble(&mut self, fault: Trouble, is_over: bool) {
         self.close(fault);
         if !is_over {
@@ -179,7 +180,7 @@ impl Faults {
         self.change(node, |node| node.clock.push(ClockChange { at_ns, by_ns, rate }));
     }
 
-    /// A node does something, so its process is there, whether or not a restart was recorded.
+    /// Marks a node that showed activity as alive, whether or not a restart was recorded.
     pub(crate) fn is_alive(&mut self, node: NodeId, now_ns: u64) {
         self.change(node, |node| end(&mut node.deaths, now_ns));
     }
@@ -222,17 +223,15 @@ impl Faults {
         self.nodes.get(node.0 as usize)
     }
 
-    /// Whether a node's code is stopped now.
     pub(crate) fn is_stopped(&self, node: NodeId) -> bool {
         self.node(node).is_some_and(|node| is_open(&node.stops))
     }
 
-    /// Whether a node's process is dead now.
     fn is_down(&self, node: NodeId) -> bool {
         self.node(node).is_some_and(|node| is_open(&node.deaths))
     }
 
-    /// Whether a request from a node to a server would not be answered now.
+    /// Returns `true` if a request from `node` to `server` would currently get no response.
     pub(crate) fn is_out_of_reach(&self, node: NodeId, server: NodeId) -> bool {
         self.node(server).is_some_and(|server| server.absences().any(|all| is_open(all)))
             || self.node(node).is_some_and(|node| {
@@ -240,7 +239,7 @@ impl Faults {
             })
     }
 
-    /// Whether a request from a node to a server would not have been answered at some instant of an interval.
+    /// Returns `true` if `server` was unresponsive or partitioned from `node` at any point in the interval.
     pub(crate) fn was_out_of_reach(&self, node: NodeId, server: NodeId, from_ns: u64, to_ns: u64) -> bool {
         let touches = |interval: &Interval| interval.touches(from_ns, to_ns);
         let is_cut = self
@@ -249,27 +248,26 @@ impl Faults {
         is_cut || self.node(server).is_some_and(|server| server.absences().flatten().any(touches))
     }
 
-    /// Whether any link of a node was down at some instant of an interval.
+    /// Returns `true` if any link of `node` was down at any point in the interval.
     pub(crate) fn was_any_link_down(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
         self.node(node).is_some_and(|node| node.links.iter().any(|(_, down)| down.touches(from_ns, to_ns)))
     }
 
-    /// Whether a message of this operation was held.
+    /// Returns `true` if the nemesis held a message of `op`.
     pub(crate) fn was_held(&self, op: OpId) -> bool {
         self.held.contains(&op)
     }
 
-    /// Whether a node's code was stopped at an instant.
     pub(crate) fn was_stopped_at(&self, node: NodeId, time_ns: u64) -> bool {
         self.node(node).is_some_and(|node| node.stops.iter().rev().any(|stop| stop.contains(time_ns)))
     }
 
-    /// Whether a node's code was stopped at some instant of an interval.
+    /// Returns `true` if `node` was paused at any point in the interval.
     pub(crate) fn was_stopped_within(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
         self.node(node).is_some_and(|node| node.stops.iter().rev().any(|stop| stop.touches(from_ns, to_ns)))
     }
 
-    /// For how long of an interval a node's code was stopped, or away for one of the other reasons.
+    /// Returns how many nanoseconds of the interval are covered by the node's pauses or by `others`.
     pub(crate) fn away_ns(&self, node: NodeId, from_ns: u64, to_ns: u64, others: &[Interval]) -> u64 {
         let stops = self.node(node).map_or(&[][..], |node| &node.stops);
         let mut all: Vec<(u64, u64)> = stops
@@ -286,7 +284,8 @@ impl Faults {
         sum_ns
     }
 
-    /// Whether a clock of a node fell behind by so much within an interval.
+    /// Returns `true` if either clock of `node` lost at least `by_ns` during the interval, allowing for
+    /// drift.
     pub(crate) fn fell_behind(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
         let (wall_ns, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
         let behind_ns = -wall_ns.min(monotonic_ns);
@@ -294,13 +293,13 @@ impl Faults {
         behind_ns > 0 && behind_ns + i128::from(slack_ns) >= i128::from(by_ns)
     }
 
-    /// Whether a clock of a node ran ahead within an interval, through a fault.
+    /// Returns `true` if a fault made either clock of `node` gain during the interval.
     pub(crate) fn ran_ahead(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
         let (wall_ns, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
         wall_ns.max(monotonic_ns) > 0
     }
 
-    /// What the wall clock and the monotonic clock of a node gained on true time through faults.
+    /// Returns the nanoseconds that faults made the `(wall, monotonic)` clocks gain on true time.
     fn gained_ns(&self, node: NodeId, from_ns: u64, to_ns: u64) -> (i128, i128) {
         let Some(node) = self.node(node) else { return (0, 0) };
         let (mut wall, mut monotonic) = (0, 0);
@@ -323,14 +322,14 @@ impl Faults {
         (wall + stepped, monotonic)
     }
 
-    /// Whether a fault changed a clock of a node within an interval.
+    /// Returns `true` if a fault changed a clock of `node` during the interval.
     pub(crate) fn was_clock_changed(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
         self.node(node).is_some_and(|node| {
             node.clock.iter().rev().any(|change| (from_ns..=to_ns).contains(&change.at_ns))
         })
     }
 
-    /// Whether no fault has touched the system since a moment.
+    /// Returns `true` if the system has been free of faults since `since_ns`.
     pub(crate) fn were_none_since(&self, since_ns: u64) -> bool {
         self.open.is_empty() && self.last.is_none_or(|last| last.time_ns < since_ns)
     }

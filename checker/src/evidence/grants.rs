@@ -1,9 +1,9 @@
-//! One record a grant: who asked for it, what its service did with it, what its holder knew and did.
+//! Per-grant state: the requesting worker, the tenure at the service, and the holder's knowledge and actions.
 //!
-//! The three views write here, each its own fields, so that blame can look at one grant from all sides.
-//! A record is closed when nobody believes, nobody owns, no operation is open under it, no debit was booked
-//! under it and no overlap with it waits for judgement. Closed records are remembered for a while, because a worker with a bug may still act
-//! under one, and then dropped: memory follows what is open, not the length of the history.
+//! Each of the three views writes its own fields, so the blame rules find all of them in one record. A record
+//! is closed when it has no believer, ownership, pending operation, booked debit or overlap awaiting blame.
+//! Closed records are retained for a while, because a buggy worker may still act under one, and then evicted.
+//! Memory is therefore proportional to the open records, not to the length of the history.
 
 use std::collections::VecDeque;
 
@@ -15,138 +15,140 @@ use crate::evidence::moment::Moment;
 use crate::finding::ClientBug;
 use crate::history::{Decider, EndCause, Hold, LockId, NodeId, OpId, ResourceId, WorkerId};
 
-/// A grant's place in the table; valid while the grant is in use.
+/// An index into [`Grants`], valid while the grant is in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Slot(u32);
 
-/// How many closed grants are remembered.
+/// Number of closed grants to retain.
 const REMEMBERED: usize = 512;
 
-/// A grant or renewal at the service, and how long it lasts at least.
+/// A grant or renewal executed by the service, with its earliest permitted expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Lease {
     pub(crate) executed: Moment,
     pub(crate) until_ns: u64,
 }
 
-/// What is known of one grant.
+/// The tracked state of one grant.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Grant {
     pub(crate) hold: Hold,
     pub(crate) lock: Option<LockId>,
-    /// Whose acquire it answers; of a grant that nobody asked for, who named it first.
+    /// The worker that invoked the acquire or, without an acquire, the first worker to refer to the grant.
     pub(crate) worker: Option<WorkerId>,
-    /// The first entry that names it: its rank if no service granted it and nobody was told so.
+    /// The first entry that refers to the grant. Determines its rank if it was never granted or acknowledged.
     pub(crate) first_seen: Moment,
     pub(crate) token: Option<u64>,
 
-    /// When its tenure began: when the service granted it, or made it owner again.
+    /// The start of the current tenure, by grant or revival.
     pub(crate) granted: Option<Moment>,
-    /// How many servers would acknowledge a renewal.
+    /// Number of servers that would acknowledge a renewal.
     pub(crate) authorities: u32,
-    /// Servers that have granted or renewed it.
+    /// Servers that have issued or renewed the grant.
     pub(crate) servers: Vec<NodeId>,
-    /// When its tenure ended last, and why.
+    /// The moment and cause of the tenure's end, if it has ended.
     pub(crate) ended: Option<(Moment, EndCause)>,
-    /// Whether the server's clock was wrong when it ended.
+    /// Whether the server's clock had run ahead when the tenure ended.
     pub(crate) ended_by_clock: bool,
     /// The last executed grant or renewal, acknowledged or not.
     pub(crate) executed: Option<Lease>,
-    /// The last executed one that was acknowledged: a promise.
+    /// The last acknowledged grant or renewal, which the service must honour.
     pub(crate) promised: Option<Lease>,
-    /// Why its tenure ended before the promise.
+    /// Set if the tenure ended before its guaranteed expiry.
     pub(crate) early_end: Option<EarlyEnd>,
-    /// Whether its tenure ended by its own holder's release.
+    /// Whether the tenure ended with its own holder's release.
     pub(crate) given_back: bool,
-    /// When the service lost it; the lock-delay counts from here.
+    /// The time at which the lock was lost rather than released, which starts the lock-delay.
     pub(crate) lost_ns: Option<u64>,
-    /// An operation of somebody else that ended or altered its tenure.
+    /// Another client's operation that ended or altered the tenure.
     pub(crate) tampering: Option<Tampering>,
-    /// Grants that were owner together with it, and when.
+    /// Grants that owned the lock concurrently with this one.
     pub(crate) co_owners: Vec<CoOwner>,
-    /// Whether it was counted as a double grant.
+    /// Whether this grant has been counted as a double grant.
     pub(crate) is_double_grant: bool,
-    /// How often it became owner again after its tenure had ended.
+    /// Number of times the grant regained ownership after its tenure had ended.
     pub(crate) revivals: u32,
-    /// When a server first granted it.
+    /// The moment at which the grant first owned the lock.
     pub(crate) first_owned: Option<Moment>,
-    /// Who was first told, or concluded, that it is granted.
+    /// The first acknowledgement, or conclusion by a worker, that the lock was granted.
     pub(crate) concluded: Option<Conclusion>,
 
-    /// The workers that know of it.
+    /// The state of each worker that uses the grant.
     pub(crate) holdings: Vec<Holding>,
-    /// Overlaps that were found, by the worker of this grant and the other party.
+    /// Overlaps already found, as `(this grant's worker, other grant, other worker)`.
     pub(crate) overlapped: Vec<(WorkerId, Hold, WorkerId)>,
 
-    /// When the request was sent from which the deadline counts.
+    /// The send time of the request that set the deadline.
     pub(crate) sent_ns: Option<u64>,
-    /// The furthest sending of an acknowledged request + lease on the worker's clock, in true time.
+    /// The latest deadline of any acknowledged request (send time plus lease on the worker's clock), in true
+    /// time.
     pub(crate) deadline_ns: Option<u64>,
-    /// When the answer came that last put off the deadline.
+    /// The arrival time of the response that last extended the deadline.
     pub(crate) put_off_ns: u64,
-    /// How long a renewal would put off the deadline.
+    /// The lease duration that a renewal would provide.
     pub(crate) lease_ns: u64,
     /// Renewals that were sent after the last acknowledged request and were not acknowledged.
     pub(crate) renewals: Vec<Renewal>,
-    /// What was accepted under it, by resource: its first request, and its first write or charge.
+    /// The first requests that each resource accepted under this grant.
     pub(crate) shown: Vec<Shown>,
 
     pub(crate) stale_belief: Meter,
     pub(crate) ghost_owner: Meter,
     pub(crate) open_operations: u32,
     pub(crate) debits: u32,
-    /// In how many overlaps that are over but not judged it is the newer one.
+    /// Number of ended overlaps awaiting blame in which this is the newer grant.
     pub(crate) awaits_judgement: u32,
-    /// Whether it is in the queue of closed grants.
+    /// Whether the grant is queued for eviction.
     is_queued: bool,
 }
 
-/// How a grant stands for one of its workers at some moment.
+/// A snapshot of a grant from the perspective of one of its workers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Standing {
     revivals: u32,
     pub(crate) rank: u64,
     pub(crate) granted: Option<Moment>,
-    /// From when on the worker needs an excuse: its deadline, or the news that the lock is lost.
+    /// The time at which the worker should stop: its deadline or its discovery of the loss, whichever is
+    /// first.
     pub(crate) needed_ns: Option<u64>,
     pub(crate) deadline_ns: Option<u64>,
     pub(crate) sent_ns: Option<u64>,
-    /// When its tenure ended, if it has.
+    /// The end of the tenure, if it has ended.
     pub(crate) ended: Option<Moment>,
     pub(crate) given_back: bool,
     pub(crate) early_end: Option<EarlyEnd>,
     pub(crate) tampering: Option<Tampering>,
-    /// Until when its holder may act on it: until it gives the lock back, or until the promise of the last
-    /// acknowledged grant or renewal is over; as far as the history tells.
+    /// The end of the holder's right to act, as far as the history shows: its release, or the guaranteed
+    /// expiry of the last acknowledged grant or renewal.
     pub(crate) rightful_until_ns: u64,
 }
 
-/// A worker was told, or concluded, that a grant is its own.
+/// The point at which a worker was notified, or concluded, that it holds a grant.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Conclusion {
     pub(crate) at: Moment,
     pub(crate) worker: WorkerId,
     pub(crate) decider: Decider,
-    /// Whether nobody had told it.
+    /// Whether the worker concluded this without an acknowledgement.
     pub(crate) is_alone: bool,
 }
 
-/// A tenure that ended before its time.
+/// The end of a tenure before its guaranteed expiry.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EarlyEnd {
     pub(crate) cause: EndCause,
-    /// Whether the server's clock was wrong.
+    /// Whether the server's clock had run ahead.
     pub(crate) by_clock: bool,
 }
 
-/// An operation of somebody else that ended or altered a tenure.
+/// An operation that ended or altered another client's tenure.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tampering {
     pub(crate) by: WorkerId,
     pub(crate) bug: ClientBug,
 }
 
-/// Another grant that was owner at the same time.
+/// Another grant that owned the lock at the same time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CoOwner {
     pub(crate) hold: Hold,
@@ -162,7 +164,7 @@ pub(crate) struct Renewal {
     pub(crate) given_up_ns: Option<u64>,
 }
 
-/// The first accepted requests under a grant.
+/// The first request, and the first write or charge, that a resource accepted under a grant.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shown {
     pub(crate) resource: ResourceId,
@@ -170,43 +172,43 @@ pub(crate) struct Shown {
     pub(crate) first_write: Option<Moment>,
 }
 
-/// How many unacknowledged renewals are remembered.
+/// Maximum number of unacknowledged renewals retained per grant.
 const RENEWALS: usize = 1_000;
 
 impl Standing {
-    /// Whether the worker had no right to the lock any more at a moment, by its own clock or by the service's.
+    /// Returns `true` if the lease had ended by `now_ns`, according to either the worker or the service.
     pub(crate) fn is_over(self, now_ns: u64) -> bool {
         self.ended.is_some() || self.needed_ns.is_some_and(|needed_ns| needed_ns <= now_ns)
     }
 }
 
 impl Grant {
-    /// Its place in true grant order.
+    /// Returns the grant's sort key in true grant order.
     pub(crate) fn rank(&self) -> u64 {
         let told = self.concluded.map(|concluded| concluded.at);
         self.granted.or(self.first_owned).or(told).unwrap_or(self.first_seen).index
     }
 
-    /// Whether it is owner.
+    /// Returns `true` if the grant currently owns the lock.
     pub(crate) fn owns(&self) -> bool {
         self.authorities > 0
     }
 
-    /// Whether any worker believes under it.
+    /// Returns `true` if any worker believes it holds the lock under this grant.
     pub(crate) fn is_believed(&self) -> bool {
         self.holdings.iter().any(|holding| holding.believes)
     }
 
-    /// What a worker knows of it.
+    /// Returns the state of `worker` under this grant, if it has any.
     pub(crate) fn holding(&self, worker: WorkerId) -> Option<&Holding> {
         self.holdings.iter().find(|holding| holding.worker == worker)
     }
 
-    /// What a worker knows of it, from now on.
+    /// Returns the state of `worker` under this grant, creating it if needed.
     pub(crate) fn holding_mut(&mut self, worker: WorkerId) -> &mut Holding {
         let known = self.holdings.iter().position(|holding| holding.worker == worker);
         let place = known.unwrap_or_else(|| {
-            // There is rarely a second one, and grants are many.
+            // Grants are numerous and rarely have a second worker, so avoid spare capacity.
             self.holdings.reserve_exact(1);
             self.holdings.push(Holding::new(worker));
             self.holdings.len() - 1
@@ -214,21 +216,21 @@ impl Grant {
         &mut self.holdings[place]
     }
 
-    /// When its holder should have stopped at the latest: by its own clock, or, if the history does not
-    /// tell, when the tenure ran out.
+    /// Returns the holder's deadline or, if the history records none, the time at which the tenure expired.
     pub(crate) fn effective_deadline_ns(&self) -> Option<u64> {
         let ended = self.ended.filter(|_| !self.owns() && self.early_end.is_none());
         self.deadline_ns.or(ended.map(|(ended, _)| ended.time_ns))
     }
 
-    /// From when on a worker needs an excuse: its deadline, or the news that the lock is lost.
+    /// Returns the time at which `worker` should stop: its deadline or its discovery of the loss, whichever
+    /// is first.
     pub(crate) fn needs_excuse_from(&self, worker: WorkerId) -> Option<u64> {
         let learnt =
             self.holding(worker).and_then(|holding| holding.learnt).map(|(learnt, _)| learnt.time_ns);
         [self.effective_deadline_ns(), learnt].into_iter().flatten().min()
     }
 
-    /// How it stands for a worker now.
+    /// Returns the current state of the grant for `worker`.
     pub(crate) fn standing(&self, worker: WorkerId) -> Standing {
         let ended = self.ended.filter(|_| !self.owns()).map(|(ended, _)| ended);
         let lease_ns = self.promised.or(self.executed).map(|lease| lease.until_ns);
@@ -249,8 +251,8 @@ impl Grant {
         }
     }
 
-    /// How it stood at a moment for which `then` is known: what was found out later about the same tenure counts,
-    /// a renewal that came later does not.
+    /// Returns the snapshot `then`, updated with later facts about the same tenure but not with deadlines
+    /// from later renewals. Returns the current state if `then` is `None`.
     pub(crate) fn standing_as_of(&self, worker: WorkerId, then: Option<Standing>) -> Standing {
         let now = self.standing(worker);
         match then {
@@ -265,12 +267,12 @@ impl Grant {
         }
     }
 
-    /// Whether what was concluded of it came before any server granted it.
+    /// Returns `true` if a worker considered the lock granted before any server had granted it.
     pub(crate) fn was_concluded_too_early(&self) -> bool {
         self.concluded.is_some_and(|it| self.first_owned.is_none_or(|first| it.at < first))
     }
 
-    /// It becomes owner again, or is granted anew under its old name: another tenure begins.
+    /// Starts a new tenure after a revival, or after the same hold is granted again.
     pub(crate) fn revives(&mut self, at: Moment) {
         self.revivals += 1;
         self.granted = Some(at);
@@ -280,7 +282,7 @@ impl Grant {
         self.tampering = None;
     }
 
-    /// A grant or renewal was acknowledged: the deadline only moves forward.
+    /// Records an acknowledged acquire or renewal. The deadline only moves forward.
     pub(crate) fn is_acknowledged(
         &mut self,
         deadline_ns: Option<u64>,
@@ -296,21 +298,20 @@ impl Grant {
         }
     }
 
-    /// A renewal is sent.
     pub(crate) fn is_renewing(&mut self, op: OpId, sent_ns: u64) {
         if self.renewals.len() < RENEWALS {
             self.renewals.push(Renewal { op, sent_ns, given_up_ns: None });
         }
     }
 
-    /// Nobody waits for the answer to a renewal any more.
+    /// Records that the worker stopped waiting for the response to a renewal.
     pub(crate) fn gives_up_renewal(&mut self, op: OpId, now_ns: u64) {
         if let Some(renewal) = self.renewals.iter_mut().find(|renewal| renewal.op == op) {
             renewal.given_up_ns = Some(now_ns);
         }
     }
 
-    /// A resource accepted a request.
+    /// Records that `resource` accepted a request under this grant.
     pub(crate) fn shows(&mut self, resource: ResourceId, is_write: bool, at: Moment) {
         let first_write = is_write.then_some(at);
         match self.shown.iter_mut().find(|shown| shown.resource == resource) {
@@ -331,18 +332,18 @@ impl Grant {
     }
 }
 
-/// All grants that are in use.
+/// The table of open and recently closed grants.
 #[derive(Debug, Default)]
 pub(crate) struct Grants {
     slots: Vec<Grant>,
     free: Vec<Slot>,
     by_hold: FxHashMap<Hold, Slot>,
-    /// Grants that were closed, the first closed first; some may be in use again.
+    /// Closed grants, oldest first. Some may be in use again.
     closed: VecDeque<Slot>,
 }
 
 impl Grants {
-    /// The grant of that name, which is new if nobody has named it yet.
+    /// Returns the slot for `hold`, creating the grant if it is new.
     pub(crate) fn named(&mut self, hold: Hold, at: Moment) -> Slot {
         if let Some(&slot) = self.by_hold.get(&hold) {
             return slot;
@@ -363,12 +364,13 @@ impl Grants {
         slot
     }
 
-    /// The grant of that name if it is in use.
+    /// Returns the grant for `hold`, or `None` if it is unknown or evicted.
     pub(crate) fn find(&self, hold: Hold) -> Option<&Grant> {
         self.by_hold.get(&hold).map(|&slot| &self[slot])
     }
 
-    /// Remembers the grant only for a while if nothing needs it any more. Returns one whose time is over.
+    /// Queues the grant for eviction if it is unused. Returns an older grant that is now due for eviction, if
+    /// any.
     pub(crate) fn close_if_unused(&mut self, slot: Slot) -> Option<Slot> {
         let grant = &mut self[slot];
         if grant.is_in_use() || grant.is_queued {
@@ -390,12 +392,12 @@ impl Grants {
         self.free.push(slot);
     }
 
-    /// All grants, those that were dropped since included.
+    /// Iterates over all slots, including those of evicted grants.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Grant> {
         self.slots.iter_mut()
     }
 
-    /// The largest number of grants that were in use at once.
+    /// Returns the peak number of grants retained.
     pub(crate) fn most_at_once(&self) -> usize {
         self.slots.len()
     }

@@ -1,14 +1,14 @@
-//! By which locks each resource is guarded: two workers that guard the same data by different locks are not
-//! kept apart by either.
+//! Tracks which locks guard each resource. Workers that guard the same data with different locks have no
+//! mutual exclusion.
 
 use rustc_hash::FxHashMap;
 
 use crate::history::{LockId, ResourceId, WorkerId};
 
-/// Which workers use which locks for which resource.
+/// The locks used for each resource, and the workers that use them.
 #[derive(Debug, Default)]
 pub(crate) struct Guards {
-    /// In the order in which the locks were first used for it.
+    /// The locks of each resource, in order of first use.
     of: FxHashMap<ResourceId, Vec<Guard>>,
 }
 
@@ -19,7 +19,7 @@ struct Guard {
 }
 
 impl Guards {
-    /// A worker acts on a resource under a lock.
+    /// Records that `worker` accessed `resource` under `lock`.
     pub(crate) fn uses(&mut self, resource: ResourceId, lock: LockId, worker: WorkerId) {
         let guards = self.of.entry(resource).or_default();
         match guards.iter_mut().find(|guard| guard.lock == lock) {
@@ -29,8 +29,8 @@ impl Guards {
         }
     }
 
-    /// Of two locks the one that fewer workers use for a resource; if they are equal, the one that was used
-    /// later.
+    /// Returns the lock that fewer workers use for `resource` or, on a tie, the one first used later. Returns
+    /// `None` if both are the same lock.
     pub(crate) fn odd_one(&self, resource: ResourceId, one: LockId, other: LockId) -> Option<LockId> {
         if one == other {
             return None;

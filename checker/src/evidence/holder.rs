@@ -1,4 +1,4 @@
-//! The machine and the habits of a worker, as the header tells them, and what befell the machine.
+//! A worker's declared configuration, combined with the fault timeline.
 
 use crate::evidence::faults::Faults;
 use crate::history::{CheckDepth, Header, NodeId, WorkerId};
@@ -13,7 +13,7 @@ pub(crate) struct Holder<'a> {
 }
 
 impl<'a> Holder<'a> {
-    /// The worker of that number. One that the header does not list never stops and never checks.
+    /// Looks up `worker` in the header. An undeclared worker is treated as never pausing and never checking.
     pub(crate) fn of(header: &Header, faults: &'a Faults, worker: WorkerId) -> Self {
         match header.workers.get(worker.0 as usize) {
             Some(worker) => Holder {

@@ -1,4 +1,4 @@
-//! What one worker knows and does under one grant.
+//! The state of one worker under one grant.
 //!
 //! Belief belongs to a worker, not to a grant: two workers that act under one grant are two holders.
 
@@ -12,69 +12,69 @@ use crate::history::{Decider, OpId, WorkerId};
 pub(crate) struct Holding {
     pub(crate) worker: WorkerId,
     pub(crate) believes: bool,
-    /// When it began to believe in the present tenure.
+    /// The start of the worker's belief in the current tenure.
     pub(crate) believed_from: Option<Moment>,
-    /// Which tenure of the grant that is.
+    /// The tenure that `believed_from` refers to, as the grant's revival count.
     pub(crate) tenure: u32,
-    /// When it invoked its release.
+    /// The moment at which the worker invoked its release.
     pub(crate) released: Option<Moment>,
-    /// When it was first given the news that the lock is lost; an acknowledged renewal proves the news wrong.
+    /// The worker's first sign that it lost the lock. An acknowledged renewal clears it.
     pub(crate) learnt: Option<(Moment, News)>,
-    /// When its code stopped acting on the lock.
+    /// The moment at which the worker stopped acting on the lock.
     pub(crate) ceased: Option<Moment>,
     /// The last check, if it passed.
     pub(crate) last_check: Option<PassedCheck>,
-    /// Why a check since the last acknowledged request let it through after the deadline.
+    /// Set if a check passed after the deadline. An acknowledged acquire or renewal clears it.
     pub(crate) let_through: Option<LetThrough>,
-    /// When it last looked, whatever came out.
+    /// The moment of the last check, whether it passed or failed.
     pub(crate) looked: Option<Moment>,
     pub(crate) last_read: Option<Moment>,
-    /// Whether a write or charge was invoked: its first check was due by then.
+    /// Whether the worker has invoked a write or charge, which makes its first check due.
     pub(crate) has_written: bool,
-    /// The first act that shows a bug of the worker.
+    /// The first bug that the worker exhibited.
     pub(crate) first_bug: Option<ClientBug>,
-    /// Why an act came late through no fault of the worker.
+    /// The violated assumption behind the first excused late request.
     pub(crate) first_excuse: Option<Assumption>,
-    /// Acts that were sent rightly and are, or were, still unanswered when the worker should have been done.
+    /// Legitimately sent requests that are pending, or were pending when the worker should have stopped.
     pub(crate) flights: Vec<Flight>,
-    /// Whether it was counted as a double holder.
+    /// Whether the worker has been counted as a double holder.
     pub(crate) is_double_holder: bool,
-    /// Who decided that it was told, or concluded, what was not true.
+    /// The party responsible for a false acknowledgement or conclusion, if there was one.
     pub(crate) false_ok: Option<Decider>,
 }
 
-/// How a worker was told that the lock is lost.
+/// The signal from which a worker learnt that it lost the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum News {
-    /// Its own check failed.
+    /// The worker's own lease check failed.
     FailedCheck,
-    /// Somebody told it: a refused renewal, a refused token, an event of its session.
+    /// The worker received a refused renewal, a rejected token or a session event.
     Told,
 }
 
-/// A worker looked whether it still holds the lock, and was let through.
+/// A lease check that allowed the worker to proceed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PassedCheck {
     pub(crate) at: Moment,
-    /// Whether it passed after the deadline that was in force, and by what.
+    /// The reason the check passed after the deadline then in force, or `None` if it was in time.
     pub(crate) let_through: Option<LetThrough>,
 }
 
-/// Why a check passed though the deadline was over.
+/// The reason a lease check passed after the deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LetThrough {
-    /// Its clock had fallen behind.
+    /// The worker's clock had fallen behind.
     Clock,
-    /// Nothing that the history records.
+    /// The history records no explanation.
     Nothing,
 }
 
-/// An act between its sending and its answer.
+/// The period between sending a request and receiving its response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flight {
     pub(crate) op: OpId,
     pub(crate) away: Interval,
-    /// Whether it only counts if a fault held it up.
+    /// Whether the period is an excuse only if a fault delayed the request.
     pub(crate) needs_fault: bool,
 }
 
@@ -101,14 +101,14 @@ impl Holding {
         }
     }
 
-    /// It is granted the lock once more while it believes: in another tenure its belief begins anew.
+    /// Records a repeated grant to a worker that already believes. A new tenure restarts the belief.
     pub(crate) fn is_granted_again(&mut self, tenure: u32, at: Moment) {
         if std::mem::replace(&mut self.tenure, tenure) != tenure {
             self.believed_from = Some(at);
         }
     }
 
-    /// It begins to believe, perhaps once more: then it may act again.
+    /// Starts or restarts the belief, entitling the worker to act again.
     pub(crate) fn begin(&mut self, tenure: u32, at: Moment) {
         self.believes = true;
         self.believed_from = Some(at);
@@ -121,7 +121,7 @@ impl Holding {
         self.looked = None;
     }
 
-    /// It is told, or finds out, that the lock is lost.
+    /// Records the worker's first sign that it lost the lock.
     pub(crate) fn learns(&mut self, news: News, at: Moment) {
         self.learnt.get_or_insert((at, news));
     }
@@ -136,18 +136,17 @@ impl Holding {
         }
     }
 
-    /// A renewal was acknowledged: what it had learnt before was wrong, or is no longer so.
+    /// Records an acknowledged renewal, which supersedes any earlier sign of loss.
     pub(crate) fn is_renewed(&mut self) {
         self.learnt = None;
         self.let_through = None;
     }
 
-    /// An act is sent.
     pub(crate) fn departs(&mut self, op: OpId, from_ns: u64, needs_fault: bool) {
         self.flights.push(Flight { op, away: Interval { from_ns, to_ns: OPEN }, needs_fault });
     }
 
-    /// An act is answered: it is remembered if the worker should have been done by then.
+    /// Records a response. The flight is retained only if the worker should have stopped by then.
     pub(crate) fn arrives(&mut self, op: OpId, now_ns: u64, needed_ns: Option<u64>) {
         let is_late = needed_ns.is_some_and(|needed_ns| needed_ns <= now_ns);
         if is_late {

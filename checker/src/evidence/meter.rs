@@ -1,18 +1,18 @@
-//! How long a condition lasted: in all, and counting only intervals longer than a tolerance.
+//! Measures how long a condition held, both in total and in intervals longer than a tolerance.
 //!
-//! The tolerance is known when the history is over (it is the largest round trip in it), but it only grows
-//! on the way, so an interval that is already too short can be forgotten at once.
+//! The tolerance depends on the longest round trip, so it is final only at the end of the history. It never
+//! decreases, however, so an interval that is already too short can be discarded immediately.
 
-/// One condition that comes and goes, and the interval in which it last held.
+/// A timer for one intermittent condition.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Meter {
     since_ns: Option<u64>,
-    /// The last interval; if the condition is back at the instant at which it ended, they are one.
+    /// The last interval, kept so that it can be merged with one that starts at the instant it ended.
     last: Option<(u64, u64)>,
 }
 
 impl Meter {
-    /// The condition holds from now on, or not.
+    /// Sets whether the condition holds from `now_ns` on.
     pub(crate) fn set(&mut self, holds: bool, now_ns: u64, sum: &mut Sum) {
         match (self.since_ns, holds) {
             (None, true) => {
@@ -30,7 +30,7 @@ impl Meter {
         }
     }
 
-    /// The condition will not come back.
+    /// Closes any open interval and flushes it to `sum`.
     pub(crate) fn finish(&mut self, now_ns: u64, sum: &mut Sum) {
         self.set(false, now_ns, sum);
         self.flush(sum);
@@ -43,7 +43,7 @@ impl Meter {
     }
 }
 
-/// The intervals of all meters of one kind.
+/// The aggregated intervals of all meters of one kind.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sum {
     pub(crate) total_ns: u64,
@@ -56,13 +56,13 @@ pub(crate) struct Sum {
 }
 
 impl Sum {
-    /// The tolerance has grown to this: what is not longer will not matter.
+    /// Raises the tolerance to `floor_ns` and discards the intervals that do not exceed it.
     pub(crate) fn raise_floor(&mut self, floor_ns: u64) {
         self.floor_ns = floor_ns;
         self.long_ns.retain(|&long_ns| long_ns > floor_ns);
     }
 
-    /// The intervals longer than the tolerance, at full length.
+    /// Returns the full length of all intervals longer than `tolerance_ns`.
     pub(crate) fn over_ns(&self, tolerance_ns: u64) -> u64 {
         self.long_ns.iter().filter(|&&long_ns| long_ns > tolerance_ns).sum()
     }

@@ -1,13 +1,13 @@
-//! When something happened, with ties broken.
+//! Totally ordered timestamps.
 
 use crate::history::Entry;
 
-/// An entry's place in the total order of a history.
+/// An entry's position in the total order of a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     /// True time since the start of the run, in nanoseconds.
     pub time_ns: u64,
-    /// The [`Entry::index`]: it breaks ties.
+    /// The [`Entry::index`], which breaks ties.
     pub index: u64,
 }
 
@@ -16,7 +16,7 @@ impl Moment {
         Moment { time_ns: entry.time_ns, index: entry.index }
     }
 
-    /// After every entry of the history.
+    /// Returns a moment that sorts after every entry at or before `time_ns`.
     pub(crate) fn end(time_ns: u64) -> Self {
         Moment { time_ns, index: u64::MAX }
     }

@@ -1,4 +1,4 @@
-//! Operations that are open, or whose outcome is unknown: they may still take effect.
+//! Pending and indeterminate operations, which may still take effect.
 
 use std::collections::VecDeque;
 
@@ -9,7 +9,7 @@ use crate::evidence::grants::{Lease, Slot};
 use crate::evidence::moment::Moment;
 use crate::history::{DebitId, LockId, OpId, WorkerId};
 
-/// An operation that is not over.
+/// A pending or indeterminate operation.
 #[derive(Clone, Debug)]
 pub(crate) struct Operation {
     pub(crate) worker: WorkerId,
@@ -17,27 +17,27 @@ pub(crate) struct Operation {
     pub(crate) lock: Option<LockId>,
     pub(crate) slot: Option<Slot>,
     pub(crate) debit: Option<DebitId>,
-    /// The grant or renewal that it caused: promised once it is acknowledged.
+    /// The grant or renewal that the operation caused. It becomes a guarantee once acknowledged.
     pub(crate) lease: Option<Lease>,
-    /// Whether it extended somebody else's tenure.
+    /// Whether the operation extended another client's tenure.
     pub(crate) extended_anothers: bool,
-    /// The lease that it asks for, in nanoseconds.
+    /// The requested lease duration, in nanoseconds.
     pub(crate) ttl_ns: Option<u64>,
-    /// The version of its resource when it was invoked.
+    /// The resource's version at invocation.
     pub(crate) version: Option<u64>,
-    /// What a read, write or charge knew when it was invoked.
+    /// The resource request, for a read, write or charge.
     pub(crate) act: Option<Act>,
 }
 
-/// The operations that are not over, by number.
+/// Pending and indeterminate operations, by ID.
 #[derive(Debug, Default)]
 pub(crate) struct Operations {
     open: FxHashMap<OpId, Operation>,
-    /// Requests to resources that are over, the first answered first: one may be delivered again.
+    /// Completed resource requests, oldest first. Retained because the network may deliver one again.
     answered: VecDeque<Act>,
 }
 
-/// How many answered requests are remembered.
+/// Number of completed requests to retain.
 const REMEMBERED: usize = 256;
 
 impl Operations {
@@ -49,7 +49,7 @@ impl Operations {
         self.open.remove(&op)
     }
 
-    /// A request to a resource is answered.
+    /// Retains a completed resource request, evicting the oldest if the queue is full.
     pub(crate) fn remember(&mut self, act: Act) {
         if self.answered.len() == REMEMBERED {
             self.answered.pop_front();
@@ -57,7 +57,7 @@ impl Operations {
         self.answered.push_back(Act { was_answered: true, ..act });
     }
 
-    /// A request to a resource, open or answered not long ago.
+    /// Returns the resource request of a pending or recently completed operation.
     pub(crate) fn act(&self, op: OpId) -> Option<Act> {
         let answered = || self.answered.iter().rfind(|act| act.op == op).copied();
         self.open.get(&op).and_then(|operation| operation.act).or_else(answered)

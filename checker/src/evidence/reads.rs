@@ -1,4 +1,4 @@
-//! What each worker last read of each resource: what its next write or charge is computed from.
+//! Tracks each worker's last read of each resource, from which its next write or charge is computed.
 
 use rustc_hash::FxHashMap;
 
@@ -6,24 +6,24 @@ use crate::evidence::acts::Basis;
 use crate::evidence::moment::Moment;
 use crate::history::{ResourceId, Value, WorkerId};
 
-/// The last reads that returned.
+/// The last completed read for each worker and resource.
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
     last: FxHashMap<(WorkerId, ResourceId), Read>,
 }
 
-/// A read that returned.
+/// A completed read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Read {
     pub(crate) invoked: Moment,
-    /// Which version it returned.
+    /// The version returned, if recorded.
     pub(crate) version: Option<u64>,
-    /// Whether the resource had a later one when the read was invoked.
+    /// Whether the resource already had a newer version when the read was invoked.
     pub(crate) is_past: bool,
 }
 
 impl Reads {
-    /// A read returned. Of several at once the one that was invoked last counts.
+    /// Records a completed read. Among concurrent reads, the last one invoked wins.
     pub(crate) fn returned(&mut self, worker: WorkerId, resource: ResourceId, read: Read) {
         let last = self.last.entry((worker, resource)).or_insert(read);
         if last.invoked <= read.invoked {
@@ -31,8 +31,8 @@ impl Reads {
         }
     }
 
-    /// What a write or charge is computed from that names a version, or none, by a worker that believes since
-    /// a moment.
+    /// Classifies the read behind a write or charge whose base version is `version`. Also returns the moment
+    /// at which that read was invoked, if known.
     pub(crate) fn basis(
         &self,
         worker: WorkerId,
@@ -56,7 +56,7 @@ impl Reads {
     }
 }
 
-/// The version that a read returned.
+/// Returns the version in a read result, or `None` for a write or charge.
 pub(crate) fn version_of(value: &Value) -> Option<u64> {
     match value {
         Value::Record(record) => Some(record.version),

@@ -1,17 +1,18 @@
-//! The largest round trip that no fault touched: what a healthy system shows of every interval.
+//! Measures fault-free round trips. The longest one sets the tolerance for all measured intervals.
 
 use crate::evidence::faults::Faults;
 use crate::evidence::moment::Moment;
 use crate::history::{F, Op};
 
-/// How long an acknowledged operation was on its way, if it tells anything about the network.
+/// Returns the round-trip time of an acknowledged operation in nanoseconds, or `None` if it does not reflect
+/// a healthy network.
 ///
-/// An acquire may have waited for the lock, so only its last request counts, and only if the history says
+/// An acquire may have waited for the lock, so only its last request counts, and only if the history records
 /// when that was sent.
 pub(crate) fn of(op: &Op, invoked: Moment, at: Moment, faults: &Faults) -> Option<u64> {
     let from_ns = match op.f {
         F::Acquire => op.sent_ns?,
-        // How long another service works is no matter of the network.
+        // A call includes the other service's processing time.
         F::Call => return None,
         F::Renew | F::Release | F::Read | F::Write | F::Charge => invoked.time_ns,
     };

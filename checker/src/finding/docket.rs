@@ -1,12 +1,14 @@
-//! The findings of a history: all are counted and blamed, the first are kept, and one that no rule explains
-//! however many came before it.
+//! Collects the findings of a history.
+//!
+//! Every finding is counted and blamed, but only the first ones are stored. The first unexplained finding is
+//! stored even if the limit has been reached.
 
 use crate::finding::{Assumption, Assumptions, Blame, BlameSet, Finding};
 
-/// How many findings are kept with their details.
+/// Maximum number of findings stored in full.
 const KEPT: usize = 1000;
 
-/// What was found so far.
+/// The findings collected so far.
 #[derive(Debug, Default)]
 pub(crate) struct Docket {
     pub(crate) kept: Vec<Finding>,
@@ -28,12 +30,12 @@ impl Docket {
         }
     }
 
-    /// The run relied on something without any finding that names it.
+    /// Records a violated assumption that is not tied to a finding.
     pub(crate) fn assume(&mut self, assumption: Assumption) {
         self.assumptions.insert(assumption);
     }
 
-    /// The kept findings in order of time.
+    /// Sorts the stored findings by time.
     pub(crate) fn sort(&mut self) {
         self.kept.sort_by_key(|finding| (finding.time_ns, finding.index, finding.kind, finding.debit));
     }

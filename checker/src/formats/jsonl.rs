@@ -1,7 +1,7 @@
-//! Histories as JSON Lines: the header on the first line, then one entry a line.
+//! The JSON Lines history format: the header on the first line, then one entry per line.
 //!
-//! What is written is read back without loss. The reader takes one line at a time, and says of a line that
-//! it cannot take where the fault is, what it expected, and what may help.
+//! Histories round-trip without loss. The reader streams line by line, and its errors give the position, the
+//! expected input and a suggested fix.
 
 mod encode;
 mod error;
@@ -23,7 +23,7 @@ pub use error::{HistoryError, Problem, ReadError};
 ///
 /// # Errors
 ///
-/// Those of the writer.
+/// Returns any I/O error from the writer.
 pub fn write<'a>(
     header: &Header,
     entries: impl IntoIterator<Item = &'a Entry>,
@@ -40,15 +40,15 @@ pub fn write<'a>(
     to.flush()
 }
 
-/// Appends the first line.
+/// Appends the header line to `text`.
 pub(crate) fn push_header(text: &mut Vec<u8>, header: &Header) {
-    // Memory takes every byte, and no part of a header refuses to be serialised.
+    // Writing to a `Vec` cannot fail, and every header is serializable.
     let written = serde_json::to_writer(&mut *text, header);
     assert!(written.is_ok(), "a header can always be written: {written:?}");
     text.push(b'\n');
 }
 
-/// Appends the line of an entry.
+/// Appends the line for `entry` to `text`.
 pub(crate) fn push_entry(text: &mut Vec<u8>, entry: &Entry) {
     encode::entry(text, entry);
 }
@@ -57,19 +57,20 @@ pub(crate) fn push_entry(text: &mut Vec<u8>, entry: &Entry) {
 ///
 /// # Errors
 ///
-/// The first fault of the text.
+/// Returns the first I/O or format error.
 pub fn read(from: impl BufRead) -> Result<(Header, Vec<Entry>), ReadError> {
     let (header, entries) = Reader::new(from)?;
     let entries = entries.collect::<Result<_, _>>()?;
     Ok((header, entries))
 }
 
-/// Reads and analyses a history without keeping it: what stays in memory are its debits, and what is open. So a history
-/// may be longer than memory.
+/// Reads and analyses a history as a stream.
+///
+/// The checker retains debits and open state rather than entries, so the history need not fit in memory.
 ///
 /// # Errors
 ///
-/// [`HistoryError`]: the first fault of the text, or what it says against itself.
+/// Returns a [`HistoryError`] for the first I/O or format error, or else for the first contradiction.
 pub fn analyse(from: impl BufRead) -> Result<Analysis, HistoryError> {
     let (header, mut reader) = Reader::new(from)?;
     let mut checker = Checker::new(&header);
@@ -79,7 +80,7 @@ pub fn analyse(from: impl BufRead) -> Result<Analysis, HistoryError> {
     Ok(checker.finish()?)
 }
 
-/// The entries of a history, read line by line; stops after the first fault.
+/// A streaming iterator over the entries of a history. It ends after the first error.
 #[derive(Debug)]
 pub struct Reader<R> {
     lines: Lines<R>,
@@ -89,11 +90,11 @@ pub struct Reader<R> {
 }
 
 impl<R: BufRead> Reader<R> {
-    /// Reads the header; the entries follow from the reader itself.
+    /// Reads the header and returns it with an iterator over the entries.
     ///
     /// # Errors
     ///
-    /// If the text is not a history of this version.
+    /// Fails if the input cannot be read or does not start with a valid header of this format version.
     #[allow(clippy::new_ret_no_self, reason = "the header comes first, the entries follow")]
     pub fn new(from: R) -> Result<(Header, Self), ReadError> {
         let mut lines = Lines { from, number: 0, bytes: Vec::new() };
@@ -106,7 +107,7 @@ impl<R: BufRead> Reader<R> {
         Ok((header, Reader { lines, limits, last: None, is_over: false }))
     }
 
-    /// The line that was read last, counted from 1.
+    /// Returns the one-based number of the last line read.
     pub fn line(&self) -> u64 {
         self.lines.number
     }
@@ -149,7 +150,7 @@ impl<R: BufRead> Iterator for Reader<R> {
     }
 }
 
-/// A header of any version names its schema; the rest is looked at only if it is ours.
+/// The field common to all header versions. The rest is parsed only if the version is supported.
 #[derive(Deserialize)]
 struct Schema {
     schema: String,
@@ -171,7 +172,7 @@ fn read_header<R: BufRead>(lines: &Lines<R>) -> Result<Header, ReadError> {
     }
 }
 
-/// The lines of a text, one at a time, in a buffer that is used again.
+/// A line reader that reuses its buffer.
 #[derive(Debug)]
 struct Lines<R> {
     from: R,
@@ -180,7 +181,7 @@ struct Lines<R> {
 }
 
 impl<R: BufRead> Lines<R> {
-    /// Goes to the next line; false at the end of the text.
+    /// Reads the next line. Returns `false` at the end of the input.
     fn advance(&mut self) -> Result<bool, ReadError> {
         self.bytes.clear();
         self.number += 1;
@@ -201,7 +202,7 @@ impl<R: BufRead> Lines<R> {
         })
     }
 
-    /// Whether the line ends in the middle of a value, and the text with it.
+    /// Returns `true` if the input ends in the middle of a JSON value on this line.
     fn is_cut_off(&self, text: &str) -> bool {
         !text.ends_with('\n')
             && serde_json::from_str::<serde::de::IgnoredAny>(text).is_err_and(|error| error.is_eof())

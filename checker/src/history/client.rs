@@ -1,12 +1,12 @@
-//! What a worker concluded, and what it did about it.
+//! Events recorded by workers: beliefs, lease checks and job progress.
 
-#![expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#![expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 
 use serde::{Deserialize, Serialize};
 
 use super::{Hold, JobId, LockId, WorkerId};
 
-/// A worker concluded that it holds the lock.
+/// A worker's conclusion that it holds the lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Belief {
     pub worker: WorkerId,
@@ -14,20 +14,20 @@ pub struct Belief {
     pub hold: Hold,
 }
 
-/// A worker looked whether it still holds the lock.
+/// A worker's check of whether it still holds the lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     pub worker: WorkerId,
     pub lock: LockId,
     pub hold: Hold,
-    /// Whether it may go on.
+    /// Whether the check allowed the worker to proceed.
     pub passed: bool,
-    /// The deadline that it compared its clock with, in true time.
+    /// The deadline that the worker compared its clock with, in nanoseconds of true time, if recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ns: Option<u64>,
 }
 
-/// A worker learnt that it lost the lock.
+/// A worker's discovery that it lost the lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lost {
     pub worker: WorkerId,
@@ -36,19 +36,19 @@ pub struct Lost {
     pub reason: LossReason,
 }
 
-/// How a worker learnt that it lost the lock.
+/// The signal from which a worker learnt that it lost the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LossReason {
-    /// A renewal was answered "not the owner".
+    /// The service rejected a renewal because the worker is not the owner.
     NotOwner,
-    /// The resource refused its token.
+    /// The resource rejected the worker's fencing token.
     StaleToken,
-    /// Its session is gone.
+    /// The worker's session ended.
     SessionLost,
 }
 
-/// A worker's code stops acting on the lock without releasing it.
+/// A worker's decision to stop acting on the lock without releasing it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cease {
     pub worker: WorkerId,
@@ -57,19 +57,19 @@ pub struct Cease {
     pub reason: CeaseReason,
 }
 
-/// Why a worker's code stops acting on a lock without releasing it.
+/// The reason a worker stopped acting on a lock without releasing it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CeaseReason {
-    /// Its check failed: the deadline has passed.
+    /// A lease check found that the deadline had passed.
     DeadlinePassed,
-    /// It learnt that the lock is lost.
+    /// The worker learnt that it lost the lock.
     Lost,
-    /// A request has no known outcome, so the lock must run out instead of being given back.
+    /// A request is indeterminate, so the worker must let the lock expire instead of releasing it.
     UnknownOutcome,
 }
 
-/// A worker gives a job up: it will not try it again, and it has not done it.
+/// A worker's decision not to retry an unfinished job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GiveUp {
     pub worker: WorkerId,
@@ -77,23 +77,23 @@ pub struct GiveUp {
     pub reason: GiveUpReason,
 }
 
-/// Why a worker gives a job up.
+/// The reason a worker abandoned a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GiveUpReason {
-    /// It has tried as often as it does.
+    /// The worker reached its attempt limit.
     Attempts,
-    /// For as long as it waits, a service has not answered.
+    /// A service did not respond before the worker timed out.
     NoAnswer,
-    /// A service refuses, and will go on refusing.
+    /// A service refused the request permanently.
     Refused,
 }
 
-/// A worker begins a job.
+/// The start of a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begin {
     pub worker: WorkerId,
-    /// The job: begun twice is a duplicate run.
+    /// The job. Starting it a second time counts as a duplicate run.
     pub job: JobId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,

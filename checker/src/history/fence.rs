@@ -1,55 +1,61 @@
-//! What a resource checks before it accepts a request, and what that promises.
+//! Fence modes and their guarantees.
 
 use serde::{Deserialize, Serialize};
 
-/// What a resource checks before it accepts a request.
+/// The validation that a resource performs before it accepts a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FenceMode {
-    /// Nothing.
+    /// Accepts every request.
     Off,
-    /// A write whose token is below the highest token seen is refused; reads show no token.
+    /// Rejects a write whose token is below the highest token seen. Reads carry no token.
     Write,
-    /// Reads show their token too, and raise the bar.
+    /// Like [`Write`](Self::Write), but reads also carry a token and raise the highest token seen.
     ReadWrite,
-    /// It promises the same, but a crash takes the bar: it is in the memory of the process.
+    /// Claims the guarantee of [`ReadWrite`](Self::ReadWrite), but keeps the highest token in memory and
+    /// loses it in a crash.
     ReadWriteInMemory,
-    /// It promises the same, but answers a read before the bar that it raises is on the disk.
+    /// Claims the guarantee of [`ReadWrite`](Self::ReadWrite), but responds to a read before its token is
+    /// durable.
     ReadWriteLazy,
-    /// It promises the same, and lets requests with one token overtake each other.
+    /// Claims the guarantee of [`ReadWrite`](Self::ReadWrite), but lets requests with the same token overtake
+    /// each other.
     ReadWriteUnnumbered,
-    /// A write is refused unless it names the current version.
+    /// Compare-and-set: rejects a write unless it names the current version.
     Cas,
-    /// A charge whose idempotency key was seen is refused; the key is stored in the same atomic step.
+    /// Rejects a charge with a known idempotency key. The key is stored atomically with the charge.
     Idempotency,
 }
 
-/// What a fence mode promises. Whoever judges a resource, or tells of it, goes by this and not by the mode.
+/// The guarantees of a fence mode.
+///
+/// Code that checks or describes a resource should use this instead of matching on [`FenceMode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FencePromise {
-    /// Which requests must not show a token below the highest that was seen.
+    /// The requests whose token must not be below the highest token seen.
     pub tokens: Compared,
     /// Whether a write must have been computed from the current version.
     pub versions: bool,
-    /// Whether a charge must show a key that no other one has shown.
+    /// Whether each charge must carry a unique idempotency key.
     pub keys: bool,
-    /// Whether a change is refused if somebody else was granted the lock since: lock and data are in one place.
+    /// Whether the resource rejects a change once the lock has been granted to another worker. This requires
+    /// the lock and the data to share a store.
     pub owner: bool,
 }
 
-/// Of which requests a resource compares the tokens.
+/// The requests whose fencing tokens a resource validates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compared {
-    /// Of none.
+    /// No requests.
     Nothing,
-    /// Of writes and charges.
+    /// Writes and charges.
     Writes,
-    /// Of reads, too.
+    /// Reads, writes and charges.
     ReadsAndWrites,
 }
 
 impl FenceMode {
-    /// All of them, in the order in which tables show them.
+    /// All fence modes, in display order.
     pub const ALL: [FenceMode; 8] = [
         FenceMode::Off,
         FenceMode::Write,
@@ -61,7 +67,7 @@ impl FenceMode {
         FenceMode::Idempotency,
     ];
 
-    /// What a resource with this fence promises.
+    /// Returns the guarantees of this mode.
     pub const fn promise(self) -> FencePromise {
         let nothing = FencePromise::NOTHING;
         match self {
@@ -78,11 +84,12 @@ impl FenceMode {
 }
 
 impl FencePromise {
-    /// A resource that accepts whatever comes.
+    /// No guarantees: the resource accepts every request.
     pub const NOTHING: FencePromise =
         FencePromise { tokens: Compared::Nothing, versions: false, keys: false, owner: false };
 
-    /// Whether the token of a request is compared.
+    /// Returns `true` if the resource validates the token of a read (`is_read`), or else of a write or
+    /// charge.
     pub fn compares_tokens(self, is_read: bool) -> bool {
         match self.tokens {
             Compared::Nothing => false,
@@ -91,7 +98,7 @@ impl FencePromise {
         }
     }
 
-    /// Whether there is a highest token to be remembered.
+    /// Returns `true` if the resource must remember the highest token seen.
     pub fn has_bar(self) -> bool {
         self.tokens != Compared::Nothing
     }

@@ -1,4 +1,4 @@
-//! What a checker must know before the first entry.
+//! The history header, which declares the nodes, workers, locks and resources.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,71 +10,71 @@ pub const SCHEMA: &str = "fencepost.history/1";
 /// The first line of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// [`SCHEMA`].
+    /// The format identifier, [`SCHEMA`].
     pub schema: String,
-    /// Names of the machines; an entry's node is a position in this list.
+    /// Machine names, indexed by [`NodeId`].
     pub nodes: Vec<String>,
-    /// The workers; an entry's worker is a position in this list.
+    /// Workers, indexed by [`WorkerId`](super::WorkerId).
     pub workers: Vec<Worker>,
-    /// The locks; an entry's lock is a position in this list.
+    /// Locks, indexed by [`LockId`](super::LockId).
     pub locks: Vec<Lock>,
-    /// The resources; an entry's resource is a position in this list.
+    /// Resources, indexed by [`ResourceId`](super::ResourceId).
     pub resources: Vec<Resource>,
 }
 
-/// A task of code that asks for locks.
+/// A task that acquires locks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Worker {
-    /// What people call it.
+    /// Display name.
     pub name: String,
-    /// The machine that it runs on; it dies with it.
+    /// The node that runs the worker. The worker dies with it.
     pub node: NodeId,
-    /// How it looks whether it still holds its lock before it writes.
+    /// The lease check that the worker performs before it writes.
     pub check: CheckDepth,
-    /// How often it renews its lease, in nanoseconds; never if absent.
+    /// Lease renewal interval, in nanoseconds, or `None` if the worker never renews.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renew_every_ns: Option<u64>,
-    /// What it does after a request of unknown outcome.
+    /// The policy for requests with an unknown outcome.
     pub retry: RetryPolicy,
-    /// What it does, when it is restarted, with a job whose write or charge it had sent without hearing of it.
+    /// The policy, after a restart, for a job whose write or charge received no response.
     #[serde(default, skip_serializing_if = "RestartPolicy::is_forget")]
     pub restart: RestartPolicy,
 }
 
-/// How a client looks whether it still holds its lock.
+/// A client's method of checking that it still holds its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CheckDepth {
-    /// Never.
+    /// The client never checks.
     None,
     /// A timer stops the work at the deadline.
     Timer,
-    /// It compares its clock with the deadline immediately before each write.
+    /// The client compares its clock with the deadline immediately before each write.
     BeforeWrite,
 }
 
-/// What a client does after a request of unknown outcome.
+/// A client's policy for requests with an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RetryPolicy {
-    /// It gives up.
+    /// Gives up.
     Never,
-    /// It sends the same request again.
+    /// Resends the same request.
     Identical,
-    /// It reads again and sends a new request (a bug, unless the resource deduplicates).
+    /// Reads again and sends a new request. This is a bug unless the resource deduplicates.
     Recompute,
 }
 
-/// What a restarted client does with a job whose write or charge was in flight when its process died.
+/// A restarted client's policy for a job whose write or charge was in flight when the process died.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RestartPolicy {
-    /// It does not touch that job again.
+    /// Abandons the job.
     #[default]
     Forget,
-    /// It looks, under the lock, whether the job is done, and does it only if not.
+    /// Checks under the lock whether the job is done, and repeats it only if not.
     Ask,
-    /// It does the job again without looking (a bug, unless the resource deduplicates).
+    /// Repeats the job without checking. This is a bug unless the resource deduplicates.
     Redo,
 }
 
@@ -84,38 +84,38 @@ impl RestartPolicy {
     }
 }
 
-/// A lock and what its service promises.
+/// A lock and the guarantees of its service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lock {
-    /// Its name at the service.
+    /// The lock's name at the service.
     pub name: String,
-    /// Whether a service grants it. Without one there is no owner view, and contract lines 1 and 2 do not
+    /// Whether a service grants the lock. If not, there is no owner view, and contract lines 1 and 2 do not
     /// apply.
     pub service: bool,
-    /// How long a grant or renewal lasts at the service, in nanoseconds.
+    /// Duration of a grant or renewal at the service, in nanoseconds.
     pub ttl_ns: u64,
-    /// By how much the service's clock may run fast within the promise, in parts per million.
+    /// Maximum rate at which the service's clock may gain under its guarantee, in parts per million.
     #[serde(default)]
     pub clock_rate_bound_ppm: u64,
-    /// Grain of the service's time, in nanoseconds: a tenure may end this much early.
+    /// Resolution of the service's clock, in nanoseconds. A tenure may end this much early.
     #[serde(default)]
     pub granularity_ns: u64,
-    /// How long the service promises not to grant a lock again after it was lost, in nanoseconds.
+    /// Time for which the service guarantees not to grant a lost lock again, in nanoseconds.
     #[serde(default)]
     pub lock_delay_ns: u64,
-    /// Whether a grant lasts as long as the session that has asked for it: then `ttl_ns` is for how long the service hears
-    /// nothing of a session before it may end it.
+    /// Whether a grant lasts as long as the session that requested it. If so, `ttl_ns` is the period of
+    /// silence after which the service may end the session.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_session: bool,
-    /// Where its fencing tokens come from.
+    /// The source of the lock's fencing tokens.
     pub tokens: TokenOrigin,
 }
 
-/// Where fencing tokens come from.
+/// A source of fencing tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenOrigin {
-    /// There are none.
+    /// The lock has no tokens.
     None,
     /// Minted by the service in the same atomic step as the grant.
     WithGrant,
@@ -123,26 +123,27 @@ pub enum TokenOrigin {
     Apart,
     /// Taken from a clock (a bug).
     Clock,
-    /// One for several grants (a bug).
+    /// Shared between several grants (a bug).
     Shared,
 }
 
-/// A protected resource and what it promises.
+/// A protected resource and its guarantees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resource {
-    /// Its name.
+    /// Display name.
     pub name: String,
-    /// What it checks before it accepts a request.
+    /// The validation that the resource applies to requests.
     pub fence: FenceMode,
-    /// Whether lock and data are in one place, which refuses a change if somebody else was granted the lock since.
+    /// Whether the lock and the data share a store, which rejects a change once the lock has been granted to
+    /// another worker.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub with_lock: bool,
-    /// The balance that it starts with.
+    /// The initial balance.
     pub balance: i64,
 }
 
 impl Resource {
-    /// All that it promises.
+    /// Returns the combined guarantees of `fence` and `with_lock`.
     pub fn promise(&self) -> FencePromise {
         FencePromise { owner: self.with_lock, ..self.fence.promise() }
     }

@@ -1,4 +1,4 @@
-//! Numbers that stand for things: positions in the [`Header`](super::Header), or counters of one history.
+//! Identifiers: indices into the [`Header`](super::Header), or counters scoped to one history.
 
 use std::fmt;
 
@@ -20,36 +20,36 @@ macro_rules! id {
 }
 
 id! {
-    /// A simulated machine: its position in [`Header::nodes`](super::Header::nodes).
+    /// The index of a simulated machine in [`Header::nodes`](super::Header::nodes).
     NodeId(u32)
 }
 id! {
-    /// A task of code that asks for locks, not an OS process: its position in
-    /// [`Header::workers`](super::Header::workers).
+    /// The index of a worker (a task, not an OS process) in [`Header::workers`](super::Header::workers).
     WorkerId(u32)
 }
 id! {
-    /// A lock: its position in [`Header::locks`](super::Header::locks).
+    /// The index of a lock in [`Header::locks`](super::Header::locks).
     LockId(u32)
 }
 id! {
-    /// A protected resource: its position in [`Header::resources`](super::Header::resources).
+    /// The index of a protected resource in [`Header::resources`](super::Header::resources).
     ResourceId(u32)
 }
 id! {
-    /// One grant of a lock, as its client names it (the random value of a Redis lock). Unique in a history;
-    /// chosen before the acquire is sent, so that an unknown acquire has a name too.
+    /// The client-chosen ID of one grant, like the random value of a Redis lock. Unique within a history.
+    ///
+    /// The client chooses it before sending the acquire, so an indeterminate acquire has one too.
     Hold(u64)
 }
 id! {
-    /// An operation: the same number on its invocation and on its completion.
+    /// The ID that pairs an operation's invocation with its completion.
     OpId(u64)
 }
 id! {
-    /// A piece of work that should be done once: a debit to book, an invoice to charge.
+    /// The ID of a unit of work that should run once, such as booking a debit or charging an invoice.
     JobId(u64)
 }
 id! {
-    /// One attempt to debit the ledger. Unique in a history.
+    /// The ID of one attempt to debit the ledger. Unique within a history.
     DebitId(u64)
 }

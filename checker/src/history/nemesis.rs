@@ -1,104 +1,105 @@
-//! What the nemesis did.
+//! Events recorded by the nemesis, which injects faults.
 
-#![expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#![expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 
 use serde::{Deserialize, Serialize};
 
 use super::{NodeId, OpId};
 
-/// A fault, at the instant at which it began or ended.
+/// The start or end of a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "kebab-case")]
 pub enum Nemesis {
-    /// All code of a node stopped running; its clocks go on, its kernel still receives.
+    /// A node was paused. Its clocks keep running and its kernel still receives packets.
     Stop {
         node: NodeId,
-        /// What kind of pause.
+        /// The cause of the pause.
         kind: StopKind,
     },
-    /// The code of a node runs again.
+    /// A paused node resumed.
     Resume { node: NodeId },
-    /// One computation of a node takes all of its time: no other code of it runs. Unlike a stop, that is its own doing.
+    /// One computation started to starve all other tasks on a node. Unlike a pause, this is caused by the
+    /// node's own code.
     Busy { node: NodeId },
-    /// The rest of its code runs again.
+    /// A busy node let its other tasks run again.
     Yield { node: NodeId },
-    /// A process was asked to end (SIGTERM).
+    /// A process received SIGTERM.
     Terminate { node: NodeId },
-    /// A process ended itself.
+    /// A process exited voluntarily.
     Exit { node: NodeId },
-    /// A process ended without running any more of its code; the page cache of its host survives.
+    /// A process was killed without running any more code. The host's page cache survives.
     Kill { node: NodeId },
-    /// A host lost power: what was not synced is gone.
+    /// A host lost power, and with it all unsynced data.
     PowerOff { node: NodeId },
-    /// A process started again with what its disk has.
+    /// A process restarted from the contents of its disk.
     Restart { node: NodeId },
     /// A wall clock was stepped.
     ClockStep {
         node: NodeId,
-        /// By how much, in nanoseconds; negative is back.
+        /// Step size, in nanoseconds. Negative values set the clock back.
         by_ns: i64,
     },
-    /// The clocks of a node run at another rate.
+    /// A node's clocks changed rate.
     ClockRate {
         node: NodeId,
-        /// How much the wall clock gains, in parts per million.
+        /// Rate at which the wall clock gains, in parts per million.
         wall_ppm: i64,
-        /// How much the monotonic clock gains, in parts per million.
+        /// Rate at which the monotonic clock gains, in parts per million.
         monotonic_ppm: i64,
     },
-    /// A message is on its way and will not arrive for a long time.
+    /// An in-flight message was held back for a long time.
     HoldMessage {
         from: NodeId,
         to: NodeId,
-        /// The operation that it carries.
+        /// The operation that the message carries, if known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         op: Option<OpId>,
     },
-    /// A held message arrives.
+    /// A held message was delivered.
     DeliverMessage {
         from: NodeId,
         to: NodeId,
-        /// The operation that it carries.
+        /// The operation that the message carries, if known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         op: Option<OpId>,
     },
-    /// Nothing gets from one node to another.
+    /// The link from one node to another was partitioned.
     Cut { from: NodeId, to: NodeId },
-    /// Messages get from one node to another again.
+    /// The link from one node to another was restored.
     Heal { from: NodeId, to: NodeId },
-    /// From here on, messages to and from a node are treated like this. All 0: as usual.
+    /// The quality of all links to and from a node changed. All zeros mean normal operation.
     Links {
         node: NodeId,
-        /// How much longer they travel, one way, in nanoseconds.
+        /// Additional one-way latency, in nanoseconds.
         slower_by_ns: u64,
-        /// How many of a hundred packets are lost.
+        /// Percentage of packets dropped.
         lost_percent: u32,
-        /// How many of a hundred datagrams come twice.
+        /// Percentage of datagrams duplicated.
         duplicated_percent: u32,
-        /// How many of a hundred datagrams are overtaken.
+        /// Percentage of datagrams reordered.
         reordered_percent: u32,
     },
-    /// From here on, the disk of a node works like this. 0 and false: as usual.
+    /// The behaviour of a node's disk changed. Zero and `false` mean normal operation.
     Disk {
         node: NodeId,
-        /// How much longer each `fsync` takes, in nanoseconds.
+        /// Additional latency of each `fsync`, in nanoseconds.
         slower_by_ns: u64,
-        /// Whether writes that need room fail.
+        /// Whether writes that need more space fail.
         full: bool,
-        /// Whether `fsync` reports success while nothing becomes durable.
+        /// Whether `fsync` reports success without persisting anything.
         lies: bool,
     },
-    /// An `fsync` failed: no later one makes durable what it should have written.
+    /// An `fsync` failed. Later calls do not persist the data that it should have written.
     FsyncFailed { node: NodeId },
-    /// A node that is off has what its disk had when a backup was made.
+    /// The disk of a node that is down was restored from a backup.
     Restore {
         node: NodeId,
-        /// How long ago that was, in nanoseconds.
+        /// Age of the backup, in nanoseconds.
         age_ns: u64,
     },
 }
 
-/// What kind of pause: they differ in what stops, and in what people call them.
+/// The cause of a pause, which determines what is suspended and how the pause is described.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopKind {
@@ -108,6 +109,6 @@ pub enum StopKind {
     Sigstop,
     /// A page fault on memory that was swapped out.
     PageFault,
-    /// The hypervisor gave the processor to somebody else.
+    /// The hypervisor gave the CPU to another guest.
     VmSteal,
 }

@@ -1,4 +1,4 @@
-//! Operations of workers.
+//! Operations that workers invoke, and their values.
 
 use std::sync::Arc;
 
@@ -6,15 +6,15 @@ use serde::{Deserialize, Serialize};
 
 use super::{DebitId, Hold, JobId, LockId, OpId, ResourceId, WorkerId};
 
-/// An operation, on its invocation and on its completion.
+/// The invocation or completion of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Op {
-    /// The same number on invocation and completion. One worker may have several operations open (its
-    /// renewal runs beside its work).
+    /// Pairs the invocation with its completion. A worker may have several operations in flight, because
+    /// renewals run concurrently with its work.
     pub op: OpId,
-    /// Who invoked it.
+    /// The invoking worker.
     pub worker: WorkerId,
-    /// What was asked.
+    /// The kind of operation.
     pub f: F,
     /// The lock, for acquire, renew and release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -22,50 +22,51 @@ pub struct Op {
     /// The resource, for read, write and charge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource: Option<ResourceId>,
-    /// The grant that it asks for, extends, ends, or acts under.
+    /// The grant that the operation requests, extends, releases or runs under.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// What was read or is to be written.
+    /// The value read or to be written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// The fencing token: returned by an acquire, shown by a read, write or charge.
+    /// The fencing token returned by an acquire, or carried by a read, write or charge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<u64>,
-    /// The lease asked for, in nanoseconds.
+    /// The requested lease duration, in nanoseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ns: Option<u64>,
-    /// The worker's own wall clock, in nanoseconds since 1970.
+    /// The worker's wall clock, in nanoseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wall_ns: Option<i64>,
-    /// Why it failed or is unknown.
+    /// The reason for a failed or indeterminate outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The job that it serves.
+    /// The job that the operation belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<JobId>,
-    /// On the completion of an acquire: how many requests were sent; a refused one certainly did nothing.
+    /// For a completed acquire, the number of requests sent. Refused requests definitely had no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<u32>,
-    /// The operation of unknown outcome that this one repeats.
+    /// The indeterminate operation that this one retries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_of: Option<OpId>,
-    /// The idempotency key that it shows.
+    /// The idempotency key sent with the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<u64>,
-    /// On an acknowledged acquire or renewal: true time at which the acknowledged request was sent; absent
-    /// if that was the invocation.
+    /// For an acknowledged acquire or renewal, the true time at which the successful request was sent, in
+    /// nanoseconds. `None` means the time of the invocation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_ns: Option<u64>,
-    /// On an acknowledged acquire or renewal: sending + lease on the worker's monotonic clock, in true time.
+    /// For an acknowledged acquire or renewal, the send time plus the lease on the worker's monotonic clock,
+    /// converted to nanoseconds of true time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ns: Option<u64>,
-    /// On an acknowledged acquire or renewal: who decided that it succeeded; the server if absent.
+    /// For an acknowledged acquire or renewal, the party that declared success. `None` means the server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decided_by: Option<Decider>,
 }
 
 impl Op {
-    /// An operation of which only the necessary is known.
+    /// Creates an operation with every optional field set to `None`.
     pub fn new(op: OpId, worker: WorkerId, f: F) -> Self {
         Op {
             op,
@@ -90,17 +91,17 @@ impl Op {
     }
 }
 
-/// What an operation asks for.
+/// The kind of an operation, like `:f` in a Jepsen history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum F {
-    /// Take the lock; with waiting, one operation from the first request to the grant.
+    /// Acquire the lock. A blocking acquire is one operation from the first request to the grant.
     Acquire,
     /// Extend the lease.
     Renew,
-    /// Give the lock back.
+    /// Release the lock.
     Release,
-    /// Read the ledger record, or ask whether an invoice was charged.
+    /// Read the ledger record, or query whether an invoice was charged.
     Read,
     /// Replace the ledger record.
     Write,
@@ -111,7 +112,7 @@ pub enum F {
 }
 
 impl F {
-    /// As histories write it.
+    /// Returns the serialized name.
     pub(crate) fn name(self) -> &'static str {
         match self {
             F::Acquire => "acquire",
@@ -125,83 +126,83 @@ impl F {
     }
 }
 
-/// Who decided that an operation succeeded.
+/// The party that declared an operation successful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Decider {
-    /// A server said so.
+    /// A server reported success.
     Server,
-    /// A client library concluded it (a majority of replies, a node that it found in a listing).
+    /// A client library inferred success, for example from a majority of replies or a node in a listing.
     Client,
 }
 
-/// What was read or is to be written.
+/// The result of a read, or the argument of a write or charge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Value {
     /// The ledger record that a read returned.
     Record(Arc<Record>),
-    /// A new ledger record, replaced whole.
+    /// A replacement for the whole ledger record.
     Write(Write),
-    /// Whether an invoice was charged, as a read returned it.
+    /// The invoice status that a read returned.
     Charged(Charged),
     /// A charge to book.
     Charge(Charge),
 }
 
-/// The ledger record: replaced whole by a write.
+/// The ledger record. A write replaces all of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// How many writes and charges led to it.
+    /// Number of writes and charges that led to this record.
     pub version: u64,
-    /// What is left.
+    /// The remaining balance.
     pub balance: i64,
-    /// The debits that are in it, in the order in which they were booked.
+    /// The debits, in booking order.
     pub debits: Vec<DebitId>,
 }
 
 /// A write: the record that was read plus one debit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write {
-    /// The version that the new record was computed from; absent if nothing was read.
+    /// The version that the new record was computed from, or `None` for a blind write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base_version: Option<u64>,
-    /// The debit that it adds.
+    /// The debit to add.
     pub debit: Debit,
-    /// The balance that it sets.
+    /// The new balance.
     pub balance: i64,
-    /// The debits that it sets, the new one included.
+    /// The new list of debits, including `debit`.
     pub debits: Vec<DebitId>,
 }
 
-/// Whether an invoice was charged.
+/// The charge status of an invoice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charged {
     /// The version of the ledger that was read.
     pub version: u64,
     /// The invoice.
     pub invoice: JobId,
-    /// The debits found for it.
+    /// The debits booked for the invoice.
     pub debits: Vec<DebitId>,
 }
 
-/// A charge: the resource itself adds it to what is there.
+/// A debit that the resource itself appends to the current ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charge {
-    /// The version at which the invoice was seen uncharged; absent if nobody looked.
+    /// The version at which the worker saw the invoice uncharged, or `None` if it did not check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base_version: Option<u64>,
-    /// The debit that it books.
+    /// The debit to book.
     pub debit: Debit,
 }
 
-/// A debit: an invoice charged once.
+/// One debit against an invoice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Debit {
-    /// This attempt.
+    /// The ID of this attempt.
     pub id: DebitId,
-    /// The invoice or job that it settles: more than one applied debit for it is a double debit.
+    /// The invoice or job being settled. Applying more than one debit for it is a double debit.
     pub invoice: JobId,
-    /// How much.
+    /// The amount to subtract from the balance.
     pub amount: i64,
 }

@@ -1,6 +1,6 @@
-//! What a resource accepted and refused, in its own order.
+//! Events recorded by a resource, in the order in which it processed them.
 
-#![expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#![expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 
 use std::sync::Arc;
 
@@ -8,41 +8,42 @@ use serde::{Deserialize, Serialize};
 
 use super::{F, Hold, OpId, Record, ResourceId, Value, WorkerId};
 
-/// An accepted request, recorded when it was accepted. Only what was confirmed is certain to outlast a crash:
-/// the [`Recover`] that follows one says what is left.
+/// A request, recorded when the resource accepted it.
+///
+/// Only acknowledged requests are guaranteed to survive a crash. The next [`Recover`] records what did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Apply {
     pub resource: ResourceId,
-    /// Its own sequence, over accepted and refused requests.
+    /// The resource's sequence number, shared by accepted and refused requests.
     pub seq: u64,
-    /// The operation that it carries out.
+    /// The applied operation.
     pub op: OpId,
     pub worker: WorkerId,
     /// Read, write or charge.
     pub f: F,
-    /// The grant under which it was sent.
+    /// The grant under which the worker sent the request, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// The token that it showed.
+    /// The request's fencing token, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<u64>,
-    /// The highest token seen before it.
+    /// The highest token seen before this request, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bar_before: Option<u64>,
-    /// The highest token seen after it.
+    /// The highest token seen after this request, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bar_after: Option<u64>,
     /// The version that the request was computed from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_read: Option<u64>,
-    /// The version after it.
+    /// The resource's version after this request.
     pub version: u64,
-    /// Whether it is on the disk before it is acknowledged.
+    /// Whether the resource persists the request before acknowledging it.
     pub durable: bool,
-    /// What it wrote; absent for a read.
+    /// The value written, or `None` for a read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// The idempotency key stored with it.
+    /// The idempotency key stored with the change, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<u64>,
 }
@@ -51,17 +52,17 @@ pub struct Apply {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refuse {
     pub resource: ResourceId,
-    /// Its own sequence, over accepted and refused requests.
+    /// The resource's sequence number, shared by accepted and refused requests.
     pub seq: u64,
-    /// The operation that it refuses.
+    /// The refused operation.
     pub op: OpId,
     pub worker: WorkerId,
     /// Read, write or charge.
     pub f: F,
-    /// The grant under which it was sent.
+    /// The grant under which the worker sent the request, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// The token that it showed.
+    /// The request's fencing token, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<u64>,
     /// The highest token seen.
@@ -75,29 +76,29 @@ pub struct Refuse {
     pub reason: RefuseReason,
 }
 
-/// Why a resource refused a request.
+/// The reason a resource refused a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefuseReason {
-    /// Its token is below the highest token seen.
+    /// The token is below the highest token seen.
     StaleToken,
-    /// Another request with the same token, which was sent after it to take its place, has come before it.
+    /// A later request with the same token, sent to supersede this one, arrived first.
     Overtaken,
-    /// It shows no token, and the resource wants one.
+    /// The resource requires a token and the request has none.
     NoToken,
-    /// It was computed from another version than the current one.
+    /// The request was not computed from the current version.
     VersionMismatch,
-    /// Its idempotency key was seen: the charge is already booked.
+    /// The idempotency key is known, so the charge is already booked.
     DuplicateKey,
 }
 
-/// A resource is back after a crash, with what is durable: no later crash takes it back.
+/// The state that a resource recovered after a crash. It is durable: later crashes cannot roll it back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recover {
     pub resource: ResourceId,
-    /// The highest token that it remembers.
+    /// The highest token recovered, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bar: Option<u64>,
-    /// The record that it remembers.
+    /// The recovered ledger record.
     pub record: Arc<Record>,
 }

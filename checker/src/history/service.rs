@@ -1,6 +1,6 @@
-//! What a lock service did, recorded at the instant at which it took effect there.
+//! Events recorded by a lock service at the instant they take effect on a server.
 
-#![expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#![expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 
 use serde::{Deserialize, Serialize};
 
@@ -12,13 +12,13 @@ pub struct Tenure {
     pub server: NodeId,
     pub lock: LockId,
     pub hold: Hold,
-    /// The fencing token minted with it.
+    /// The fencing token minted with the grant, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<u64>,
-    /// The TTL applied, in nanoseconds; absent if the tenure does not expire.
+    /// The TTL applied, in nanoseconds, or `None` if the tenure does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ns: Option<u64>,
-    /// The operation that caused it.
+    /// The operation that caused this event.
     #[serde(flatten)]
     pub by: By,
 }
@@ -31,59 +31,61 @@ pub struct End {
     /// The grant that ended.
     pub hold: Hold,
     pub cause: EndCause,
-    /// The operation that caused it.
+    /// The operation that ended the tenure.
     #[serde(flatten)]
     pub by: By,
 }
 
-/// The operation that caused an event of a service.
+/// The operation that caused a service event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct By {
-    /// The operation; absent if none caused it (expiry).
+    /// The operation, or `None` for a spontaneous event such as expiry.
     #[serde(default, rename = "by_op", skip_serializing_if = "Option::is_none")]
     pub op: Option<OpId>,
-    /// The grant under which that operation acted: another one than the event's if somebody ended or
-    /// altered a tenure that was not its own.
+    /// The grant under which the operation ran. Differs from the event's grant if a client ended or altered a
+    /// tenure that it did not own.
     #[serde(default, rename = "by_hold", skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
 }
 
-/// Why a tenure ended.
+/// The reason a tenure ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EndCause {
-    /// The server's clock passed the deadline, touched or not.
+    /// The server's clock passed the deadline, whether or not the lock was accessed afterwards.
     Expired,
-    /// Its holder gave it back, and the server compared the owner.
+    /// The holder released the lock, and the server verified ownership.
     Released,
-    /// Somebody deleted it without being compared with the owner (plain `DEL`, a reaper, unlock by name).
+    /// A client deleted the lock without an ownership check (plain `DEL`, a reaper, unlock by name).
     Deleted,
-    /// Somebody's extension took its place.
+    /// Another client's extension replaced the tenure.
     Extended,
-    /// The server needed the memory, or killed the session.
+    /// The server evicted the lock to free memory, or killed the session.
     Evicted,
-    /// The server lost it: failover, restart, a write that was not durable.
+    /// The server lost the grant through a failover, a restart or a non-durable write.
     Forgotten,
-    /// The server's clock was stepped over the deadline.
+    /// The server's clock was stepped past the deadline.
     Clock,
 }
 
-/// Whether a server would acknowledge a renewal. A grant starts this for its server, an end stops it; only
-/// what differs from that is recorded (a demoted primary that still answers).
+/// A change in whether a server would acknowledge a renewal.
+///
+/// A grant implicitly makes its server an authority, and an end revokes that. Only exceptions are recorded,
+/// such as a demoted primary that still responds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Authority {
     pub server: NodeId,
     pub lock: LockId,
     pub hold: Hold,
-    /// Whether it would from here on.
+    /// Whether the server would acknowledge a renewal from now on.
     pub acknowledges: bool,
 }
 
-/// Whether a free lock can be acquired.
+/// A change in whether a free lock can be acquired.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Block {
     pub server: NodeId,
     pub lock: LockId,
-    /// Whether acquires are refused from here on though nobody owns the lock.
+    /// Whether the server now refuses acquires even though the lock has no owner.
     pub blocked: bool,
 }

@@ -1,33 +1,33 @@
-//! The belief view: what workers think they may do.
+//! The belief view: which workers act as if they held the lock.
 //!
-//! Belief begins when a worker's code is told, or concludes, that it holds the lock. It ends when its first
-//! release is *invoked*, when its code ceases to act on the lock, or when its machine dies. A sleeper that
-//! outlived its lease still believes.
+//! Belief begins when a worker's code is notified, or concludes, that it holds the lock. It ends when the
+//! worker *invokes* its first release, stops acting on the lock, or dies with its node. A paused worker that
+//! outlives its lease still believes.
 
 use crate::evidence::grants::{Grants, Slot};
 use crate::evidence::moment::Moment;
 use crate::history::WorkerId;
 
-/// A worker that believes under a grant.
+/// A worker and the grant under which it believes it holds the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Believer {
     pub(crate) slot: Slot,
     pub(crate) worker: WorkerId,
 }
 
-/// Who believes that it holds one lock.
+/// The current believers of one lock.
 #[derive(Debug, Default)]
 pub(crate) struct Believers {
     now: Vec<Believer>,
 }
 
 impl Believers {
-    /// Those who believe, in the order in which they began.
+    /// Returns the believers, in the order in which their beliefs began.
     pub(crate) fn current(&self) -> &[Believer] {
         &self.now
     }
 
-    /// How many workers believe; one that believes twice is one.
+    /// Returns the number of distinct believing workers.
     pub(crate) fn workers(&self) -> u32 {
         let is_first = |(position, believer): &(usize, &Believer)| {
             self.now[..*position].iter().all(|earlier| earlier.worker != believer.worker)
@@ -35,7 +35,7 @@ impl Believers {
         u32::try_from(self.now.iter().enumerate().filter(is_first).count()).unwrap_or(u32::MAX)
     }
 
-    /// A worker begins to believe. False if it did already.
+    /// Starts a belief. Returns `false` if the worker already believed under this grant.
     pub(crate) fn begin(&mut self, grants: &mut Grants, believer: Believer, at: Moment) -> bool {
         let grant = &mut grants[believer.slot];
         let tenure = grant.revivals;
@@ -49,7 +49,7 @@ impl Believers {
         true
     }
 
-    /// A worker no longer believes. False if it did not.
+    /// Ends a belief. Returns `false` if the worker did not believe under this grant.
     pub(crate) fn end(&mut self, grants: &mut Grants, believer: Believer) -> bool {
         let holding = grants[believer.slot].holding_mut(believer.worker);
         if !std::mem::replace(&mut holding.believes, false) {

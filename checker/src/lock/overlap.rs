@@ -1,4 +1,4 @@
-//! Two workers that believe at once: newcomers, pairs and windows of one lock.
+//! Detects overlapping beliefs in one lock, and reports them as double holders, pairs and windows.
 
 use rustc_hash::FxHashMap;
 
@@ -8,25 +8,25 @@ use crate::evidence::moment::Moment;
 use crate::history::{Hold, LockId};
 use crate::lock::belief::{Believer, Believers};
 
-/// Overlapping beliefs of one lock.
+/// The overlap tracker for one lock.
 #[derive(Debug)]
 pub(crate) struct Overlaps {
     lock: LockId,
-    /// Grants whose belief began while another worker believed, for some time; known once all its overlaps are
-    /// judged.
+    /// Grants whose belief began during another worker's and overlapped it for a non-zero time. Each is added
+    /// here, and to the next two fields, once all its overlaps are resolved.
     pub(crate) double_holders: u64,
-    /// Of those, the ones whose every overlap was dormant; known once all of them are judged.
+    /// Double holders whose overlaps were all dormant.
     pub(crate) dormant: u64,
-    /// How long each of them overlapped at the longest; known once all its overlaps are judged.
+    /// The longest overlap of each double holder.
     pub(crate) longest_ns: Vec<u64>,
     pub(crate) windows: Vec<Window>,
-    /// The largest number of workers that believed at once for some time.
+    /// Peak number of workers that believed concurrently for a non-zero time.
     pub(crate) max_holders: u32,
-    /// Overlapping grants with the moment at which they began to.
+    /// Overlapping grants, as `(start, older, newer)`.
     pub(crate) pairs: Vec<(Moment, Hold, Hold)>,
 
     open: Vec<Open>,
-    /// Overlaps that are over and not judged before the older belief ends, by the older grant.
+    /// Ended overlaps that cannot be resolved until the older belief ends, keyed by the older believer.
     unjudged: FxHashMap<Believer, Unjudged>,
     newcomers: Vec<Newcomer>,
     free_newcomers: Vec<usize>,
@@ -34,39 +34,39 @@ pub(crate) struct Overlaps {
     since_ns: u64,
 }
 
-/// Two grants whose beliefs overlap now.
+/// An overlap in progress.
 #[derive(Clone, Copy, Debug)]
 struct Open {
     older: Believer,
     newer: Believer,
     since: Moment,
-    /// How the two grants stood when it began.
+    /// The state of both grants when the overlap began.
     then: [Standing; 2],
-    /// The double holder that it counts for, if its belief was not counted before.
+    /// The index of the double holder to credit, or `None` if that belief was already counted.
     newcomer: Option<usize>,
-    /// Whether the older holder invoked something in the meantime.
+    /// Whether the older holder invoked a request during the overlap.
     is_acting: bool,
 }
 
-/// An overlap that is over.
+/// An overlap that has ended.
 #[derive(Clone, Copy, Debug)]
 struct Over {
     overlap: Overlap,
     newcomer: Option<usize>,
-    /// Whether it lasted for some time, and is the first one of its two grants.
+    /// Whether this is the first overlap of non-zero duration between the two grants.
     is_finding: bool,
 }
 
-/// Overlaps of an older holder that still believes, in the order in which they were over.
+/// The ended overlaps of an older holder that still believes, in the order in which they ended.
 #[derive(Clone, Debug, Default)]
 struct Unjudged {
     all: Vec<Over>,
-    /// How many of them were over at the older holder's last act: of those it is known whether it looked
-    /// before it acted.
+    /// Number of overlaps that had ended by the older holder's last request. For these it is known whether
+    /// the holder checked its lease before acting.
     decided: usize,
 }
 
-/// A double holder with overlaps that are not judged.
+/// A double holder with unresolved overlaps.
 #[derive(Clone, Copy, Debug)]
 struct Newcomer {
     who: Believer,
@@ -82,9 +82,11 @@ pub(crate) struct Overlap {
     pub(crate) newer: Believer,
     pub(crate) since: Moment,
     pub(crate) until: Moment,
-    /// How the two grants stood when it began; the older one when it was over, unless it was late by then.
+    /// The state of the older and the newer grant when the overlap began. If the older lease was still valid
+    /// then, its state is taken at the end of the overlap instead.
     pub(crate) standings: [Standing; 2],
-    /// Whether the older holder invoked nothing in the meantime, nor afterwards before it had looked.
+    /// Whether the older holder invoked nothing during the overlap, and checked its lease before any later
+    /// request.
     pub(crate) dormant: bool,
 }
 
@@ -107,13 +109,13 @@ impl Overlaps {
         }
     }
 
-    /// A worker just began to believe.
+    /// Opens an overlap between a new believer and every other believing worker.
     pub(crate) fn begin(&mut self, grants: &mut Grants, believers: &Believers, new: Believer, at: Moment) {
         self.count_workers(believers.workers(), at.time_ns);
         let others = believers.current().iter().filter(|other| other.worker != new.worker);
         let open_before = self.open.len();
         for other in others {
-            // Of two workers under one grant the one that asked for it is the older holder.
+            // If two workers share a grant, the one that requested it is the older holder.
             let age = |it: Believer| {
                 let grant = &grants[it.slot];
                 (grant.rank(), it.slot, grant.worker != Some(it.worker), it.worker)
@@ -139,9 +141,10 @@ impl Overlaps {
         }
     }
 
-    /// A holder invokes a read, write or charge, and has last looked whether it still holds the
-    /// lock at that moment: it acts in the overlaps in which it is the older one and that are not over, and in
-    /// those that were over before without its having looked since.
+    /// Records a read, write or charge by a holder whose last lease check was at `checked_at`.
+    ///
+    /// Where it is the older holder, this marks open overlaps as acting, as well as ended ones that no check
+    /// has followed.
     pub(crate) fn acts(&mut self, who: Believer, looked: Option<Moment>) {
         for open in self.open.iter_mut().filter(|open| open.older == who) {
             open.is_acting = true;
@@ -153,8 +156,10 @@ impl Overlaps {
         *decided = all.len();
     }
 
-    /// A worker just ceased to believe. Returns the overlaps that can be judged now: those whose older belief
-    /// is over, since only then is it known what that holder did when it woke up.
+    /// Closes the overlaps of a belief that has just ended, and returns those that are ready for blame.
+    ///
+    /// An overlap is ready once its older belief has ended, since only then is it known what that holder did
+    /// on resuming.
     pub(crate) fn end(
         &mut self,
         grants: &mut Grants,
@@ -185,7 +190,7 @@ impl Overlaps {
     fn close(&mut self, grants: &mut Grants, open: Open, at: Moment) -> Over {
         let Open { older, newer, since, then, newcomer, is_acting } = open;
         let (older_hold, newer_hold) = (grants[older.slot].hold, grants[newer.slot].hold);
-        // A belief may begin before its grant, and so be the older one only at first.
+        // A belief may begin before its grant, so the two can swap order. Check both directions.
         let knows = |one: Believer, hold: Hold, other: Believer| {
             grants[one.slot].overlapped.contains(&(one.worker, hold, other.worker))
         };
@@ -197,7 +202,7 @@ impl Overlaps {
             self.pairs.push((since, older_hold, newer_hold));
         }
         let [older_then, newer_then] = then;
-        // Who was late when the other one came is late whatever comes later.
+        // Later events cannot clear a holder that was already late when the overlap began.
         let was_late = older_then.is_over(since.time_ns);
         let older_then = if was_late { older_then } else { grants[older.slot].standing(older.worker) };
         let standings = [older_then, newer_then];
@@ -205,8 +210,8 @@ impl Overlaps {
         Over { overlap, newcomer, is_finding }
     }
 
-    /// It is known how the older holder went on: counts the overlap for its newcomer, and returns it if it is
-    /// a finding.
+    /// Credits an overlap to its double holder once the older holder's behaviour is known. Returns the
+    /// overlap if it is a finding.
     fn judge(&mut self, grants: &mut Grants, over: Over) -> Option<Overlap> {
         let Over { overlap, newcomer, is_finding } = over;
         if let Some(place) = newcomer {
@@ -217,7 +222,7 @@ impl Overlaps {
             if newcomer.unjudged == 0 {
                 let Newcomer { who, longest_ns, is_acting, .. } = *newcomer;
                 self.free_newcomers.push(place);
-                // An overlap of no time is none.
+                // Zero-length overlaps do not count.
                 if longest_ns > 0 {
                     self.double_holders += 1;
                     self.dormant += u64::from(!is_acting);

@@ -1,7 +1,7 @@
-//! The owner view: what the service thinks.
+//! The owner view: which grants hold the lock according to the service.
 //!
-//! An authority is a server that would now acknowledge a renewal. A grant is owner while it has at least one
-//! authority; two owners at once are a double grant.
+//! An authority is a server that would currently acknowledge a renewal. A grant owns the lock while it has at
+//! least one authority. Two concurrent owners are a double grant.
 
 use crate::evidence::grants::{CoOwner, EarlyEnd, Grants, Slot, Tampering};
 use crate::evidence::meter::{Meter, Sum};
@@ -10,11 +10,11 @@ use crate::finding::ClientBug;
 use crate::history::{EndCause, Hold, Lock, NodeId, WorkerId};
 use crate::lock::promises::Promises;
 
-/// What the service thinks of one lock.
+/// The service's view of one lock.
 #[derive(Debug, Default)]
 pub(crate) struct Owners {
     pub(crate) grants: u64,
-    /// Grants that were owner for some time together with an earlier one.
+    /// Grants that shared ownership with an earlier grant for a non-zero time.
     pub(crate) double_grants: u64,
     pub(crate) double_grant: Sum,
     /// Whether the service recorded anything.
@@ -25,7 +25,7 @@ pub(crate) struct Owners {
     owners: Vec<Slot>,
     double_grant_meter: Meter,
     latest: Option<Latest>,
-    /// When the service last lost a grant; the lock-delay counts from here.
+    /// The time at which the lock was last lost rather than released, which starts the lock-delay.
     lost_ns: Option<u64>,
 }
 
@@ -36,29 +36,29 @@ pub(crate) struct Latest {
     pub(crate) token: Option<u64>,
 }
 
-/// Whose operation caused an event of the service.
+/// The origin of a service event.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cause {
-    /// The worker, if the history tells.
+    /// The worker whose operation caused the event, if recorded.
     pub(crate) worker: Option<WorkerId>,
-    /// Whether it acted under the very grant that the event is about.
+    /// Whether the operation ran under the grant that the event affects.
     pub(crate) is_own: bool,
-    /// Whether the server's clock had run ahead through a fault since the lease began.
+    /// Whether a fault had made the server's clock gain since the lease began.
     pub(crate) by_clock: bool,
 }
 
 impl Owners {
-    /// The grants that are owner.
+    /// Returns the grants that currently own the lock.
     pub(crate) fn current(&self) -> &[Slot] {
         &self.owners
     }
 
-    /// The latest grant in true grant order.
+    /// Returns the latest grant in true grant order, if any.
     pub(crate) fn latest(&self) -> Option<Latest> {
         self.latest
     }
 
-    /// The latest grant's token came with the reply.
+    /// Fills in the latest grant's token from a response, if it was unknown.
     pub(crate) fn learn_token(&mut self, hold: Hold, token: Option<u64>) {
         if let Some(latest) = &mut self.latest
             && latest.hold == hold
@@ -67,7 +67,7 @@ impl Owners {
         }
     }
 
-    /// A server grants the lock.
+    /// Records a grant by `server` and checks the lock-delay.
     pub(crate) fn grant(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, lock: &Lock, at: Moment) {
         self.grants += 1;
         let grant = &mut grants[slot];
@@ -80,7 +80,7 @@ impl Owners {
         self.add_authority(grants, slot, server, at);
     }
 
-    /// A server would acknowledge a renewal from now on.
+    /// Records that `server` would now acknowledge a renewal.
     pub(crate) fn add_authority(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, at: Moment) {
         self.is_recorded = true;
         if self.authorities.contains(&(server, slot)) {
@@ -112,7 +112,8 @@ impl Owners {
         self.measure(grants, at);
     }
 
-    /// A server would no longer acknowledge a renewal. True if the grant was owner and no longer is.
+    /// Records that `server` would no longer acknowledge a renewal. Returns `true` if the grant thereby lost
+    /// ownership.
     pub(crate) fn remove_authority(
         &mut self,
         grants: &mut Grants,
@@ -138,7 +139,8 @@ impl Owners {
         true
     }
 
-    /// Two owners are no longer owners at once: if they were for some time, the later one was a double grant.
+    /// Ends the concurrent ownership of two grants. If it lasted for a non-zero time, counts the later one as
+    /// a double grant.
     fn part(&mut self, grants: &mut Grants, one: Slot, other: Slot, at: Moment) {
         let (hold, other_hold) = (grants[one].hold, grants[other].hold);
         let mut since = None;
@@ -164,7 +166,7 @@ impl Owners {
         self.double_grant_meter.set(are_two, at.time_ns, &mut self.double_grant);
     }
 
-    /// A tenure ended at a server: at the last one, it is judged whether it ended in its time.
+    /// Ends a tenure at `server`. If that was the last authority, checks whether the tenure ended early.
     pub(crate) fn end(
         &mut self,
         grants: &mut Grants,
@@ -180,7 +182,7 @@ impl Owners {
         let grant = &mut grants[slot];
         grant.ended = Some((at, cause));
         grant.ended_by_clock = by.by_clock;
-        // A compared release is its holder's, if the history does not say otherwise.
+        // An owner-checked release is attributed to the holder unless the history says otherwise.
         grant.given_back = match cause {
             EndCause::Released => by.is_own || by.worker.is_none(),
             EndCause::Deleted => by.is_own,
@@ -189,7 +191,8 @@ impl Owners {
         if !grant.given_back {
             self.promises.judge_end(grant, at.time_ns, EarlyEnd { cause, by_clock: by.by_clock });
         }
-        // A release gives the lock back, and a deletion is one too as far as the service can tell.
+        // A release does not start the lock-delay, and the service cannot distinguish a deletion from a
+        // release.
         if matches!(cause, EndCause::Expired | EndCause::Evicted | EndCause::Forgotten | EndCause::Clock) {
             grant.lost_ns = Some(at.time_ns);
             self.lost_ns = Some(at.time_ns);
@@ -205,7 +208,7 @@ impl Owners {
         }
     }
 
-    /// A server extended a tenure; an extension by somebody else alters it.
+    /// Records a renewal. An extension by another client counts as tampering.
     pub(crate) fn renew(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, by: Cause, at: Moment) {
         self.add_authority(grants, slot, server, at);
         if let Some(by) = by.worker.filter(|_| !by.is_own) {
@@ -213,7 +216,7 @@ impl Owners {
         }
     }
 
-    /// The history is over.
+    /// Closes the double grants that are still open at the end of the history.
     pub(crate) fn finish(&mut self, grants: &mut Grants, end: Moment) {
         for place in 0..self.owners.len() {
             for other in 0..place {
@@ -224,7 +227,7 @@ impl Owners {
     }
 }
 
-/// Whether two grants are to one and the same worker: it may take a lock that it has once more.
+/// Returns `true` if both grants belong to the same worker, which may re-acquire a lock that it holds.
 fn is_re_entrance(grants: &Grants, one: Slot, other: Slot) -> bool {
     grants[one].worker.is_some() && grants[one].worker == grants[other].worker
 }

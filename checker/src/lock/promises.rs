@@ -1,11 +1,11 @@
-//! What a lock service promises, line by line: 1a to 1d, and 2.
+//! Checks for the guarantees of a lock service: contract lines 1a to 1d, and 2.
 
 use crate::analysis::Line;
 use crate::evidence::grants::{EarlyEnd, Grant};
 use crate::evidence::moment::Moment;
 use crate::history::{Decider, Lock, TokenOrigin, WorkerId};
 
-/// Which promises about one lock were broken.
+/// The guarantees violated for one lock.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Promises {
     pub(crate) exclusion_broken: bool,
@@ -15,7 +15,7 @@ pub(crate) struct Promises {
 }
 
 impl Promises {
-    /// 1b at the end of a tenure that its own holder did not give back.
+    /// Checks guarantee 1b when a tenure ends other than by its holder's release.
     pub(crate) fn judge_end(&mut self, grant: &mut Grant, ended_ns: u64, early: EarlyEnd) {
         if grant.promised.is_some_and(|lease| ended_ns < lease.until_ns) {
             self.tenure_broken = true;
@@ -23,7 +23,7 @@ impl Promises {
         }
     }
 
-    /// 1b at an acknowledgement that arrives after the tenure ended.
+    /// Checks guarantee 1b when an acknowledgement arrives after the tenure has ended.
     pub(crate) fn judge_late_ok(&mut self, grant: &mut Grant) {
         if let Some((ended, cause)) = grant.ended
             && !grant.owns()
@@ -33,7 +33,8 @@ impl Promises {
         }
     }
 
-    /// 1c at an acknowledgement to a worker: the grant must have been owner since the operation was invoked.
+    /// Checks guarantee 1c on an acknowledgement: the grant must have owned the lock at some point since the
+    /// invocation.
     pub(crate) fn judge_ok(&mut self, grant: &mut Grant, told: WorkerId, invoked: Moment, decider: Decider) {
         let was_owner = grant.owns() || grant.ended.is_some_and(|(ended, _)| ended > invoked);
         if !was_owner {
@@ -41,15 +42,15 @@ impl Promises {
         }
     }
 
-    /// 1c: a worker was told that it has the lock, and whoever decided that should have known better.
+    /// Records a violation of guarantee 1c: `decider` wrongly reported that the worker holds the lock.
     pub(crate) fn is_untrue(&mut self, grant: &mut Grant, told: WorkerId, decider: Decider) {
         self.truth_broken = true;
         grant.holding_mut(told).false_ok = Some(decider);
     }
 }
 
-/// How long a grant or renewal lasts at least: its TTL, less what the service's clock may run fast, less the
-/// grain of its time.
+/// Returns the earliest permitted expiry of a grant or renewal: its execution time plus the TTL, less the
+/// clock-rate bound and the time granularity. Returns `u64::MAX` if there is no TTL.
 pub(crate) fn promised_until(lock: &Lock, executed_ns: u64, ttl_ns: Option<u64>) -> u64 {
     let Some(ttl_ns) = ttl_ns else { return u64::MAX };
     let gained_ns = u128::from(ttl_ns) * u128::from(lock.clock_rate_bound_ppm) / 1_000_000;
@@ -57,7 +58,8 @@ pub(crate) fn promised_until(lock: &Lock, executed_ns: u64, ttl_ns: Option<u64>)
     executed_ns.saturating_add(ttl_ns.saturating_sub(gained_ns).saturating_sub(lock.granularity_ns))
 }
 
-/// 1a to 1d: a lock without a service promises nothing, and a service that recorded nothing cannot be judged.
+/// Returns the status of a service guarantee: not applicable without a service, and unknown if the service
+/// recorded nothing.
 pub(crate) fn service_line(lock: &Lock, is_recorded: bool, is_broken: bool) -> Line {
     match (lock.service, is_recorded, is_broken) {
         (false, _, _) => Line::NotApplicable,
@@ -67,12 +69,12 @@ pub(crate) fn service_line(lock: &Lock, is_recorded: bool, is_broken: bool) -> L
     }
 }
 
-/// 1d: only for a lock with a promised delay.
+/// Returns the status of guarantee 1d, which applies only to a lock with a lock-delay.
 pub(crate) fn delay_line(lock: &Lock, is_recorded: bool, is_broken: bool) -> Line {
     if lock.lock_delay_ns == 0 { Line::NotApplicable } else { service_line(lock, is_recorded, is_broken) }
 }
 
-/// 2: only for a lock with tokens.
+/// Returns the status of guarantee 2, which applies only to a lock with tokens.
 pub(crate) fn token_line(lock: &Lock, returned: u64, is_broken: bool) -> Line {
     if lock.tokens == TokenOrigin::None {
         Line::NotApplicable

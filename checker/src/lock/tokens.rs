@@ -1,39 +1,41 @@
-//! Fencing tokens of one lock: what was granted, what was returned, and whether it orders the grants.
+//! Checks that the fencing tokens of one lock increase, both as granted and as returned to workers.
 
 use std::collections::BTreeSet;
 
 use crate::history::{Hold, OpId};
 
-/// How many tokens that were learnt out of grant order are kept apart; older ones are folded into one.
+/// Maximum number of out-of-order tokens tracked individually. Beyond this, they are folded into their
+/// maximum.
 const APART: usize = 256;
 
 /// The tokens of one lock.
 #[derive(Debug, Default)]
 pub(crate) struct Tokens {
-    /// Grants whose token is not larger than one of an earlier grant.
+    /// Grants whose token does not exceed the tokens of all earlier grants.
     pub(crate) faults: u64,
     /// Whether a returned token repeats, or is not larger than one returned before its acquire was invoked.
     pub(crate) is_broken: bool,
-    /// How many tokens were returned.
+    /// Number of tokens returned to workers.
     pub(crate) returned: u64,
 
     /// The highest token among the grants whose token is settled.
     highest_granted: Option<u64>,
-    /// Grants whose token is not known yet, by rank: it comes with the reply.
+    /// Grants whose token will only be known from the response, as `(rank, hold)`.
     unknown: Vec<(u64, Hold)>,
-    /// Tokens that came with a reply while a grant of lower rank had none yet.
+    /// Tokens learnt while a grant of lower rank still had none, as `(rank, token)`.
     apart: Vec<(u64, u64)>,
 
-    /// Open acquires, and the highest token that had been returned when they were invoked.
+    /// Pending acquires, each with the highest token returned before its invocation.
     open: Vec<(OpId, Option<u64>)>,
     highest_returned: Option<u64>,
-    /// Returned tokens above what some open acquire must exceed: only these can be returned again unseen.
+    /// Returned tokens above the floor of some pending acquire. Only these could repeat without failing the
+    /// floor check.
     recent: BTreeSet<u64>,
 }
 
 impl Tokens {
-    /// The service granted the lock, and minted a token with it, or did not. A grant to a worker that has the
-    /// lock already, with the token that it has, is not passed on to here.
+    /// Records a grant and the token minted with it, if any. The caller must skip re-entrant grants that
+    /// reuse the holder's token.
     pub(crate) fn granted(&mut self, hold: Hold, rank: u64, token: Option<u64>) {
         match token {
             Some(token) => self.place(rank, token),
@@ -41,18 +43,17 @@ impl Tokens {
         }
     }
 
-    /// No more will be heard of a grant.
+    /// Stops waiting for the token of an evicted grant.
     pub(crate) fn forget(&mut self, hold: Hold) {
         self.unknown.retain(|&(_, other)| other != hold);
         self.settle();
     }
 
-    /// An acquire was invoked.
     pub(crate) fn asked(&mut self, op: OpId) {
         self.open.push((op, self.highest_returned));
     }
 
-    /// An acquire is over; an acknowledged one returned a token, or none.
+    /// Records the completion of an acquire and checks the token it returned, if any.
     pub(crate) fn answered(&mut self, op: OpId, hold: Option<Hold>, token: Option<u64>) {
         let floor =
             self.open.iter().position(|&(other, _)| other == op).map(|at| self.open.swap_remove(at).1);
@@ -64,7 +65,7 @@ impl Tokens {
         }
         let unknown = self.unknown.iter().position(|&(_, other)| Some(other) == hold);
         if let Some(at) = unknown {
-            // Without a token in the reply there will be none.
+            // If the response has no token, the grant will never have one.
             let (rank, _) = self.unknown.swap_remove(at);
             if let Some(token) = token {
                 self.place(rank, token);
@@ -95,7 +96,7 @@ impl Tokens {
         self.settle();
     }
 
-    /// Folds the tokens that no grant of lower rank can be compared with any more.
+    /// Folds tokens into `highest_granted` once no grant of lower rank is waiting for its token.
     fn settle(&mut self) {
         let mut first_unknown = self.unknown.iter().map(|&(rank, _)| rank).min().unwrap_or(u64::MAX);
         if self.apart.len() > APART {

@@ -1,21 +1,20 @@
-//! What locks cost their workers in time, whether or not anything goes wrong: how long they waited for answers.
+//! Measures the latency that locking adds for workers, with or without faults.
 
 use rustc_hash::FxHashMap;
 
 use crate::analysis::Times;
 use crate::history::{Event, F, OpId};
 
-/// The time that workers spend on asking for locks and on giving them back.
+/// The time that workers spend acquiring and releasing locks.
 #[derive(Debug, Default)]
 pub(crate) struct Toll {
-    /// Since when somebody waits for the answer.
+    /// The invocation time of each pending operation, in nanoseconds.
     open: FxHashMap<OpId, u64>,
     acquiring_ns: u64,
     releasing_ns: u64,
 }
 
 impl Toll {
-    /// Takes the next event of the history.
     pub(crate) fn push(&mut self, event: &Event, now_ns: u64) {
         let (Event::Invoke(op) | Event::Ok(op) | Event::Fail(op) | Event::Info(op)) = event else { return };
         let sum_ns = match op.f {
@@ -30,7 +29,7 @@ impl Toll {
         }
     }
 
-    /// Adds what it knows in the end.
+    /// Writes the totals into `times`.
     pub(crate) fn add_to(&self, times: &mut Times) {
         times.acquiring_ns = self.acquiring_ns;
         times.releasing_ns = self.releasing_ns;

@@ -1,41 +1,39 @@
-//! Who waits in vain for one lock.
+//! Measures how long workers wait for a lock that is making no progress.
 //!
-//! *Stuck*: somebody waits though no owner believes (it is dead, or gave up, or does not know yet), or though
-//! nobody owns the lock and the service grants it to nobody, is down, or is out of reach of all who wait.
-//! *Blocked*: somebody waits, the owner believes, but it is stopped.
+//! A lock with waiters is *stuck* if no owner believes (the owner died, gave up or has not been notified
+//! yet), or if it has no owner and the service refuses all acquires, is down, or is unreachable for every
+//! waiter. It is *blocked* if the owner believes but is paused.
 
 use crate::evidence::grants::{Grants, Slot};
 use crate::evidence::meter::{Meter, Sum};
 use crate::history::{NodeId, OpId, WorkerId};
 
-/// Who waits for one lock, and for how long in vain.
+/// The waiters of one lock, and the time for which it was stuck or blocked.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     pub(crate) stuck: Sum,
     pub(crate) blocked: Sum,
     waiters: Vec<(OpId, WorkerId)>,
-    /// Servers that grant the lock to nobody.
+    /// Servers that currently refuse all acquires.
     refusing: Vec<NodeId>,
-    /// Whether the service tells when nobody can acquire.
+    /// Whether the service records its own unavailability.
     is_told: bool,
-    /// The servers that are known.
+    /// The servers seen so far.
     servers: Vec<NodeId>,
     stuck_meter: Meter,
     blocked_meter: Meter,
 }
 
 impl Waiting {
-    /// A worker begins to wait.
     pub(crate) fn begin(&mut self, op: OpId, worker: WorkerId) {
         self.waiters.push((op, worker));
     }
 
-    /// Its acquire is over.
     pub(crate) fn end(&mut self, op: OpId) {
         self.waiters.retain(|&(other, _)| other != op);
     }
 
-    /// Workers died. Returns the acquires that nobody waits for any more.
+    /// Removes dead workers and returns their pending acquires.
     pub(crate) fn abandon(&mut self, is_dead: impl Fn(WorkerId) -> bool) -> Vec<OpId> {
         self.waiters.extract_if(.., |&mut (_, worker)| is_dead(worker)).map(|(op, _)| op).collect()
     }
@@ -44,14 +42,13 @@ impl Waiting {
         self.waiters.iter().map(|&(_, worker)| worker)
     }
 
-    /// A server of the lock is heard of.
     pub(crate) fn hear_of(&mut self, server: NodeId) {
         if !self.servers.contains(&server) {
             self.servers.push(server);
         }
     }
 
-    /// A server grants the lock to nobody, or again to somebody.
+    /// Records that `server` started or stopped refusing all acquires.
     pub(crate) fn block(&mut self, server: NodeId, is_blocked: bool) {
         self.hear_of(server);
         self.is_told = true;
@@ -61,7 +58,7 @@ impl Waiting {
         }
     }
 
-    /// Something changed: is anybody waiting in vain from now on?
+    /// Re-evaluates whether the lock is stuck or blocked as of `now_ns`.
     pub(crate) fn update(
         &mut self,
         grants: &Grants,
@@ -84,8 +81,10 @@ impl Waiting {
         self.blocked_meter.set(somebody_waits && all_are_stopped, now_ns, &mut self.blocked);
     }
 
-    /// Whether no waiter reaches a majority of the servers. A service of several that tells by itself when nobody can
-    /// acquire is believed: one of them may be enough.
+    /// Returns `true` if no waiter can reach a majority of the servers.
+    ///
+    /// A multi-server service that records its own unavailability is trusted instead, since one server may be
+    /// enough for it.
     fn cannot_be_asked(&self, is_out_of_reach: impl Fn(WorkerId, NodeId) -> bool) -> bool {
         let needed = self.servers.len() / 2 + 1;
         let is_believed = self.is_told && self.servers.len() > 1;
@@ -96,7 +95,7 @@ impl Waiting {
             })
     }
 
-    /// The history is over.
+    /// Closes the open intervals at the end of the history.
     pub(crate) fn finish(&mut self, end_ns: u64) {
         self.stuck_meter.finish(end_ns, &mut self.stuck);
         self.blocked_meter.finish(end_ns, &mut self.blocked);

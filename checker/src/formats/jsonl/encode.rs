@@ -1,5 +1,5 @@
-//! The line of an entry, byte for byte as its derived serialisation would write it, but several times faster:
-//! a digest is taken of every simulated run.
+//! A specialised entry encoder. Its output is byte-identical to the derived `Serialize` implementation, but
+//! it is several times faster, which matters because every simulated run is hashed.
 
 mod fault;
 
@@ -22,7 +22,7 @@ macro_rules! numbers {
 
 numbers!(NodeId, WorkerId, LockId, ResourceId, Hold, OpId, JobId, DebitId);
 
-/// Appends the line of an entry.
+/// Appends the line for `entry` to `text`.
 pub(super) fn entry(text: &mut Vec<u8>, entry: &Entry) {
     let mut line = Object::begin(text);
     line.field("index", entry.index);

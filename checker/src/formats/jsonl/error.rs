@@ -1,90 +1,90 @@
-//! What can be wrong with a history's text.
+//! Errors from reading a history.
 
 use std::fmt;
 
 use crate::contradiction::Contradiction;
 use crate::history::SCHEMA;
 
-/// A fault of a history's text: where it is, what it is, and what may help.
+/// An I/O or format error, with its position in the input.
 #[derive(Debug, thiserror::Error)]
 pub struct ReadError {
-    /// The line, counted from 1.
+    /// The one-based line number.
     pub line: u64,
-    /// The byte in the line, counted from 1.
+    /// The one-based byte position within the line.
     pub column: u64,
-    /// What is wrong there.
+    /// The kind of error.
     #[source]
     pub problem: Problem,
 }
 
-/// Why a history is bad input.
+/// An error that prevents a history from being analysed.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
-    /// Its text cannot be read.
+    /// The input cannot be read or parsed.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// It says something against itself.
+    /// The history contradicts itself.
     #[error(transparent)]
     Contradiction(#[from] Contradiction),
 }
 
-/// What is wrong with a line.
+/// The kind of a [`ReadError`].
 #[derive(Debug, thiserror::Error)]
 pub enum Problem {
-    /// There is no first line.
+    /// The input is empty.
     #[error("the file is empty")]
     Empty,
-    /// The first line is no header.
+    /// The first line is not a header.
     #[error("this is not a history: its first line is no header")]
     NoHeader,
-    /// The header is of a version that this reader does not know.
+    /// The header declares an unsupported format version.
     #[error("this history is of version {found:?}")]
     OtherVersion {
-        /// What it says.
+        /// The schema that the header declares.
         found: String,
     },
-    /// The text ends within a line.
+    /// The input ends in the middle of a line.
     #[error("the line is cut off")]
     CutOff,
     /// The line is not JSON.
     #[error("the line is not JSON: {message}")]
     NotJson {
-        /// What the parser said.
+        /// The parser's error message.
         message: String,
     },
-    /// The line is JSON but not what belongs here.
+    /// The line is valid JSON but does not match the schema.
     #[error("{message}")]
     Value {
-        /// What the parser said.
+        /// The parser's error message.
         message: String,
     },
-    /// A number names something that the header does not list.
+    /// An ID refers to an item that the header does not declare.
     #[error("{field} is {found}, but the header lists {listed}")]
     OutOfRange {
-        /// Which field.
+        /// The kind of ID.
         field: &'static str,
-        /// What it says.
+        /// The invalid ID.
         found: u32,
-        /// How many there are.
+        /// Number of items that the header declares.
         listed: usize,
     },
-    /// An entry is not later in order than the one before it.
+    /// An entry's index does not exceed its predecessor's.
     #[error("index {here} follows index {before}")]
     IndexGoesBack {
-        /// The index before it.
+        /// The previous entry's index.
         before: u64,
-        /// Its own.
+        /// This entry's index.
         here: u64,
     },
-    /// An entry is earlier than the one before it.
+    /// An entry's time is earlier than its predecessor's.
     #[error("time {here} ns follows time {before} ns")]
     TimeGoesBack {
-        /// The time before it.
+        /// The previous entry's time, in nanoseconds.
         before: u64,
-        /// Its own.
+        /// This entry's time, in nanoseconds.
         here: u64,
     },
-    /// The bytes are no text.
+    /// The line is not valid UTF-8.
     #[error("the line is not UTF-8")]
     NotUtf8,
     /// The file cannot be read.
@@ -97,7 +97,7 @@ impl ReadError {
         ReadError { line, column, problem }
     }
 
-    /// What belongs at this place.
+    /// Returns a description of the input expected at this position.
     pub fn expected(&self) -> String {
         match &self.problem {
             Problem::Empty | Problem::NoHeader | Problem::OtherVersion { .. } => {
@@ -116,7 +116,7 @@ impl ReadError {
         }
     }
 
-    /// What may help.
+    /// Returns a hint for fixing the error.
     pub fn suggestion(&self) -> &'static str {
         match &self.problem {
             Problem::Empty => "was the run that writes it interrupted?",
@@ -147,7 +147,7 @@ impl fmt::Display for ReadError {
     }
 }
 
-/// The parser's message without its position, which is that of a lone line.
+/// Returns the parser's message without its position, which is relative to a single line.
 pub(super) fn said(error: &serde_json::Error) -> String {
     let text = error.to_string();
     match text.rfind(" at line ") {

@@ -1,6 +1,6 @@
-//! The parts of a line: fields of one JSON object, appended to a text.
+//! A minimal JSON object writer that appends to a byte buffer.
 
-/// The object of a line that is being written.
+/// A partially written JSON object that occupies one line.
 pub(super) struct Object<'a> {
     text: &'a mut Vec<u8>,
     digits: itoa::Buffer,
@@ -8,7 +8,7 @@ pub(super) struct Object<'a> {
     is_first: bool,
 }
 
-/// What a field can be.
+/// A value that can be written as a JSON field.
 pub(super) trait Field {
     fn write(self, line: &mut Object<'_>);
 }
@@ -23,20 +23,20 @@ impl<'a> Object<'a> {
         self.text.extend_from_slice(b"}\n");
     }
 
-    /// Appends a field. Names are ours, and need no escapes.
+    /// Appends a field. `name` must not need escaping.
     pub(super) fn field(&mut self, name: &'static str, value: impl Field) {
         self.name(name);
         value.write(self);
     }
 
-    /// Appends a field if there is a value.
+    /// Appends a field unless `value` is `None`.
     pub(super) fn optional(&mut self, name: &'static str, value: Option<impl Field>) {
         if let Some(value) = value {
             self.field(name, value);
         }
     }
 
-    /// Appends a field that is an object.
+    /// Appends a nested object.
     pub(super) fn object(&mut self, name: &'static str, fields: impl FnOnce(&mut Self)) {
         self.name(name);
         self.text.push(b'{');
@@ -46,7 +46,7 @@ impl<'a> Object<'a> {
         self.is_first = false;
     }
 
-    /// Appends a field that is a list of numbers.
+    /// Appends an array of numbers.
     pub(super) fn list(&mut self, name: &'static str, numbers: impl Iterator<Item = u64>) {
         self.name(name);
         self.text.push(b'[');
@@ -85,7 +85,7 @@ impl Field for bool {
     }
 }
 
-/// A word of ours, which needs no escapes.
+/// Writes a keyword of the format, which must not need escaping.
 impl Field for &'static str {
     fn write(self, line: &mut Object<'_>) {
         line.text.push(b'"');
@@ -94,12 +94,12 @@ impl Field for &'static str {
     }
 }
 
-/// Somebody else's text, with what escapes it takes.
+/// An arbitrary string, escaped when written.
 pub(super) struct Text<'a>(pub(super) &'a str);
 
 impl Field for Text<'_> {
     fn write(self, line: &mut Object<'_>) {
-        // Memory takes every byte, and every text has a form in JSON.
+        // Writing to a `Vec` cannot fail, and every string is representable in JSON.
         let written = serde_json::to_writer(&mut *line.text, self.0);
         assert!(written.is_ok(), "a text can always be written: {written:?}");
     }

@@ -1,9 +1,9 @@
-//! Numbers that must be positions in the header's lists.
+//! Checks that IDs are valid indices into the header's lists.
 
 use super::Problem;
 use crate::history::{Entry, Event, Header, LockId, Nemesis, NodeId, Op, ResourceId, WorkerId};
 
-/// How long the header's lists are.
+/// The lengths of the header's lists.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     nodes: usize,

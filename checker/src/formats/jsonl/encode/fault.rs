@@ -1,4 +1,4 @@
-//! What the nemesis did, as a part of a line.
+//! Encodes the fields of nemesis events.
 
 use super::Object;
 use crate::history::{Nemesis, NodeId, StopKind};

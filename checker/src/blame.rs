@@ -7,10 +7,10 @@ mod holder;
 mod resource;
 mod service;
 
-use crate::data::Judge;
+use crate::data::AssignBlame;
 use crate::evidence::acts::Act;
 use crate::evidence::faults::Faults;
-use crate::evidence::grants::{Grant, Grants, Standing};
+use crate::evidence::grants::{Grant, GrantSnapshot, Grants};
 use crate::evidence::guards::Guards;
 use crate::evidence::holder::Holder;
 use crate::evidence::holding::Holding;
@@ -21,7 +21,7 @@ use crate::lock::Views;
 use crate::lock::belief::Believer;
 use crate::lock::overlap::Overlap;
 
-type Rule = fn(&Case<'_>) -> Option<Ruling>;
+type Rule = fn(&Case<'_>) -> Option<RuleMatch>;
 
 /// The rules, in evaluation order. The first one that explains a finding is its root cause.
 ///
@@ -43,28 +43,28 @@ const UNEXPLAINED: u8 = 9;
 
 /// The result of a matching rule.
 #[derive(Clone, Copy, Debug)]
-struct Ruling {
+struct RuleMatch {
     blame: Blame,
     assumption: Option<Assumption>,
     /// Whether the violation explains the finding. If `false`, the finding would have occurred without it.
     is_root: bool,
 }
 
-impl Ruling {
+impl RuleMatch {
     fn blames(blame: Blame) -> Self {
-        Ruling { blame, assumption: None, is_root: true }
+        RuleMatch { blame, assumption: None, is_root: true }
     }
 
     fn as_root(self, is_root: bool) -> Self {
-        Ruling { is_root, ..self }
+        RuleMatch { is_root, ..self }
     }
 }
 
 /// A finding that has not been assigned blame yet.
 #[derive(Clone, Copy, Debug)]
 struct Case<'a> {
-    court: Court<'a>,
-    harm: Harm,
+    context: BlameContext<'a>,
+    anomaly: Anomaly,
     /// The moment of evaluation. Later events are ignored.
     at: Moment,
     older: Side<'a>,
@@ -77,14 +77,14 @@ struct Side<'a> {
     grant: Option<&'a Grant>,
     worker: Option<WorkerId>,
     /// The state of the grant when this side contributed to the finding.
-    then: Option<Standing>,
+    then: Option<GrantSnapshot>,
     /// The request that this side sent to the resource, if any.
     act: Option<&'a Act>,
 }
 
 /// The anomaly that a [`Case`] concerns.
 #[derive(Clone, Copy, Debug)]
-enum Harm {
+enum Anomaly {
     /// Two workers believed they held the lock during this interval.
     Overlap { since: Moment, until: Moment },
     /// The data of a resource was corrupted.
@@ -117,20 +117,20 @@ impl<'a> Side<'a> {
     }
 
     /// Returns the state of the grant when this side contributed to the finding.
-    fn standing(&self) -> Option<Standing> {
-        Some(self.grant?.standing_as_of(self.worker?, self.then))
+    fn snapshot(&self) -> Option<GrantSnapshot> {
+        Some(self.grant?.snapshot_as_of(self.worker?, self.then))
     }
 
     fn rank(&self) -> (u64, Option<Moment>) {
         let act = self.act.and_then(|act| act.applied);
-        let rank = self.standing().map(|standing| standing.rank).or(act.map(|act| act.index));
+        let rank = self.snapshot().map(|snapshot| snapshot.rank).or(act.map(|act| act.index));
         (rank.unwrap_or(u64::MAX), act)
     }
 }
 
 /// The evidence that the blame rules read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Court<'a> {
+pub(crate) struct BlameContext<'a> {
     pub(crate) header: &'a Header,
     pub(crate) grants: &'a Grants,
     pub(crate) faults: &'a Faults,
@@ -138,7 +138,7 @@ pub(crate) struct Court<'a> {
     pub(crate) guards: &'a Guards,
 }
 
-impl<'a> Court<'a> {
+impl<'a> BlameContext<'a> {
     fn holder(self, worker: WorkerId) -> Holder<'a> {
         Holder::of(self.header, self.faults, worker)
     }
@@ -150,21 +150,21 @@ impl<'a> Court<'a> {
 
     /// Assigns blame for an overlap. Called once the older belief has ended.
     pub(crate) fn overlap(self, overlap: Overlap, at: Moment) -> Finding {
-        let Overlap { older, newer, since, until, standings, dormant } = overlap;
-        let side = |believer: Believer, then: Standing| Side {
+        let Overlap { older, newer, since, until, snapshots, dormant } = overlap;
+        let side = |believer: Believer, then: GrantSnapshot| Side {
             grant: Some(&self.grants[believer.slot]),
             worker: Some(believer.worker),
             then: Some(then),
             act: None,
         };
-        let (older, newer) = (side(older, standings[0]), side(newer, standings[1]));
-        let case = Case { court: self, harm: Harm::Overlap { since, until }, at, older, newer };
-        Finding { dormant, ..case.judge(FindingKind::Overlap, since) }
+        let (older, newer) = (side(older, snapshots[0]), side(newer, snapshots[1]));
+        let case = Case { context: self, anomaly: Anomaly::Overlap { since, until }, at, older, newer };
+        Finding { dormant, ..case.assign_blame(FindingKind::Overlap, since) }
     }
 }
 
-impl Judge for Court<'_> {
-    fn finds(
+impl AssignBlame for BlameContext<'_> {
+    fn finding(
         &self,
         kind: FindingKind,
         at: Moment,
@@ -175,20 +175,20 @@ impl Judge for Court<'_> {
         let (one, other) = (Side::of(self.grants, acts.0), Side::of(self.grants, acts.1));
         let is_in_order = acts.1.is_none() || one.rank() <= other.rank();
         let (older, newer) = if is_in_order { (one, other) } else { (other, one) };
-        let harm = Harm::Data { resource: resource.0, fence: resource.1, kind };
-        let case = Case { court: *self, harm, at, older, newer };
-        Finding { resource: Some(resource.0), debit, ..case.judge(kind, at) }
+        let anomaly = Anomaly::Data { resource: resource.0, fence: resource.1, kind };
+        let case = Case { context: *self, anomaly, at, older, newer };
+        Finding { resource: Some(resource.0), debit, ..case.assign_blame(kind, at) }
     }
 }
 
 impl<'a> Case<'a> {
-    fn judge(&self, kind: FindingKind, made: Moment) -> Finding {
-        let mut rulings: Vec<(u8, Ruling)> =
-            RULES.iter().filter_map(|(rule, holds)| holds(self).map(|ruling| (*rule, ruling))).collect();
-        let root = rulings.iter().position(|(_, ruling)| ruling.is_root);
-        let nothing = || (UNEXPLAINED, Ruling::blames(Blame::Unexplained));
-        let (rule, root) = root.map(|root| rulings.remove(root)).unwrap_or_else(nothing);
-        let also = rulings.into_iter().map(|(rule, ruling)| (rule, ruling.blame)).collect();
+    fn assign_blame(&self, kind: FindingKind, made: Moment) -> Finding {
+        let mut matches: Vec<(u8, RuleMatch)> =
+            RULES.iter().filter_map(|(rule, holds)| holds(self).map(|matched| (*rule, matched))).collect();
+        let root = matches.iter().position(|(_, matched)| matched.is_root);
+        let nothing = || (UNEXPLAINED, RuleMatch::blames(Blame::Unexplained));
+        let (rule, root) = root.map(|root| matches.remove(root)).unwrap_or_else(nothing);
+        let also = matches.into_iter().map(|(rule, matched)| (rule, matched.blame)).collect();
         let (older, newer) = (self.older.grant, self.newer.grant);
         let hold = |grant: Option<&Grant>| grant.map(|grant| grant.hold);
         Finding {
@@ -217,12 +217,12 @@ impl<'a> Case<'a> {
 
     /// Returns `true` for an overlap, or if either request took effect within its guaranteed lease. Otherwise
     /// no guarantee of the service covers the requests.
-    fn was_within_rights(&self) -> bool {
+    fn acted_within_lease(&self) -> bool {
         let is_rightful = |side: &Side<'_>| {
-            let until_ns = side.standing().map(|standing| standing.rightful_until_ns);
+            let until_ns = side.snapshot().map(|snapshot| snapshot.guaranteed_until_ns);
             side.act.zip(until_ns).is_some_and(|(act, until_ns)| act.took_effect().time_ns < until_ns)
         };
-        matches!(self.harm, Harm::Overlap { .. }) || [self.older, self.newer].iter().any(is_rightful)
+        matches!(self.anomaly, Anomaly::Overlap { .. }) || [self.older, self.newer].iter().any(is_rightful)
     }
 
     /// Returns `true` if one side started to believe while the other's lease was neither expired nor given
@@ -237,18 +237,18 @@ impl<'a> Case<'a> {
                 && holding.released.or(holding.ceased).is_none_or(|gone| second < gone)
         };
         let (older, newer) = (&self.older, &self.newer);
-        self.was_within_rights() && (within(older, newer) || within(newer, older))
+        self.acted_within_lease() && (within(older, newer) || within(newer, older))
     }
 
     fn is_service_recorded(&self, grant: &Grant) -> bool {
-        grant.lock.is_some_and(|lock| self.court.is_recorded(lock))
+        grant.lock.is_some_and(|lock| self.context.is_recorded(lock))
     }
 
     /// Returns the side that uses the minority lock, if the two guard one resource with different locks.
-    fn odd_lock(&self) -> Option<Side<'a>> {
-        let Harm::Data { resource, .. } = self.harm else { return None };
+    fn side_with_minority_lock(&self) -> Option<Side<'a>> {
+        let Anomaly::Data { resource, .. } = self.anomaly else { return None };
         let (older, newer) = (self.older.grant?.lock?, self.newer.grant?.lock?);
-        let odd = self.court.guards.odd_one(resource, older, newer)?;
+        let odd = self.context.guards.minority_lock(resource, older, newer)?;
         Some(if odd == older { self.older } else { self.newer })
     }
 
@@ -260,7 +260,7 @@ impl<'a> Case<'a> {
     }
 
     fn lock(&self, grant: &Grant) -> Option<&Lock> {
-        grant.lock.and_then(|lock| self.court.header.locks.get(lock.0 as usize))
+        grant.lock.and_then(|lock| self.context.header.locks.get(lock.0 as usize))
     }
 
     fn has_service(&self, grant: &Grant) -> bool {

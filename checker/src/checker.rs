@@ -19,10 +19,10 @@ use crate::evidence::holder::Holder;
 use crate::evidence::moment::Moment;
 use crate::evidence::operations::Operations;
 use crate::evidence::reads::Reads;
-use crate::finding::docket::Docket;
+use crate::finding::findings::Findings;
 use crate::history::{Entry, Event, Header, Hold, Lock, LockId, NodeId, WorkerId};
 use crate::lock::Views;
-use crate::lock::toll::Toll;
+use crate::lock::overhead::LockOverhead;
 
 /// A streaming checker that consumes a history entry by entry and produces an [`Analysis`].
 ///
@@ -55,11 +55,11 @@ pub struct Checker {
     operations: Operations,
     data: Data,
     faults: Faults,
-    findings: Docket,
+    findings: Findings,
     counts: Counts,
     jobs: Jobs,
     acquire_ns: Vec<u64>,
-    toll: Toll,
+    overhead: LockOverhead,
     round_trip_ns: u64,
     last_ns: u64,
     reads: Reads,
@@ -77,11 +77,11 @@ impl Checker {
             operations: Operations::default(),
             data: Data::new(header),
             faults: Faults::new(header.nodes.len()),
-            findings: Docket::default(),
+            findings: Findings::default(),
             counts: Counts::default(),
             jobs: Jobs::default(),
             acquire_ns: Vec::new(),
-            toll: Toll::default(),
+            overhead: LockOverhead::default(),
             round_trip_ns: 0,
             last_ns: 0,
             reads: Reads::default(),
@@ -101,32 +101,32 @@ impl Checker {
     /// Processes the next entry, remembering its one-based source `line` for use in a [`Contradiction`].
     pub fn push_line(&mut self, entry: &Entry, line: Option<u64>) {
         if self.consistency.push(entry, line) {
-            self.judge(entry);
+            self.dispatch(entry);
         }
     }
 
-    fn judge(&mut self, entry: &Entry) {
+    fn dispatch(&mut self, entry: &Entry) {
         let at = Moment::of(entry);
         self.last_ns = self.last_ns.max(entry.time_ns);
         self.jobs.push(&entry.event);
-        self.toll.push(&entry.event, entry.time_ns);
+        self.overhead.push(&entry.event, entry.time_ns);
         match &entry.event {
             Event::Invoke(op) => self.invoke(op, at),
             Event::Ok(op) => self.acknowledge(op, at),
             Event::Fail(op) => self.fail(op, at),
-            Event::Info(op) => self.lose_track(op, at),
+            Event::Info(op) => self.handle_indeterminate(op, at),
 
             Event::Grant(tenure) => self.grant(tenure, at),
             Event::Renew(tenure) => self.renew(tenure, at),
             Event::End(end) => self.end(end, at),
             Event::Revive(tenure) => self.set_authority(tenure.lock, tenure.hold, tenure.server, true, at),
             Event::Authority(authority) => {
-                let is_one = authority.acknowledges;
-                self.set_authority(authority.lock, authority.hold, authority.server, is_one, at);
+                let acknowledges = authority.acknowledges;
+                self.set_authority(authority.lock, authority.hold, authority.server, acknowledges, at);
             }
             Event::Block(block) => self.block(block, at),
 
-            Event::Believe(belief) => self.conclude_to_hold(belief, at),
+            Event::Believe(belief) => self.handle_belief(belief, at),
             Event::Check(check) => self.check(check, at),
             Event::Lost(lost) => self.learn_of_loss(lost.hold, lost.worker, at),
             Event::Cease(cease) => self.cease(cease, at),
@@ -137,7 +137,7 @@ impl Checker {
             Event::Refuse(refuse) => self.refuse(refuse),
             Event::Recover(recover) => self.recover(recover, at),
 
-            Event::Nemesis(fault) => self.suffer(fault, at),
+            Event::Nemesis(fault) => self.handle_fault(fault, at),
         }
     }
 
@@ -180,19 +180,19 @@ impl Checker {
             return;
         }
         let node = |worker: WorkerId| header.workers.get(worker.0 as usize).map(|worker| worker.node);
-        let is_stopped = |worker: WorkerId| node(worker).is_some_and(|node| faults.is_stopped(node));
-        let is_out_of_reach = |worker: WorkerId, server: NodeId| {
-            node(worker).is_some_and(|node| faults.is_out_of_reach(node, server))
+        let is_paused = |worker: WorkerId| node(worker).is_some_and(|node| faults.is_paused(node));
+        let is_unreachable = |worker: WorkerId, server: NodeId| {
+            node(worker).is_some_and(|node| faults.is_unreachable(node, server))
         };
         let Views { owners, waiting, .. } = &mut locks[lock.0 as usize];
-        waiting.update(grants, owners.current(), is_stopped, is_out_of_reach, at.time_ns);
+        waiting.update(grants, owners.current(), is_paused, is_unreachable, at.time_ns);
     }
 
     /// Returns the slot for `hold`, creating it if needed. Returns `None` if `lock` is undeclared or `hold`
     /// belongs to another lock.
     fn grant_of(&mut self, lock: LockId, hold: Hold, at: Moment) -> Option<Slot> {
         self.locks.get(lock.0 as usize)?;
-        let slot = self.grants.named(hold, at);
+        let slot = self.grants.get_or_insert(hold, at);
         // A hold belongs to the lock with which it first appeared.
         let known = *self.grants[slot].lock.get_or_insert(lock);
         (known == lock).then_some(slot)

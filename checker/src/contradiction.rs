@@ -2,8 +2,8 @@
 
 mod consistency;
 mod holds;
-mod questions;
-mod remembered;
+mod invocations;
+mod retention;
 mod versions;
 
 use std::fmt;
@@ -151,7 +151,7 @@ impl std::error::Error for Contradiction {}
 
 impl fmt::Display for Contradiction {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (earlier, later) = (Named(self.earlier), Named(self.later));
+        let (earlier, later) = (DisplayPlace(self.earlier), DisplayPlace(self.later));
         write!(out, "{later} ")?;
         match self.conflict {
             Conflict::OutOfOrder => write!(out, "follows {earlier}, but is not later in order"),
@@ -223,9 +223,9 @@ impl fmt::Display for Contradiction {
 
 /// A display adapter for the location of an entry. `None` is the header.
 #[derive(Clone, Copy)]
-struct Named(Option<Place>);
+struct DisplayPlace(Option<Place>);
 
-impl fmt::Display for Named {
+impl fmt::Display for DisplayPlace {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             None => write!(out, "the header"),

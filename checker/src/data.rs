@@ -18,7 +18,7 @@ use crate::analysis::Line;
 use crate::chronicle::DebitEnd;
 use crate::evidence::acts::Act;
 use crate::evidence::moment::Moment;
-use crate::finding::docket::Docket;
+use crate::finding::findings::Findings;
 use crate::finding::{Finding, FindingKind};
 use crate::history::{
     Apply, Charged, Debit, DebitId, F, FenceMode, FencePromise, Header, Op, OpId, Record, Recover, Refuse,
@@ -30,9 +30,9 @@ use ledger::{Commit, Ledger};
 
 /// A source of blame for data anomalies. The data view itself knows only the anomaly and the requests
 /// involved.
-pub(crate) trait Judge {
+pub(crate) trait AssignBlame {
     /// Builds the finding for an anomaly that involves up to two requests.
-    fn finds(
+    fn finding(
         &self,
         kind: FindingKind,
         at: Moment,
@@ -44,7 +44,7 @@ pub(crate) trait Judge {
 
 /// Counts of data anomalies.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Harms {
+pub(crate) struct AnomalyCounts {
     pub(crate) lost: u64,
     pub(crate) destroyed: u64,
     /// Destroyed updates whose debit was acknowledged or read.
@@ -56,7 +56,7 @@ pub(crate) struct Harms {
 /// The reconstructed ledgers and the state of every debit.
 #[derive(Debug)]
 pub(crate) struct Data {
-    pub(crate) harms: Harms,
+    pub(crate) anomalies: AnomalyCounts,
     ledgers: Vec<Ledger>,
     fates: Fates,
     /// The debit of each destroyed version, repeated if it was destroyed more than once.
@@ -66,7 +66,7 @@ pub(crate) struct Data {
 impl Data {
     pub(crate) fn new(header: &Header) -> Self {
         Data {
-            harms: Harms::default(),
+            anomalies: AnomalyCounts::default(),
             ledgers: header
                 .resources
                 .iter()
@@ -78,7 +78,7 @@ impl Data {
     }
 
     /// Returns `true` if the resource offers no guarantees.
-    pub(crate) fn takes_everything(&self, resource: ResourceId) -> bool {
+    pub(crate) fn is_unfenced(&self, resource: ResourceId) -> bool {
         self.ledgers.get(resource.0 as usize).is_some_and(|it| it.fence.promise == FencePromise::NOTHING)
     }
 
@@ -91,18 +91,18 @@ impl Data {
     /// Records an invocation. Returns the debit if the operation is a write or charge.
     pub(crate) fn invoke(&mut self, op: &Op) -> Option<DebitId> {
         if let Some(ledger) = op.resource.and_then(|resource| self.ledgers.get_mut(resource.0 as usize)) {
-            ledger.is_asked = true;
+            ledger.was_invoked = true;
         }
         let debit = debit_of(op.value.as_ref()?)?;
-        let fate = self.fates.follow(debit, op.resource?);
+        let fate = self.fates.track(debit, op.resource?);
         let fate = &mut self.fates[fate];
         fate.invoked += 1;
-        fate.asked_by = Some(op.worker);
+        fate.invoked_by = Some(op.worker);
         Some(debit.id)
     }
 
     /// Records the acknowledgement of a write or charge.
-    pub(crate) fn is_confirmed(&mut self, debit: DebitId, op: OpId, at: Moment) {
+    pub(crate) fn record_acknowledgement(&mut self, debit: DebitId, op: OpId, at: Moment) {
         let Some(fate) = self.fates.find_mut(debit) else { return };
         fate.certain.get_or_insert(at);
         fate.is_confirmed = true;
@@ -112,7 +112,7 @@ impl Data {
     }
 
     /// Records that a read observed `debit`.
-    fn was_read(&mut self, debit: DebitId, at: Moment) {
+    fn record_observed(&mut self, debit: DebitId, at: Moment) {
         if let Some(fate) = self.fates.find_mut(debit) {
             fate.certain.get_or_insert(at);
             fate.was_read = true;
@@ -146,37 +146,37 @@ impl Data {
 
     /// Returns `true` if every resource that was sent a request recorded its own events.
     pub(crate) fn is_known(&self) -> bool {
-        self.ledgers.iter().all(|ledger| ledger.is_recorded || !ledger.is_asked)
+        self.ledgers.iter().all(|ledger| ledger.is_recorded || !ledger.was_invoked)
     }
 
     /// Returns `true` if a read result omits a charge that its invoice already had when the read was invoked.
-    pub(crate) fn hides_a_charge(&self, resource: ResourceId, value: &Value, asked: Moment) -> bool {
+    pub(crate) fn hides_a_charge(&self, resource: ResourceId, value: &Value, invoked: Moment) -> bool {
         let Value::Charged(charged) = value else { return false };
-        self.charges_missing_in(charged, resource, asked).next().is_some()
+        self.charges_missing_in(charged, resource, invoked).next().is_some()
     }
 
     /// Records the result of a read. `is_past` means that the result was already stale when the read was
     /// invoked.
-    pub(crate) fn see(
+    pub(crate) fn record_read(
         &mut self,
         resource: ResourceId,
         value: &Value,
-        (asked, is_past): (Moment, bool),
+        (invoked, is_past): (Moment, bool),
         at: Moment,
-        judge: &dyn Judge,
+        blame: &dyn AssignBlame,
     ) {
         let Some(ledger) = self.ledgers.get_mut(resource.0 as usize) else { return };
         let missing: Vec<DebitId> = match value {
             Value::Record(record) => {
                 let new = ledger.newly_seen(record);
                 ledger.denied.clear();
-                record.debits[new..].iter().for_each(|&debit| self.was_read(debit, at));
-                if is_past { self.debits_missing_in(record, resource, asked) } else { Vec::new() }
+                record.debits[new..].iter().for_each(|&debit| self.record_observed(debit, at));
+                if is_past { self.debits_missing_in(record, resource, invoked) } else { Vec::new() }
             }
             Value::Charged(charged) => {
                 charged.debits.iter().for_each(|debit| _ = ledger.denied.remove(debit));
-                charged.debits.iter().for_each(|&debit| self.was_read(debit, at));
-                let missing = self.charges_missing_in(charged, resource, asked).filter(|_| is_past);
+                charged.debits.iter().for_each(|&debit| self.record_observed(debit, at));
+                let missing = self.charges_missing_in(charged, resource, invoked).filter(|_| is_past);
                 missing.map(|fate| fate.debit.id).collect()
             }
             Value::Write(_) | Value::Charge(_) => return,
@@ -185,15 +185,15 @@ impl Data {
         for debit in missing {
             let act = self.fates.find(debit).and_then(|fate| fate.act.as_ref());
             let resource = (resource, ledger.fence.mode);
-            let finding = judge.finds(FindingKind::LostDebit, at, resource, Some(debit), (act, None));
+            let finding = blame.finding(FindingKind::LostDebit, at, resource, Some(debit), (act, None));
             ledger.denied.insert(debit, finding);
         }
     }
 
     /// Returns the debits that `record` omits although they were in the ledger at `invoked` and still are.
-    fn debits_missing_in(&self, record: &Record, resource: ResourceId, asked: Moment) -> Vec<DebitId> {
+    fn debits_missing_in(&self, record: &Record, resource: ResourceId, invoked: Moment) -> Vec<DebitId> {
         let shown: FxHashSet<DebitId> = record.debits.iter().copied().collect();
-        let was_there = |id: &&DebitId| self.fates.find(**id).is_some_and(|fate| fate.was_there(asked));
+        let was_there = |id: &&DebitId| self.fates.find(**id).is_some_and(|fate| fate.was_there(invoked));
         let debits = self.ledgers[resource.0 as usize].debits.iter();
         debits.filter(|id| !shown.contains(id)).filter(was_there).copied().collect()
     }
@@ -204,11 +204,11 @@ impl Data {
         &self,
         charged: &Charged,
         resource: ResourceId,
-        asked: Moment,
+        invoked: Moment,
     ) -> impl Iterator<Item = &Fate> {
         self.fates
             .of_invoice(resource, charged.invoice)
-            .filter(move |fate| fate.was_there(asked) && !charged.debits.contains(&fate.debit.id))
+            .filter(move |fate| fate.was_there(invoked) && !charged.debits.contains(&fate.debit.id))
     }
 
     pub(crate) fn refuse(&mut self, refuse: &Refuse) {
@@ -223,8 +223,8 @@ impl Data {
         apply: &Apply,
         mut act: Act,
         at: Moment,
-        judge: &dyn Judge,
-        findings: &mut Docket,
+        blame: &dyn AssignBlame,
+        findings: &mut Findings,
     ) {
         let Some(ledger) = self.ledgers.get_mut(apply.resource.0 as usize) else { return };
         ledger.is_recorded = true;
@@ -234,17 +234,17 @@ impl Data {
         act.broke_fence = ledger.fence.accept(apply, ledger.version, act.is_stale);
         match &apply.value {
             Some(Value::Write(write)) => {
-                let fate = self.fates.follow(write.debit, apply.resource);
+                let fate = self.fates.track(write.debit, apply.resource);
                 let base = apply.version_read.or(write.base_version);
-                self.find_destroyed(apply, base, &act, at, judge, findings);
+                self.find_destroyed(apply, base, &act, at, blame, findings);
                 self.fates[fate].act = Some(act);
-                self.replace(apply.resource, (write.balance, &write.debits), Some(&act), at, judge);
-                self.find_doubled_by_write(fate, &act, at, judge);
+                self.replace(apply.resource, (write.balance, &write.debits), Some(&act), at, blame);
+                self.find_doubled_by_write(fate, &act, at, blame);
                 self.commit(apply, write.debit.id, act);
             }
             Some(Value::Charge(charge)) => {
-                let fate = self.fates.follow(charge.debit, apply.resource);
-                self.find_doubled_by_charge(fate, &act, at, judge, findings);
+                let fate = self.fates.track(charge.debit, apply.resource);
+                self.find_doubled_by_charge(fate, &act, at, blame, findings);
                 let ledger = &mut self.ledgers[apply.resource.0 as usize];
                 ledger.charge(charge.debit);
                 let fate = &mut self.fates[fate];
@@ -259,7 +259,7 @@ impl Data {
     }
 
     /// Resets a ledger to the state that its resource recovered after a crash.
-    pub(crate) fn recover(&mut self, recover: &Recover, at: Moment, judge: &dyn Judge) {
+    pub(crate) fn recover(&mut self, recover: &Recover, at: Moment, blame: &dyn AssignBlame) {
         let Some(ledger) = self.ledgers.get_mut(recover.resource.0 as usize) else { return };
         let record: &Arc<Record> = &recover.record;
         ledger.is_recorded = true;
@@ -267,11 +267,11 @@ impl Data {
         ledger.denied.clear();
         ledger.fence.recover(recover);
         ledger.roll_back(record.version);
-        self.replace(recover.resource, (record.balance, &record.debits), None, at, judge);
+        self.replace(recover.resource, (record.balance, &record.debits), None, at, blame);
     }
 
     /// Checks the final ledgers for lost, phantom and double debits and for wrong balances.
-    pub(crate) fn finish(&mut self, end: Moment, judge: &dyn Judge, findings: &mut Docket) {
+    pub(crate) fn finish(&mut self, end: Moment, blame: &dyn AssignBlame, findings: &mut Findings) {
         for position in 0..self.fates.len() {
             let fate = &self.fates[position];
             let Some(ledger) = self.ledgers.get(fate.resource.0 as usize) else { continue };
@@ -282,10 +282,10 @@ impl Data {
             if left == DebitEnd::Lost
                 && let Some(certain) = fate.certain
             {
-                self.harms.lost += 1;
+                self.anomalies.lost += 1;
                 let never_stored = || {
                     let acts = (fate.act.as_ref(), None);
-                    judge.finds(FindingKind::LostDebit, certain, resource, Some(fate.debit.id), acts)
+                    blame.finding(FindingKind::LostDebit, certain, resource, Some(fate.debit.id), acts)
                 };
                 findings.add(fate.wiped.as_deref().cloned().unwrap_or_else(never_stored));
             }
@@ -293,14 +293,14 @@ impl Data {
                 && fate.certain.is_some()
                 && let Some(denied) = ledger.denied.get(&fate.debit.id)
             {
-                self.harms.lost += 1;
+                self.anomalies.lost += 1;
                 findings.add(denied.clone());
             }
             if left == DebitEnd::Phantom {
-                self.harms.phantom += 1;
+                self.anomalies.phantom += 1;
                 let made = fate.act.and_then(|act| act.applied).unwrap_or(end);
                 let acts = (fate.act.as_ref(), None);
-                findings.add(judge.finds(
+                findings.add(blame.finding(
                     FindingKind::PhantomDebit,
                     made,
                     resource,
@@ -309,13 +309,13 @@ impl Data {
                 ));
             }
             if self.fates.is_last_of_invoice(position) {
-                self.count_doubled(position, end, judge, findings);
+                self.count_doubled(position, end, blame, findings);
             }
         }
         let is_confirmed =
             |debit: &&DebitId| self.fates.find(**debit).is_some_and(|fate| fate.certain.is_some());
-        self.harms.destroyed_confirmed = self.destroyed.iter().filter(is_confirmed).count() as u64;
-        self.find_wrong_sums(end, judge, findings);
+        self.anomalies.destroyed_confirmed = self.destroyed.iter().filter(is_confirmed).count() as u64;
+        self.find_wrong_sums(end, blame, findings);
     }
 
     fn commit(&mut self, apply: &Apply, debit: DebitId, act: Act) {
@@ -332,8 +332,8 @@ impl Data {
         base: Option<u64>,
         act: &Act,
         at: Moment,
-        judge: &dyn Judge,
-        findings: &mut Docket,
+        blame: &dyn AssignBlame,
+        findings: &mut Findings,
     ) {
         let ledger = &self.ledgers[apply.resource.0 as usize];
         let Some(base) = base.filter(|&base| base < ledger.version) else { return };
@@ -341,10 +341,10 @@ impl Data {
         let resource = (apply.resource, ledger.fence.mode);
         for (_, version) in ledger.versions.range(base + 1..=ledger.version) {
             if Some(version.debit) != own {
-                self.harms.destroyed += 1;
+                self.anomalies.destroyed += 1;
                 self.destroyed.push(version.debit);
                 let acts = (Some(act), Some(&version.act));
-                findings.add(judge.finds(
+                findings.add(blame.finding(
                     FindingKind::DestroyedUpdate,
                     at,
                     resource,

@@ -19,16 +19,16 @@ pub struct Digest([u8; 32]);
 pub struct NotADigest(String);
 
 /// Number of bytes to buffer before hashing. BLAKE3 is fastest on large inputs.
-const PIECE: usize = 64 * 1024;
+const CHUNK_SIZE: usize = 64 * 1024;
 
 /// Computes the digest of a history without writing it out.
 pub fn digest(header: &Header, entries: &[Entry]) -> Digest {
     let mut hasher = blake3::Hasher::new();
-    let mut text = Vec::with_capacity(PIECE + 4096);
+    let mut text = Vec::with_capacity(CHUNK_SIZE + 4096);
     jsonl::push_header(&mut text, header);
     for entry in entries {
         jsonl::push_entry(&mut text, entry);
-        if text.len() >= PIECE {
+        if text.len() >= CHUNK_SIZE {
             hasher.update(&text);
             text.clear();
         }

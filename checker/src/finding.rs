@@ -1,6 +1,6 @@
 //! Safety violations, the parties to blame for them, and the assumptions that failed.
 
-pub(crate) mod docket;
+pub(crate) mod findings;
 
 use std::fmt;
 

@@ -4,16 +4,16 @@
 //! views.
 
 pub(crate) mod belief;
+pub(crate) mod guarantees;
+pub(crate) mod overhead;
 pub(crate) mod overlap;
 pub(crate) mod owner;
-pub(crate) mod promises;
 mod tokens;
-pub(crate) mod toll;
 mod waiting;
 
 use crate::analysis::{Contract, Line};
 use crate::evidence::grants::{Grant, Grants, Slot};
-use crate::evidence::meter::Sum;
+use crate::evidence::meter::IntervalStats;
 use crate::history::{Lock, LockId};
 use belief::Believers;
 use overlap::Overlaps;
@@ -29,8 +29,8 @@ pub(crate) struct Views {
     pub(crate) overlaps: Overlaps,
     pub(crate) waiting: Waiting,
     pub(crate) tokens: Tokens,
-    pub(crate) stale_belief: Sum,
-    pub(crate) ghost_owner: Sum,
+    pub(crate) stale_belief: IntervalStats,
+    pub(crate) ghost_owner: IntervalStats,
 }
 
 impl Views {
@@ -41,8 +41,8 @@ impl Views {
             overlaps: Overlaps::new(lock),
             waiting: Waiting::default(),
             tokens: Tokens::default(),
-            stale_belief: Sum::default(),
-            ghost_owner: Sum::default(),
+            stale_belief: IntervalStats::default(),
+            ghost_owner: IntervalStats::default(),
         };
         views.raise_tolerance(tolerance_ns);
         views
@@ -67,7 +67,7 @@ impl Views {
     /// Finalises the measurements of a grant whose views can no longer change.
     pub(crate) fn close(&mut self, grant: &mut Grant, now_ns: u64) {
         // Guarantee 1c: catch acknowledgements without a grant that were undetectable when they arrived.
-        self.owners.promises.truth_broken |= grant.was_concluded_too_early();
+        self.owners.violations.truth_broken |= grant.was_concluded_too_early();
         grant.stale_belief.finish(now_ns, &mut self.stale_belief);
         grant.ghost_owner.finish(now_ns, &mut self.ghost_owner);
         self.tokens.forget(grant.hold);
@@ -80,15 +80,15 @@ impl Views {
 
     /// Returns the status of the guarantees that concern this lock.
     pub(crate) fn contract(&self, lock: &Lock) -> Contract {
-        let promises = self.owners.promises;
+        let violations = self.owners.violations;
         let is_recorded = self.owners.is_recorded;
-        let line = |is_broken| promises::service_line(lock, is_recorded, is_broken);
+        let line = |is_broken| guarantees::service_line(lock, is_recorded, is_broken);
         Contract {
-            exclusion: line(promises.exclusion_broken),
-            tenure: line(promises.tenure_broken),
-            truth: line(promises.truth_broken),
-            delay: promises::delay_line(lock, is_recorded, promises.delay_broken),
-            tokens: promises::token_line(lock, self.tokens.returned, self.tokens.is_broken),
+            exclusion: line(violations.exclusion_broken),
+            tenure: line(violations.tenure_broken),
+            truth: line(violations.truth_broken),
+            delay: guarantees::delay_line(lock, is_recorded, violations.delay_broken),
+            tokens: guarantees::token_line(lock, self.tokens.returned, self.tokens.is_broken),
             resource: Line::NotApplicable,
         }
     }
@@ -100,7 +100,7 @@ mod tests {
     use crate::evidence::meter::Meter;
 
     #[test]
-    fn of_what_is_within_the_tolerance_only_the_total_is_kept() {
+    fn short_intervals_count_only_towards_the_total() {
         let mut views = Views::new(LockId(0), 5);
         let sums = |views: &mut Views| {
             let Views { stale_belief, ghost_owner, waiting, .. } = views;

@@ -1,6 +1,6 @@
 //! Blame rules 5 and 6: non-monotonic tokens and faulty resources.
 
-use super::{Case, Harm, Ruling};
+use super::{Anomaly, Case, RuleMatch};
 use crate::evidence::acts::Basis;
 use crate::evidence::grants::Grant;
 use crate::finding::{Blame, ClientBug, FindingKind, ResourceFault, TokenFault};
@@ -10,8 +10,8 @@ use crate::history::{Compared, FenceMode, ResourceId, TokenOrigin};
 ///
 /// Blames the service's tokens if they are minted with the grant. Blames the client if they are minted
 /// separately, taken from a clock, shared or read late.
-pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<Ruling> {
-    let Harm::Data { resource, fence, .. } = case.harm else { return None };
+pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<RuleMatch> {
+    let Anomaly::Data { resource, fence, .. } = case.anomaly else { return None };
     let (older, newer) = case.two_grants_of_one_lock()?;
     let fault = match (case.older.token(), case.newer.token()) {
         (Some(earlier), Some(later)) if earlier < later => return None,
@@ -28,7 +28,7 @@ pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<Ruling> 
             Blame::ClientBug { of: case.older.worker()?, bug: ClientBug::Token(origin) }
         }
     };
-    Some(Ruling::blames(blame))
+    Some(RuleMatch::blames(blame))
 }
 
 /// Returns `true` if the fence saw the newer grant's token before the older grant's request. Only then would
@@ -48,8 +48,8 @@ fn would_have_helped(fence: FenceMode, resource: ResourceId, newer: &Grant, case
 /// lost an acknowledged write with no stale operation involved.
 ///
 /// A stale read counts as a lost write whether or not a crash is recorded.
-pub(super) fn resource_broke_its_promise(case: &Case<'_>) -> Option<Ruling> {
-    let Harm::Data { kind, .. } = case.harm else { return None };
+pub(super) fn resource_broke_its_promise(case: &Case<'_>) -> Option<RuleMatch> {
+    let Anomaly::Data { kind, .. } = case.anomaly else { return None };
     let acts = || [case.older.act, case.newer.act].into_iter().flatten();
     let fault = if acts().any(|act| act.broke_fence) {
         ResourceFault::BrokenFence
@@ -65,5 +65,5 @@ pub(super) fn resource_broke_its_promise(case: &Case<'_>) -> Option<Ruling> {
     } else {
         return None;
     };
-    Some(Ruling::blames(Blame::Resource(fault)))
+    Some(RuleMatch::blames(Blame::Resource(fault)))
 }

@@ -4,7 +4,7 @@
 //! protects and, for a data anomaly, one side acted within its own lease. Otherwise it is listed under
 //! `also`.
 
-use super::{Case, Ruling};
+use super::{Case, RuleMatch};
 use crate::evidence::grants::EarlyEnd;
 use crate::finding::{Assumption, Blame, ClientBug, ServiceFault};
 use crate::history::{Decider, EndCause};
@@ -14,69 +14,69 @@ use crate::history::{Decider, EndCause};
 ///
 /// Tampering with *B*'s tenure also matches. If *A* extends it, *A* mistakes it for its own. If a client ends
 /// it while *A* works within its lease, *B* goes on writing without a lock.
-pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<Ruling> {
+pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, _) = case.two_grants_of_one_lock()?;
-    let (then, of_newer) = (case.older.standing()?, case.newer.standing()?);
+    let (then, of_newer) = (case.older.snapshot()?, case.newer.snapshot()?);
     let of_newer = of_newer.tampering.filter(|tampering| {
         let is_taken_for_its_own =
             Some(tampering.by) == older.worker && tampering.bug == ClientBug::ExtendedAnothersTenure;
         is_taken_for_its_own || was_cut_short_beside_another(case).is_some()
     });
-    let ruling = |is_root| {
+    let matched = |is_root| {
         move |tampering: crate::evidence::grants::Tampering| {
-            Ruling::blames(Blame::ClientBug { of: tampering.by, bug: tampering.bug }).as_root(is_root)
+            RuleMatch::blames(Blame::ClientBug { of: tampering.by, bug: tampering.bug }).as_root(is_root)
         }
     };
-    let is_in_time = came_before_rightful_end(case) && case.was_within_rights();
-    then.tampering.map(ruling(is_in_time)).or_else(|| of_newer.map(ruling(true)))
+    let is_in_time = newer_began_within_lease(case) && case.acted_within_lease();
+    then.tampering.map(matched(is_in_time)).or_else(|| of_newer.map(matched(true)))
 }
 
 /// Rule 2: blames the service if *A* and *B* owned the lock at the same time (guarantee 1a).
 ///
 /// This is the root cause if the double ownership lasted for a non-zero time and began no later than the
 /// newer grant.
-pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<Ruling> {
+pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, newer) = case.two_grants_of_one_lock()?;
     let blame = Blame::Service(ServiceFault::DoubleGrant);
     if !case.is_service_recorded(older) {
-        return case.was_acknowledged_within_anothers_lease().then_some(Ruling::blames(blame));
+        return case.was_acknowledged_within_anothers_lease().then_some(RuleMatch::blames(blame));
     }
     let together = older.co_owners.iter().filter(|other| other.hold == newer.hold);
     let mut together =
         together.filter(|other| other.until.unwrap_or(case.at).time_ns > other.since.time_ns).peekable();
     together.peek()?;
-    let is_root = case.newer.standing()?.granted.is_some_and(|granted| {
+    let is_root = case.newer.snapshot()?.granted.is_some_and(|granted| {
         together.any(|other| other.since <= granted && other.until.is_none_or(|until| granted < until))
     });
     let assumption = older.ended.and_then(|(_, cause)| assumption_of(cause, false));
-    Some(Ruling { assumption, ..Ruling::blames(blame) }.as_root(is_root && case.was_within_rights()))
+    Some(RuleMatch { assumption, ..RuleMatch::blames(blame) }.as_root(is_root && case.acted_within_lease()))
 }
 
 /// Rule 3: blames the service if it ended a tenure early (1b: clock fault, lost state, killed session) or cut
 /// its lock-delay short (1d).
 ///
 /// This is the root cause if the newer grant began within the guaranteed lease or within the delay.
-pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<Ruling> {
+pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, _) = case.two_grants_of_one_lock()?;
-    let ruling = |early: EarlyEnd, is_root| {
+    let matched = |early: EarlyEnd, is_root| {
         let blame = Blame::Service(ServiceFault::EarlyEnd(early.cause));
-        Ruling { assumption: assumption_of(early.cause, early.by_clock), ..Ruling::blames(blame) }
+        RuleMatch { assumption: assumption_of(early.cause, early.by_clock), ..RuleMatch::blames(blame) }
             .as_root(is_root)
     };
-    let is_in_time = came_before_rightful_end(case) && case.was_within_rights();
-    let of_older = case.older.standing()?.early_end.map(|early| ruling(early, is_in_time));
-    let early_end = of_older.or_else(|| was_cut_short_beside_another(case).map(|early| ruling(early, true)));
-    if early_end.is_some_and(|ruling| ruling.is_root) {
+    let is_in_time = newer_began_within_lease(case) && case.acted_within_lease();
+    let of_older = case.older.snapshot()?.early_end.map(|early| matched(early, is_in_time));
+    let early_end = of_older.or_else(|| was_cut_short_beside_another(case).map(|early| matched(early, true)));
+    if early_end.is_some_and(|matched| matched.is_root) {
         return early_end;
     }
     let delay_ns = case.lock(older)?.lock_delay_ns;
     let is_within_delay = older
         .lost_ns
-        .zip(case.newer.standing()?.granted)
+        .zip(case.newer.snapshot()?.granted)
         .is_some_and(|(lost_ns, granted)| lost_ns <= granted.time_ns && granted.time_ns - lost_ns < delay_ns);
     let broken_delay = is_within_delay.then(|| {
-        let ruling = Ruling::blames(Blame::Service(ServiceFault::BrokenDelay));
-        ruling.as_root(case.was_within_rights())
+        let matched = RuleMatch::blames(Blame::Service(ServiceFault::BrokenDelay));
+        matched.as_root(case.acted_within_lease())
     });
     broken_delay.or(early_end)
 }
@@ -84,9 +84,9 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<Ruling> {
 /// Returns the early end of a newer grant that was issued during the older one, provided that its holder
 /// acted after that end and the older holder acted within its lease.
 fn was_cut_short_beside_another(case: &Case<'_>) -> Option<EarlyEnd> {
-    let (older, newer) = (case.older.standing()?, case.newer.standing()?);
+    let (older, newer) = (case.older.snapshot()?, case.newer.snapshot()?);
     let (before, after) = (case.older.act?.took_effect(), case.newer.act?.took_effect());
-    let is_beside = newer.granted? < before && before.time_ns < older.rightful_until_ns;
+    let is_beside = newer.granted? < before && before.time_ns < older.guaranteed_until_ns;
     newer.early_end.filter(|_| is_beside && newer.ended.is_some_and(|ended| ended < after))
 }
 
@@ -95,14 +95,14 @@ fn was_cut_short_beside_another(case: &Case<'_>) -> Option<EarlyEnd> {
 /// Blames the service if a server declared success, and the client if its library did (no re-check, no second
 /// clock check, an old session's node). A worker that believes or acts without a grant of its own is also a
 /// client bug.
-pub(super) fn acknowledgement_was_not_true(case: &Case<'_>) -> Option<Ruling> {
+pub(super) fn acknowledgement_was_not_true(case: &Case<'_>) -> Option<RuleMatch> {
     let sides = || [case.older, case.newer].into_iter();
     let told = sides().find_map(|side| {
         let grant = side.grant.filter(|grant| case.has_service(grant))?;
         let worker = side.worker()?;
         let has_none_of_its_own = grant.worker.is_some_and(|owner| owner != worker);
         let too_early = grant.concluded.filter(|concluded| {
-            grant.was_concluded_too_early() && (concluded.is_alone || case.is_service_recorded(grant))
+            grant.was_concluded_too_early() && (concluded.is_inferred || case.is_service_recorded(grant))
         });
         let too_early = too_early.filter(|it| it.worker == worker).map(|it| it.decider);
         let false_ok = grant.holding(worker).and_then(|holding| holding.false_ok).or(too_early);
@@ -113,14 +113,14 @@ pub(super) fn acknowledgement_was_not_true(case: &Case<'_>) -> Option<Ruling> {
         (Decider::Server, _) => Blame::Service(ServiceFault::FalseOk),
         (Decider::Client, of) => Blame::ClientBug { of, bug: ClientBug::WrongConclusion },
     };
-    Some(Ruling::blames(blame).as_root(case.was_within_rights()))
+    Some(RuleMatch::blames(blame).as_root(case.acted_within_lease()))
 }
 
 /// Returns `true` if the newer grant began within the older grant's guaranteed lease.
-fn came_before_rightful_end(case: &Case<'_>) -> bool {
-    let (Some(older), Some(newer)) = (case.older.standing(), case.newer.standing()) else { return false };
+fn newer_began_within_lease(case: &Case<'_>) -> bool {
+    let (Some(older), Some(newer)) = (case.older.snapshot(), case.newer.snapshot()) else { return false };
     let first_seen = case.newer.grant.map_or(0, |grant| grant.first_seen.time_ns);
-    newer.granted.map_or(first_seen, |granted| granted.time_ns) < older.rightful_until_ns
+    newer.granted.map_or(first_seen, |granted| granted.time_ns) < older.guaranteed_until_ns
 }
 
 /// Returns the assumption that was violated when a tenure ended with `cause`, if any.

@@ -23,7 +23,7 @@ struct Chronicler {
 }
 
 impl Chronicle {
-    /// Builds the chronicle of a history. For an inconsistent history, it covers only the entries before the
+    /// Builds the chronicle of a history. If that is inconsistent, rely only on the entries before the
     /// first contradiction.
     pub fn of<'a>(header: &Header, entries: impl IntoIterator<Item = &'a Entry>) -> Chronicle {
         let mut chronicler = Chronicler {

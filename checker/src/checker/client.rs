@@ -1,11 +1,11 @@
 //! Handlers for worker events: operations, beliefs and lease checks.
 
 use super::Checker;
-use crate::blame::Court;
+use crate::blame::BlameContext;
 use crate::evidence::acts::{Act, Entitlement, base_version};
 use crate::evidence::grants::{Conclusion, Lease, Slot};
 use crate::evidence::holder::Holder;
-use crate::evidence::holding::{LetThrough, News};
+use crate::evidence::holding::{LatePass, LossSignal};
 use crate::evidence::moment::Moment;
 use crate::evidence::operations::Operation;
 use crate::evidence::reads::{Read, version_of};
@@ -13,13 +13,13 @@ use crate::evidence::round_trip;
 use crate::finding::ClientBug;
 use crate::history::{Belief, Cease, Check, Decider, F, Hold, LockId, Op, ResourceId, WorkerId};
 use crate::lock::belief::Believer;
-use crate::lock::promises::promised_until;
+use crate::lock::guarantees::guaranteed_until;
 
 impl Checker {
     pub(super) fn invoke(&mut self, op: &Op, at: Moment) {
         let slot = op.hold.and_then(|hold| match op.lock {
             Some(lock) => self.grant_of(lock, hold, at),
-            None => Some(self.grants.named(hold, at)),
+            None => Some(self.grants.get_or_insert(hold, at)),
         });
         if let Some(slot) = slot {
             let grant = &mut self.grants[slot];
@@ -30,7 +30,7 @@ impl Checker {
                 grant.worker.get_or_insert(op.worker);
             }
             if op.f == F::Renew {
-                grant.is_renewing(op.op, at.time_ns);
+                grant.start_renewal(op.op, at.time_ns);
             }
         }
         let act = self.act(op, slot, at);
@@ -53,8 +53,8 @@ impl Checker {
             self.close(&replaced, at);
         }
         match (op.f, slot) {
-            (F::Acquire, _) => self.begin_to_wait(op, at),
-            (F::Release, Some(slot)) => self.begin_to_release(Believer { slot, worker: op.worker }, at),
+            (F::Acquire, _) => self.start_waiting(op, at),
+            (F::Release, Some(slot)) => self.start_release(Believer { slot, worker: op.worker }, at),
             _ => {}
         }
     }
@@ -66,7 +66,7 @@ impl Checker {
             return None;
         }
         let under = slot.map(|slot| (slot, &self.grants[slot]));
-        let mut act = Act::begun((op.op, op.worker, op.f), at, under, self.holder(op.worker));
+        let mut act = Act::new((op.op, op.worker, op.f), at, under, self.holder(op.worker));
         act.token = op.token;
         act.base_version = op.value.as_ref().and_then(base_version);
         if let Some(resource) = op.resource.filter(|_| op.f != F::Read) {
@@ -80,10 +80,10 @@ impl Checker {
     /// Records the start of a read, write, charge or call under a grant.
     fn begin_act(&mut self, op: &Op, slot: Slot, act: Option<&Act>, at: Moment) {
         let grant = &mut self.grants[slot];
-        let needed_ns = grant.needs_excuse_from(op.worker);
+        let stop_by_ns = grant.must_stop_by(op.worker);
         if op.f == F::Call {
-            if needed_ns.is_none_or(|needed_ns| at.time_ns < needed_ns) {
-                grant.holding_mut(op.worker).departs(op.op, at.time_ns, true);
+            if stop_by_ns.is_none_or(|stop_by_ns| at.time_ns < stop_by_ns) {
+                grant.holding_mut(op.worker).start_flight(op.op, at.time_ns, true);
             }
             return;
         }
@@ -91,34 +91,34 @@ impl Checker {
         let lock = grant.lock;
         let holding = grant.holding_mut(op.worker);
         match act.entitlement {
-            Entitlement::InTime => holding.departs(op.op, at.time_ns, false),
+            Entitlement::InTime => holding.start_flight(op.op, at.time_ns, false),
             Entitlement::Excused(assumption) => {
                 let since_ns = holding.last_check.map_or(at.time_ns, |check| check.at.time_ns);
-                holding.departs(op.op, since_ns, false);
+                holding.start_flight(op.op, since_ns, false);
                 holding.first_excuse.get_or_insert(assumption);
             }
             Entitlement::Bug(bug) => _ = holding.first_bug.get_or_insert(bug),
         }
-        let looked = holding.looked;
+        let checked_at = holding.checked_at;
         if op.f == F::Read {
             holding.last_read = Some(at);
         } else {
             holding.has_written = true;
         }
         if let Some(lock) = lock {
-            self.locks[lock.0 as usize].overlaps.acts(Believer { slot, worker: op.worker }, looked);
+            self.locks[lock.0 as usize].overlaps.record_act(Believer { slot, worker: op.worker }, checked_at);
         }
     }
 
-    fn begin_to_wait(&mut self, op: &Op, at: Moment) {
+    fn start_waiting(&mut self, op: &Op, at: Moment) {
         let Some(lock) = op.lock.filter(|&lock| self.lock(lock).is_some()) else { return };
         let views = &mut self.locks[lock.0 as usize];
         views.waiting.begin(op.op, op.worker);
-        views.tokens.asked(op.op);
+        views.tokens.start_acquire(op.op);
         self.update_waiting(lock, at);
     }
 
-    fn begin_to_release(&mut self, who: Believer, at: Moment) {
+    fn start_release(&mut self, who: Believer, at: Moment) {
         self.grants[who.slot].holding_mut(who.worker).released.get_or_insert(at);
         self.end_belief(who, at);
     }
@@ -138,7 +138,7 @@ impl Checker {
             F::Acquire | F::Renew => self.acknowledge_lease(op, &operation, at),
             F::Read => {
                 if let Some(resource) = op.resource {
-                    self.see(resource, op, &operation, at);
+                    self.record_read(resource, op, &operation, at);
                 }
             }
             F::Write | F::Charge => {
@@ -146,7 +146,7 @@ impl Checker {
                     self.data.confirm(resource, op.op);
                 }
                 if let Some(debit) = operation.debit {
-                    self.data.is_confirmed(debit, op.op, at);
+                    self.data.record_acknowledgement(debit, op.op, at);
                 }
             }
             F::Release | F::Call => {}
@@ -155,20 +155,26 @@ impl Checker {
         self.close(&operation, at);
     }
 
-    fn see(&mut self, resource: ResourceId, op: &Op, operation: &Operation, at: Moment) {
-        let (version, asked) = (op.value.as_ref().and_then(version_of), operation.invoked);
+    fn record_read(&mut self, resource: ResourceId, op: &Op, operation: &Operation, at: Moment) {
+        let (version, invoked) = (op.value.as_ref().and_then(version_of), operation.invoked);
         let is_older = version.is_some() && version < operation.version;
         let hides_a_charge = || {
             let value = op.value.as_ref();
-            value.is_some_and(|value| self.data.hides_a_charge(resource, value, asked))
+            value.is_some_and(|value| self.data.hides_a_charge(resource, value, invoked))
         };
-        let is_past = (is_older || hides_a_charge()) && !self.data.has_recovered_since(resource, asked);
+        let is_past = (is_older || hides_a_charge()) && !self.data.has_recovered_since(resource, invoked);
         self.data.confirm(resource, op.op);
-        let read = Read { invoked: asked, version, is_past };
-        self.reads.returned(op.worker, resource, read);
+        let read = Read { invoked, version, is_past };
+        self.reads.record(op.worker, resource, read);
         if let Some(value) = &op.value {
             let Checker { data, header, grants, faults, locks, guards, .. } = self;
-            data.see(resource, value, (asked, is_past), at, &Court { header, grants, faults, locks, guards });
+            data.record_read(
+                resource,
+                value,
+                (invoked, is_past),
+                at,
+                &BlameContext { header, grants, faults, locks, guards },
+            );
         }
     }
 
@@ -177,7 +183,7 @@ impl Checker {
         if op.f == F::Acquire {
             self.acquire_ns.push(at.time_ns.saturating_sub(operation.invoked.time_ns));
             self.counts.acquire_attempts += u64::from(op.attempt.unwrap_or(1));
-            let token = op.token.filter(|_| !self.is_re_entrant(op, operation));
+            let token = op.token.filter(|_| !self.is_reentrant(op, operation));
             self.stop_waiting(op, operation, token);
         }
         // A server that extends a key unconditionally makes no claim about its owner.
@@ -189,26 +195,26 @@ impl Checker {
             return;
         };
         let Some(slot) = self.grant_of(lock, hold, at) else { return };
-        let terms = &self.header.locks[lock.0 as usize];
+        let config = &self.header.locks[lock.0 as usize];
         let ttl_ns = op.ttl_ns.or(operation.ttl_ns);
-        let lease_ns = ttl_ns.unwrap_or(terms.ttl_ns);
+        let lease_ns = ttl_ns.unwrap_or(config.ttl_ns);
         let sent_ns = op.sent_ns.unwrap_or(operation.invoked.time_ns);
         let fallback_ns = (lease_ns > 0).then(|| sent_ns.saturating_add(lease_ns));
         let deadline_ns = op.deadline_ns.or(fallback_ns);
-        let should_know_better =
+        let is_known_expired =
             decider == Decider::Client && self.is_over_by_its_own_clock(op.worker, sent_ns, deadline_ns, at);
         let views = &mut self.locks[lock.0 as usize];
         let grant = &mut self.grants[slot];
         // A library may report only the remaining lease, but a renewal extends the deadline by the full
         // lease.
         let lease_ns = op.deadline_ns.map_or(lease_ns, |deadline_ns| deadline_ns.saturating_sub(sent_ns));
-        grant.is_acknowledged(deadline_ns, (sent_ns, at.time_ns), lease_ns);
-        grant.holding_mut(op.worker).is_renewed();
-        grant.concluded.get_or_insert(Conclusion { at, worker: op.worker, decider, is_alone: false });
+        grant.record_acknowledgement(deadline_ns, (sent_ns, at.time_ns), lease_ns);
+        grant.holding_mut(op.worker).record_renewal();
+        grant.concluded.get_or_insert(Conclusion { at, worker: op.worker, decider, is_inferred: false });
         grant.token = op.token.or(grant.token);
         views.owners.learn_token(hold, op.token);
         // A lock without a service has no guarantees.
-        if terms.service {
+        if config.service {
             // The acquire may have been granted earlier under another hold, without the worker's knowledge. A
             // grant that names no causing operation is attributed to the acquire.
             let lease = operation.lease.filter(|_| operation.slot == Some(slot));
@@ -216,7 +222,9 @@ impl Checker {
             // The guarantee is the TTL in the response, or else in the request, not the TTL that the service
             // applied.
             let told = |lease: Lease| match ttl_ns {
-                Some(_) => Lease { until_ns: promised_until(terms, lease.executed.time_ns, ttl_ns), ..lease },
+                Some(_) => {
+                    Lease { until_ns: guaranteed_until(config, lease.executed.time_ns, ttl_ns), ..lease }
+                }
                 None => lease,
             };
             let lease = lease.map(|lease| match decider {
@@ -231,13 +239,13 @@ impl Checker {
             });
             if lease > grant.promised {
                 grant.promised = lease;
-                views.owners.promises.judge_late_ok(grant);
+                views.owners.violations.check_late_ok(grant);
             }
-            if should_know_better {
-                views.owners.promises.is_untrue(grant, op.worker, decider);
+            if is_known_expired {
+                views.owners.violations.record_false_ok(grant, op.worker, decider);
             }
             if views.owners.is_recorded {
-                views.owners.promises.judge_ok(grant, op.worker, operation.invoked, decider);
+                views.owners.violations.check_ok(grant, op.worker, operation.invoked, decider);
             }
         } else if op.f == F::Acquire {
             self.counts.grants += 1;
@@ -262,7 +270,7 @@ impl Checker {
     }
 
     /// Returns `true` if the worker already holds the lock with the token that `op` returned.
-    fn is_re_entrant(&self, op: &Op, operation: &Operation) -> bool {
+    fn is_reentrant(&self, op: &Op, operation: &Operation) -> bool {
         let Some(views) = operation.lock.and_then(|lock| self.locks.get(lock.0 as usize)) else {
             return false;
         };
@@ -273,7 +281,7 @@ impl Checker {
     pub(super) fn fail(&mut self, op: &Op, at: Moment) {
         let Some(operation) = self.operations.remove(op.op) else { return };
         if let (F::Renew, Some(slot)) = (op.f, operation.slot) {
-            self.grants[slot].holding_mut(op.worker).learns(News::Told, at);
+            self.grants[slot].holding_mut(op.worker).record_loss(LossSignal::Notified, at);
         }
         if op.f == F::Acquire {
             self.stop_waiting(op, &operation, None);
@@ -287,7 +295,7 @@ impl Checker {
 
     /// Handles an indeterminate completion. The worker stops waiting, but the operation may still take
     /// effect.
-    pub(super) fn lose_track(&mut self, op: &Op, at: Moment) {
+    pub(super) fn handle_indeterminate(&mut self, op: &Op, at: Moment) {
         if op.f == F::Read {
             if let Some(operation) = self.operations.remove(op.op) {
                 self.end_flight(op, operation.slot, at);
@@ -309,7 +317,7 @@ impl Checker {
         let Some(lock) = operation.lock else { return };
         if let Some(views) = self.locks.get_mut(lock.0 as usize) {
             views.waiting.end(op.op);
-            views.tokens.answered(op.op, op.hold, token);
+            views.tokens.complete_acquire(op.op, op.hold, token);
         }
     }
 
@@ -317,11 +325,11 @@ impl Checker {
     fn end_flight(&mut self, op: &Op, slot: Option<Slot>, at: Moment) {
         let Some(slot) = slot else { return };
         let grant = &mut self.grants[slot];
-        let needed_ns = grant.needs_excuse_from(op.worker);
+        let stop_by_ns = grant.must_stop_by(op.worker);
         match op.f {
-            F::Renew => grant.gives_up_renewal(op.op, at.time_ns),
+            F::Renew => grant.stop_awaiting_renewal(op.op, at.time_ns),
             F::Read | F::Write | F::Charge | F::Call => {
-                grant.holding_mut(op.worker).arrives(op.op, at.time_ns, needed_ns);
+                grant.holding_mut(op.worker).end_flight(op.op, at.time_ns, stop_by_ns);
             }
             F::Acquire | F::Release => {}
         }
@@ -353,19 +361,19 @@ impl Checker {
 
     /// Handles a worker's own conclusion that it holds the lock, which violates guarantee 1c unless it is the
     /// owner.
-    pub(super) fn conclude_to_hold(&mut self, belief: &Belief, at: Moment) {
+    pub(super) fn handle_belief(&mut self, belief: &Belief, at: Moment) {
         let Belief { worker, lock, hold } = *belief;
         if let Some(slot) = self.grant_of(lock, hold, at) {
             let grant = &mut self.grants[slot];
             let has_one = *grant.worker.get_or_insert(worker) == worker && grant.owns();
             let owners = &mut self.locks[lock.0 as usize].owners;
             let decider = Decider::Client;
-            grant.concluded.get_or_insert(Conclusion { at, worker, decider, is_alone: true });
+            grant.concluded.get_or_insert(Conclusion { at, worker, decider, is_inferred: true });
             if has_one {
                 grant.promised = grant.promised.max(grant.executed);
             } else if owners.is_recorded {
                 grant.holding_mut(worker).false_ok = Some(decider);
-                owners.promises.truth_broken = true;
+                owners.violations.truth_broken = true;
             }
         }
         self.believe(lock, hold, worker, at);
@@ -382,8 +390,8 @@ impl Checker {
         let judged = views.overlaps.end(grants, &views.believers, who, at);
         for overlap in judged {
             let Checker { header, grants, faults, locks, guards, findings, .. } = self;
-            findings.add(Court { header, grants, faults, locks, guards }.overlap(overlap, at));
-            self.grants[overlap.newer.slot].awaits_judgement -= 1;
+            findings.add(BlameContext { header, grants, faults, locks, guards }.overlap(overlap, at));
+            self.grants[overlap.newer.slot].unresolved_overlaps -= 1;
             self.settle(overlap.newer.slot, at);
         }
         self.settle(who.slot, at);
@@ -391,13 +399,13 @@ impl Checker {
 
     pub(super) fn check(&mut self, check: &Check, at: Moment) {
         let Some(slot) = self.grant_of(check.lock, check.hold, at) else { return };
-        let let_through = self.let_through(check, slot, at);
-        self.grants[slot].holding_mut(check.worker).checks(check.passed, let_through, at);
+        let late_pass = self.late_pass(check, slot, at);
+        self.grants[slot].holding_mut(check.worker).record_check(check.passed, late_pass, at);
         self.settle(slot, at);
     }
 
     /// Returns the reason a check passed after the deadline, or `None` if it failed or was in time.
-    fn let_through(&self, check: &Check, slot: Slot, at: Moment) -> Option<LetThrough> {
+    fn late_pass(&self, check: &Check, slot: Slot, at: Moment) -> Option<LatePass> {
         let grant = &self.grants[slot];
         let deadline_ns =
             grant.deadline_ns.filter(|&deadline_ns| deadline_ns <= at.time_ns && check.passed)?;
@@ -407,17 +415,17 @@ impl Checker {
         // The worker's clock had not reached the deadline, and a fault had altered that clock.
         let says_so = check.deadline_ns.is_some_and(|deadline_ns| at.time_ns < deadline_ns)
             && faults.was_clock_changed(node, since_ns, at.time_ns);
-        Some(if is_behind || says_so { LetThrough::Clock } else { LetThrough::Nothing })
+        Some(if is_behind || says_so { LatePass::Clock } else { LatePass::Unexplained })
     }
 
     pub(super) fn learn_of_loss(&mut self, hold: Hold, worker: WorkerId, at: Moment) {
-        let slot = self.grants.named(hold, at);
-        self.grants[slot].holding_mut(worker).learns(News::Told, at);
+        let slot = self.grants.get_or_insert(hold, at);
+        self.grants[slot].holding_mut(worker).record_loss(LossSignal::Notified, at);
         self.settle(slot, at);
     }
 
     pub(super) fn cease(&mut self, cease: &Cease, at: Moment) {
-        let slot = self.grants.named(cease.hold, at);
+        let slot = self.grants.get_or_insert(cease.hold, at);
         self.grants[slot].holding_mut(cease.worker).ceased.get_or_insert(at);
         self.end_belief(Believer { slot, worker: cease.worker }, at);
         self.settle(slot, at);

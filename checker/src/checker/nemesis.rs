@@ -7,11 +7,11 @@ use crate::lock::Views;
 use crate::lock::belief::Believer;
 
 impl Checker {
-    pub(super) fn suffer(&mut self, fault: &Nemesis, at: Moment) {
+    pub(super) fn handle_fault(&mut self, fault: &Nemesis, at: Moment) {
         self.faults.push(fault, at);
         match *fault {
             Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node } => {
-                self.bury_workers(node, at);
+                self.kill_workers(node, at);
             }
             Nemesis::Stop { .. }
             | Nemesis::Resume { .. }
@@ -33,13 +33,13 @@ impl Checker {
     }
 
     /// Ends the beliefs and pending acquires of all workers on a dead node.
-    fn bury_workers(&mut self, node: NodeId, at: Moment) {
+    fn kill_workers(&mut self, node: NodeId, at: Moment) {
         for lock in 0..self.locks.len() {
             let dead: Vec<Believer> = self.locks[lock]
                 .believers
                 .current()
                 .iter()
-                .filter(|believer| self.lives_on(believer.worker, node))
+                .filter(|believer| self.runs_on(believer.worker, node))
                 .copied()
                 .collect();
             for believer in dead {
@@ -50,13 +50,13 @@ impl Checker {
                 |worker: WorkerId| workers.get(worker.0 as usize).is_some_and(|worker| worker.node == node);
             let Views { waiting, tokens, .. } = &mut self.locks[lock];
             for op in waiting.abandon(is_dead) {
-                tokens.answered(op, None, None);
+                tokens.complete_acquire(op, None, None);
             }
         }
         self.update_all_waiting(at);
     }
 
-    fn lives_on(&self, worker: WorkerId, node: NodeId) -> bool {
+    fn runs_on(&self, worker: WorkerId, node: NodeId) -> bool {
         self.header.workers.get(worker.0 as usize).is_some_and(|worker| worker.node == node)
     }
 }

@@ -1,7 +1,7 @@
 //! Handlers for resource events.
 
 use super::Checker;
-use crate::blame::Court;
+use crate::blame::BlameContext;
 use crate::evidence::acts::Act;
 use crate::evidence::moment::Moment;
 use crate::finding::Assumption;
@@ -15,35 +15,35 @@ impl Checker {
             if let Some(latest) = self.later_grant(apply.hold) {
                 self.counts.stale_accepted += 1;
                 self.counts.stale_undetectable += u64::from(is_undetectable(apply.token, latest));
-                if self.data.takes_everything(apply.resource) {
+                if self.data.is_unfenced(apply.resource) {
                     self.findings.assume(Assumption::ResourceCooperates);
                 }
             }
         }
-        let act = self.carried_out(apply, at);
+        let act = self.applied_act(apply, at);
         if let Some(slot) = act.slot {
             let is_write = apply.f != F::Read;
             let grant = &mut self.grants[slot];
             grant.debits += u32::from(is_write);
-            grant.shows(apply.resource, is_write, at);
+            grant.record_accepted(apply.resource, is_write, at);
             if let Some(lock) = grant.lock {
-                self.guards.uses(apply.resource, lock, act.worker);
+                self.guards.record_use(apply.resource, lock, act.worker);
             }
         }
         let Checker { data, findings, header, grants, faults, locks, guards, .. } = self;
-        data.apply(apply, act, at, &Court { header, grants, faults, locks, guards }, findings);
+        data.apply(apply, act, at, &BlameContext { header, grants, faults, locks, guards }, findings);
         if let Some(slot) = act.slot {
             self.settle(slot, at);
         }
     }
 
     /// Returns the request that `apply` executes, updated with the state at the time it took effect.
-    fn carried_out(&mut self, apply: &Apply, at: Moment) -> Act {
+    fn applied_act(&mut self, apply: &Apply, at: Moment) -> Act {
         let known = self.operations.act(apply.op);
-        let slot = apply.hold.map(|hold| self.grants.named(hold, at));
+        let slot = apply.hold.map(|hold| self.grants.get_or_insert(hold, at));
         let begun = || {
             let under = slot.map(|slot| (slot, &self.grants[slot]));
-            Act::begun((apply.op, apply.worker, apply.f), at, under, self.holder(apply.worker))
+            Act::new((apply.op, apply.worker, apply.f), at, under, self.holder(apply.worker))
         };
         let mut act = known.unwrap_or_else(begun);
         act.slot = act.slot.or(slot);
@@ -52,7 +52,7 @@ impl Checker {
         act.applied = Some(at);
         act.version = Some(apply.version);
         act.base_version = apply.version_read.or(act.base_version);
-        act.tenure = act.slot.map(|slot| self.grants[slot].standing(act.worker));
+        act.tenure = act.slot.map(|slot| self.grants[slot].snapshot(act.worker));
         act
     }
 
@@ -73,7 +73,7 @@ impl Checker {
 
     pub(super) fn recover(&mut self, recover: &Recover, at: Moment) {
         let Checker { data, header, grants, faults, locks, guards, .. } = self;
-        data.recover(recover, at, &Court { header, grants, faults, locks, guards });
+        data.recover(recover, at, &BlameContext { header, grants, faults, locks, guards });
     }
 
     /// Returns the latest grant of the lock if it supersedes `hold`.
@@ -82,11 +82,11 @@ impl Checker {
         let lock = grant.lock?;
         self.lock(lock).filter(|lock| lock.service)?;
         let latest = self.locks[lock.0 as usize].owners.latest()?;
-        let is_re_entrance = || {
+        let is_reentrant = || {
             let other = self.grants.find(latest.hold);
             grant.owns() && grant.worker.is_some() && other.is_some_and(|other| other.worker == grant.worker)
         };
-        (latest.hold != grant.hold && !is_re_entrance()).then_some(latest)
+        (latest.hold != grant.hold && !is_reentrant()).then_some(latest)
     }
 }
 

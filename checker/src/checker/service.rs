@@ -4,37 +4,37 @@ use super::Checker;
 use crate::evidence::grants::{Grant, Lease, Slot};
 use crate::evidence::moment::Moment;
 use crate::history::{Block, By, End, EndCause, Hold, LockId, NodeId, Tenure, TokenOrigin};
+use crate::lock::guarantees::guaranteed_until;
 use crate::lock::owner::Cause;
-use crate::lock::promises::promised_until;
 
 impl Checker {
     pub(super) fn grant(&mut self, tenure: &Tenure, at: Moment) {
         let Some(slot) = self.grant_of(tenure.lock, tenure.hold, at) else { return };
-        self.hear_of(tenure.server, tenure.lock, at);
+        self.record_server(tenure.server, tenure.lock, at);
         self.execute(tenure, at);
         let Checker { locks, grants, header, .. } = self;
         let views = &mut locks[tenure.lock.0 as usize];
-        let terms = &header.locks[tenure.lock.0 as usize];
+        let config = &header.locks[tenure.lock.0 as usize];
         let grant = &mut grants[slot];
         // A hold that is granted again receives a new token.
-        let is_granted_anew = grant.ended.is_some() && !grant.owns();
-        grant.token =
-            if is_granted_anew { tenure.token.or(grant.token) } else { grant.token.or(tenure.token) };
+        let is_regrant = grant.ended.is_some() && !grant.owns();
+        grant.token = if is_regrant { tenure.token.or(grant.token) } else { grant.token.or(tenure.token) };
         let (is_new, worker) = (grant.granted.is_none(), grant.worker);
         let has_it_already = |&owner: &Slot| {
             let owner = &grants[owner];
             worker.is_some() && owner.worker == worker && owner.token == tenure.token
         };
-        if is_new && terms.tokens != TokenOrigin::None && !views.owners.current().iter().any(has_it_already) {
+        if is_new && config.tokens != TokenOrigin::None && !views.owners.current().iter().any(has_it_already)
+        {
             views.tokens.granted(tenure.hold, at.index, tenure.token);
         }
-        views.owners.grant(grants, slot, tenure.server, terms, at);
+        views.owners.grant(grants, slot, tenure.server, config, at);
         self.settle(slot, at);
     }
 
     pub(super) fn renew(&mut self, tenure: &Tenure, at: Moment) {
         let Some(slot) = self.grant_of(tenure.lock, tenure.hold, at) else { return };
-        self.hear_of(tenure.server, tenure.lock, at);
+        self.record_server(tenure.server, tenure.lock, at);
         self.execute(tenure, at);
         let cause = self.cause(slot, tenure.server, tenure.by, at);
         if let Some(operation) = tenure.by.op.and_then(|op| self.operations.get_mut(op)) {
@@ -46,18 +46,18 @@ impl Checker {
     }
 
     /// Records that `server` is alive and serves `lock`.
-    fn hear_of(&mut self, server: NodeId, lock: LockId, at: Moment) {
-        self.faults.is_alive(server, at.time_ns);
+    fn record_server(&mut self, server: NodeId, lock: LockId, at: Moment) {
+        self.faults.mark_alive(server, at.time_ns);
         if let Some(views) = self.locks.get_mut(lock.0 as usize) {
-            views.waiting.hear_of(server);
+            views.waiting.record_server(server);
         }
     }
 
     /// Starts the lease of a grant or renewal that has just taken effect.
     fn execute(&mut self, tenure: &Tenure, at: Moment) {
-        let terms = &self.header.locks[tenure.lock.0 as usize];
-        let until_ns = promised_until(terms, at.time_ns, tenure.ttl_ns);
-        let slot = self.grants.named(tenure.hold, at);
+        let config = &self.header.locks[tenure.lock.0 as usize];
+        let until_ns = guaranteed_until(config, at.time_ns, tenure.ttl_ns);
+        let slot = self.grants.get_or_insert(tenure.hold, at);
         let lease = Some(Lease { executed: at, until_ns });
         self.grants[slot].executed = lease;
         let by = tenure.by.op.and_then(|op| self.operations.get_mut(op));
@@ -71,7 +71,7 @@ impl Checker {
     pub(super) fn end(&mut self, end: &End, at: Moment) {
         let Some(slot) = self.grant_of(end.lock, end.hold, at) else { return };
         if let Some(views) = self.locks.get_mut(end.lock.0 as usize) {
-            views.waiting.hear_of(end.server);
+            views.waiting.record_server(end.server);
         }
         let cause = self.cause(slot, end.server, end.by, at);
         let views = &mut self.locks[end.lock.0 as usize];
@@ -107,7 +107,7 @@ impl Checker {
     ) {
         let Some(slot) = self.grant_of(lock, hold, at) else { return };
         let views = &mut self.locks[lock.0 as usize];
-        views.waiting.hear_of(server);
+        views.waiting.record_server(server);
         let owners = &mut views.owners;
         if acknowledges {
             owners.add_authority(&mut self.grants, slot, server, at);

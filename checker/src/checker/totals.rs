@@ -2,7 +2,7 @@
 
 use super::Checker;
 use crate::analysis::{Analysis, Contract, Line, Times};
-use crate::blame::Court;
+use crate::blame::BlameContext;
 use crate::evidence::moment::Moment;
 use crate::history::{Hold, WorkerId};
 
@@ -11,7 +11,7 @@ impl Checker {
         let waiting_at_end = self.waiting_workers();
         self.end_all_beliefs(end);
         let Checker { header, grants, faults, locks, guards, data, findings, .. } = &mut self;
-        data.finish(end, &Court { header, grants, faults, locks, guards }, findings);
+        data.finish(end, &BlameContext { header, grants, faults, locks, guards }, findings);
         let data_known = data.is_known();
         findings.sort();
         self.close_all_meters(end.time_ns);
@@ -67,7 +67,7 @@ impl Checker {
     fn times(&self, end_ns: u64) -> Times {
         let round_trip_ns = self.round_trip_ns;
         let mut times = Times { round_trip_ns, ..Times::default() };
-        self.toll.add_to(&mut times);
+        self.overhead.add_to(&mut times);
         times.all_workers_ns = end_ns.saturating_mul(self.header.workers.len() as u64);
         for (views, lock) in self.locks.iter().zip(&self.header.locks) {
             let tolerance_ns = round_trip_ns.saturating_add(lock.granularity_ns);
@@ -100,13 +100,13 @@ impl Checker {
     }
 
     fn contract(&self) -> Contract {
-        let nobody = Line::NotApplicable;
+        let not_applicable = Line::NotApplicable;
         let mut all = Contract {
-            exclusion: nobody,
-            tenure: nobody,
-            truth: nobody,
-            delay: nobody,
-            tokens: nobody,
+            exclusion: not_applicable,
+            tenure: not_applicable,
+            truth: not_applicable,
+            delay: not_applicable,
+            tokens: not_applicable,
             resource: self.data.line(),
         };
         for (views, lock) in self.locks.iter().zip(&self.header.locks) {
@@ -135,12 +135,12 @@ impl Checker {
                 counts.token_faults += views.tokens.faults;
             }
         }
-        let harms = self.data.harms;
-        counts.lost_debits = harms.lost;
-        counts.destroyed_updates = harms.destroyed;
-        counts.destroyed_confirmed = harms.destroyed_confirmed;
-        counts.double_debits = harms.doubled;
-        counts.phantom_debits = harms.phantom;
+        let anomalies = self.data.anomalies;
+        counts.lost_debits = anomalies.lost;
+        counts.destroyed_updates = anomalies.destroyed;
+        counts.destroyed_confirmed = anomalies.destroyed_confirmed;
+        counts.double_debits = anomalies.doubled;
+        counts.phantom_debits = anomalies.phantom;
     }
 
     /// Returns the overlapping pairs, ordered by the start of the overlap.

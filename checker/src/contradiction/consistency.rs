@@ -6,7 +6,7 @@
 //! false one.
 
 use super::holds::Holds;
-use super::questions::Questions;
+use super::invocations::Invocations;
 use super::versions::Versions;
 use super::{Answer, Conflict, Contradiction, Found, Place};
 use crate::history::{By, Entry, Event, F, Header, Lock, LockId, Op, Tenure, TokenOrigin, Value};
@@ -17,24 +17,24 @@ pub(crate) struct Consistency {
     /// The first contradiction. Entries after it are ignored.
     found: Option<Contradiction>,
     last: Option<(u64, Place)>,
-    locks: Vec<Terms>,
-    questions: Questions,
+    locks: Vec<LockConfig>,
+    invocations: Invocations,
     holds: Holds,
     versions: Versions,
 }
 
 /// The parts of a lock's declaration that validation needs.
 #[derive(Clone, Copy, Debug)]
-struct Terms {
+struct LockConfig {
     /// Whether a service grants the lock. If not, its grants are not validated.
     service: bool,
     /// Whether tokens are minted atomically with the grant.
     is_minted: bool,
 }
 
-impl Terms {
+impl LockConfig {
     fn of(lock: &Lock) -> Self {
-        Terms { service: lock.service, is_minted: lock.tokens == TokenOrigin::WithGrant }
+        LockConfig { service: lock.service, is_minted: lock.tokens == TokenOrigin::WithGrant }
     }
 }
 
@@ -49,8 +49,8 @@ impl Consistency {
                 conflict: Conflict::NoLease,
             }),
             last: None,
-            locks: header.locks.iter().map(Terms::of).collect(),
-            questions: Questions::default(),
+            locks: header.locks.iter().map(LockConfig::of).collect(),
+            invocations: Invocations::default(),
             holds: Holds::default(),
             versions: Versions::new(header.resources.len()),
         }
@@ -62,7 +62,7 @@ impl Consistency {
             return false;
         }
         let here = Place { index: entry.index, line };
-        if let Err((conflict, earlier)) = self.look_at(entry, here) {
+        if let Err((conflict, earlier)) = self.check_entry(entry, here) {
             self.found = Some(Contradiction { earlier, later: Some(here), conflict });
         }
         self.found.is_none()
@@ -73,7 +73,7 @@ impl Consistency {
         self.found.map_or(Ok(()), Err)
     }
 
-    fn look_at(&mut self, entry: &Entry, here: Place) -> Result<(), Found> {
+    fn check_entry(&mut self, entry: &Entry, here: Place) -> Result<(), Found> {
         let before = self.last.replace((entry.time_ns, here));
         if let Some((time_ns, before)) = before
             && (here.index <= before.index || entry.time_ns < time_ns)
@@ -82,29 +82,29 @@ impl Consistency {
         }
         match &entry.event {
             Event::Invoke(op) => {
-                has_lease(op.ttl_ns)?;
-                self.questions.ask(op, here, self.versions.latest(op.resource))
+                check_ttl(op.ttl_ns)?;
+                self.invocations.invoke(op, here, self.versions.latest(op.resource))
             }
             Event::Ok(op) => self.acknowledge(op, here),
-            Event::Fail(op) => self.questions.answer(op, Answer::Fail, here).map(drop),
-            Event::Info(op) => self.questions.answer(op, Answer::Info, here).map(drop),
+            Event::Fail(op) => self.invocations.complete(op, Answer::Fail, here).map(drop),
+            Event::Info(op) => self.invocations.complete(op, Answer::Info, here).map(drop),
 
             Event::Grant(tenure) => {
-                let terms = self.is_caused(tenure, here)?;
-                let token = tenure.token.filter(|_| terms.is_minted);
-                if terms.service { self.holds.grant(tenure, token, here) } else { Ok(()) }
+                let config = self.check_tenure(tenure, here)?;
+                let token = tenure.token.filter(|_| config.is_minted);
+                if config.service { self.holds.grant(tenure, token, here) } else { Ok(()) }
             }
             Event::Renew(tenure) => {
-                let terms = self.is_caused(tenure, here)?;
-                if terms.service { self.holds.renew(tenure, here) } else { Ok(()) }
+                let config = self.check_tenure(tenure, here)?;
+                if config.service { self.holds.renew(tenure, here) } else { Ok(()) }
             }
             Event::Revive(tenure) => {
-                let terms = self.is_caused(tenure, here)?;
-                if terms.service { self.holds.revive(tenure, here) } else { Ok(()) }
+                let config = self.check_tenure(tenure, here)?;
+                if config.service { self.holds.revive(tenure, here) } else { Ok(()) }
             }
             Event::End(end) => {
                 self.cause(end.by, here);
-                if self.terms(end.lock).service { self.holds.end(end) } else { Ok(()) }
+                if self.config(end.lock).service { self.holds.end(end) } else { Ok(()) }
             }
             Event::Authority(authority) => {
                 self.holds.set_authority(authority, here);
@@ -112,12 +112,16 @@ impl Consistency {
             }
 
             Event::Apply(apply) => {
-                self.questions.carry_out(apply.op, (apply.worker, apply.f, apply.resource), here)?;
+                self.invocations.check_execution(apply.op, (apply.worker, apply.f, apply.resource), here)?;
                 self.versions.apply(apply, here)
             }
             Event::Refuse(refuse) => {
-                self.questions.carry_out(refuse.op, (refuse.worker, refuse.f, refuse.resource), here)?;
-                self.versions.show(refuse.resource, refuse.version);
+                self.invocations.check_execution(
+                    refuse.op,
+                    (refuse.worker, refuse.f, refuse.resource),
+                    here,
+                )?;
+                self.versions.observe(refuse.resource, refuse.version);
                 Ok(())
             }
             Event::Recover(recover) => {
@@ -139,19 +143,19 @@ impl Consistency {
     }
 
     fn acknowledge(&mut self, op: &Op, here: Place) -> Result<(), Found> {
-        has_lease(op.ttl_ns)?;
-        let question = self.questions.answer(op, Answer::Ok { token: op.token }, here)?;
+        check_ttl(op.ttl_ns)?;
+        let invocation = self.invocations.complete(op, Answer::Ok { token: op.token }, here)?;
         if op.f == F::Acquire
             && let (Some(hold), Some(token)) = (op.hold, op.token)
         {
-            self.holds.tell(hold, token)?;
+            self.holds.check_token(hold, token)?;
         }
-        match (op.resource.or(question.resource), &op.value) {
+        match (op.resource.or(invocation.resource), &op.value) {
             (Some(resource), Some(Value::Record(record))) => {
-                self.versions.read(resource, record, &question, here)?;
+                self.versions.read(resource, record, &invocation, here)?;
             }
-            (Some(resource), Some(Value::Charged(charged))) if Some(charged.version) < question.version => {
-                self.versions.show(resource, charged.version);
+            (Some(resource), Some(Value::Charged(charged))) if Some(charged.version) < invocation.version => {
+                self.versions.observe(resource, charged.version);
             }
             _ => {}
         }
@@ -159,25 +163,25 @@ impl Consistency {
     }
 
     /// Runs the checks common to grants, renewals and revivals.
-    fn is_caused(&mut self, tenure: &Tenure, here: Place) -> Result<Terms, Found> {
+    fn check_tenure(&mut self, tenure: &Tenure, here: Place) -> Result<LockConfig, Found> {
         self.cause(tenure.by, here);
-        has_lease(tenure.ttl_ns)?;
-        Ok(self.terms(tenure.lock))
+        check_ttl(tenure.ttl_ns)?;
+        Ok(self.config(tenure.lock))
     }
 
     /// Records that an operation took effect at the service, so that a later invocation of it is rejected.
     fn cause(&mut self, by: By, here: Place) {
         if let Some(op) = by.op {
-            self.questions.has_effect(op, here);
+            self.invocations.record_effect(op, here);
         }
     }
 
-    fn terms(&self, lock: LockId) -> Terms {
-        self.locks.get(lock.0 as usize).copied().unwrap_or(Terms { service: false, is_minted: false })
+    fn config(&self, lock: LockId) -> LockConfig {
+        self.locks.get(lock.0 as usize).copied().unwrap_or(LockConfig { service: false, is_minted: false })
     }
 }
 
-fn has_lease(ttl_ns: Option<u64>) -> Result<(), Found> {
+fn check_ttl(ttl_ns: Option<u64>) -> Result<(), Found> {
     if ttl_ns == Some(0) { Err((Conflict::NoLease, None)) } else { Ok(()) }
 }
 
@@ -216,7 +220,7 @@ mod tests {
                 assert!(consistency.push(&Entry { index, time_ns: n, event }, None));
             }
         }
-        let (questions, holds) = (consistency.questions.remembered(), consistency.holds.remembered());
-        assert!(questions < 5_000 && holds < 5_000, "{questions} questions, {holds} holds");
+        let (invocations, holds) = (consistency.invocations.retained(), consistency.holds.retained());
+        assert!(invocations < 5_000 && holds < 5_000, "{invocations} invocations, {holds} holds");
     }
 }

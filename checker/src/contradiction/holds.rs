@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::remembered::Remembered;
+use super::retention::RetentionQueue;
 use super::{Conflict, Found, Place};
 use crate::history::{Authority, End, EndCause, Hold, LockId, NodeId, Tenure};
 
@@ -22,7 +22,7 @@ struct Granted {
 struct AtServer {
     server: NodeId,
     /// The entry since which the server would acknowledge a renewal, or `None` if it would not.
-    has_it: Option<Place>,
+    active_since: Option<Place>,
 }
 
 /// The token that was minted with a grant.
@@ -39,7 +39,7 @@ enum Token {
 #[derive(Debug, Default)]
 pub(super) struct Holds {
     known: FxHashMap<Hold, Granted>,
-    over: Remembered<Hold>,
+    ended: RetentionQueue<Hold>,
 }
 
 impl Holds {
@@ -65,10 +65,10 @@ impl Holds {
 
     pub(super) fn revive(&mut self, tenure: &Tenure, here: Place) -> Result<(), Found> {
         let (hold, server) = (tenure.hold, tenure.server);
-        let may_have_forgotten = self.over.may_have_known(hold);
+        let may_have_forgotten = self.ended.may_be_evicted(hold);
         let granted = self.of_lock(hold, tenure.lock, here)?;
         match granted.at(server) {
-            Some(AtServer { has_it: Some(since), .. }) => {
+            Some(AtServer { active_since: Some(since), .. }) => {
                 Err((Conflict::RevivalWithoutEnd { hold, server }, Some(since)))
             }
             None if !may_have_forgotten => Err((Conflict::RevivalWithoutEnd { hold, server }, None)),
@@ -82,15 +82,15 @@ impl Holds {
     pub(super) fn end(&mut self, end: &End) -> Result<(), Found> {
         let End { server, hold, cause, .. } = *end;
         let Some(granted) = self.known.get_mut(&hold) else {
-            if self.over.may_have_known(hold) {
+            if self.ended.may_be_evicted(hold) {
                 return Ok(());
             }
             return Err((Conflict::EndWithoutGrant { hold, server }, None));
         };
         match granted.servers.iter_mut().find(|at| at.server == server) {
-            Some(at) => at.has_it = None,
+            Some(at) => at.active_since = None,
             // A service that loses a grant entirely may attribute the loss to any of its servers.
-            None if cause == EndCause::Forgotten || self.over.may_have_known(hold) => {}
+            None if cause == EndCause::Forgotten || self.ended.may_be_evicted(hold) => {}
             None => return Err((Conflict::EndWithoutGrant { hold, server }, None)),
         }
         self.close_if_over(hold);
@@ -109,7 +109,7 @@ impl Holds {
     }
 
     /// Checks that the token a worker received is the one minted with its grant.
-    pub(super) fn tell(&self, hold: Hold, told: u64) -> Result<(), Found> {
+    pub(super) fn check_token(&self, hold: Hold, told: u64) -> Result<(), Found> {
         match self.known.get(&hold).map(|granted| granted.token) {
             Some(Token::One(granted, at)) if granted != told => {
                 Err((Conflict::OtherToken { hold, granted, told }, Some(at)))
@@ -119,12 +119,12 @@ impl Holds {
     }
 
     #[cfg(test)]
-    pub(super) fn remembered(&self) -> usize {
+    pub(super) fn retained(&self) -> usize {
         self.known.len()
     }
 
     fn may_know(&self, hold: Hold) -> bool {
-        self.known.contains_key(&hold) || self.over.may_have_known(hold)
+        self.known.contains_key(&hold) || self.ended.may_be_evicted(hold)
     }
 
     /// Returns the state of `hold`, creating it if needed. Fails if it belongs to another lock.
@@ -141,12 +141,12 @@ impl Holds {
         if granted.is_owned() || std::mem::replace(&mut granted.is_queued, true) {
             return;
         }
-        let Some(old) = self.over.push(hold) else { return };
+        let Some(old) = self.ended.push(hold) else { return };
         let Some(granted) = self.known.get_mut(&old) else { return };
         granted.is_queued = false;
         if !granted.is_owned() {
             self.known.remove(&old);
-            self.over.forget(old);
+            self.ended.forget(old);
         }
     }
 }
@@ -161,22 +161,22 @@ impl Granted {
     }
 
     fn is_owned(&self) -> bool {
-        self.servers.iter().any(|at| at.has_it.is_some())
+        self.servers.iter().any(|at| at.active_since.is_some())
     }
 
     fn begin(&mut self, server: NodeId, here: Place) {
         match self.servers.iter_mut().find(|at| at.server == server) {
             Some(at) => {
-                at.has_it.get_or_insert(here);
+                at.active_since.get_or_insert(here);
             }
-            None => self.servers.push(AtServer { server, has_it: Some(here) }),
+            None => self.servers.push(AtServer { server, active_since: Some(here) }),
         }
     }
 
     fn stop(&mut self, server: NodeId) {
         match self.servers.iter_mut().find(|at| at.server == server) {
-            Some(at) => at.has_it = None,
-            None => self.servers.push(AtServer { server, has_it: None }),
+            Some(at) => at.active_since = None,
+            None => self.servers.push(AtServer { server, active_since: None }),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::hash::{Hash, Hasher};
 
 use rustc_hash::FxHasher;
 
-use super::questions::Question;
+use super::invocations::Invocation;
 use super::{Conflict, Found, Place};
 use crate::history::{Apply, DebitId, F, OpId, Record, Recover, ResourceId, Value};
 
@@ -41,7 +41,7 @@ impl Versions {
     /// Validates an applied request. Only writes and charges create a version.
     pub(super) fn apply(&mut self, apply: &Apply, here: Place) -> Result<(), Found> {
         if apply.f == F::Read {
-            self.show(apply.resource, apply.version);
+            self.observe(apply.resource, apply.version);
             return Ok(());
         }
         let Some(current) = self.0.get_mut(apply.resource.0 as usize) else { return Ok(()) };
@@ -68,7 +68,7 @@ impl Versions {
 
     /// Records a version that the resource exposed. An older version than the latest means that it lost the
     /// newer ones.
-    pub(super) fn show(&mut self, resource: ResourceId, version: u64) {
+    pub(super) fn observe(&mut self, resource: ResourceId, version: u64) {
         if let Some(current) = self.0.get_mut(resource.0 as usize) {
             *current = current.filter(|current| current.number <= version);
         }
@@ -80,17 +80,17 @@ impl Versions {
         &mut self,
         resource: ResourceId,
         record: &Record,
-        question: &Question,
+        invocation: &Invocation,
         here: Place,
     ) -> Result<(), Found> {
-        if question.version.is_some_and(|version| record.version < version) {
-            self.show(resource, record.version);
+        if invocation.version.is_some_and(|version| record.version < version) {
+            self.observe(resource, record.version);
             return Ok(());
         }
         let Some(current) = self.0.get_mut(resource.0 as usize) else { return Ok(()) };
         let value = Some(Fingerprint::of(record.balance, &record.debits));
         match current {
-            Some(current) if current.number == record.version && current.since < question.asked => {
+            Some(current) if current.number == record.version && current.since < invocation.place => {
                 if current.value.is_some() && current.value != value {
                     let conflict = Conflict::TwoValues { resource, version: record.version };
                     return Err((conflict, Some(current.since)));

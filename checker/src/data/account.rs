@@ -37,7 +37,7 @@ impl Data {
         self.fates.iter().map(move |fate| DebitFate {
             debit: fate.debit,
             resource: fate.resource,
-            worker: fate.asked_by.or(fate.act.map(|act| act.worker)),
+            worker: fate.invoked_by.or(fate.act.map(|act| act.worker)),
             is_confirmed: fate.is_confirmed,
             was_read: fate.was_read,
             gone: gone.get(&fate.debit.id).copied(),

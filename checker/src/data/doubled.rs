@@ -1,16 +1,22 @@
 //! Double debits: invoices that were charged more than once.
 
 use super::fate::Fate;
-use super::{Data, Judge};
+use super::{AssignBlame, Data};
 use crate::evidence::acts::Act;
 use crate::evidence::moment::Moment;
 use crate::finding::FindingKind;
-use crate::finding::docket::Docket;
+use crate::finding::findings::Findings;
 use crate::history::{FenceMode, ResourceId};
 
 impl Data {
     /// Stores a provisional finding if a write booked a debit whose invoice already has one in the ledger.
-    pub(super) fn find_doubled_by_write(&mut self, fate: usize, act: &Act, at: Moment, judge: &dyn Judge) {
+    pub(super) fn find_doubled_by_write(
+        &mut self,
+        fate: usize,
+        act: &Act,
+        at: Moment,
+        blame: &dyn AssignBlame,
+    ) {
         let other = self
             .fates
             .same_invoice(fate)
@@ -18,7 +24,8 @@ impl Data {
         let Some(earlier) = other.and_then(|other| other.act) else { return };
         let resource = self.resource_of(fate);
         let debit = Some(self.fates[fate].debit.id);
-        let finding = judge.finds(FindingKind::DoubleDebit, at, resource, debit, (Some(&earlier), Some(act)));
+        let finding =
+            blame.finding(FindingKind::DoubleDebit, at, resource, debit, (Some(&earlier), Some(act)));
         self.fates[fate].doubled = Some(Box::new(finding));
     }
 
@@ -29,16 +36,22 @@ impl Data {
         fate: usize,
         act: &Act,
         at: Moment,
-        judge: &dyn Judge,
-        findings: &mut Docket,
+        blame: &dyn AssignBlame,
+        findings: &mut Findings,
     ) {
         let earlier =
             self.fates.same_invoice(fate).find(|other| other.is_present).and_then(|other| other.act);
         let Some(earlier) = earlier else { return };
-        self.harms.doubled += 1;
+        self.anomalies.doubled += 1;
         let debit = Some(self.fates[fate].debit.id);
         let resource = self.resource_of(fate);
-        findings.add(judge.finds(FindingKind::DoubleDebit, at, resource, debit, (Some(&earlier), Some(act))));
+        findings.add(blame.finding(
+            FindingKind::DoubleDebit,
+            at,
+            resource,
+            debit,
+            (Some(&earlier), Some(act)),
+        ));
     }
 
     /// Reports all but the first of the debits that writes left in the final ledger for one invoice.
@@ -46,8 +59,8 @@ impl Data {
         &mut self,
         last: usize,
         end: Moment,
-        judge: &dyn Judge,
-        findings: &mut Docket,
+        blame: &dyn AssignBlame,
+        findings: &mut Findings,
     ) {
         let is_first_of = |fate: &Fate| fate.previous.is_none();
         if is_first_of(&self.fates[last]) {
@@ -64,13 +77,13 @@ impl Data {
         for pair in booked.windows(2) {
             let &[earlier, fate] = pair else { continue };
             doubled += 1;
-            let judge_now = || {
+            let blame_now = || {
                 let acts = (earlier.act.as_ref(), fate.act.as_ref());
-                judge.finds(FindingKind::DoubleDebit, end, resource, Some(fate.debit.id), acts)
+                blame.finding(FindingKind::DoubleDebit, end, resource, Some(fate.debit.id), acts)
             };
-            findings.add(fate.doubled.as_deref().cloned().unwrap_or_else(judge_now));
+            findings.add(fate.doubled.as_deref().cloned().unwrap_or_else(blame_now));
         }
-        self.harms.doubled += doubled;
+        self.anomalies.doubled += doubled;
     }
 
     fn resource_of(&self, fate: usize) -> (ResourceId, FenceMode) {

@@ -18,7 +18,7 @@ pub(super) struct Fate {
     /// The index of the previous debit for the same invoice, if any.
     pub(super) previous: Option<usize>,
     /// The last worker to request the debit.
-    pub(super) asked_by: Option<WorkerId>,
+    pub(super) invoked_by: Option<WorkerId>,
     pub(super) invoked: u32,
     pub(super) failed: u32,
     /// The moment at which an acknowledgement or read first proved that the debit was applied.
@@ -65,7 +65,7 @@ pub(super) struct Fates {
 
 impl Fates {
     /// Returns the index of `debit`, starting to track it if it is new.
-    pub(super) fn follow(&mut self, debit: Debit, resource: ResourceId) -> usize {
+    pub(super) fn track(&mut self, debit: Debit, resource: ResourceId) -> usize {
         if let Some(&fate) = self.by_id.get(&debit.id) {
             return fate;
         }
@@ -76,7 +76,7 @@ impl Fates {
             debit,
             resource,
             previous,
-            asked_by: None,
+            invoked_by: None,
             invoked: 0,
             failed: 0,
             certain: None,

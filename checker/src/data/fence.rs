@@ -13,10 +13,10 @@ pub(crate) struct Fence {
     pub(crate) promise: FencePromise,
     pub(crate) is_broken: bool,
     /// The highest accepted token, which the resource must remember while it is running.
-    bar: Option<u64>,
+    highest_accepted: Option<u64>,
     keys: FxHashSet<u64>,
     /// The highest token of an acknowledged request, which the resource must remember across crashes.
-    promised_bar: Option<u64>,
+    highest_acknowledged: Option<u64>,
     /// Accepted requests whose response has not arrived. A crash may legitimately lose them.
     unconfirmed: Vec<Unconfirmed>,
 }
@@ -36,9 +36,9 @@ impl Fence {
             mode: resource.fence,
             promise: resource.promise(),
             is_broken: false,
-            bar: None,
+            highest_accepted: None,
             keys: FxHashSet::default(),
-            promised_bar: None,
+            highest_acknowledged: None,
             unconfirmed: Vec::new(),
         }
     }
@@ -57,9 +57,9 @@ impl Fence {
     pub(crate) fn confirm(&mut self, op: OpId) {
         let Some(place) = self.unconfirmed.iter().position(|request| request.op == op) else { return };
         let request = self.unconfirmed.swap_remove(place);
-        self.promised_bar = self.promised_bar.max(request.token);
+        self.highest_acknowledged = self.highest_acknowledged.max(request.token);
         let has_bar = self.promise.has_bar();
-        self.is_broken |= request.is_gone && has_bar && self.bar < request.token;
+        self.is_broken |= request.is_gone && has_bar && self.highest_accepted < request.token;
     }
 
     /// Records an accepted request. Returns `true` if the fence should have rejected it.
@@ -74,8 +74,8 @@ impl Fence {
         }
         let mut is_forbidden = promise.owner && !is_read && is_stale;
         if promise.compares_tokens(is_read) {
-            is_forbidden |= apply.token < self.bar;
-            self.bar = self.bar.max(apply.token);
+            is_forbidden |= apply.token < self.highest_accepted;
+            self.highest_accepted = self.highest_accepted.max(apply.token);
         }
         if promise.versions && !is_read {
             let read = apply.version_read.or(apply.value.as_ref().and_then(base_version));
@@ -94,8 +94,8 @@ impl Fence {
 
     /// Checks that the highest token recovered after a crash covers every acknowledged request.
     pub(crate) fn recover(&mut self, recover: &Recover) {
-        self.is_broken |= self.promise.has_bar() && recover.bar < self.promised_bar;
-        self.bar = recover.bar.max(self.promised_bar);
+        self.is_broken |= self.promise.has_bar() && recover.bar < self.highest_acknowledged;
+        self.highest_accepted = recover.bar.max(self.highest_acknowledged);
         for request in &mut self.unconfirmed {
             request.is_gone = true;
             if let Some(key) = request.key {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::fence::Fence;
-use super::{Data, Judge};
+use super::{AssignBlame, Data};
 use crate::evidence::acts::Act;
 use crate::evidence::moment::Moment;
-use crate::finding::docket::Docket;
+use crate::finding::findings::Findings;
 use crate::finding::{Finding, FindingKind};
 use crate::history::{Debit, DebitId, FenceMode, Record, Resource, ResourceId};
 
@@ -17,7 +17,7 @@ use crate::history::{Debit, DebitId, FenceMode, Record, Resource, ResourceId};
 pub(super) struct Ledger {
     pub(super) fence: Fence,
     /// Whether any worker invoked an operation on the resource.
-    pub(super) is_asked: bool,
+    pub(super) was_invoked: bool,
     /// Whether the resource recorded anything.
     pub(super) is_recorded: bool,
     /// The moment of the latest crash recovery, if any.
@@ -51,7 +51,7 @@ impl Ledger {
     pub(super) fn new(resource: &Resource, fence: Fence) -> Self {
         Ledger {
             fence,
-            is_asked: false,
+            was_invoked: false,
             is_recorded: false,
             recovered: None,
             denied: FxHashMap::default(),
@@ -101,7 +101,7 @@ impl Data {
         (balance, debits): (i64, &[DebitId]),
         by: Option<&Act>,
         at: Moment,
-        judge: &dyn Judge,
+        blame: &dyn AssignBlame,
     ) {
         let ledger = &mut self.ledgers[resource.0 as usize];
         let before = std::mem::replace(&mut ledger.debits, debits.to_vec());
@@ -110,13 +110,13 @@ impl Data {
         let added = if debits.starts_with(&before) {
             &debits[before.len()..]
         } else {
-            self.wipe(&before, (resource, fence), by, at, judge, debits);
+            self.wipe(&before, (resource, fence), by, at, blame, debits);
             debits
         };
         for id in added {
             // The amount of a debit that was never invoked is unknown.
             let unknown = Debit { id: *id, invoice: Default::default(), amount: 0 };
-            let fate = self.fates.follow(unknown, resource);
+            let fate = self.fates.track(unknown, resource);
             let fate = &mut self.fates[fate];
             // A write that restores a removed debit becomes responsible for it.
             let is_back = !fate.is_present && fate.wiped.is_some();
@@ -142,7 +142,7 @@ impl Data {
         resource: (ResourceId, FenceMode),
         by: Option<&Act>,
         at: Moment,
-        judge: &dyn Judge,
+        blame: &dyn AssignBlame,
         after: &[DebitId],
     ) {
         for id in before {
@@ -154,22 +154,22 @@ impl Data {
         for id in before.iter().filter(|id| !stays.contains(id)) {
             let Some(fate) = self.fates.find_mut(*id) else { continue };
             let finding =
-                judge.finds(FindingKind::LostDebit, at, resource, Some(*id), (fate.act.as_ref(), by));
+                blame.finding(FindingKind::LostDebit, at, resource, Some(*id), (fate.act.as_ref(), by));
             fate.wiped = Some(Box::new(finding));
         }
     }
 
     /// Reports ledgers whose balance does not match their debits.
-    pub(super) fn find_wrong_sums(&mut self, end: Moment, judge: &dyn Judge, findings: &mut Docket) {
+    pub(super) fn find_wrong_sums(&mut self, end: Moment, blame: &dyn AssignBlame, findings: &mut Findings) {
         for (position, ledger) in (0..).zip(&self.ledgers) {
             let is_known = |&id: &DebitId| self.fates.find(id).is_some_and(|fate| fate.invoked > 0);
             if !ledger.is_recorded || !ledger.is_wrong || !ledger.debits.iter().all(is_known) {
                 continue;
             }
-            self.harms.phantom += 1;
+            self.anomalies.phantom += 1;
             let made = ledger.changed.unwrap_or(end);
             let resource = (ResourceId(position), ledger.fence.mode);
-            findings.add(judge.finds(
+            findings.add(blame.finding(
                 FindingKind::SumMismatch,
                 made,
                 resource,

@@ -4,7 +4,7 @@
 use crate::evidence::excuse;
 use crate::evidence::grants::{self, Grant, Slot};
 use crate::evidence::holder::Holder;
-use crate::evidence::holding::{LetThrough, News};
+use crate::evidence::holding::{LatePass, LossSignal};
 use crate::evidence::moment::Moment;
 use crate::finding::{Assumption, ClientBug};
 use crate::history::{CheckDepth, F, OpId, Value, WorkerId};
@@ -22,13 +22,13 @@ pub(crate) struct Act {
     pub(crate) base_version: Option<u64>,
     pub(crate) version: Option<u64>,
     /// The state of the grant when the request took effect.
-    pub(crate) tenure: Option<grants::Standing>,
+    pub(crate) tenure: Option<grants::GrantSnapshot>,
     pub(crate) entitlement: Entitlement,
     pub(crate) basis: Basis,
     /// The invocation of the read that the request was computed from, if known.
     pub(crate) read: Option<Moment>,
     /// Whether the operation completed before the request took effect.
-    pub(crate) was_answered: bool,
+    pub(crate) was_completed: bool,
     /// The moment at which the worker received the acknowledgement, if it did.
     pub(crate) confirmed: Option<Moment>,
     /// Whether another worker had been granted the lock when the request took effect.
@@ -62,7 +62,7 @@ pub(crate) enum Basis {
 
 impl Act {
     /// Creates a request at its invocation or, if that was not recorded, when the resource applies it.
-    pub(crate) fn begun(
+    pub(crate) fn new(
         (op, worker, f): (OpId, WorkerId, F),
         at: Moment,
         under: Option<(Slot, &Grant)>,
@@ -81,7 +81,7 @@ impl Act {
             entitlement: Entitlement::InTime,
             basis: Basis::Read,
             read: None,
-            was_answered: false,
+            was_completed: false,
             confirmed: None,
             is_stale: false,
             broke_fence: false,
@@ -115,7 +115,9 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
         return Entitlement::Bug(ClientBug::ActedAfterRelease);
     }
     match holding.learnt {
-        Some((_, News::FailedCheck)) if f != F::Read => return Entitlement::Bug(ClientBug::IgnoredCheck),
+        Some((_, LossSignal::FailedCheck)) if f != F::Read => {
+            return Entitlement::Bug(ClientBug::IgnoredCheck);
+        }
         Some(_) => return Entitlement::Bug(ClientBug::ActedAfterLoss),
         None => {}
     }
@@ -125,17 +127,17 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     // A check is due immediately before each write, regardless of the worker's declared policy.
     let deadline_ns = grant.effective_deadline_ns().filter(|&deadline_ns| deadline_ns <= at.time_ns);
     let Some(deadline_ns) = deadline_ns.filter(|_| f != F::Read) else { return Entitlement::InTime };
-    let then = grant.standing(worker);
+    let then = grant.snapshot(worker);
     let overrun = excuse::Overrun { grant, then, holding, holder, from_ns: deadline_ns, to_ns: at.time_ns };
     let checked = holding.last_check.filter(|check| holding.last_read.is_none_or(|read| check.at > read));
     let Some(check) = checked else {
         let excuse = (holder.check == CheckDepth::Timer).then(|| overrun.of_timer()).flatten();
         return excuse.map_or(Entitlement::Bug(ClientBug::NoCheck), Entitlement::Excused);
     };
-    match check.let_through {
-        Some(LetThrough::Clock) => Entitlement::Excused(Assumption::ClockDoesNotJump),
-        Some(LetThrough::Nothing) => Entitlement::Bug(ClientBug::WrongCheck),
-        None if holder.faults.was_stopped_within(holder.node, check.at.time_ns, at.time_ns) => {
+    match check.late_pass {
+        Some(LatePass::Clock) => Entitlement::Excused(Assumption::ClockDoesNotJump),
+        Some(LatePass::Unexplained) => Entitlement::Bug(ClientBug::WrongCheck),
+        None if holder.faults.was_paused_within(holder.node, check.at.time_ns, at.time_ns) => {
             Entitlement::Excused(Assumption::BoundedPause)
         }
         None => {

@@ -6,9 +6,9 @@
 //! apply.
 
 use crate::evidence::faults::{Interval, OPEN};
-use crate::evidence::grants::{Grant, Standing};
+use crate::evidence::grants::{Grant, GrantSnapshot};
 use crate::evidence::holder::Holder;
-use crate::evidence::holding::{Holding, LetThrough};
+use crate::evidence::holding::{Holding, LatePass};
 use crate::evidence::moment::Moment;
 use crate::finding::Assumption;
 use crate::history::CheckDepth;
@@ -18,7 +18,7 @@ use crate::history::CheckDepth;
 pub(crate) struct Overrun<'a> {
     pub(crate) grant: &'a Grant,
     /// The state of the grant at the time.
-    pub(crate) then: Standing,
+    pub(crate) then: GrantSnapshot,
     pub(crate) holding: &'a Holding,
     pub(crate) holder: Holder<'a>,
     /// The time at which the holder should have stopped.
@@ -45,7 +45,7 @@ impl Overrun<'_> {
 
     fn is_accounted_for(&self, flights: &[Interval]) -> bool {
         let Holder { node, faults, .. } = self.holder;
-        faults.away_ns(node, self.since_ns(), self.to_ns, flights) >= self.length_ns()
+        faults.stalled_ns(node, self.since_ns(), self.to_ns, flights) >= self.length_ns()
     }
 
     /// Excuses a deadline timer that fired late because its process was paused or its clock fell behind.
@@ -67,7 +67,7 @@ impl Overrun<'_> {
 
     fn by_pause_at_the_deadline(&self) -> Option<Assumption> {
         let Holder { node, faults, .. } = self.holder;
-        self.by_pause().filter(|_| faults.was_stopped_at(node, self.from_ns))
+        self.by_pause().filter(|_| faults.was_paused_at(node, self.from_ns))
     }
 
     /// Excuses a holder whose renewal, due before the deadline, was held or could not reach the lock server.
@@ -76,7 +76,7 @@ impl Overrun<'_> {
     pub(crate) fn by_lost_renewal(&self) -> Option<Assumption> {
         let every_ns = self.holder.renew_every_ns.filter(|&every_ns| every_ns > 0)?;
         let mut reached_ns = self.then.deadline_ns?;
-        let mut put_off = |sent_ns: u64| {
+        let mut extend = |sent_ns: u64| {
             if sent_ns < reached_ns {
                 reached_ns = reached_ns.max(sent_ns.saturating_add(self.grant.lease_ns));
             }
@@ -84,31 +84,31 @@ impl Overrun<'_> {
         };
         let is_enough = if self.grant.renewals.is_empty() {
             // No renewals are recorded, so each one on the schedule must have been lost.
-            (1..=DUES)
+            (1..=MAX_SCHEDULED_RENEWALS)
                 .map(|n| self.since_ns().saturating_add(every_ns.saturating_mul(n)))
                 .take_while(|&due_ns| self.cannot_reach_the_server(due_ns, due_ns))
-                .any(|due_ns| self.to_ns <= put_off(due_ns))
+                .any(|due_ns| self.to_ns <= extend(due_ns))
         } else {
             let lost = self.grant.renewals.iter().filter(|renewal| {
                 let until_ns = renewal.given_up_ns.unwrap_or(self.to_ns);
                 self.holder.faults.was_held(renewal.op)
                     || self.cannot_reach_the_server(renewal.sent_ns, until_ns)
             });
-            lost.map(|renewal| renewal.sent_ns).any(|sent_ns| self.to_ns <= put_off(sent_ns))
+            lost.map(|renewal| renewal.sent_ns).any(|sent_ns| self.to_ns <= extend(sent_ns))
         };
         is_enough.then_some(Assumption::BoundedDelay)
     }
 
     fn cannot_reach_the_server(&self, from_ns: u64, to_ns: u64) -> bool {
         let Holder { node, faults, .. } = self.holder;
-        self.grant.servers.iter().any(|&server| faults.was_out_of_reach(node, server, from_ns, to_ns))
+        self.grant.servers.iter().any(|&server| faults.was_unreachable(node, server, from_ns, to_ns))
     }
 
     /// Excuses a holder whose acquire completed after the deadline, provided that no check was due yet.
-    fn by_late_answer(&self) -> Option<Assumption> {
+    fn by_late_response(&self) -> Option<Assumption> {
         let deadline_ns = self.then.deadline_ns?;
         let was_late = self.holding.believed_from.is_some_and(|believed| deadline_ns <= believed.time_ns);
-        (was_late && !self.holding.has_written && self.holding.looked.is_none())
+        (was_late && !self.holding.has_written && self.holding.checked_at.is_none())
             .then_some(Assumption::BoundedDelay)
     }
 
@@ -125,44 +125,44 @@ impl Overrun<'_> {
             .flights
             .iter()
             .filter(|flight| {
-                let Interval { from_ns, to_ns } = flight.away;
+                let Interval { from_ns, to_ns } = flight.interval;
                 !flight.needs_fault
                     || faults.was_held(flight.op)
                     || faults.was_any_link_down(node, from_ns, to_ns.min(self.to_ns))
             })
-            .map(|flight| flight.away)
-            .filter(|away| away.to_ns == OPEN || away.from_ns < away.to_ns)
+            .map(|flight| flight.interval)
+            .filter(|interval| interval.to_ns == OPEN || interval.from_ns < interval.to_ns)
             .collect()
     }
 
     /// Returns the excuse for still believing when the overlap began, if any.
-    pub(crate) fn of_belief(&self, other_came: Moment) -> Option<Assumption> {
+    pub(crate) fn of_belief(&self, overlap_start: Moment) -> Option<Assumption> {
         match self.holder.check {
             CheckDepth::None => self.by_pause_at_the_deadline().or_else(|| self.by_checked_flight()),
             CheckDepth::Timer => self.of_timer().or_else(|| self.by_checked_flight()),
             CheckDepth::BeforeWrite => self
                 .by_pause()
-                .or_else(|| self.by_excused_act(other_came))
+                .or_else(|| self.by_excused_act(overlap_start))
                 .or_else(|| self.by_clock())
                 .or_else(|| self.by_late_renewal())
                 .or_else(|| self.by_flight())
                 .or_else(|| self.by_lost_renewal())
-                .or_else(|| self.by_late_answer()),
+                .or_else(|| self.by_late_response()),
         }
     }
 
     /// Excuses a holder whose check passed only because of a clock error.
     fn by_clock(&self) -> Option<Assumption> {
-        (self.holding.let_through == Some(LetThrough::Clock)).then_some(Assumption::ClockDoesNotJump)
+        (self.holding.late_pass == Some(LatePass::Clock)).then_some(Assumption::ClockDoesNotJump)
     }
 
     /// Extends the excuse for a late request to the accompanying belief. It also covers the worker's
     /// subsequent work, if all of that would otherwise have finished before the overlap began.
-    fn by_excused_act(&self, other_came: Moment) -> Option<Assumption> {
+    fn by_excused_act(&self, overlap_start: Moment) -> Option<Assumption> {
         let assumption = self.holding.first_excuse?;
         let Holder { node, faults, .. } = self.holder;
-        let away_ns = faults.away_ns(node, self.since_ns(), self.to_ns, &self.flights());
-        let would_have_been_done = self.to_ns - away_ns <= other_came.time_ns;
+        let stalled_ns = faults.stalled_ns(node, self.since_ns(), self.to_ns, &self.flights());
+        let would_have_been_done = self.to_ns - stalled_ns <= overlap_start.time_ns;
         (would_have_been_done || self.by_flight().is_some()).then_some(assumption)
     }
 
@@ -175,4 +175,4 @@ impl Overrun<'_> {
 }
 
 /// Maximum number of scheduled renewals to examine.
-const DUES: u64 = 1_000;
+const MAX_SCHEDULED_RENEWALS: u64 = 1_000;

@@ -16,11 +16,11 @@ pub(crate) struct Interval {
 pub(crate) const OPEN: u64 = u64::MAX;
 
 /// The tolerated drift between healthy clocks, as a divisor: one part in a thousand.
-const DRIFT: u64 = 1_000;
+const DRIFT_DIVISOR: u64 = 1_000;
 
 #[derive(Clone, Debug, Default)]
 struct Node {
-    stops: Vec<Interval>,
+    pauses: Vec<Interval>,
     /// Intervals in which a computation starved the node. They do not excuse its workers, since their own
     /// code was running.
     busy: Vec<Interval>,
@@ -50,7 +50,7 @@ struct Rate {
 pub(crate) struct Faults {
     nodes: Vec<Node>,
     /// Active faults. No round trip counts as healthy while there are any.
-    open: Vec<Trouble>,
+    open: Vec<ActiveFault>,
     /// Operations whose message was held.
     held: FxHashSet<OpId>,
     /// The moment at which a fault last began or ended.
@@ -58,7 +58,7 @@ pub(crate) struct Faults {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Trouble {
+enum ActiveFault {
     Stop(NodeId),
     Busy(NodeId),
     Cut(NodeId, NodeId),
@@ -79,8 +79,8 @@ impl Interval {
 
 impl Node {
     /// Returns the intervals in which the node was unresponsive.
-    fn absences(&self) -> impl Iterator<Item = &Vec<Interval>> {
-        [&self.stops, &self.busy, &self.deaths].into_iter()
+    fn outages(&self) -> impl Iterator<Item = &Vec<Interval>> {
+        [&self.pauses, &self.busy, &self.deaths].into_iter()
     }
 }
 
@@ -99,53 +99,53 @@ impl Faults {
         self.last = Some(at);
         match *fault {
             Nemesis::Stop { node, .. } => {
-                if !self.is_stopped(node) {
-                    self.open.push(Trouble::Stop(node));
-                    self.change(node, |node| begin(&mut node.stops, now_ns));
+                if !self.is_paused(node) {
+                    self.open.push(ActiveFault::Stop(node));
+                    self.change(node, |node| begin(&mut node.pauses, now_ns));
                 }
             }
             // A pause ends on resumption or, below, when the process dies and counts as down instead.
-            Nemesis::Resume { node } => self.end_stop(node, now_ns),
+            Nemesis::Resume { node } => self.end_pause(node, now_ns),
             Nemesis::Busy { node } => {
-                self.open.push(Trouble::Busy(node));
+                self.open.push(ActiveFault::Busy(node));
                 self.change(node, |node| begin(&mut node.busy, now_ns));
             }
             Nemesis::Yield { node } => self.end_busy(node, now_ns),
             Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node } => {
-                self.end_stop(node, now_ns);
+                self.end_pause(node, now_ns);
                 self.end_busy(node, now_ns);
                 if !self.is_down(node) {
                     self.change(node, |node| begin(&mut node.deaths, now_ns));
                 }
             }
             Nemesis::Restart { node } => {
-                self.end_stop(node, now_ns);
+                self.end_pause(node, now_ns);
                 self.end_busy(node, now_ns);
-                self.is_alive(node, now_ns);
+                self.mark_alive(node, now_ns);
             }
             Nemesis::ClockStep { node, by_ns } => self.change_clock(node, now_ns, by_ns, None),
             Nemesis::ClockRate { node, wall_ppm, monotonic_ppm } => {
                 self.change_clock(node, now_ns, 0, Some(Rate { wall_ppm, monotonic_ppm }));
             }
             Nemesis::HoldMessage { from, to, op } => {
-                self.open.push(Trouble::Message(from, to, op));
+                self.open.push(ActiveFault::Message(from, to, op));
                 match op {
                     Some(op) => _ = self.held.insert(op),
                     None => self.begin_link(from, to, now_ns),
                 }
             }
             Nemesis::DeliverMessage { from, to, op } => {
-                self.close(Trouble::Message(from, to, op));
+                self.close(ActiveFault::Message(from, to, op));
                 if op.is_none() {
                     self.end_link(from, to, now_ns);
                 }
             }
             Nemesis::Cut { from, to } => {
-                self.open.push(Trouble::Cut(from, to));
+                self.open.push(ActiveFault::Cut(from, to));
                 self.begin_link(from, to, now_ns);
             }
             Nemesis::Heal { from, to } => {
-                self.open.retain(|open| *open != Trouble::Cut(from, to));
+                self.open.retain(|open| *open != ActiveFault::Cut(from, to));
                 self.end_link(from, to, now_ns);
             }
             // Neither fault is an excuse: a late message is evident from its own timestamps, and data that a
@@ -153,24 +153,24 @@ impl Faults {
             Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent } => {
                 let percent = [lost_percent, duplicated_percent, reordered_percent];
                 let is_usual = slower_by_ns == 0 && percent == [0; 3];
-                self.trouble(Trouble::Links(node), is_usual);
+                self.set_degradation(ActiveFault::Links(node), is_usual);
             }
             Nemesis::Disk { node, slower_by_ns, full, lies } => {
-                self.trouble(Trouble::Disk(node), slower_by_ns == 0 && !full && !lies);
+                self.set_degradation(ActiveFault::Disk(node), slower_by_ns == 0 && !full && !lies);
             }
             Nemesis::Terminate { .. } | Nemesis::FsyncFailed { .. } | Nemesis::Restore { .. } => {}
         }
     }
 
     /// Marks a link or disk degradation as active, or as ended if `is_over`.
-    fn trouble(&mut self, fault: Trouble, is_over: bool) {
+    fn set_degradation(&mut self, fault: ActiveFault, is_over: bool) {
         self.close(fault);
         if !is_over {
             self.open.push(fault);
         }
     }
 
-    fn close(&mut self, fault: Trouble) {
+    fn close(&mut self, fault: ActiveFault) {
         if let Some(position) = self.open.iter().position(|open| *open == fault) {
             self.open.remove(position);
         }
@@ -181,17 +181,17 @@ impl Faults {
     }
 
     /// Marks a node that showed activity as alive, whether or not a restart was recorded.
-    pub(crate) fn is_alive(&mut self, node: NodeId, now_ns: u64) {
+    pub(crate) fn mark_alive(&mut self, node: NodeId, now_ns: u64) {
         self.change(node, |node| end(&mut node.deaths, now_ns));
     }
 
-    fn end_stop(&mut self, node: NodeId, now_ns: u64) {
-        self.open.retain(|open| *open != Trouble::Stop(node));
-        self.change(node, |node| end(&mut node.stops, now_ns));
+    fn end_pause(&mut self, node: NodeId, now_ns: u64) {
+        self.open.retain(|open| *open != ActiveFault::Stop(node));
+        self.change(node, |node| end(&mut node.pauses, now_ns));
     }
 
     fn end_busy(&mut self, node: NodeId, now_ns: u64) {
-        self.open.retain(|open| *open != Trouble::Busy(node));
+        self.open.retain(|open| *open != ActiveFault::Busy(node));
         self.change(node, |node| end(&mut node.busy, now_ns));
     }
 
@@ -223,8 +223,8 @@ impl Faults {
         self.nodes.get(node.0 as usize)
     }
 
-    pub(crate) fn is_stopped(&self, node: NodeId) -> bool {
-        self.node(node).is_some_and(|node| is_open(&node.stops))
+    pub(crate) fn is_paused(&self, node: NodeId) -> bool {
+        self.node(node).is_some_and(|node| is_open(&node.pauses))
     }
 
     fn is_down(&self, node: NodeId) -> bool {
@@ -232,20 +232,20 @@ impl Faults {
     }
 
     /// Returns `true` if a request from `node` to `server` would currently get no response.
-    pub(crate) fn is_out_of_reach(&self, node: NodeId, server: NodeId) -> bool {
-        self.node(server).is_some_and(|server| server.absences().any(|all| is_open(all)))
+    pub(crate) fn is_unreachable(&self, node: NodeId, server: NodeId) -> bool {
+        self.node(server).is_some_and(|server| server.outages().any(|all| is_open(all)))
             || self.node(node).is_some_and(|node| {
                 node.links.iter().any(|(peer, down)| *peer == server && down.to_ns == OPEN)
             })
     }
 
     /// Returns `true` if `server` was unresponsive or partitioned from `node` at any point in the interval.
-    pub(crate) fn was_out_of_reach(&self, node: NodeId, server: NodeId, from_ns: u64, to_ns: u64) -> bool {
+    pub(crate) fn was_unreachable(&self, node: NodeId, server: NodeId, from_ns: u64, to_ns: u64) -> bool {
         let touches = |interval: &Interval| interval.touches(from_ns, to_ns);
         let is_cut = self
             .node(node)
             .is_some_and(|node| node.links.iter().any(|(peer, down)| *peer == server && touches(down)));
-        is_cut || self.node(server).is_some_and(|server| server.absences().flatten().any(touches))
+        is_cut || self.node(server).is_some_and(|server| server.outages().flatten().any(touches))
     }
 
     /// Returns `true` if any link of `node` was down at any point in the interval.
@@ -258,22 +258,22 @@ impl Faults {
         self.held.contains(&op)
     }
 
-    pub(crate) fn was_stopped_at(&self, node: NodeId, time_ns: u64) -> bool {
-        self.node(node).is_some_and(|node| node.stops.iter().rev().any(|stop| stop.contains(time_ns)))
+    pub(crate) fn was_paused_at(&self, node: NodeId, time_ns: u64) -> bool {
+        self.node(node).is_some_and(|node| node.pauses.iter().rev().any(|stop| stop.contains(time_ns)))
     }
 
     /// Returns `true` if `node` was paused at any point in the interval.
-    pub(crate) fn was_stopped_within(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
-        self.node(node).is_some_and(|node| node.stops.iter().rev().any(|stop| stop.touches(from_ns, to_ns)))
+    pub(crate) fn was_paused_within(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
+        self.node(node).is_some_and(|node| node.pauses.iter().rev().any(|stop| stop.touches(from_ns, to_ns)))
     }
 
     /// Returns how many nanoseconds of the interval are covered by the node's pauses or by `others`.
-    pub(crate) fn away_ns(&self, node: NodeId, from_ns: u64, to_ns: u64, others: &[Interval]) -> u64 {
-        let stops = self.node(node).map_or(&[][..], |node| &node.stops);
-        let mut all: Vec<(u64, u64)> = stops
+    pub(crate) fn stalled_ns(&self, node: NodeId, from_ns: u64, to_ns: u64, others: &[Interval]) -> u64 {
+        let pauses = self.node(node).map_or(&[][..], |node| &node.pauses);
+        let mut all: Vec<(u64, u64)> = pauses
             .iter()
             .chain(others)
-            .map(|away| (away.from_ns.max(from_ns), away.to_ns.min(to_ns)))
+            .map(|interval| (interval.from_ns.max(from_ns), interval.to_ns.min(to_ns)))
             .collect();
         all.sort_unstable();
         let (mut sum_ns, mut done_ns) = (0, from_ns);
@@ -289,7 +289,7 @@ impl Faults {
     pub(crate) fn fell_behind(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
         let (wall_ns, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
         let behind_ns = -wall_ns.min(monotonic_ns);
-        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT;
+        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
         behind_ns > 0 && behind_ns + i128::from(slack_ns) >= i128::from(by_ns)
     }
 
@@ -330,7 +330,7 @@ impl Faults {
     }
 
     /// Returns `true` if the system has been free of faults since `since_ns`.
-    pub(crate) fn were_none_since(&self, since_ns: u64) -> bool {
+    pub(crate) fn is_healthy_since(&self, since_ns: u64) -> bool {
         self.open.is_empty() && self.last.is_none_or(|last| last.time_ns < since_ns)
     }
 }
@@ -367,53 +367,53 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_lasts_until_it_is_over() {
+    fn a_pause_lasts_until_resume() {
         let stop = Nemesis::Stop { node: NODE, kind: StopKind::Gc };
         let faults = faults(&[(10, stop.clone()), (20, Nemesis::Resume { node: NODE }), (30, stop)]);
-        assert!(faults.was_stopped_at(NODE, 10) && faults.was_stopped_at(NODE, 19));
-        assert!(!faults.was_stopped_at(NODE, 20) && !faults.was_stopped_within(NODE, 20, 29));
-        assert!(faults.is_stopped(NODE) && faults.was_stopped_within(NODE, 100, 200));
-        assert!(!faults.were_none_since(100));
+        assert!(faults.was_paused_at(NODE, 10) && faults.was_paused_at(NODE, 19));
+        assert!(!faults.was_paused_at(NODE, 20) && !faults.was_paused_within(NODE, 20, 29));
+        assert!(faults.is_paused(NODE) && faults.was_paused_within(NODE, 100, 200));
+        assert!(!faults.is_healthy_since(100));
     }
 
     #[test]
-    fn a_busy_node_answers_nobody_and_is_not_stopped() {
+    fn a_busy_node_is_unreachable_but_not_paused() {
         let faults = faults(&[(10, Nemesis::Busy { node: NODE }), (20, Nemesis::Yield { node: NODE })]);
-        assert!(faults.was_out_of_reach(PEER, NODE, 15, 16) && !faults.was_out_of_reach(PEER, NODE, 20, 30));
-        assert!(!faults.was_stopped_within(NODE, 0, 30));
-        assert_eq!(faults.away_ns(NODE, 0, 30, &[]), 0);
-        assert!(faults.were_none_since(21) && !faults.were_none_since(20));
+        assert!(faults.was_unreachable(PEER, NODE, 15, 16) && !faults.was_unreachable(PEER, NODE, 20, 30));
+        assert!(!faults.was_paused_within(NODE, 0, 30));
+        assert_eq!(faults.stalled_ns(NODE, 0, 30, &[]), 0);
+        assert!(faults.is_healthy_since(21) && !faults.is_healthy_since(20));
     }
 
     #[test]
     fn time_away_is_counted_once() {
         let stop = Nemesis::Stop { node: NODE, kind: StopKind::Gc };
         let faults = faults(&[(10, stop.clone()), (20, Nemesis::Resume { node: NODE }), (50, stop)]);
-        assert_eq!(faults.away_ns(NODE, 0, 60, &[]), 20);
-        assert_eq!(faults.away_ns(NODE, 15, 55, &[]), 10);
+        assert_eq!(faults.stalled_ns(NODE, 0, 60, &[]), 20);
+        assert_eq!(faults.stalled_ns(NODE, 15, 55, &[]), 10);
         let flights = [Interval { from_ns: 5, to_ns: 12 }, Interval { from_ns: 18, to_ns: OPEN }];
-        assert_eq!(faults.away_ns(NODE, 0, 60, &flights), 55);
-        assert_eq!(faults.away_ns(PEER, 0, 60, &flights[..1]), 7);
+        assert_eq!(faults.stalled_ns(NODE, 0, 60, &flights), 55);
+        assert_eq!(faults.stalled_ns(PEER, 0, 60, &flights[..1]), 7);
     }
 
     #[test]
     fn a_death_ends_a_stop_and_a_sign_of_life_ends_a_death() {
         let stop = Nemesis::Stop { node: NODE, kind: StopKind::Gc };
         let mut faults = faults(&[(10, stop), (20, Nemesis::Kill { node: NODE })]);
-        assert!(!faults.is_stopped(NODE) && faults.is_out_of_reach(PEER, NODE));
-        assert!(faults.were_none_since(21) && !faults.were_none_since(20));
-        faults.is_alive(NODE, 30);
-        assert!(!faults.is_out_of_reach(PEER, NODE));
-        assert!(faults.was_out_of_reach(PEER, NODE, 29, 40) && !faults.was_out_of_reach(PEER, NODE, 30, 40));
+        assert!(!faults.is_paused(NODE) && faults.is_unreachable(PEER, NODE));
+        assert!(faults.is_healthy_since(21) && !faults.is_healthy_since(20));
+        faults.mark_alive(NODE, 30);
+        assert!(!faults.is_unreachable(PEER, NODE));
+        assert!(faults.was_unreachable(PEER, NODE, 29, 40) && !faults.was_unreachable(PEER, NODE, 30, 40));
     }
 
     #[test]
     fn a_cut_is_between_its_two_ends() {
         let (from, to) = (NODE, PEER);
         let faults = faults(&[(10, Nemesis::Cut { from, to }), (20, Nemesis::Heal { from, to })]);
-        assert!(faults.was_out_of_reach(from, to, 0, 10) && faults.was_out_of_reach(to, from, 19, 30));
-        assert!(!faults.was_out_of_reach(from, to, 20, 30));
-        assert!(!faults.was_out_of_reach(from, NodeId(2), 0, 30), "another peer");
+        assert!(faults.was_unreachable(from, to, 0, 10) && faults.was_unreachable(to, from, 19, 30));
+        assert!(!faults.was_unreachable(from, to, 20, 30));
+        assert!(!faults.was_unreachable(from, NodeId(2), 0, 30), "another peer");
         assert!(faults.was_any_link_down(from, 19, 30) && !faults.was_any_link_down(NodeId(2), 0, 30));
     }
 
@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trouble_lasts_until_its_own_end() {
+    fn concurrent_faults_end_independently() {
         let third = NodeId(2);
         let hold = |to| Nemesis::HoldMessage { from: NODE, to, op: None };
         let deliver = |to| Nemesis::DeliverMessage { from: NODE, to, op: None };
@@ -452,16 +452,16 @@ mod tests {
         ];
         for [one, other, end_of_one, end_of_other] in two {
             let single = faults(&[(10, one.clone()), (20, end_of_one.clone())]);
-            assert!(single.were_none_since(21) && !single.were_none_since(20), "{one:?}");
+            assert!(single.is_healthy_since(21) && !single.is_healthy_since(20), "{one:?}");
             let mut list = vec![(10, one.clone()), (20, other), (30, end_of_one.clone())];
             let half = faults(&list);
-            assert!(!half.is_out_of_reach(NODE, PEER) && half.is_out_of_reach(NODE, third), "{one:?}");
-            assert!(!half.were_none_since(100), "the other one goes on");
+            assert!(!half.is_unreachable(NODE, PEER) && half.is_unreachable(NODE, third), "{one:?}");
+            assert!(!half.is_healthy_since(100), "the other one goes on");
             list.extend([(40, end_of_other), (50, end_of_one)]);
             let over = faults(&list);
-            assert!(over.were_none_since(100) && !over.is_out_of_reach(NODE, third));
-            assert!(!over.was_out_of_reach(NODE, PEER, 30, 100), "it does not end twice");
-            assert!(over.was_out_of_reach(NODE, third, 39, 100));
+            assert!(over.is_healthy_since(100) && !over.is_unreachable(NODE, third));
+            assert!(!over.was_unreachable(NODE, PEER, 30, 100), "it does not end twice");
+            assert!(over.was_unreachable(NODE, third, 39, 100));
         }
     }
 

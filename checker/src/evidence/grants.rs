@@ -20,7 +20,7 @@ use crate::history::{Decider, EndCause, Hold, LockId, NodeId, OpId, ResourceId, 
 pub(crate) struct Slot(u32);
 
 /// Number of closed grants to retain.
-const REMEMBERED: usize = 512;
+const MAX_RETAINED: usize = 512;
 
 /// A grant or renewal executed by the service, with its earliest permitted expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +57,7 @@ pub(crate) struct Grant {
     /// Set if the tenure ended before its guaranteed expiry.
     pub(crate) early_end: Option<EarlyEnd>,
     /// Whether the tenure ended with its own holder's release.
-    pub(crate) given_back: bool,
+    pub(crate) released: bool,
     /// The time at which the lock was lost rather than released, which starts the lock-delay.
     pub(crate) lost_ns: Option<u64>,
     /// Another client's operation that ended or altered the tenure.
@@ -84,43 +84,43 @@ pub(crate) struct Grant {
     /// time.
     pub(crate) deadline_ns: Option<u64>,
     /// The arrival time of the response that last extended the deadline.
-    pub(crate) put_off_ns: u64,
+    pub(crate) extended_at_ns: u64,
     /// The lease duration that a renewal would provide.
     pub(crate) lease_ns: u64,
     /// Renewals that were sent after the last acknowledged request and were not acknowledged.
     pub(crate) renewals: Vec<Renewal>,
     /// The first requests that each resource accepted under this grant.
-    pub(crate) shown: Vec<Shown>,
+    pub(crate) shown: Vec<FirstAccepted>,
 
     pub(crate) stale_belief: Meter,
     pub(crate) ghost_owner: Meter,
     pub(crate) open_operations: u32,
     pub(crate) debits: u32,
     /// Number of ended overlaps awaiting blame in which this is the newer grant.
-    pub(crate) awaits_judgement: u32,
+    pub(crate) unresolved_overlaps: u32,
     /// Whether the grant is queued for eviction.
     is_queued: bool,
 }
 
 /// A snapshot of a grant from the perspective of one of its workers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Standing {
+pub(crate) struct GrantSnapshot {
     revivals: u32,
     pub(crate) rank: u64,
     pub(crate) granted: Option<Moment>,
     /// The time at which the worker should stop: its deadline or its discovery of the loss, whichever is
     /// first.
-    pub(crate) needed_ns: Option<u64>,
+    pub(crate) stop_by_ns: Option<u64>,
     pub(crate) deadline_ns: Option<u64>,
     pub(crate) sent_ns: Option<u64>,
     /// The end of the tenure, if it has ended.
     pub(crate) ended: Option<Moment>,
-    pub(crate) given_back: bool,
+    pub(crate) released: bool,
     pub(crate) early_end: Option<EarlyEnd>,
     pub(crate) tampering: Option<Tampering>,
     /// The end of the holder's right to act, as far as the history shows: its release, or the guaranteed
     /// expiry of the last acknowledged grant or renewal.
-    pub(crate) rightful_until_ns: u64,
+    pub(crate) guaranteed_until_ns: u64,
 }
 
 /// The point at which a worker was notified, or concluded, that it holds a grant.
@@ -130,7 +130,7 @@ pub(crate) struct Conclusion {
     pub(crate) worker: WorkerId,
     pub(crate) decider: Decider,
     /// Whether the worker concluded this without an acknowledgement.
-    pub(crate) is_alone: bool,
+    pub(crate) is_inferred: bool,
 }
 
 /// The end of a tenure before its guaranteed expiry.
@@ -166,19 +166,19 @@ pub(crate) struct Renewal {
 
 /// The first request, and the first write or charge, that a resource accepted under a grant.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shown {
+pub(crate) struct FirstAccepted {
     pub(crate) resource: ResourceId,
     pub(crate) first: Moment,
     pub(crate) first_write: Option<Moment>,
 }
 
 /// Maximum number of unacknowledged renewals retained per grant.
-const RENEWALS: usize = 1_000;
+const MAX_RENEWALS: usize = 1_000;
 
-impl Standing {
+impl GrantSnapshot {
     /// Returns `true` if the lease had ended by `now_ns`, according to either the worker or the service.
     pub(crate) fn is_over(self, now_ns: u64) -> bool {
-        self.ended.is_some() || self.needed_ns.is_some_and(|needed_ns| needed_ns <= now_ns)
+        self.ended.is_some() || self.stop_by_ns.is_some_and(|stop_by_ns| stop_by_ns <= now_ns)
     }
 }
 
@@ -224,42 +224,42 @@ impl Grant {
 
     /// Returns the time at which `worker` should stop: its deadline or its discovery of the loss, whichever
     /// is first.
-    pub(crate) fn needs_excuse_from(&self, worker: WorkerId) -> Option<u64> {
+    pub(crate) fn must_stop_by(&self, worker: WorkerId) -> Option<u64> {
         let learnt =
             self.holding(worker).and_then(|holding| holding.learnt).map(|(learnt, _)| learnt.time_ns);
         [self.effective_deadline_ns(), learnt].into_iter().flatten().min()
     }
 
     /// Returns the current state of the grant for `worker`.
-    pub(crate) fn standing(&self, worker: WorkerId) -> Standing {
+    pub(crate) fn snapshot(&self, worker: WorkerId) -> GrantSnapshot {
         let ended = self.ended.filter(|_| !self.owns()).map(|(ended, _)| ended);
         let lease_ns = self.promised.or(self.executed).map(|lease| lease.until_ns);
         let until_ns = lease_ns.or(self.deadline_ns).unwrap_or(u64::MAX);
-        let given_back_ns = ended.filter(|_| self.given_back).map(|ended| ended.time_ns);
-        Standing {
+        let released_ns = ended.filter(|_| self.released).map(|ended| ended.time_ns);
+        GrantSnapshot {
             revivals: self.revivals,
             rank: self.rank(),
             granted: self.granted.or(self.first_owned),
-            needed_ns: self.needs_excuse_from(worker),
+            stop_by_ns: self.must_stop_by(worker),
             deadline_ns: self.deadline_ns,
             sent_ns: self.sent_ns,
             ended,
-            given_back: self.given_back,
+            released: self.released,
             early_end: self.early_end,
             tampering: self.tampering,
-            rightful_until_ns: given_back_ns.map_or(until_ns, |given_back_ns| until_ns.min(given_back_ns)),
+            guaranteed_until_ns: released_ns.map_or(until_ns, |released_ns| until_ns.min(released_ns)),
         }
     }
 
     /// Returns the snapshot `then`, updated with later facts about the same tenure but not with deadlines
     /// from later renewals. Returns the current state if `then` is `None`.
-    pub(crate) fn standing_as_of(&self, worker: WorkerId, then: Option<Standing>) -> Standing {
-        let now = self.standing(worker);
+    pub(crate) fn snapshot_as_of(&self, worker: WorkerId, then: Option<GrantSnapshot>) -> GrantSnapshot {
+        let now = self.snapshot(worker);
         match then {
             None => now,
             Some(then) if then.revivals != self.revivals => then,
-            Some(then) => Standing {
-                needed_ns: then.needed_ns,
+            Some(then) => GrantSnapshot {
+                stop_by_ns: then.stop_by_ns,
                 deadline_ns: then.deadline_ns,
                 sent_ns: then.sent_ns,
                 ..now
@@ -273,17 +273,17 @@ impl Grant {
     }
 
     /// Starts a new tenure after a revival, or after the same hold is granted again.
-    pub(crate) fn revives(&mut self, at: Moment) {
+    pub(crate) fn revive(&mut self, at: Moment) {
         self.revivals += 1;
         self.granted = Some(at);
         self.ended = None;
-        self.given_back = false;
+        self.released = false;
         self.early_end = None;
         self.tampering = None;
     }
 
     /// Records an acknowledged acquire or renewal. The deadline only moves forward.
-    pub(crate) fn is_acknowledged(
+    pub(crate) fn record_acknowledgement(
         &mut self,
         deadline_ns: Option<u64>,
         (sent_ns, now_ns): (u64, u64),
@@ -293,32 +293,32 @@ impl Grant {
         if deadline_ns > self.deadline_ns {
             self.deadline_ns = deadline_ns;
             self.sent_ns = Some(sent_ns);
-            self.put_off_ns = now_ns;
+            self.extended_at_ns = now_ns;
             self.lease_ns = lease_ns;
         }
     }
 
-    pub(crate) fn is_renewing(&mut self, op: OpId, sent_ns: u64) {
-        if self.renewals.len() < RENEWALS {
+    pub(crate) fn start_renewal(&mut self, op: OpId, sent_ns: u64) {
+        if self.renewals.len() < MAX_RENEWALS {
             self.renewals.push(Renewal { op, sent_ns, given_up_ns: None });
         }
     }
 
     /// Records that the worker stopped waiting for the response to a renewal.
-    pub(crate) fn gives_up_renewal(&mut self, op: OpId, now_ns: u64) {
+    pub(crate) fn stop_awaiting_renewal(&mut self, op: OpId, now_ns: u64) {
         if let Some(renewal) = self.renewals.iter_mut().find(|renewal| renewal.op == op) {
             renewal.given_up_ns = Some(now_ns);
         }
     }
 
     /// Records that `resource` accepted a request under this grant.
-    pub(crate) fn shows(&mut self, resource: ResourceId, is_write: bool, at: Moment) {
+    pub(crate) fn record_accepted(&mut self, resource: ResourceId, is_write: bool, at: Moment) {
         let first_write = is_write.then_some(at);
         match self.shown.iter_mut().find(|shown| shown.resource == resource) {
             Some(shown) => shown.first_write = shown.first_write.or(first_write),
             None => {
                 self.shown.reserve_exact(1);
-                self.shown.push(Shown { resource, first: at, first_write });
+                self.shown.push(FirstAccepted { resource, first: at, first_write });
             }
         }
     }
@@ -328,7 +328,7 @@ impl Grant {
             || self.owns()
             || self.open_operations > 0
             || self.debits > 0
-            || self.awaits_judgement > 0
+            || self.unresolved_overlaps > 0
     }
 }
 
@@ -344,7 +344,7 @@ pub(crate) struct Grants {
 
 impl Grants {
     /// Returns the slot for `hold`, creating the grant if it is new.
-    pub(crate) fn named(&mut self, hold: Hold, at: Moment) -> Slot {
+    pub(crate) fn get_or_insert(&mut self, hold: Hold, at: Moment) -> Slot {
         if let Some(&slot) = self.by_hold.get(&hold) {
             return slot;
         }
@@ -378,7 +378,7 @@ impl Grants {
         }
         grant.is_queued = true;
         self.closed.push_back(slot);
-        if self.closed.len() <= REMEMBERED {
+        if self.closed.len() <= MAX_RETAINED {
             return None;
         }
         let oldest = self.closed.pop_front()?;
@@ -424,30 +424,30 @@ mod tests {
     #[test]
     fn a_slot_is_used_again_once_its_grant_is_forgotten() {
         let mut grants = Grants::default();
-        let first = grants.named(Hold(0), Moment::default());
+        let first = grants.get_or_insert(Hold(0), Moment::default());
         grants[first].holding_mut(WorkerId(0)).believes = true;
         assert_eq!(grants.close_if_unused(first), None);
         grants[first].holding_mut(WorkerId(0)).believes = false;
         assert_eq!(grants.close_if_unused(first), None, "it is remembered for a while");
-        for hold in 1..=REMEMBERED as u64 {
-            let slot = grants.named(Hold(hold), Moment::default());
+        for hold in 1..=MAX_RETAINED as u64 {
+            let slot = grants.get_or_insert(Hold(hold), Moment::default());
             let over = grants.close_if_unused(slot);
-            assert_eq!(over, (hold == REMEMBERED as u64).then_some(first));
+            assert_eq!(over, (hold == MAX_RETAINED as u64).then_some(first));
         }
         grants.forget(first);
         assert!(grants.find(Hold(0)).is_none());
-        assert_eq!(grants.named(Hold(9999), Moment::default()), first);
+        assert_eq!(grants.get_or_insert(Hold(9999), Moment::default()), first);
         assert_eq!(grants[first].hold, Hold(9999));
     }
 
     #[test]
     fn a_grant_in_use_again_is_not_forgotten() {
         let mut grants = Grants::default();
-        let first = grants.named(Hold(0), Moment::default());
+        let first = grants.get_or_insert(Hold(0), Moment::default());
         assert_eq!(grants.close_if_unused(first), None);
         grants[first].open_operations = 1;
-        for hold in 1..=2 * REMEMBERED as u64 {
-            let slot = grants.named(Hold(hold), Moment::default());
+        for hold in 1..=2 * MAX_RETAINED as u64 {
+            let slot = grants.get_or_insert(Hold(hold), Moment::default());
             if let Some(over) = grants.close_if_unused(slot) {
                 assert_ne!(over, first);
                 grants.forget(over);
@@ -460,10 +460,10 @@ mod tests {
     fn a_grant_remembers_when_it_was_first_named() {
         let mut grants = Grants::default();
         let (first, later) = (Moment { time_ns: 7, index: 3 }, Moment { time_ns: 9, index: 4 });
-        let slot = grants.named(Hold(0), first);
-        assert_eq!(grants.named(Hold(0), later), slot);
+        let slot = grants.get_or_insert(Hold(0), first);
+        assert_eq!(grants.get_or_insert(Hold(0), later), slot);
         assert_eq!((grants[slot].first_seen, grants[slot].rank()), (first, 3));
-        grants.named(Hold(1), later);
+        grants.get_or_insert(Hold(1), later);
         assert_eq!(grants.most_at_once(), 2);
     }
 
@@ -474,7 +474,7 @@ mod tests {
             |grant| grant.authorities = 1,
             |grant| grant.open_operations = 1,
             |grant| grant.debits = 1,
-            |grant| grant.awaits_judgement = 1,
+            |grant| grant.unresolved_overlaps = 1,
         ];
         assert!(!Grant::default().is_in_use());
         for need in needs {
@@ -485,11 +485,11 @@ mod tests {
     }
 
     #[test]
-    fn so_many_renewals_are_remembered_and_no_more() {
+    fn retained_renewals_are_bounded() {
         let mut grant = Grant::default();
-        for n in 0..2 * RENEWALS as u64 {
-            grant.is_renewing(OpId(n), n);
+        for n in 0..2 * MAX_RENEWALS as u64 {
+            grant.start_renewal(OpId(n), n);
         }
-        assert_eq!(grant.renewals.len(), RENEWALS);
+        assert_eq!(grant.renewals.len(), MAX_RENEWALS);
     }
 }

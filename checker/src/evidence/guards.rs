@@ -20,7 +20,7 @@ struct Guard {
 
 impl Guards {
     /// Records that `worker` accessed `resource` under `lock`.
-    pub(crate) fn uses(&mut self, resource: ResourceId, lock: LockId, worker: WorkerId) {
+    pub(crate) fn record_use(&mut self, resource: ResourceId, lock: LockId, worker: WorkerId) {
         let guards = self.of.entry(resource).or_default();
         match guards.iter_mut().find(|guard| guard.lock == lock) {
             Some(guard) if guard.workers.contains(&worker) => {}
@@ -31,7 +31,7 @@ impl Guards {
 
     /// Returns the lock that fewer workers use for `resource` or, on a tie, the one first used later. Returns
     /// `None` if both are the same lock.
-    pub(crate) fn odd_one(&self, resource: ResourceId, one: LockId, other: LockId) -> Option<LockId> {
+    pub(crate) fn minority_lock(&self, resource: ResourceId, one: LockId, other: LockId) -> Option<LockId> {
         if one == other {
             return None;
         }
@@ -55,14 +55,14 @@ mod tests {
     #[test]
     fn the_odd_lock_is_the_one_with_fewer_workers_or_the_later_one() {
         let mut guards = Guards::default();
-        guards.uses(LEDGER, TYPO, WorkerId(0));
-        guards.uses(LEDGER, LOCK, WorkerId(1));
-        assert_eq!(guards.odd_one(LEDGER, TYPO, LOCK), Some(LOCK), "it came later");
-        guards.uses(LEDGER, LOCK, WorkerId(1));
-        assert_eq!(guards.odd_one(LEDGER, TYPO, LOCK), Some(LOCK), "the same worker again");
-        guards.uses(LEDGER, LOCK, WorkerId(2));
-        assert_eq!(guards.odd_one(LEDGER, LOCK, TYPO), Some(TYPO));
-        assert_eq!(guards.odd_one(LEDGER, TYPO, LOCK), Some(TYPO), "whichever is named first");
-        assert_eq!(guards.odd_one(LEDGER, LOCK, LOCK), None);
+        guards.record_use(LEDGER, TYPO, WorkerId(0));
+        guards.record_use(LEDGER, LOCK, WorkerId(1));
+        assert_eq!(guards.minority_lock(LEDGER, TYPO, LOCK), Some(LOCK), "it came later");
+        guards.record_use(LEDGER, LOCK, WorkerId(1));
+        assert_eq!(guards.minority_lock(LEDGER, TYPO, LOCK), Some(LOCK), "the same worker again");
+        guards.record_use(LEDGER, LOCK, WorkerId(2));
+        assert_eq!(guards.minority_lock(LEDGER, LOCK, TYPO), Some(TYPO));
+        assert_eq!(guards.minority_lock(LEDGER, TYPO, LOCK), Some(TYPO), "whichever is named first");
+        assert_eq!(guards.minority_lock(LEDGER, LOCK, LOCK), None);
     }
 }

@@ -19,15 +19,15 @@ pub(crate) struct Holding {
     /// The moment at which the worker invoked its release.
     pub(crate) released: Option<Moment>,
     /// The worker's first sign that it lost the lock. An acknowledged renewal clears it.
-    pub(crate) learnt: Option<(Moment, News)>,
+    pub(crate) learnt: Option<(Moment, LossSignal)>,
     /// The moment at which the worker stopped acting on the lock.
     pub(crate) ceased: Option<Moment>,
     /// The last check, if it passed.
     pub(crate) last_check: Option<PassedCheck>,
     /// Set if a check passed after the deadline. An acknowledged acquire or renewal clears it.
-    pub(crate) let_through: Option<LetThrough>,
+    pub(crate) late_pass: Option<LatePass>,
     /// The moment of the last check, whether it passed or failed.
-    pub(crate) looked: Option<Moment>,
+    pub(crate) checked_at: Option<Moment>,
     pub(crate) last_read: Option<Moment>,
     /// Whether the worker has invoked a write or charge, which makes its first check due.
     pub(crate) has_written: bool,
@@ -45,11 +45,11 @@ pub(crate) struct Holding {
 
 /// The signal from which a worker learnt that it lost the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum LossSignal {
     /// The worker's own lease check failed.
     FailedCheck,
     /// The worker received a refused renewal, a rejected token or a session event.
-    Told,
+    Notified,
 }
 
 /// A lease check that allowed the worker to proceed.
@@ -57,23 +57,23 @@ pub(crate) enum News {
 pub(crate) struct PassedCheck {
     pub(crate) at: Moment,
     /// The reason the check passed after the deadline then in force, or `None` if it was in time.
-    pub(crate) let_through: Option<LetThrough>,
+    pub(crate) late_pass: Option<LatePass>,
 }
 
 /// The reason a lease check passed after the deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LetThrough {
+pub(crate) enum LatePass {
     /// The worker's clock had fallen behind.
     Clock,
     /// The history records no explanation.
-    Nothing,
+    Unexplained,
 }
 
 /// The period between sending a request and receiving its response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flight {
     pub(crate) op: OpId,
-    pub(crate) away: Interval,
+    pub(crate) interval: Interval,
     /// Whether the period is an excuse only if a fault delayed the request.
     pub(crate) needs_fault: bool,
 }
@@ -89,8 +89,8 @@ impl Holding {
             learnt: None,
             ceased: None,
             last_check: None,
-            let_through: None,
-            looked: None,
+            late_pass: None,
+            checked_at: None,
             last_read: None,
             has_written: false,
             first_bug: None,
@@ -102,7 +102,7 @@ impl Holding {
     }
 
     /// Records a repeated grant to a worker that already believes. A new tenure restarts the belief.
-    pub(crate) fn is_granted_again(&mut self, tenure: u32, at: Moment) {
+    pub(crate) fn record_regrant(&mut self, tenure: u32, at: Moment) {
         if std::mem::replace(&mut self.tenure, tenure) != tenure {
             self.believed_from = Some(at);
         }
@@ -117,42 +117,42 @@ impl Holding {
         self.learnt = None;
         self.ceased = None;
         self.last_check = None;
-        self.let_through = None;
-        self.looked = None;
+        self.late_pass = None;
+        self.checked_at = None;
     }
 
     /// Records the worker's first sign that it lost the lock.
-    pub(crate) fn learns(&mut self, news: News, at: Moment) {
-        self.learnt.get_or_insert((at, news));
+    pub(crate) fn record_loss(&mut self, signal: LossSignal, at: Moment) {
+        self.learnt.get_or_insert((at, signal));
     }
 
-    pub(crate) fn checks(&mut self, passed: bool, let_through: Option<LetThrough>, at: Moment) {
-        self.looked = Some(at);
-        self.last_check = passed.then_some(PassedCheck { at, let_through });
+    pub(crate) fn record_check(&mut self, passed: bool, late_pass: Option<LatePass>, at: Moment) {
+        self.checked_at = Some(at);
+        self.last_check = passed.then_some(PassedCheck { at, late_pass });
         if passed {
-            self.let_through = let_through.or(self.let_through);
+            self.late_pass = late_pass.or(self.late_pass);
         } else {
-            self.learns(News::FailedCheck, at);
+            self.record_loss(LossSignal::FailedCheck, at);
         }
     }
 
     /// Records an acknowledged renewal, which supersedes any earlier sign of loss.
-    pub(crate) fn is_renewed(&mut self) {
+    pub(crate) fn record_renewal(&mut self) {
         self.learnt = None;
-        self.let_through = None;
+        self.late_pass = None;
     }
 
-    pub(crate) fn departs(&mut self, op: OpId, from_ns: u64, needs_fault: bool) {
-        self.flights.push(Flight { op, away: Interval { from_ns, to_ns: OPEN }, needs_fault });
+    pub(crate) fn start_flight(&mut self, op: OpId, from_ns: u64, needs_fault: bool) {
+        self.flights.push(Flight { op, interval: Interval { from_ns, to_ns: OPEN }, needs_fault });
     }
 
     /// Records a response. The flight is retained only if the worker should have stopped by then.
-    pub(crate) fn arrives(&mut self, op: OpId, now_ns: u64, needed_ns: Option<u64>) {
-        let is_late = needed_ns.is_some_and(|needed_ns| needed_ns <= now_ns);
+    pub(crate) fn end_flight(&mut self, op: OpId, now_ns: u64, stop_by_ns: Option<u64>) {
+        let is_late = stop_by_ns.is_some_and(|stop_by_ns| stop_by_ns <= now_ns);
         if is_late {
             let flight = self.flights.iter_mut().find(|flight| flight.op == op);
-            if let Some(flight) = flight.filter(|flight| flight.away.to_ns == OPEN) {
-                flight.away.to_ns = now_ns;
+            if let Some(flight) = flight.filter(|flight| flight.interval.to_ns == OPEN) {
+                flight.interval.to_ns = now_ns;
             }
         } else {
             self.flights.retain(|flight| flight.op != op);

@@ -13,7 +13,7 @@ pub(crate) struct Meter {
 
 impl Meter {
     /// Sets whether the condition holds from `now_ns` on.
-    pub(crate) fn set(&mut self, holds: bool, now_ns: u64, sum: &mut Sum) {
+    pub(crate) fn set(&mut self, holds: bool, now_ns: u64, sum: &mut IntervalStats) {
         match (self.since_ns, holds) {
             (None, true) => {
                 let joined = self.last.take_if(|(_, to_ns)| *to_ns == now_ns);
@@ -31,12 +31,12 @@ impl Meter {
     }
 
     /// Closes any open interval and flushes it to `sum`.
-    pub(crate) fn finish(&mut self, now_ns: u64, sum: &mut Sum) {
+    pub(crate) fn finish(&mut self, now_ns: u64, sum: &mut IntervalStats) {
         self.set(false, now_ns, sum);
         self.flush(sum);
     }
 
-    fn flush(&mut self, sum: &mut Sum) {
+    fn flush(&mut self, sum: &mut IntervalStats) {
         if let Some((from_ns, to_ns)) = self.last.take() {
             sum.add(from_ns, to_ns);
         }
@@ -45,7 +45,7 @@ impl Meter {
 
 /// The aggregated intervals of all meters of one kind.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sum {
+pub(crate) struct IntervalStats {
     pub(crate) total_ns: u64,
     pub(crate) longest_ns: u64,
     pub(crate) longest_from_ns: Option<u64>,
@@ -55,7 +55,7 @@ pub(crate) struct Sum {
     long_ns: Vec<u64>,
 }
 
-impl Sum {
+impl IntervalStats {
     /// Raises the tolerance to `floor_ns` and discards the intervals that do not exceed it.
     pub(crate) fn raise_floor(&mut self, floor_ns: u64) {
         self.floor_ns = floor_ns;
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn adjacent_intervals_are_one() {
-        let (mut meter, mut sum) = (Meter::default(), Sum::default());
+        let (mut meter, mut sum) = (Meter::default(), IntervalStats::default());
         for (holds, now_ns) in [(true, 10), (false, 20), (true, 20), (false, 35), (true, 40), (false, 40)] {
             meter.set(holds, now_ns, &mut sum);
         }
@@ -99,8 +99,8 @@ mod tests {
     }
 
     #[test]
-    fn of_equally_long_intervals_the_first_one_is_told() {
-        let (mut meter, mut sum) = (Meter::default(), Sum::default());
+    fn the_first_longest_interval_is_reported() {
+        let (mut meter, mut sum) = (Meter::default(), IntervalStats::default());
         for (holds, now_ns) in [(true, 10), (false, 20), (true, 30), (false, 40), (true, 50), (false, 55)] {
             meter.set(holds, now_ns, &mut sum);
         }
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn an_open_interval_ends_with_the_history() {
-        let (mut meter, mut sum) = (Meter::default(), Sum::default());
+        let (mut meter, mut sum) = (Meter::default(), IntervalStats::default());
         meter.set(true, 10, &mut sum);
         meter.finish(17, &mut sum);
         assert_eq!(sum.total_ns, 7);

@@ -34,11 +34,11 @@ pub(crate) struct Operation {
 pub(crate) struct Operations {
     open: FxHashMap<OpId, Operation>,
     /// Completed resource requests, oldest first. Retained because the network may deliver one again.
-    answered: VecDeque<Act>,
+    completed: VecDeque<Act>,
 }
 
 /// Number of completed requests to retain.
-const REMEMBERED: usize = 256;
+const MAX_RETAINED: usize = 256;
 
 impl Operations {
     pub(crate) fn insert(&mut self, op: OpId, operation: Operation) -> Option<Operation> {
@@ -51,16 +51,16 @@ impl Operations {
 
     /// Retains a completed resource request, evicting the oldest if the queue is full.
     pub(crate) fn remember(&mut self, act: Act) {
-        if self.answered.len() == REMEMBERED {
-            self.answered.pop_front();
+        if self.completed.len() == MAX_RETAINED {
+            self.completed.pop_front();
         }
-        self.answered.push_back(Act { was_answered: true, ..act });
+        self.completed.push_back(Act { was_completed: true, ..act });
     }
 
     /// Returns the resource request of a pending or recently completed operation.
     pub(crate) fn act(&self, op: OpId) -> Option<Act> {
-        let answered = || self.answered.iter().rfind(|act| act.op == op).copied();
-        self.open.get(&op).and_then(|operation| operation.act).or_else(answered)
+        let completed = || self.completed.iter().rfind(|act| act.op == op).copied();
+        self.open.get(&op).and_then(|operation| operation.act).or_else(completed)
     }
 
     pub(crate) fn get(&self, op: OpId) -> Option<&Operation> {

@@ -24,7 +24,7 @@ pub(crate) struct Read {
 
 impl Reads {
     /// Records a completed read. Among concurrent reads, the last one invoked wins.
-    pub(crate) fn returned(&mut self, worker: WorkerId, resource: ResourceId, read: Read) {
+    pub(crate) fn record(&mut self, worker: WorkerId, resource: ResourceId, read: Read) {
         let last = self.last.entry((worker, resource)).or_insert(read);
         if last.invoked <= read.invoked {
             *last = read;
@@ -43,11 +43,11 @@ impl Reads {
         let Some(read) = self.last.get(&(worker, resource)) else {
             return (if version.is_some() { Basis::Read } else { Basis::Nothing }, None);
         };
-        let is_it = version.is_none() || read.version.is_none() || read.version == version;
+        let is_match = version.is_none() || read.version.is_none() || read.version == version;
         let was_before = believed_from.is_some_and(|believed| read.invoked < believed);
         let invoked = Some(read.invoked);
         match version {
-            _ if !is_it => (Basis::Read, None),
+            _ if !is_match => (Basis::Read, None),
             None if was_before => (Basis::Nothing, None),
             Some(_) if was_before => (Basis::ReadBeforeLock, invoked),
             _ if read.is_past => (Basis::ReadOfThePast, invoked),
@@ -82,7 +82,7 @@ mod tests {
 
     fn reads(all: &[Read]) -> Reads {
         let mut reads = Reads::default();
-        all.iter().for_each(|read| reads.returned(WORKER, LEDGER, *read));
+        all.iter().for_each(|read| reads.record(WORKER, LEDGER, *read));
         reads
     }
 
@@ -101,14 +101,14 @@ mod tests {
 
     #[test]
     fn a_read_is_the_basis_if_it_can_have_shown_that_version() {
-        for (shown, named, is_it) in [
+        for (shown, named, is_match) in [
             (Some(1), Some(1), true),
             (None, Some(1), true),
             (Some(1), None, true),
             (Some(1), Some(2), false),
         ] {
             let basis = basis(&reads(&[read(10, shown)]), 5, named);
-            assert_eq!(basis, (Basis::Read, is_it.then_some(at(10))), "{shown:?} and {named:?}");
+            assert_eq!(basis, (Basis::Read, is_match.then_some(at(10))), "{shown:?} and {named:?}");
         }
     }
 
@@ -122,14 +122,14 @@ mod tests {
     }
 
     #[test]
-    fn who_never_read_may_have_done_so_unseen_if_he_names_a_version() {
+    fn a_base_version_implies_an_unrecorded_read() {
         let reads = Reads::default();
         assert_eq!(basis(&reads, 5, Some(0)), (Basis::Read, None));
         assert_eq!(basis(&reads, 5, None), (Basis::Nothing, None));
     }
 
     #[test]
-    fn a_read_that_showed_the_past_is_known_by_it() {
+    fn a_stale_read_is_classified_as_stale() {
         let past = Read { is_past: true, ..read(10, Some(1)) };
         let reads = reads(&[past]);
         assert_eq!(basis(&reads, 5, Some(1)), (Basis::ReadOfThePast, Some(at(10))));

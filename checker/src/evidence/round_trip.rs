@@ -16,5 +16,5 @@ pub(crate) fn of(op: &Op, invoked: Moment, at: Moment, faults: &Faults) -> Optio
         F::Call => return None,
         F::Renew | F::Release | F::Read | F::Write | F::Charge => invoked.time_ns,
     };
-    faults.were_none_since(from_ns).then(|| at.time_ns.saturating_sub(from_ns))
+    faults.is_healthy_since(from_ns).then(|| at.time_ns.saturating_sub(from_ns))
 }

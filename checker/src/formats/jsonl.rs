@@ -165,7 +165,7 @@ fn read_header<R: BufRead>(lines: &Lines<R>) -> Result<Header, ReadError> {
         Ok(Schema { schema }) if schema.split('/').next() == Some(family) => {
             Err(at(Problem::OtherVersion { found: schema }))
         }
-        Ok(_) | Err(_) if lines.is_cut_off(text) => {
+        Ok(_) | Err(_) if lines.is_truncated(text) => {
             Err(lines.parse::<Header>().err().unwrap_or_else(|| at(Problem::NoHeader)))
         }
         Ok(_) | Err(_) => Err(at(Problem::NoHeader)),
@@ -203,7 +203,7 @@ impl<R: BufRead> Lines<R> {
     }
 
     /// Returns `true` if the input ends in the middle of a JSON value on this line.
-    fn is_cut_off(&self, text: &str) -> bool {
+    fn is_truncated(&self, text: &str) -> bool {
         !text.ends_with('\n')
             && serde_json::from_str::<serde::de::IgnoredAny>(text).is_err_and(|error| error.is_eof())
     }
@@ -213,9 +213,11 @@ impl<R: BufRead> Lines<R> {
         serde_json::from_str(text).map_err(|error| {
             let column = u64::try_from(error.column()).unwrap_or(u64::MAX).max(1);
             let problem = match error.classify() {
-                _ if self.is_cut_off(text) => Problem::CutOff,
-                serde_json::error::Category::Data => Problem::Value { message: error::said(&error) },
-                _ => Problem::NotJson { message: error::said(&error) },
+                _ if self.is_truncated(text) => Problem::CutOff,
+                serde_json::error::Category::Data => {
+                    Problem::Value { message: error::parser_message(&error) }
+                }
+                _ => Problem::NotJson { message: error::parser_message(&error) },
             };
             ReadError::new(self.number, column, problem)
         })

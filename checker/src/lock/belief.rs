@@ -41,7 +41,7 @@ impl Believers {
         let tenure = grant.revivals;
         let holding = grant.holding_mut(believer.worker);
         if holding.believes {
-            holding.is_granted_again(tenure, at);
+            holding.record_regrant(tenure, at);
             return false;
         }
         holding.begin(tenure, at);

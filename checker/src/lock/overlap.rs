@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use crate::analysis::Window;
-use crate::evidence::grants::{Grants, Standing};
+use crate::evidence::grants::{GrantSnapshot, Grants};
 use crate::evidence::moment::Moment;
 use crate::history::{Hold, LockId};
 use crate::lock::belief::{Believer, Believers};
@@ -27,9 +27,9 @@ pub(crate) struct Overlaps {
 
     open: Vec<Open>,
     /// Ended overlaps that cannot be resolved until the older belief ends, keyed by the older believer.
-    unjudged: FxHashMap<Believer, Unjudged>,
-    newcomers: Vec<Newcomer>,
-    free_newcomers: Vec<usize>,
+    unresolved: FxHashMap<Believer, Unresolved>,
+    pending_holders: Vec<DoubleHolder>,
+    free_slots: Vec<usize>,
     workers: u32,
     since_ns: u64,
 }
@@ -41,26 +41,26 @@ struct Open {
     newer: Believer,
     since: Moment,
     /// The state of both grants when the overlap began.
-    then: [Standing; 2],
+    then: [GrantSnapshot; 2],
     /// The index of the double holder to credit, or `None` if that belief was already counted.
-    newcomer: Option<usize>,
+    double_holder: Option<usize>,
     /// Whether the older holder invoked a request during the overlap.
     is_acting: bool,
 }
 
 /// An overlap that has ended.
 #[derive(Clone, Copy, Debug)]
-struct Over {
+struct Ended {
     overlap: Overlap,
-    newcomer: Option<usize>,
+    double_holder: Option<usize>,
     /// Whether this is the first overlap of non-zero duration between the two grants.
     is_finding: bool,
 }
 
 /// The ended overlaps of an older holder that still believes, in the order in which they ended.
 #[derive(Clone, Debug, Default)]
-struct Unjudged {
-    all: Vec<Over>,
+struct Unresolved {
+    all: Vec<Ended>,
     /// Number of overlaps that had ended by the older holder's last request. For these it is known whether
     /// the holder checked its lease before acting.
     decided: usize,
@@ -68,9 +68,9 @@ struct Unjudged {
 
 /// A double holder with unresolved overlaps.
 #[derive(Clone, Copy, Debug)]
-struct Newcomer {
+struct DoubleHolder {
     who: Believer,
-    unjudged: u32,
+    unresolved: u32,
     longest_ns: u64,
     is_acting: bool,
 }
@@ -84,7 +84,7 @@ pub(crate) struct Overlap {
     pub(crate) until: Moment,
     /// The state of the older and the newer grant when the overlap began. If the older lease was still valid
     /// then, its state is taken at the end of the overlap instead.
-    pub(crate) standings: [Standing; 2],
+    pub(crate) snapshots: [GrantSnapshot; 2],
     /// Whether the older holder invoked nothing during the overlap, and checked its lease before any later
     /// request.
     pub(crate) dormant: bool,
@@ -101,9 +101,9 @@ impl Overlaps {
             max_holders: 0,
             pairs: Vec::new(),
             open: Vec::new(),
-            unjudged: FxHashMap::default(),
-            newcomers: Vec::new(),
-            free_newcomers: Vec::new(),
+            unresolved: FxHashMap::default(),
+            pending_holders: Vec::new(),
+            free_slots: Vec::new(),
             workers: 0,
             since_ns: 0,
         }
@@ -121,23 +121,23 @@ impl Overlaps {
                 (grant.rank(), it.slot, grant.worker != Some(it.worker), it.worker)
             };
             let (older, newer) = if age(*other) < age(new) { (*other, new) } else { (new, *other) };
-            let then = [older, newer].map(|it| grants[it.slot].standing(it.worker));
-            self.open.push(Open { older, newer, since: at, then, newcomer: None, is_acting: false });
+            let then = [older, newer].map(|it| grants[it.slot].snapshot(it.worker));
+            self.open.push(Open { older, newer, since: at, then, double_holder: None, is_acting: false });
         }
         let overlaps = &mut self.open[open_before..];
         let is_double_holder = &mut grants[new.slot].holding_mut(new.worker).is_double_holder;
         if overlaps.is_empty() || std::mem::replace(is_double_holder, true) {
             return;
         }
-        let unjudged = u32::try_from(overlaps.len()).unwrap_or(u32::MAX);
-        let newcomer = Newcomer { who: new, unjudged, longest_ns: 0, is_acting: false };
-        let place = self.free_newcomers.pop().unwrap_or(self.newcomers.len());
-        match self.newcomers.get_mut(place) {
-            Some(free) => *free = newcomer,
-            None => self.newcomers.push(newcomer),
+        let unresolved = u32::try_from(overlaps.len()).unwrap_or(u32::MAX);
+        let double_holder = DoubleHolder { who: new, unresolved, longest_ns: 0, is_acting: false };
+        let place = self.free_slots.pop().unwrap_or(self.pending_holders.len());
+        match self.pending_holders.get_mut(place) {
+            Some(free) => *free = double_holder,
+            None => self.pending_holders.push(double_holder),
         }
         for overlap in overlaps {
-            overlap.newcomer = Some(place);
+            overlap.double_holder = Some(place);
         }
     }
 
@@ -145,13 +145,13 @@ impl Overlaps {
     ///
     /// Where it is the older holder, this marks open overlaps as acting, as well as ended ones that no check
     /// has followed.
-    pub(crate) fn acts(&mut self, who: Believer, looked: Option<Moment>) {
+    pub(crate) fn record_act(&mut self, who: Believer, checked_at: Option<Moment>) {
         for open in self.open.iter_mut().filter(|open| open.older == who) {
             open.is_acting = true;
         }
-        let Some(Unjudged { all, decided }) = self.unjudged.get_mut(&who) else { return };
-        for Over { overlap, .. } in &mut all[*decided..] {
-            overlap.dormant &= looked.is_some_and(|looked| overlap.until < looked);
+        let Some(Unresolved { all, decided }) = self.unresolved.get_mut(&who) else { return };
+        for Ended { overlap, .. } in &mut all[*decided..] {
+            overlap.dormant &= checked_at.is_some_and(|checked_at| overlap.until < checked_at);
         }
         *decided = all.len();
     }
@@ -168,7 +168,7 @@ impl Overlaps {
         at: Moment,
     ) -> Vec<Overlap> {
         self.count_workers(believers.workers(), at.time_ns);
-        let mut over = self.unjudged.remove(&who).unwrap_or_default().all;
+        let mut ended = self.unresolved.remove(&who).unwrap_or_default().all;
         let mut position = 0;
         while let Some(&open) = self.open.get(position) {
             if open.older != who && open.newer != who {
@@ -179,16 +179,16 @@ impl Overlaps {
             self.open.remove(position);
             let closed = self.close(grants, open, at);
             if grants[open.older.slot].holding_mut(open.older.worker).believes {
-                self.unjudged.entry(open.older).or_default().all.push(closed);
+                self.unresolved.entry(open.older).or_default().all.push(closed);
             } else {
-                over.push(closed);
+                ended.push(closed);
             }
         }
-        over.into_iter().filter_map(|over| self.judge(grants, over)).collect()
+        ended.into_iter().filter_map(|ended| self.resolve(grants, ended)).collect()
     }
 
-    fn close(&mut self, grants: &mut Grants, open: Open, at: Moment) -> Over {
-        let Open { older, newer, since, then, newcomer, is_acting } = open;
+    fn close(&mut self, grants: &mut Grants, open: Open, at: Moment) -> Ended {
+        let Open { older, newer, since, then, double_holder, is_acting } = open;
         let (older_hold, newer_hold) = (grants[older.slot].hold, grants[newer.slot].hold);
         // A belief may begin before its grant, so the two can swap order. Check both directions.
         let knows = |one: Believer, hold: Hold, other: Believer| {
@@ -198,30 +198,31 @@ impl Overlaps {
         let is_finding = since.time_ns < at.time_ns && !is_known;
         if is_finding {
             grants[older.slot].overlapped.push((older.worker, newer_hold, newer.worker));
-            grants[newer.slot].awaits_judgement += 1;
+            grants[newer.slot].unresolved_overlaps += 1;
             self.pairs.push((since, older_hold, newer_hold));
         }
         let [older_then, newer_then] = then;
         // Later events cannot clear a holder that was already late when the overlap began.
         let was_late = older_then.is_over(since.time_ns);
-        let older_then = if was_late { older_then } else { grants[older.slot].standing(older.worker) };
-        let standings = [older_then, newer_then];
-        let overlap = Overlap { older, newer, since, until: at, standings, dormant: !is_acting };
-        Over { overlap, newcomer, is_finding }
+        let older_then = if was_late { older_then } else { grants[older.slot].snapshot(older.worker) };
+        let snapshots = [older_then, newer_then];
+        let overlap = Overlap { older, newer, since, until: at, snapshots, dormant: !is_acting };
+        Ended { overlap, double_holder, is_finding }
     }
 
     /// Credits an overlap to its double holder once the older holder's behaviour is known. Returns the
     /// overlap if it is a finding.
-    fn judge(&mut self, grants: &mut Grants, over: Over) -> Option<Overlap> {
-        let Over { overlap, newcomer, is_finding } = over;
-        if let Some(place) = newcomer {
-            let newcomer = &mut self.newcomers[place];
-            newcomer.unjudged -= 1;
-            newcomer.longest_ns = newcomer.longest_ns.max(overlap.until.time_ns - overlap.since.time_ns);
-            newcomer.is_acting |= !overlap.dormant;
-            if newcomer.unjudged == 0 {
-                let Newcomer { who, longest_ns, is_acting, .. } = *newcomer;
-                self.free_newcomers.push(place);
+    fn resolve(&mut self, grants: &mut Grants, ended: Ended) -> Option<Overlap> {
+        let Ended { overlap, double_holder, is_finding } = ended;
+        if let Some(place) = double_holder {
+            let double_holder = &mut self.pending_holders[place];
+            double_holder.unresolved -= 1;
+            double_holder.longest_ns =
+                double_holder.longest_ns.max(overlap.until.time_ns - overlap.since.time_ns);
+            double_holder.is_acting |= !overlap.dormant;
+            if double_holder.unresolved == 0 {
+                let DoubleHolder { who, longest_ns, is_acting, .. } = *double_holder;
+                self.free_slots.push(place);
                 // Zero-length overlaps do not count.
                 if longest_ns > 0 {
                     self.double_holders += 1;

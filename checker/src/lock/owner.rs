@@ -4,11 +4,11 @@
 //! least one authority. Two concurrent owners are a double grant.
 
 use crate::evidence::grants::{CoOwner, EarlyEnd, Grants, Slot, Tampering};
-use crate::evidence::meter::{Meter, Sum};
+use crate::evidence::meter::{IntervalStats, Meter};
 use crate::evidence::moment::Moment;
 use crate::finding::ClientBug;
 use crate::history::{EndCause, Hold, Lock, NodeId, WorkerId};
-use crate::lock::promises::Promises;
+use crate::lock::guarantees::Violations;
 
 /// The service's view of one lock.
 #[derive(Debug, Default)]
@@ -16,10 +16,10 @@ pub(crate) struct Owners {
     pub(crate) grants: u64,
     /// Grants that shared ownership with an earlier grant for a non-zero time.
     pub(crate) double_grants: u64,
-    pub(crate) double_grant: Sum,
+    pub(crate) double_grant: IntervalStats,
     /// Whether the service recorded anything.
     pub(crate) is_recorded: bool,
-    pub(crate) promises: Promises,
+    pub(crate) violations: Violations,
 
     authorities: Vec<(NodeId, Slot)>,
     owners: Vec<Slot>,
@@ -75,7 +75,7 @@ impl Owners {
             grant.granted = Some(at);
             self.latest = Some(Latest { hold: grant.hold, token: grant.token });
             let since_loss_ns = self.lost_ns.map(|lost_ns| at.time_ns.saturating_sub(lost_ns));
-            self.promises.delay_broken |= since_loss_ns.is_some_and(|ns| ns < lock.lock_delay_ns);
+            self.violations.delay_broken |= since_loss_ns.is_some_and(|ns| ns < lock.lock_delay_ns);
         }
         self.add_authority(grants, slot, server, at);
     }
@@ -92,7 +92,7 @@ impl Owners {
             grant.servers.push(server);
         }
         if !grant.owns() && grant.ended.is_some() {
-            grant.revives(at);
+            grant.revive(at);
         }
         grant.first_owned.get_or_insert(at);
         grant.authorities += 1;
@@ -100,7 +100,7 @@ impl Owners {
             return;
         }
         for &other in &self.owners {
-            if is_re_entrance(grants, slot, other) {
+            if is_reentrant(grants, slot, other) {
                 continue;
             }
             let (hold, other_hold) = (grants[slot].hold, grants[other].hold);
@@ -133,7 +133,7 @@ impl Owners {
         }
         self.owners.retain(|&owner| owner != slot);
         for other in self.owners.clone() {
-            self.part(grants, slot, other, at);
+            self.end_co_ownership(grants, slot, other, at);
         }
         self.measure(grants, at);
         true
@@ -141,7 +141,7 @@ impl Owners {
 
     /// Ends the concurrent ownership of two grants. If it lasted for a non-zero time, counts the later one as
     /// a double grant.
-    fn part(&mut self, grants: &mut Grants, one: Slot, other: Slot, at: Moment) {
+    fn end_co_ownership(&mut self, grants: &mut Grants, one: Slot, other: Slot, at: Moment) {
         let (hold, other_hold) = (grants[one].hold, grants[other].hold);
         let mut since = None;
         for (slot, hold) in [(one, other_hold), (other, hold)] {
@@ -154,15 +154,16 @@ impl Owners {
         }
         if since.is_some_and(|since| since.time_ns < at.time_ns) {
             let later = if grants[one].rank() < grants[other].rank() { other } else { one };
-            self.promises.exclusion_broken = true;
+            self.violations.exclusion_broken = true;
             self.double_grants += u64::from(!std::mem::replace(&mut grants[later].is_double_grant, true));
         }
     }
 
     fn measure(&mut self, grants: &Grants, at: Moment) {
-        let are_two = self.owners.iter().enumerate().any(|(place, &one)| {
-            self.owners[..place].iter().any(|&other| !is_re_entrance(grants, one, other))
-        });
+        let are_two =
+            self.owners.iter().enumerate().any(|(place, &one)| {
+                self.owners[..place].iter().any(|&other| !is_reentrant(grants, one, other))
+            });
         self.double_grant_meter.set(are_two, at.time_ns, &mut self.double_grant);
     }
 
@@ -183,13 +184,13 @@ impl Owners {
         grant.ended = Some((at, cause));
         grant.ended_by_clock = by.by_clock;
         // An owner-checked release is attributed to the holder unless the history says otherwise.
-        grant.given_back = match cause {
+        grant.released = match cause {
             EndCause::Released => by.is_own || by.worker.is_none(),
             EndCause::Deleted => by.is_own,
             _ => false,
         };
-        if !grant.given_back {
-            self.promises.judge_end(grant, at.time_ns, EarlyEnd { cause, by_clock: by.by_clock });
+        if !grant.released {
+            self.violations.check_end(grant, at.time_ns, EarlyEnd { cause, by_clock: by.by_clock });
         }
         // A release does not start the lock-delay, and the service cannot distinguish a deletion from a
         // release.
@@ -220,7 +221,7 @@ impl Owners {
     pub(crate) fn finish(&mut self, grants: &mut Grants, end: Moment) {
         for place in 0..self.owners.len() {
             for other in 0..place {
-                self.part(grants, self.owners[place], self.owners[other], end);
+                self.end_co_ownership(grants, self.owners[place], self.owners[other], end);
             }
         }
         self.double_grant_meter.finish(end.time_ns, &mut self.double_grant);
@@ -228,6 +229,6 @@ impl Owners {
 }
 
 /// Returns `true` if both grants belong to the same worker, which may re-acquire a lock that it holds.
-fn is_re_entrance(grants: &Grants, one: Slot, other: Slot) -> bool {
+fn is_reentrant(grants: &Grants, one: Slot, other: Slot) -> bool {
     grants[one].worker.is_some() && grants[one].worker == grants[other].worker
 }

@@ -6,7 +6,7 @@ use crate::history::{Hold, OpId};
 
 /// Maximum number of out-of-order tokens tracked individually. Beyond this, they are folded into their
 /// maximum.
-const APART: usize = 256;
+const MAX_OUT_OF_ORDER: usize = 256;
 
 /// The tokens of one lock.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub(crate) struct Tokens {
     /// Grants whose token will only be known from the response, as `(rank, hold)`.
     unknown: Vec<(u64, Hold)>,
     /// Tokens learnt while a grant of lower rank still had none, as `(rank, token)`.
-    apart: Vec<(u64, u64)>,
+    out_of_order: Vec<(u64, u64)>,
 
     /// Pending acquires, each with the highest token returned before its invocation.
     open: Vec<(OpId, Option<u64>)>,
@@ -49,12 +49,12 @@ impl Tokens {
         self.settle();
     }
 
-    pub(crate) fn asked(&mut self, op: OpId) {
+    pub(crate) fn start_acquire(&mut self, op: OpId) {
         self.open.push((op, self.highest_returned));
     }
 
     /// Records the completion of an acquire and checks the token it returned, if any.
-    pub(crate) fn answered(&mut self, op: OpId, hold: Option<Hold>, token: Option<u64>) {
+    pub(crate) fn complete_acquire(&mut self, op: OpId, hold: Option<Hold>, token: Option<u64>) {
         let floor =
             self.open.iter().position(|&(other, _)| other == op).map(|at| self.open.swap_remove(at).1);
         if let (Some(token), Some(floor)) = (token, floor) {
@@ -85,24 +85,23 @@ impl Tokens {
 
     /// Compares a token with those of earlier and of later grants.
     fn place(&mut self, rank: u64, token: u64) {
-        let is_fault = self.highest_granted.is_some_and(|highest| token <= highest)
-            || self.apart.iter().any(
-                |&(other_rank, other)| {
+        let is_fault =
+            self.highest_granted.is_some_and(|highest| token <= highest)
+                || self.out_of_order.iter().any(|&(other_rank, other)| {
                     if other_rank < rank { token <= other } else { token >= other }
-                },
-            );
+                });
         self.faults += u64::from(is_fault);
-        self.apart.push((rank, token));
+        self.out_of_order.push((rank, token));
         self.settle();
     }
 
     /// Folds tokens into `highest_granted` once no grant of lower rank is waiting for its token.
     fn settle(&mut self) {
         let mut first_unknown = self.unknown.iter().map(|&(rank, _)| rank).min().unwrap_or(u64::MAX);
-        if self.apart.len() > APART {
+        if self.out_of_order.len() > MAX_OUT_OF_ORDER {
             first_unknown = u64::MAX;
         }
-        for (_, token) in self.apart.extract_if(.., |&mut (rank, _)| rank < first_unknown) {
+        for (_, token) in self.out_of_order.extract_if(.., |&mut (rank, _)| rank < first_unknown) {
             self.highest_granted = self.highest_granted.max(Some(token));
         }
     }
@@ -126,10 +125,10 @@ mod tests {
         let mut tokens = Tokens::default();
         tokens.granted(Hold(1), 1, None);
         tokens.granted(Hold(2), 2, None);
-        tokens.asked(OpId(1));
-        tokens.asked(OpId(2));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(10));
-        tokens.answered(OpId(1), Some(Hold(1)), Some(11));
+        tokens.start_acquire(OpId(1));
+        tokens.start_acquire(OpId(2));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(10));
+        tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(11));
         assert_eq!(tokens.faults, 1, "the older grant has the larger token");
         assert!(!tokens.is_broken, "they were asked for at the same time");
     }
@@ -137,20 +136,20 @@ mod tests {
     #[test]
     fn a_returned_token_must_exceed_what_was_returned_before_it_was_asked_for() {
         let mut tokens = Tokens::default();
-        tokens.asked(OpId(1));
-        tokens.answered(OpId(1), Some(Hold(1)), Some(5));
-        tokens.asked(OpId(2));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(5));
+        tokens.start_acquire(OpId(1));
+        tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(5));
+        tokens.start_acquire(OpId(2));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(5));
         assert!(tokens.is_broken);
     }
 
     #[test]
     fn a_token_returned_twice_at_the_same_time_is_broken() {
         let mut tokens = Tokens::default();
-        tokens.asked(OpId(1));
-        tokens.asked(OpId(2));
-        tokens.answered(OpId(1), Some(Hold(1)), Some(5));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(5));
+        tokens.start_acquire(OpId(1));
+        tokens.start_acquire(OpId(2));
+        tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(5));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(5));
         assert!(tokens.is_broken);
     }
 
@@ -158,14 +157,14 @@ mod tests {
     fn what_was_returned_meanwhile_is_not_returned_again() {
         let mut tokens = Tokens::default();
         for (op, token) in [(1, 5), (2, 7), (3, 7)] {
-            tokens.asked(OpId(op));
+            tokens.start_acquire(OpId(op));
             if op == 1 {
-                tokens.answered(OpId(1), Some(Hold(1)), Some(token));
+                tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(token));
             }
         }
-        tokens.answered(OpId(2), Some(Hold(2)), Some(7));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(7));
         assert!(!tokens.is_broken);
-        tokens.answered(OpId(3), Some(Hold(3)), Some(7));
+        tokens.complete_acquire(OpId(3), Some(Hold(3)), Some(7));
         assert!(tokens.is_broken, "7 is more than 5, but it is taken");
     }
 
@@ -181,21 +180,21 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_of_which_no_token_is_heard_keeps_the_others_apart_until_it_is_forgotten() {
+    fn an_unknown_token_prevents_folding_until_its_grant_is_evicted() {
         let mut tokens = Tokens::default();
         for hold in [0, 1] {
             tokens.granted(Hold(hold), hold, None);
         }
         tokens.granted(Hold(2), 2, Some(5));
-        assert_eq!((tokens.unknown.len(), tokens.apart.len()), (2, 1));
+        assert_eq!((tokens.unknown.len(), tokens.out_of_order.len()), (2, 1));
         tokens.forget(Hold(1));
         assert_eq!(
-            (&tokens.unknown[..], tokens.apart.len()),
+            (&tokens.unknown[..], tokens.out_of_order.len()),
             (&[(0, Hold(0))][..], 1),
             "0 may still have one"
         );
         tokens.forget(Hold(0));
-        assert_eq!((tokens.unknown.len(), tokens.apart.len()), (0, 0));
+        assert_eq!((tokens.unknown.len(), tokens.out_of_order.len()), (0, 0));
         tokens.granted(Hold(3), 3, Some(5));
         assert_eq!(tokens.faults, 1, "what was folded is compared, too");
     }
@@ -207,20 +206,20 @@ mod tests {
             tokens.granted(Hold(rank), rank, token);
         }
         tokens.forget(Hold(0));
-        assert_eq!((tokens.highest_granted, &tokens.apart[..]), (Some(5), &[(3, 9)][..]));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(6));
+        assert_eq!((tokens.highest_granted, &tokens.out_of_order[..]), (Some(5), &[(3, 9)][..]));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(6));
         assert_eq!(tokens.faults, 0, "5, 6, 9");
     }
 
     #[test]
-    fn so_many_tokens_are_kept_apart_and_no_more() {
+    fn out_of_order_tokens_are_bounded() {
         let mut tokens = Tokens::default();
         tokens.granted(Hold(0), 0, None);
-        for rank in 1..=APART as u64 {
+        for rank in 1..=MAX_OUT_OF_ORDER as u64 {
             tokens.granted(Hold(rank), rank, Some(rank));
         }
-        assert_eq!(tokens.apart.len(), APART);
+        assert_eq!(tokens.out_of_order.len(), MAX_OUT_OF_ORDER);
         tokens.granted(Hold(1_000), 1_000, Some(1_000));
-        assert_eq!((tokens.apart.len(), tokens.faults), (0, 0));
+        assert_eq!((tokens.out_of_order.len(), tokens.faults), (0, 0));
     }
 }

@@ -5,19 +5,19 @@
 //! waiter. It is *blocked* if the owner believes but is paused.
 
 use crate::evidence::grants::{Grants, Slot};
-use crate::evidence::meter::{Meter, Sum};
+use crate::evidence::meter::{IntervalStats, Meter};
 use crate::history::{NodeId, OpId, WorkerId};
 
 /// The waiters of one lock, and the time for which it was stuck or blocked.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    pub(crate) stuck: Sum,
-    pub(crate) blocked: Sum,
+    pub(crate) stuck: IntervalStats,
+    pub(crate) blocked: IntervalStats,
     waiters: Vec<(OpId, WorkerId)>,
     /// Servers that currently refuse all acquires.
     refusing: Vec<NodeId>,
     /// Whether the service records its own unavailability.
-    is_told: bool,
+    reports_blocking: bool,
     /// The servers seen so far.
     servers: Vec<NodeId>,
     stuck_meter: Meter,
@@ -42,7 +42,7 @@ impl Waiting {
         self.waiters.iter().map(|&(_, worker)| worker)
     }
 
-    pub(crate) fn hear_of(&mut self, server: NodeId) {
+    pub(crate) fn record_server(&mut self, server: NodeId) {
         if !self.servers.contains(&server) {
             self.servers.push(server);
         }
@@ -50,8 +50,8 @@ impl Waiting {
 
     /// Records that `server` started or stopped refusing all acquires.
     pub(crate) fn block(&mut self, server: NodeId, is_blocked: bool) {
-        self.hear_of(server);
-        self.is_told = true;
+        self.record_server(server);
+        self.reports_blocking = true;
         self.refusing.retain(|&other| other != server);
         if is_blocked {
             self.refusing.push(server);
@@ -63,35 +63,34 @@ impl Waiting {
         &mut self,
         grants: &Grants,
         owners: &[Slot],
-        is_stopped: impl Fn(WorkerId) -> bool,
-        is_out_of_reach: impl Fn(WorkerId, NodeId) -> bool,
+        is_paused: impl Fn(WorkerId) -> bool,
+        is_unreachable: impl Fn(WorkerId, NodeId) -> bool,
         now_ns: u64,
     ) {
-        let somebody_waits = !self.waiters.is_empty();
+        let has_waiters = !self.waiters.is_empty();
         let believing =
             || owners.iter().flat_map(|&owner| &grants[owner].holdings).filter(|holding| holding.believes);
-        let nobody_can = if owners.is_empty() {
-            !self.refusing.is_empty() || self.cannot_be_asked(is_out_of_reach)
+        let is_unavailable = if owners.is_empty() {
+            !self.refusing.is_empty() || self.is_quorum_unreachable(is_unreachable)
         } else {
             believing().next().is_none()
         };
-        let all_are_stopped =
-            believing().next().is_some() && believing().all(|holding| is_stopped(holding.worker));
-        self.stuck_meter.set(somebody_waits && nobody_can, now_ns, &mut self.stuck);
-        self.blocked_meter.set(somebody_waits && all_are_stopped, now_ns, &mut self.blocked);
+        let all_paused = believing().next().is_some() && believing().all(|holding| is_paused(holding.worker));
+        self.stuck_meter.set(has_waiters && is_unavailable, now_ns, &mut self.stuck);
+        self.blocked_meter.set(has_waiters && all_paused, now_ns, &mut self.blocked);
     }
 
     /// Returns `true` if no waiter can reach a majority of the servers.
     ///
     /// A multi-server service that records its own unavailability is trusted instead, since one server may be
     /// enough for it.
-    fn cannot_be_asked(&self, is_out_of_reach: impl Fn(WorkerId, NodeId) -> bool) -> bool {
+    fn is_quorum_unreachable(&self, is_unreachable: impl Fn(WorkerId, NodeId) -> bool) -> bool {
         let needed = self.servers.len() / 2 + 1;
-        let is_believed = self.is_told && self.servers.len() > 1;
+        let is_trusted = self.reports_blocking && self.servers.len() > 1;
         !self.servers.is_empty()
-            && !is_believed
+            && !is_trusted
             && self.waiters.iter().all(|&(_, worker)| {
-                self.servers.iter().filter(|&&server| !is_out_of_reach(worker, server)).count() < needed
+                self.servers.iter().filter(|&&server| !is_unreachable(worker, server)).count() < needed
             })
     }
 

@@ -148,7 +148,7 @@ impl fmt::Display for ReadError {
 }
 
 /// Returns the parser's message without its position, which is relative to a single line.
-pub(super) fn said(error: &serde_json::Error) -> String {
+pub(super) fn parser_message(error: &serde_json::Error) -> String {
     let text = error.to_string();
     match text.rfind(" at line ") {
         Some(end) => text[..end].to_owned(),

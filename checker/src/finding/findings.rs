@@ -6,26 +6,26 @@
 use crate::finding::{Assumption, Assumptions, Blame, BlameSet, Finding};
 
 /// Maximum number of findings stored in full.
-const KEPT: usize = 1000;
+const MAX_STORED: usize = 1000;
 
 /// The findings collected so far.
 #[derive(Debug, Default)]
-pub(crate) struct Docket {
+pub(crate) struct Findings {
     pub(crate) kept: Vec<Finding>,
     pub(crate) total: u64,
     pub(crate) blame: BlameSet,
     pub(crate) assumptions: Assumptions,
 }
 
-impl Docket {
+impl Findings {
     pub(crate) fn add(&mut self, finding: Finding) {
         self.total += 1;
-        let is_news = finding.blame == Blame::Unexplained && !self.blame.unexplained;
+        let is_first_unexplained = finding.blame == Blame::Unexplained && !self.blame.unexplained;
         self.blame.insert(finding.blame);
         if let Some(assumption) = finding.assumption {
             self.assumptions.insert(assumption);
         }
-        if self.kept.len() < KEPT || is_news {
+        if self.kept.len() < MAX_STORED || is_first_unexplained {
             self.kept.push(finding);
         }
     }
@@ -65,14 +65,14 @@ mod tests {
     }
 
     #[test]
-    fn the_first_one_that_no_rule_explains_is_kept_however_many_came_before() {
-        let mut findings = Docket::default();
-        (0..2 * KEPT).for_each(|_| findings.add(finding(Blame::Holder)));
-        assert_eq!(findings.kept.len(), KEPT);
+    fn the_first_unexplained_finding_is_always_stored() {
+        let mut findings = Findings::default();
+        (0..2 * MAX_STORED).for_each(|_| findings.add(finding(Blame::Holder)));
+        assert_eq!(findings.kept.len(), MAX_STORED);
         for n in 1..=2 {
             findings.add(finding(Blame::Unexplained));
-            assert_eq!((findings.kept.len(), findings.total), (KEPT + 1, 2 * KEPT as u64 + n));
+            assert_eq!((findings.kept.len(), findings.total), (MAX_STORED + 1, 2 * MAX_STORED as u64 + n));
         }
-        assert_eq!(findings.kept[KEPT].blame, Blame::Unexplained);
+        assert_eq!(findings.kept[MAX_STORED].blame, Blame::Unexplained);
     }
 }

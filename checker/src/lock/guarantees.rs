@@ -7,16 +7,16 @@ use crate::history::{Decider, Lock, TokenOrigin, WorkerId};
 
 /// The guarantees violated for one lock.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Promises {
+pub(crate) struct Violations {
     pub(crate) exclusion_broken: bool,
     pub(crate) tenure_broken: bool,
     pub(crate) truth_broken: bool,
     pub(crate) delay_broken: bool,
 }
 
-impl Promises {
+impl Violations {
     /// Checks guarantee 1b when a tenure ends other than by its holder's release.
-    pub(crate) fn judge_end(&mut self, grant: &mut Grant, ended_ns: u64, early: EarlyEnd) {
+    pub(crate) fn check_end(&mut self, grant: &mut Grant, ended_ns: u64, early: EarlyEnd) {
         if grant.promised.is_some_and(|lease| ended_ns < lease.until_ns) {
             self.tenure_broken = true;
             grant.early_end = Some(early);
@@ -24,34 +24,40 @@ impl Promises {
     }
 
     /// Checks guarantee 1b when an acknowledgement arrives after the tenure has ended.
-    pub(crate) fn judge_late_ok(&mut self, grant: &mut Grant) {
+    pub(crate) fn check_late_ok(&mut self, grant: &mut Grant) {
         if let Some((ended, cause)) = grant.ended
             && !grant.owns()
-            && !grant.given_back
+            && !grant.released
         {
-            self.judge_end(grant, ended.time_ns, EarlyEnd { cause, by_clock: grant.ended_by_clock });
+            self.check_end(grant, ended.time_ns, EarlyEnd { cause, by_clock: grant.ended_by_clock });
         }
     }
 
     /// Checks guarantee 1c on an acknowledgement: the grant must have owned the lock at some point since the
     /// invocation.
-    pub(crate) fn judge_ok(&mut self, grant: &mut Grant, told: WorkerId, invoked: Moment, decider: Decider) {
+    pub(crate) fn check_ok(
+        &mut self,
+        grant: &mut Grant,
+        worker: WorkerId,
+        invoked: Moment,
+        decider: Decider,
+    ) {
         let was_owner = grant.owns() || grant.ended.is_some_and(|(ended, _)| ended > invoked);
         if !was_owner {
-            self.is_untrue(grant, told, decider);
+            self.record_false_ok(grant, worker, decider);
         }
     }
 
     /// Records a violation of guarantee 1c: `decider` wrongly reported that the worker holds the lock.
-    pub(crate) fn is_untrue(&mut self, grant: &mut Grant, told: WorkerId, decider: Decider) {
+    pub(crate) fn record_false_ok(&mut self, grant: &mut Grant, worker: WorkerId, decider: Decider) {
         self.truth_broken = true;
-        grant.holding_mut(told).false_ok = Some(decider);
+        grant.holding_mut(worker).false_ok = Some(decider);
     }
 }
 
 /// Returns the earliest permitted expiry of a grant or renewal: its execution time plus the TTL, less the
 /// clock-rate bound and the time granularity. Returns `u64::MAX` if there is no TTL.
-pub(crate) fn promised_until(lock: &Lock, executed_ns: u64, ttl_ns: Option<u64>) -> u64 {
+pub(crate) fn guaranteed_until(lock: &Lock, executed_ns: u64, ttl_ns: Option<u64>) -> u64 {
     let Some(ttl_ns) = ttl_ns else { return u64::MAX };
     let gained_ns = u128::from(ttl_ns) * u128::from(lock.clock_rate_bound_ppm) / 1_000_000;
     let gained_ns = u64::try_from(gained_ns).unwrap_or(u64::MAX);

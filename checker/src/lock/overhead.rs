@@ -7,14 +7,14 @@ use crate::history::{Event, F, OpId};
 
 /// The time that workers spend acquiring and releasing locks.
 #[derive(Debug, Default)]
-pub(crate) struct Toll {
+pub(crate) struct LockOverhead {
     /// The invocation time of each pending operation, in nanoseconds.
     open: FxHashMap<OpId, u64>,
     acquiring_ns: u64,
     releasing_ns: u64,
 }
 
-impl Toll {
+impl LockOverhead {
     pub(crate) fn push(&mut self, event: &Event, now_ns: u64) {
         let (Event::Invoke(op) | Event::Ok(op) | Event::Fail(op) | Event::Info(op)) = event else { return };
         let sum_ns = match op.f {

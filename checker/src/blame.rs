@@ -1,16 +1,16 @@
-//! Whose fault a finding is: the first rule that holds, tested in true time.
+//! Root-cause analysis: blames each finding on the first rule that explains it, evaluated in true time.
 //!
-//! A finding is about an older grant *A* and a newer grant *B*. Only safety is blamed. Each rule is one
-//! function, and says in its documentation what the rule's line in the table says.
+//! A finding involves an older grant *A* and a newer grant *B*. Only safety violations are blamed. Each rule
+//! is one function, whose documentation mirrors the rule's row in `docs/contract.md`.
 
 mod holder;
 mod resource;
 mod service;
 
-use crate::data::Judge;
+use crate::data::AssignBlame;
 use crate::evidence::acts::Act;
 use crate::evidence::faults::Faults;
-use crate::evidence::grants::{Grant, Grants, Standing};
+use crate::evidence::grants::{Grant, GrantSnapshot, Grants};
 use crate::evidence::guards::Guards;
 use crate::evidence::holder::Holder;
 use crate::evidence::holding::Holding;
@@ -21,10 +21,12 @@ use crate::lock::Views;
 use crate::lock::belief::Believer;
 use crate::lock::overlap::Overlap;
 
-type Rule = fn(&Case<'_>) -> Option<Ruling>;
+type Rule = fn(&Case<'_>) -> Option<RuleMatch>;
 
-/// The rules in the order in which they are tried; the first one that holds is the root cause. Results that people
-/// have kept name a rule by its number: a new one gets the next that is free, wherever its place is.
+/// The rules, in evaluation order. The first one that explains a finding is its root cause.
+///
+/// Saved results refer to rules by number, so a new rule takes the next free number regardless of its
+/// position.
 const RULES: &[(u8, Rule)] = &[
     (1, service::tenure_was_tampered_with),
     (2, service::lock_was_granted_twice),
@@ -36,62 +38,61 @@ const RULES: &[(u8, Rule)] = &[
     (8, holder::holder_was_delayed),
 ];
 
-/// The rule of a finding that no rule explains.
+/// The rule number for a finding that no rule explains.
 const UNEXPLAINED: u8 = 9;
 
-/// What a rule says about a case for which it holds.
+/// The result of a matching rule.
 #[derive(Clone, Copy, Debug)]
-struct Ruling {
+struct RuleMatch {
     blame: Blame,
     assumption: Option<Assumption>,
-    /// Whether it explains the finding. Otherwise something was broken, but the finding would be there
-    /// without it.
+    /// Whether the violation explains the finding. If `false`, the finding would have occurred without it.
     is_root: bool,
 }
 
-impl Ruling {
+impl RuleMatch {
     fn blames(blame: Blame) -> Self {
-        Ruling { blame, assumption: None, is_root: true }
+        RuleMatch { blame, assumption: None, is_root: true }
     }
 
     fn as_root(self, is_root: bool) -> Self {
-        Ruling { is_root, ..self }
+        RuleMatch { is_root, ..self }
     }
 }
 
-/// A finding before it is judged.
+/// A finding that has not been assigned blame yet.
 #[derive(Clone, Copy, Debug)]
 struct Case<'a> {
-    court: Court<'a>,
-    harm: Harm,
-    /// When it is judged: nothing later counts.
+    context: BlameContext<'a>,
+    anomaly: Anomaly,
+    /// The moment of evaluation. Later events are ignored.
     at: Moment,
     older: Side<'a>,
     newer: Side<'a>,
 }
 
-/// One side of a case.
+/// One of the two participants in a [`Case`].
 #[derive(Clone, Copy, Debug, Default)]
 struct Side<'a> {
     grant: Option<&'a Grant>,
     worker: Option<WorkerId>,
-    /// How its grant stood when it did its part.
-    then: Option<Standing>,
-    /// What it did to the data.
+    /// The state of the grant when this side contributed to the finding.
+    then: Option<GrantSnapshot>,
+    /// The request that this side sent to the resource, if any.
     act: Option<&'a Act>,
 }
 
-/// What kind of harm a case is about.
+/// The anomaly that a [`Case`] concerns.
 #[derive(Clone, Copy, Debug)]
-enum Harm {
-    /// Two believed, from one moment to another.
+enum Anomaly {
+    /// Two workers believed they held the lock during this interval.
     Overlap { since: Moment, until: Moment },
-    /// A resource behind this fence was harmed.
+    /// The data of a resource was corrupted.
     Data { resource: ResourceId, fence: FenceMode, kind: FindingKind },
 }
 
 impl<'a> Side<'a> {
-    /// Who made a request, if there was one.
+    /// Creates the side that sent `act`, or an empty side for `None`.
     fn of(grants: &'a Grants, act: Option<&'a Act>) -> Self {
         Side {
             grant: act.and_then(|act| act.slot).map(|slot| &grants[slot]),
@@ -105,31 +106,31 @@ impl<'a> Side<'a> {
         self.worker
     }
 
-    /// What its worker knows and did under its grant.
+    /// Returns the worker's state under its grant.
     fn holding(&self) -> Option<&'a Holding> {
         self.grant?.holding(self.worker?)
     }
 
-    /// The token that it showed, or that it could have shown.
+    /// Returns the token of the request or, if there is no request, of the grant.
     fn token(&self) -> Option<u64> {
         self.act.map_or_else(|| self.grant.and_then(|grant| grant.token), |act| act.token)
     }
 
-    /// How its grant stood for its worker when it did its part.
-    fn standing(&self) -> Option<Standing> {
-        Some(self.grant?.standing_as_of(self.worker?, self.then))
+    /// Returns the state of the grant when this side contributed to the finding.
+    fn snapshot(&self) -> Option<GrantSnapshot> {
+        Some(self.grant?.snapshot_as_of(self.worker?, self.then))
     }
 
     fn rank(&self) -> (u64, Option<Moment>) {
         let act = self.act.and_then(|act| act.applied);
-        let rank = self.standing().map(|standing| standing.rank).or(act.map(|act| act.index));
+        let rank = self.snapshot().map(|snapshot| snapshot.rank).or(act.map(|act| act.index));
         (rank.unwrap_or(u64::MAX), act)
     }
 }
 
-/// What is needed to judge.
+/// The evidence that the blame rules read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Court<'a> {
+pub(crate) struct BlameContext<'a> {
     pub(crate) header: &'a Header,
     pub(crate) grants: &'a Grants,
     pub(crate) faults: &'a Faults,
@@ -137,34 +138,33 @@ pub(crate) struct Court<'a> {
     pub(crate) guards: &'a Guards,
 }
 
-impl<'a> Court<'a> {
-    /// The machine and the habits of a worker, as the header tells them.
+impl<'a> BlameContext<'a> {
     fn holder(self, worker: WorkerId) -> Holder<'a> {
         Holder::of(self.header, self.faults, worker)
     }
 
-    /// Whether the service of a lock recorded anything.
+    /// Returns `true` if the service of `lock` recorded any event.
     fn is_recorded(self, lock: LockId) -> bool {
         self.locks.get(lock.0 as usize).is_some_and(|views| views.owners.is_recorded)
     }
 
-    /// Judges an overlap of two beliefs, when the older one has ended.
+    /// Assigns blame for an overlap. Called once the older belief has ended.
     pub(crate) fn overlap(self, overlap: Overlap, at: Moment) -> Finding {
-        let Overlap { older, newer, since, until, standings, dormant } = overlap;
-        let side = |believer: Believer, then: Standing| Side {
+        let Overlap { older, newer, since, until, snapshots, dormant } = overlap;
+        let side = |believer: Believer, then: GrantSnapshot| Side {
             grant: Some(&self.grants[believer.slot]),
             worker: Some(believer.worker),
             then: Some(then),
             act: None,
         };
-        let (older, newer) = (side(older, standings[0]), side(newer, standings[1]));
-        let case = Case { court: self, harm: Harm::Overlap { since, until }, at, older, newer };
-        Finding { dormant, ..case.judge(FindingKind::Overlap, since) }
+        let (older, newer) = (side(older, snapshots[0]), side(newer, snapshots[1]));
+        let case = Case { context: self, anomaly: Anomaly::Overlap { since, until }, at, older, newer };
+        Finding { dormant, ..case.assign_blame(FindingKind::Overlap, since) }
     }
 }
 
-impl Judge for Court<'_> {
-    fn finds(
+impl AssignBlame for BlameContext<'_> {
+    fn finding(
         &self,
         kind: FindingKind,
         at: Moment,
@@ -175,20 +175,20 @@ impl Judge for Court<'_> {
         let (one, other) = (Side::of(self.grants, acts.0), Side::of(self.grants, acts.1));
         let is_in_order = acts.1.is_none() || one.rank() <= other.rank();
         let (older, newer) = if is_in_order { (one, other) } else { (other, one) };
-        let harm = Harm::Data { resource: resource.0, fence: resource.1, kind };
-        let case = Case { court: *self, harm, at, older, newer };
-        Finding { resource: Some(resource.0), debit, ..case.judge(kind, at) }
+        let anomaly = Anomaly::Data { resource: resource.0, fence: resource.1, kind };
+        let case = Case { context: *self, anomaly, at, older, newer };
+        Finding { resource: Some(resource.0), debit, ..case.assign_blame(kind, at) }
     }
 }
 
 impl<'a> Case<'a> {
-    fn judge(&self, kind: FindingKind, made: Moment) -> Finding {
-        let mut rulings: Vec<(u8, Ruling)> =
-            RULES.iter().filter_map(|(rule, holds)| holds(self).map(|ruling| (*rule, ruling))).collect();
-        let root = rulings.iter().position(|(_, ruling)| ruling.is_root);
-        let nothing = || (UNEXPLAINED, Ruling::blames(Blame::Unexplained));
-        let (rule, root) = root.map(|root| rulings.remove(root)).unwrap_or_else(nothing);
-        let also = rulings.into_iter().map(|(rule, ruling)| (rule, ruling.blame)).collect();
+    fn assign_blame(&self, kind: FindingKind, made: Moment) -> Finding {
+        let mut matches: Vec<(u8, RuleMatch)> =
+            RULES.iter().filter_map(|(rule, holds)| holds(self).map(|matched| (*rule, matched))).collect();
+        let root = matches.iter().position(|(_, matched)| matched.is_root);
+        let nothing = || (UNEXPLAINED, RuleMatch::blames(Blame::Unexplained));
+        let (rule, root) = root.map(|root| matches.remove(root)).unwrap_or_else(nothing);
+        let also = matches.into_iter().map(|(rule, matched)| (rule, matched.blame)).collect();
         let (older, newer) = (self.older.grant, self.newer.grant);
         let hold = |grant: Option<&Grant>| grant.map(|grant| grant.hold);
         Finding {
@@ -208,25 +208,25 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// The two grants, if there are two, and a service granted both of one lock.
+    /// Returns `(older, newer)` if they are distinct grants of the same service-backed lock.
     fn two_grants_of_one_lock(&self) -> Option<(&Grant, &Grant)> {
         let (older, newer) = (self.older.grant?, self.newer.grant?);
         let is_one_lock = older.lock == newer.lock && self.has_service(older);
         (older.hold != newer.hold && is_one_lock).then_some((older, newer))
     }
 
-    /// Whether one of the two harmed the data within its own time: otherwise no promise of the service covers
-    /// what they did.
-    fn was_within_rights(&self) -> bool {
+    /// Returns `true` for an overlap, or if either request took effect within its guaranteed lease. Otherwise
+    /// no guarantee of the service covers the requests.
+    fn acted_within_lease(&self) -> bool {
         let is_rightful = |side: &Side<'_>| {
-            let until_ns = side.standing().map(|standing| standing.rightful_until_ns);
+            let until_ns = side.snapshot().map(|snapshot| snapshot.guaranteed_until_ns);
             side.act.zip(until_ns).is_some_and(|(act, until_ns)| act.took_effect().time_ns < until_ns)
         };
-        matches!(self.harm, Harm::Overlap { .. }) || [self.older, self.newer].iter().any(is_rightful)
+        matches!(self.anomaly, Anomaly::Overlap { .. }) || [self.older, self.newer].iter().any(is_rightful)
     }
 
-    /// Where the service recorded nothing: whether one was told that it has the lock while the lease of the
-    /// other one ran, who had not given it up.
+    /// Returns `true` if one side started to believe while the other's lease was neither expired nor given
+    /// up. Detects double grants when the service recorded nothing.
     fn was_acknowledged_within_anothers_lease(&self) -> bool {
         let told = |side: &Side<'_>| side.holding().and_then(|holding| holding.believed_from);
         let within = |first: &Side<'_>, second: &Side<'_>| {
@@ -237,22 +237,22 @@ impl<'a> Case<'a> {
                 && holding.released.or(holding.ceased).is_none_or(|gone| second < gone)
         };
         let (older, newer) = (&self.older, &self.newer);
-        self.was_within_rights() && (within(older, newer) || within(newer, older))
+        self.acted_within_lease() && (within(older, newer) || within(newer, older))
     }
 
     fn is_service_recorded(&self, grant: &Grant) -> bool {
-        grant.lock.is_some_and(|lock| self.court.is_recorded(lock))
+        grant.lock.is_some_and(|lock| self.context.is_recorded(lock))
     }
 
-    /// Where the two guard one resource by different locks: the side whose lock is the odd one.
-    fn odd_lock(&self) -> Option<Side<'a>> {
-        let Harm::Data { resource, .. } = self.harm else { return None };
+    /// Returns the side that uses the minority lock, if the two guard one resource with different locks.
+    fn side_with_minority_lock(&self) -> Option<Side<'a>> {
+        let Anomaly::Data { resource, .. } = self.anomaly else { return None };
         let (older, newer) = (self.older.grant?.lock?, self.newer.grant?.lock?);
-        let odd = self.court.guards.odd_one(resource, older, newer)?;
+        let odd = self.context.guards.minority_lock(resource, older, newer)?;
         Some(if odd == older { self.older } else { self.newer })
     }
 
-    /// The two acts in the order in which they took effect.
+    /// Returns both requests in the order in which they took effect.
     fn acts_in_order(&self) -> Option<[(Side<'a>, &'a Act); 2]> {
         let (one, other) = ((self.older, self.older.act?), (self.newer, self.newer.act?));
         let is_in_order = one.1.took_effect() <= other.1.took_effect();
@@ -260,10 +260,9 @@ impl<'a> Case<'a> {
     }
 
     fn lock(&self, grant: &Grant) -> Option<&Lock> {
-        grant.lock.and_then(|lock| self.court.header.locks.get(lock.0 as usize))
+        grant.lock.and_then(|lock| self.context.header.locks.get(lock.0 as usize))
     }
 
-    /// Whether a grant is of a lock that a service grants.
     fn has_service(&self, grant: &Grant) -> bool {
         self.lock(grant).is_some_and(|lock| lock.service)
     }

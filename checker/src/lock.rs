@@ -1,19 +1,19 @@
-//! One lock: the owner view and the belief view side by side, and what each of them lacks of the other.
+//! The owner and belief views of one lock, and the differences between them.
 //!
-//! From the two follow the overlaps, the waiting in vain, the order of the tokens, and what its service kept of
-//! its promises.
+//! Overlaps, stalled waits, token order and the status of the service's guarantees are derived from these two
+//! views.
 
 pub(crate) mod belief;
+pub(crate) mod guarantees;
+pub(crate) mod overhead;
 pub(crate) mod overlap;
 pub(crate) mod owner;
-pub(crate) mod promises;
 mod tokens;
-pub(crate) mod toll;
 mod waiting;
 
 use crate::analysis::{Contract, Line};
 use crate::evidence::grants::{Grant, Grants, Slot};
-use crate::evidence::meter::Sum;
+use crate::evidence::meter::IntervalStats;
 use crate::history::{Lock, LockId};
 use belief::Believers;
 use overlap::Overlaps;
@@ -21,7 +21,7 @@ use owner::Owners;
 use tokens::Tokens;
 use waiting::Waiting;
 
-/// Everything about one lock.
+/// The tracked state of one lock.
 #[derive(Debug)]
 pub(crate) struct Views {
     pub(crate) owners: Owners,
@@ -29,8 +29,8 @@ pub(crate) struct Views {
     pub(crate) overlaps: Overlaps,
     pub(crate) waiting: Waiting,
     pub(crate) tokens: Tokens,
-    pub(crate) stale_belief: Sum,
-    pub(crate) ghost_owner: Sum,
+    pub(crate) stale_belief: IntervalStats,
+    pub(crate) ghost_owner: IntervalStats,
 }
 
 impl Views {
@@ -41,14 +41,14 @@ impl Views {
             overlaps: Overlaps::new(lock),
             waiting: Waiting::default(),
             tokens: Tokens::default(),
-            stale_belief: Sum::default(),
-            ghost_owner: Sum::default(),
+            stale_belief: IntervalStats::default(),
+            ghost_owner: IntervalStats::default(),
         };
         views.raise_tolerance(tolerance_ns);
         views
     }
 
-    /// A longer round trip was seen: shorter intervals will not matter.
+    /// Raises the tolerance after a longer round trip, discarding the intervals that no longer exceed it.
     pub(crate) fn raise_tolerance(&mut self, tolerance_ns: u64) {
         let Views { stale_belief, ghost_owner, waiting, .. } = self;
         for sum in [stale_belief, ghost_owner, &mut waiting.stuck, &mut waiting.blocked] {
@@ -64,31 +64,31 @@ impl Views {
         grant.ghost_owner.set(owns && !believes, now_ns, &mut self.ghost_owner);
     }
 
-    /// Nobody will change the views of a grant any more.
+    /// Finalises the measurements of a grant whose views can no longer change.
     pub(crate) fn close(&mut self, grant: &mut Grant, now_ns: u64) {
-        // 1c: what was acknowledged was never granted, even where that was not to be told at once.
-        self.owners.promises.truth_broken |= grant.was_concluded_too_early();
+        // Guarantee 1c: catch acknowledgements without a grant that were undetectable when they arrived.
+        self.owners.violations.truth_broken |= grant.was_concluded_too_early();
         grant.stale_belief.finish(now_ns, &mut self.stale_belief);
         grant.ghost_owner.finish(now_ns, &mut self.ghost_owner);
         self.tokens.forget(grant.hold);
     }
 
-    /// Whether the service's view can be told: there is a service, and it recorded something.
+    /// Returns `true` if the lock has a service that recorded at least one event.
     pub(crate) fn has_owner_view(&self, lock: &Lock) -> bool {
         lock.service && self.owners.is_recorded
     }
 
-    /// The lines of the contract that are about this lock.
+    /// Returns the status of the guarantees that concern this lock.
     pub(crate) fn contract(&self, lock: &Lock) -> Contract {
-        let promises = self.owners.promises;
+        let violations = self.owners.violations;
         let is_recorded = self.owners.is_recorded;
-        let line = |is_broken| promises::service_line(lock, is_recorded, is_broken);
+        let line = |is_broken| guarantees::service_line(lock, is_recorded, is_broken);
         Contract {
-            exclusion: line(promises.exclusion_broken),
-            tenure: line(promises.tenure_broken),
-            truth: line(promises.truth_broken),
-            delay: promises::delay_line(lock, is_recorded, promises.delay_broken),
-            tokens: promises::token_line(lock, self.tokens.returned, self.tokens.is_broken),
+            exclusion: line(violations.exclusion_broken),
+            tenure: line(violations.tenure_broken),
+            truth: line(violations.truth_broken),
+            delay: guarantees::delay_line(lock, is_recorded, violations.delay_broken),
+            tokens: guarantees::token_line(lock, self.tokens.returned, self.tokens.is_broken),
             resource: Line::NotApplicable,
         }
     }
@@ -100,7 +100,7 @@ mod tests {
     use crate::evidence::meter::Meter;
 
     #[test]
-    fn of_what_is_within_the_tolerance_only_the_total_is_kept() {
+    fn short_intervals_count_only_towards_the_total() {
         let mut views = Views::new(LockId(0), 5);
         let sums = |views: &mut Views| {
             let Views { stale_belief, ghost_owner, waiting, .. } = views;

@@ -1,28 +1,28 @@
-//! Grants: each is of one lock, and only what a server has can end there.
+//! Validates grants: each belongs to one lock, and can end only at a server that had it.
 
 use rustc_hash::FxHashMap;
 
-use super::remembered::Remembered;
+use super::retention::RetentionQueue;
 use super::{Conflict, Found, Place};
 use crate::history::{Authority, End, EndCause, Hold, LockId, NodeId, Tenure};
 
-/// What the service said of one grant.
+/// The service's records of one grant.
 #[derive(Clone, Debug)]
 struct Granted {
     lock: LockId,
     first: Place,
     token: Token,
     servers: Vec<AtServer>,
-    /// Whether it is in the queue of those that are over.
+    /// Whether the grant is queued for eviction.
     is_queued: bool,
 }
 
-/// What one server said of it.
+/// The state of a grant at one server.
 #[derive(Clone, Copy, Debug)]
 struct AtServer {
     server: NodeId,
-    /// Since when it would acknowledge a renewal, if it would.
-    has_it: Option<Place>,
+    /// The entry since which the server would acknowledge a renewal, or `None` if it would not.
+    active_since: Option<Place>,
 }
 
 /// The token that was minted with a grant.
@@ -30,15 +30,16 @@ struct AtServer {
 enum Token {
     Unknown,
     One(u64, Place),
-    /// Several servers, or several grants to one holder: any of them may be told.
+    /// Several servers, or repeated grants to one holder, minted different tokens. The worker may receive any
+    /// of them.
     Several,
 }
 
-/// The grants that some server has, and those that are over not long.
+/// Active and recently ended grants.
 #[derive(Debug, Default)]
 pub(super) struct Holds {
     known: FxHashMap<Hold, Granted>,
-    over: Remembered<Hold>,
+    ended: RetentionQueue<Hold>,
 }
 
 impl Holds {
@@ -64,10 +65,10 @@ impl Holds {
 
     pub(super) fn revive(&mut self, tenure: &Tenure, here: Place) -> Result<(), Found> {
         let (hold, server) = (tenure.hold, tenure.server);
-        let may_have_forgotten = self.over.may_have_known(hold);
+        let may_have_forgotten = self.ended.may_be_evicted(hold);
         let granted = self.of_lock(hold, tenure.lock, here)?;
         match granted.at(server) {
-            Some(AtServer { has_it: Some(since), .. }) => {
+            Some(AtServer { active_since: Some(since), .. }) => {
                 Err((Conflict::RevivalWithoutEnd { hold, server }, Some(since)))
             }
             None if !may_have_forgotten => Err((Conflict::RevivalWithoutEnd { hold, server }, None)),
@@ -81,15 +82,15 @@ impl Holds {
     pub(super) fn end(&mut self, end: &End) -> Result<(), Found> {
         let End { server, hold, cause, .. } = *end;
         let Some(granted) = self.known.get_mut(&hold) else {
-            if self.over.may_have_known(hold) {
+            if self.ended.may_be_evicted(hold) {
                 return Ok(());
             }
             return Err((Conflict::EndWithoutGrant { hold, server }, None));
         };
         match granted.servers.iter_mut().find(|at| at.server == server) {
-            Some(at) => at.has_it = None,
-            // A service may say of any of its servers that the whole of it forgot a grant.
-            None if cause == EndCause::Forgotten || self.over.may_have_known(hold) => {}
+            Some(at) => at.active_since = None,
+            // A service that loses a grant entirely may attribute the loss to any of its servers.
+            None if cause == EndCause::Forgotten || self.ended.may_be_evicted(hold) => {}
             None => return Err((Conflict::EndWithoutGrant { hold, server }, None)),
         }
         self.close_if_over(hold);
@@ -107,8 +108,8 @@ impl Holds {
         }
     }
 
-    /// A worker is told the token of its grant.
-    pub(super) fn tell(&self, hold: Hold, told: u64) -> Result<(), Found> {
+    /// Checks that the token a worker received is the one minted with its grant.
+    pub(super) fn check_token(&self, hold: Hold, told: u64) -> Result<(), Found> {
         match self.known.get(&hold).map(|granted| granted.token) {
             Some(Token::One(granted, at)) if granted != told => {
                 Err((Conflict::OtherToken { hold, granted, told }, Some(at)))
@@ -118,15 +119,15 @@ impl Holds {
     }
 
     #[cfg(test)]
-    pub(super) fn remembered(&self) -> usize {
+    pub(super) fn retained(&self) -> usize {
         self.known.len()
     }
 
     fn may_know(&self, hold: Hold) -> bool {
-        self.known.contains_key(&hold) || self.over.may_have_known(hold)
+        self.known.contains_key(&hold) || self.ended.may_be_evicted(hold)
     }
 
-    /// What is known of a grant, which must be of this lock.
+    /// Returns the state of `hold`, creating it if needed. Fails if it belongs to another lock.
     fn of_lock(&mut self, hold: Hold, lock: LockId, here: Place) -> Result<&mut Granted, Found> {
         let granted = self.known.entry(hold).or_insert_with(|| Granted::new(lock, here));
         if granted.lock != lock {
@@ -140,12 +141,12 @@ impl Holds {
         if granted.is_owned() || std::mem::replace(&mut granted.is_queued, true) {
             return;
         }
-        let Some(old) = self.over.push(hold) else { return };
+        let Some(old) = self.ended.push(hold) else { return };
         let Some(granted) = self.known.get_mut(&old) else { return };
         granted.is_queued = false;
         if !granted.is_owned() {
             self.known.remove(&old);
-            self.over.forget(old);
+            self.ended.forget(old);
         }
     }
 }
@@ -160,22 +161,22 @@ impl Granted {
     }
 
     fn is_owned(&self) -> bool {
-        self.servers.iter().any(|at| at.has_it.is_some())
+        self.servers.iter().any(|at| at.active_since.is_some())
     }
 
     fn begin(&mut self, server: NodeId, here: Place) {
         match self.servers.iter_mut().find(|at| at.server == server) {
             Some(at) => {
-                at.has_it.get_or_insert(here);
+                at.active_since.get_or_insert(here);
             }
-            None => self.servers.push(AtServer { server, has_it: Some(here) }),
+            None => self.servers.push(AtServer { server, active_since: Some(here) }),
         }
     }
 
     fn stop(&mut self, server: NodeId) {
         match self.servers.iter_mut().find(|at| at.server == server) {
-            Some(at) => at.has_it = None,
-            None => self.servers.push(AtServer { server, has_it: None }),
+            Some(at) => at.active_since = None,
+            None => self.servers.push(AtServer { server, active_since: None }),
         }
     }
 }

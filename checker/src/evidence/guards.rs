@@ -1,14 +1,14 @@
-//! By which locks each resource is guarded: two workers that guard the same data by different locks are not
-//! kept apart by either.
+//! Tracks which locks guard each resource. Workers that guard the same data with different locks have no
+//! mutual exclusion.
 
 use rustc_hash::FxHashMap;
 
 use crate::history::{LockId, ResourceId, WorkerId};
 
-/// Which workers use which locks for which resource.
+/// The locks used for each resource, and the workers that use them.
 #[derive(Debug, Default)]
 pub(crate) struct Guards {
-    /// In the order in which the locks were first used for it.
+    /// The locks of each resource, in order of first use.
     of: FxHashMap<ResourceId, Vec<Guard>>,
 }
 
@@ -19,8 +19,8 @@ struct Guard {
 }
 
 impl Guards {
-    /// A worker acts on a resource under a lock.
-    pub(crate) fn uses(&mut self, resource: ResourceId, lock: LockId, worker: WorkerId) {
+    /// Records that `worker` accessed `resource` under `lock`.
+    pub(crate) fn record_use(&mut self, resource: ResourceId, lock: LockId, worker: WorkerId) {
         let guards = self.of.entry(resource).or_default();
         match guards.iter_mut().find(|guard| guard.lock == lock) {
             Some(guard) if guard.workers.contains(&worker) => {}
@@ -29,9 +29,9 @@ impl Guards {
         }
     }
 
-    /// Of two locks the one that fewer workers use for a resource; if they are equal, the one that was used
-    /// later.
-    pub(crate) fn odd_one(&self, resource: ResourceId, one: LockId, other: LockId) -> Option<LockId> {
+    /// Returns the lock that fewer workers use for `resource` or, on a tie, the one first used later. Returns
+    /// `None` if both are the same lock.
+    pub(crate) fn minority_lock(&self, resource: ResourceId, one: LockId, other: LockId) -> Option<LockId> {
         if one == other {
             return None;
         }
@@ -55,14 +55,14 @@ mod tests {
     #[test]
     fn the_odd_lock_is_the_one_with_fewer_workers_or_the_later_one() {
         let mut guards = Guards::default();
-        guards.uses(LEDGER, TYPO, WorkerId(0));
-        guards.uses(LEDGER, LOCK, WorkerId(1));
-        assert_eq!(guards.odd_one(LEDGER, TYPO, LOCK), Some(LOCK), "it came later");
-        guards.uses(LEDGER, LOCK, WorkerId(1));
-        assert_eq!(guards.odd_one(LEDGER, TYPO, LOCK), Some(LOCK), "the same worker again");
-        guards.uses(LEDGER, LOCK, WorkerId(2));
-        assert_eq!(guards.odd_one(LEDGER, LOCK, TYPO), Some(TYPO));
-        assert_eq!(guards.odd_one(LEDGER, TYPO, LOCK), Some(TYPO), "whichever is named first");
-        assert_eq!(guards.odd_one(LEDGER, LOCK, LOCK), None);
+        guards.record_use(LEDGER, TYPO, WorkerId(0));
+        guards.record_use(LEDGER, LOCK, WorkerId(1));
+        assert_eq!(guards.minority_lock(LEDGER, TYPO, LOCK), Some(LOCK), "it came later");
+        guards.record_use(LEDGER, LOCK, WorkerId(1));
+        assert_eq!(guards.minority_lock(LEDGER, TYPO, LOCK), Some(LOCK), "the same worker again");
+        guards.record_use(LEDGER, LOCK, WorkerId(2));
+        assert_eq!(guards.minority_lock(LEDGER, LOCK, TYPO), Some(TYPO));
+        assert_eq!(guards.minority_lock(LEDGER, TYPO, LOCK), Some(TYPO), "whichever is named first");
+        assert_eq!(guards.minority_lock(LEDGER, LOCK, LOCK), None);
     }
 }

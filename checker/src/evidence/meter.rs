@@ -1,19 +1,19 @@
-//! How long a condition lasted: in all, and counting only intervals longer than a tolerance.
+//! Measures how long a condition held, both in total and in intervals longer than a tolerance.
 //!
-//! The tolerance is known when the history is over (it is the largest round trip in it), but it only grows
-//! on the way, so an interval that is already too short can be forgotten at once.
+//! The tolerance depends on the longest round trip, so it is final only at the end of the history. It never
+//! decreases, however, so an interval that is already too short can be discarded immediately.
 
-/// One condition that comes and goes, and the interval in which it last held.
+/// A timer for one intermittent condition.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Meter {
     since_ns: Option<u64>,
-    /// The last interval; if the condition is back at the instant at which it ended, they are one.
+    /// The last interval, kept so that it can be merged with one that starts at the instant it ended.
     last: Option<(u64, u64)>,
 }
 
 impl Meter {
-    /// The condition holds from now on, or not.
-    pub(crate) fn set(&mut self, holds: bool, now_ns: u64, sum: &mut Sum) {
+    /// Sets whether the condition holds from `now_ns` on.
+    pub(crate) fn set(&mut self, holds: bool, now_ns: u64, sum: &mut IntervalStats) {
         match (self.since_ns, holds) {
             (None, true) => {
                 let joined = self.last.take_if(|(_, to_ns)| *to_ns == now_ns);
@@ -30,22 +30,22 @@ impl Meter {
         }
     }
 
-    /// The condition will not come back.
-    pub(crate) fn finish(&mut self, now_ns: u64, sum: &mut Sum) {
+    /// Closes any open interval and flushes it to `sum`.
+    pub(crate) fn finish(&mut self, now_ns: u64, sum: &mut IntervalStats) {
         self.set(false, now_ns, sum);
         self.flush(sum);
     }
 
-    fn flush(&mut self, sum: &mut Sum) {
+    fn flush(&mut self, sum: &mut IntervalStats) {
         if let Some((from_ns, to_ns)) = self.last.take() {
             sum.add(from_ns, to_ns);
         }
     }
 }
 
-/// The intervals of all meters of one kind.
+/// The aggregated intervals of all meters of one kind.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sum {
+pub(crate) struct IntervalStats {
     pub(crate) total_ns: u64,
     pub(crate) longest_ns: u64,
     pub(crate) longest_from_ns: Option<u64>,
@@ -55,14 +55,14 @@ pub(crate) struct Sum {
     long_ns: Vec<u64>,
 }
 
-impl Sum {
-    /// The tolerance has grown to this: what is not longer will not matter.
+impl IntervalStats {
+    /// Raises the tolerance to `floor_ns` and discards the intervals that do not exceed it.
     pub(crate) fn raise_floor(&mut self, floor_ns: u64) {
         self.floor_ns = floor_ns;
         self.long_ns.retain(|&long_ns| long_ns > floor_ns);
     }
 
-    /// The intervals longer than the tolerance, at full length.
+    /// Returns the full length of all intervals longer than `tolerance_ns`.
     pub(crate) fn over_ns(&self, tolerance_ns: u64) -> u64 {
         self.long_ns.iter().filter(|&&long_ns| long_ns > tolerance_ns).sum()
     }
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn adjacent_intervals_are_one() {
-        let (mut meter, mut sum) = (Meter::default(), Sum::default());
+        let (mut meter, mut sum) = (Meter::default(), IntervalStats::default());
         for (holds, now_ns) in [(true, 10), (false, 20), (true, 20), (false, 35), (true, 40), (false, 40)] {
             meter.set(holds, now_ns, &mut sum);
         }
@@ -99,8 +99,8 @@ mod tests {
     }
 
     #[test]
-    fn of_equally_long_intervals_the_first_one_is_told() {
-        let (mut meter, mut sum) = (Meter::default(), Sum::default());
+    fn the_first_longest_interval_is_reported() {
+        let (mut meter, mut sum) = (Meter::default(), IntervalStats::default());
         for (holds, now_ns) in [(true, 10), (false, 20), (true, 30), (false, 40), (true, 50), (false, 55)] {
             meter.set(holds, now_ns, &mut sum);
         }
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn an_open_interval_ends_with_the_history() {
-        let (mut meter, mut sum) = (Meter::default(), Sum::default());
+        let (mut meter, mut sum) = (Meter::default(), IntervalStats::default());
         meter.set(true, 10, &mut sum);
         meter.finish(17, &mut sum);
         assert_eq!(sum.total_ns, 7);

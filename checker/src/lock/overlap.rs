@@ -1,76 +1,76 @@
-//! Two workers that believe at once: newcomers, pairs and windows of one lock.
+//! Detects overlapping beliefs in one lock, and reports them as double holders, pairs and windows.
 
 use rustc_hash::FxHashMap;
 
 use crate::analysis::Window;
-use crate::evidence::grants::{Grants, Standing};
+use crate::evidence::grants::{GrantSnapshot, Grants};
 use crate::evidence::moment::Moment;
 use crate::history::{Hold, LockId};
 use crate::lock::belief::{Believer, Believers};
 
-/// Overlapping beliefs of one lock.
+/// The overlap tracker for one lock.
 #[derive(Debug)]
 pub(crate) struct Overlaps {
     lock: LockId,
-    /// Grants whose belief began while another worker believed, for some time; known once all its overlaps are
-    /// judged.
+    /// Grants whose belief began during another worker's and overlapped it for a non-zero time. Each is added
+    /// here, and to the next two fields, once all its overlaps are resolved.
     pub(crate) double_holders: u64,
-    /// Of those, the ones whose every overlap was dormant; known once all of them are judged.
+    /// Double holders whose overlaps were all dormant.
     pub(crate) dormant: u64,
-    /// How long each of them overlapped at the longest; known once all its overlaps are judged.
+    /// The longest overlap of each double holder.
     pub(crate) longest_ns: Vec<u64>,
     pub(crate) windows: Vec<Window>,
-    /// The largest number of workers that believed at once for some time.
+    /// Peak number of workers that believed concurrently for a non-zero time.
     pub(crate) max_holders: u32,
-    /// Overlapping grants with the moment at which they began to.
+    /// Overlapping grants, as `(start, older, newer)`.
     pub(crate) pairs: Vec<(Moment, Hold, Hold)>,
 
     open: Vec<Open>,
-    /// Overlaps that are over and not judged before the older belief ends, by the older grant.
-    unjudged: FxHashMap<Believer, Unjudged>,
-    newcomers: Vec<Newcomer>,
-    free_newcomers: Vec<usize>,
+    /// Ended overlaps that cannot be resolved until the older belief ends, keyed by the older believer.
+    unresolved: FxHashMap<Believer, Unresolved>,
+    pending_holders: Vec<DoubleHolder>,
+    free_slots: Vec<usize>,
     workers: u32,
     since_ns: u64,
 }
 
-/// Two grants whose beliefs overlap now.
+/// An overlap in progress.
 #[derive(Clone, Copy, Debug)]
 struct Open {
     older: Believer,
     newer: Believer,
     since: Moment,
-    /// How the two grants stood when it began.
-    then: [Standing; 2],
-    /// The double holder that it counts for, if its belief was not counted before.
-    newcomer: Option<usize>,
-    /// Whether the older holder invoked something in the meantime.
+    /// The state of both grants when the overlap began.
+    then: [GrantSnapshot; 2],
+    /// The index of the double holder to credit, or `None` if that belief was already counted.
+    double_holder: Option<usize>,
+    /// Whether the older holder invoked a request during the overlap.
     is_acting: bool,
 }
 
-/// An overlap that is over.
+/// An overlap that has ended.
 #[derive(Clone, Copy, Debug)]
-struct Over {
+struct Ended {
     overlap: Overlap,
-    newcomer: Option<usize>,
-    /// Whether it lasted for some time, and is the first one of its two grants.
+    double_holder: Option<usize>,
+    /// Whether this is the first overlap of non-zero duration between the two grants.
     is_finding: bool,
 }
 
-/// Overlaps of an older holder that still believes, in the order in which they were over.
+/// The ended overlaps of an older holder that still believes, in the order in which they ended.
 #[derive(Clone, Debug, Default)]
-struct Unjudged {
-    all: Vec<Over>,
-    /// How many of them were over at the older holder's last act: of those it is known whether it looked
-    /// before it acted.
+struct Unresolved {
+    all: Vec<Ended>,
+    /// Number of overlaps that had ended by the older holder's last request. For these it is known whether
+    /// the holder checked its lease before acting.
     decided: usize,
 }
 
-/// A double holder with overlaps that are not judged.
+/// A double holder with unresolved overlaps.
 #[derive(Clone, Copy, Debug)]
-struct Newcomer {
+struct DoubleHolder {
     who: Believer,
-    unjudged: u32,
+    unresolved: u32,
     longest_ns: u64,
     is_acting: bool,
 }
@@ -82,9 +82,11 @@ pub(crate) struct Overlap {
     pub(crate) newer: Believer,
     pub(crate) since: Moment,
     pub(crate) until: Moment,
-    /// How the two grants stood when it began; the older one when it was over, unless it was late by then.
-    pub(crate) standings: [Standing; 2],
-    /// Whether the older holder invoked nothing in the meantime, nor afterwards before it had looked.
+    /// The state of the older and the newer grant when the overlap began. If the older lease was still valid
+    /// then, its state is taken at the end of the overlap instead.
+    pub(crate) snapshots: [GrantSnapshot; 2],
+    /// Whether the older holder invoked nothing during the overlap, and checked its lease before any later
+    /// request.
     pub(crate) dormant: bool,
 }
 
@@ -99,62 +101,65 @@ impl Overlaps {
             max_holders: 0,
             pairs: Vec::new(),
             open: Vec::new(),
-            unjudged: FxHashMap::default(),
-            newcomers: Vec::new(),
-            free_newcomers: Vec::new(),
+            unresolved: FxHashMap::default(),
+            pending_holders: Vec::new(),
+            free_slots: Vec::new(),
             workers: 0,
             since_ns: 0,
         }
     }
 
-    /// A worker just began to believe.
+    /// Opens an overlap between a new believer and every other believing worker.
     pub(crate) fn begin(&mut self, grants: &mut Grants, believers: &Believers, new: Believer, at: Moment) {
         self.count_workers(believers.workers(), at.time_ns);
         let others = believers.current().iter().filter(|other| other.worker != new.worker);
         let open_before = self.open.len();
         for other in others {
-            // Of two workers under one grant the one that asked for it is the older holder.
+            // If two workers share a grant, the one that requested it is the older holder.
             let age = |it: Believer| {
                 let grant = &grants[it.slot];
                 (grant.rank(), it.slot, grant.worker != Some(it.worker), it.worker)
             };
             let (older, newer) = if age(*other) < age(new) { (*other, new) } else { (new, *other) };
-            let then = [older, newer].map(|it| grants[it.slot].standing(it.worker));
-            self.open.push(Open { older, newer, since: at, then, newcomer: None, is_acting: false });
+            let then = [older, newer].map(|it| grants[it.slot].snapshot(it.worker));
+            self.open.push(Open { older, newer, since: at, then, double_holder: None, is_acting: false });
         }
         let overlaps = &mut self.open[open_before..];
         let is_double_holder = &mut grants[new.slot].holding_mut(new.worker).is_double_holder;
         if overlaps.is_empty() || std::mem::replace(is_double_holder, true) {
             return;
         }
-        let unjudged = u32::try_from(overlaps.len()).unwrap_or(u32::MAX);
-        let newcomer = Newcomer { who: new, unjudged, longest_ns: 0, is_acting: false };
-        let place = self.free_newcomers.pop().unwrap_or(self.newcomers.len());
-        match self.newcomers.get_mut(place) {
-            Some(free) => *free = newcomer,
-            None => self.newcomers.push(newcomer),
+        let unresolved = u32::try_from(overlaps.len()).unwrap_or(u32::MAX);
+        let double_holder = DoubleHolder { who: new, unresolved, longest_ns: 0, is_acting: false };
+        let place = self.free_slots.pop().unwrap_or(self.pending_holders.len());
+        match self.pending_holders.get_mut(place) {
+            Some(free) => *free = double_holder,
+            None => self.pending_holders.push(double_holder),
         }
         for overlap in overlaps {
-            overlap.newcomer = Some(place);
+            overlap.double_holder = Some(place);
         }
     }
 
-    /// A holder invokes a read, write or charge, and has last looked whether it still holds the
-    /// lock at that moment: it acts in the overlaps in which it is the older one and that are not over, and in
-    /// those that were over before without its having looked since.
-    pub(crate) fn acts(&mut self, who: Believer, looked: Option<Moment>) {
+    /// Records a read, write or charge by a holder whose last lease check was at `checked_at`.
+    ///
+    /// Where it is the older holder, this marks open overlaps as acting, as well as ended ones that no check
+    /// has followed.
+    pub(crate) fn record_act(&mut self, who: Believer, checked_at: Option<Moment>) {
         for open in self.open.iter_mut().filter(|open| open.older == who) {
             open.is_acting = true;
         }
-        let Some(Unjudged { all, decided }) = self.unjudged.get_mut(&who) else { return };
-        for Over { overlap, .. } in &mut all[*decided..] {
-            overlap.dormant &= looked.is_some_and(|looked| overlap.until < looked);
+        let Some(Unresolved { all, decided }) = self.unresolved.get_mut(&who) else { return };
+        for Ended { overlap, .. } in &mut all[*decided..] {
+            overlap.dormant &= checked_at.is_some_and(|checked_at| overlap.until < checked_at);
         }
         *decided = all.len();
     }
 
-    /// A worker just ceased to believe. Returns the overlaps that can be judged now: those whose older belief
-    /// is over, since only then is it known what that holder did when it woke up.
+    /// Closes the overlaps of a belief that has just ended, and returns those that are ready for blame.
+    ///
+    /// An overlap is ready once its older belief has ended, since only then is it known what that holder did
+    /// on resuming.
     pub(crate) fn end(
         &mut self,
         grants: &mut Grants,
@@ -163,7 +168,7 @@ impl Overlaps {
         at: Moment,
     ) -> Vec<Overlap> {
         self.count_workers(believers.workers(), at.time_ns);
-        let mut over = self.unjudged.remove(&who).unwrap_or_default().all;
+        let mut ended = self.unresolved.remove(&who).unwrap_or_default().all;
         let mut position = 0;
         while let Some(&open) = self.open.get(position) {
             if open.older != who && open.newer != who {
@@ -174,18 +179,18 @@ impl Overlaps {
             self.open.remove(position);
             let closed = self.close(grants, open, at);
             if grants[open.older.slot].holding_mut(open.older.worker).believes {
-                self.unjudged.entry(open.older).or_default().all.push(closed);
+                self.unresolved.entry(open.older).or_default().all.push(closed);
             } else {
-                over.push(closed);
+                ended.push(closed);
             }
         }
-        over.into_iter().filter_map(|over| self.judge(grants, over)).collect()
+        ended.into_iter().filter_map(|ended| self.resolve(grants, ended)).collect()
     }
 
-    fn close(&mut self, grants: &mut Grants, open: Open, at: Moment) -> Over {
-        let Open { older, newer, since, then, newcomer, is_acting } = open;
+    fn close(&mut self, grants: &mut Grants, open: Open, at: Moment) -> Ended {
+        let Open { older, newer, since, then, double_holder, is_acting } = open;
         let (older_hold, newer_hold) = (grants[older.slot].hold, grants[newer.slot].hold);
-        // A belief may begin before its grant, and so be the older one only at first.
+        // A belief may begin before its grant, so the two can swap order. Check both directions.
         let knows = |one: Believer, hold: Hold, other: Believer| {
             grants[one.slot].overlapped.contains(&(one.worker, hold, other.worker))
         };
@@ -193,31 +198,32 @@ impl Overlaps {
         let is_finding = since.time_ns < at.time_ns && !is_known;
         if is_finding {
             grants[older.slot].overlapped.push((older.worker, newer_hold, newer.worker));
-            grants[newer.slot].awaits_judgement += 1;
+            grants[newer.slot].unresolved_overlaps += 1;
             self.pairs.push((since, older_hold, newer_hold));
         }
         let [older_then, newer_then] = then;
-        // Who was late when the other one came is late whatever comes later.
+        // Later events cannot clear a holder that was already late when the overlap began.
         let was_late = older_then.is_over(since.time_ns);
-        let older_then = if was_late { older_then } else { grants[older.slot].standing(older.worker) };
-        let standings = [older_then, newer_then];
-        let overlap = Overlap { older, newer, since, until: at, standings, dormant: !is_acting };
-        Over { overlap, newcomer, is_finding }
+        let older_then = if was_late { older_then } else { grants[older.slot].snapshot(older.worker) };
+        let snapshots = [older_then, newer_then];
+        let overlap = Overlap { older, newer, since, until: at, snapshots, dormant: !is_acting };
+        Ended { overlap, double_holder, is_finding }
     }
 
-    /// It is known how the older holder went on: counts the overlap for its newcomer, and returns it if it is
-    /// a finding.
-    fn judge(&mut self, grants: &mut Grants, over: Over) -> Option<Overlap> {
-        let Over { overlap, newcomer, is_finding } = over;
-        if let Some(place) = newcomer {
-            let newcomer = &mut self.newcomers[place];
-            newcomer.unjudged -= 1;
-            newcomer.longest_ns = newcomer.longest_ns.max(overlap.until.time_ns - overlap.since.time_ns);
-            newcomer.is_acting |= !overlap.dormant;
-            if newcomer.unjudged == 0 {
-                let Newcomer { who, longest_ns, is_acting, .. } = *newcomer;
-                self.free_newcomers.push(place);
-                // An overlap of no time is none.
+    /// Credits an overlap to its double holder once the older holder's behaviour is known. Returns the
+    /// overlap if it is a finding.
+    fn resolve(&mut self, grants: &mut Grants, ended: Ended) -> Option<Overlap> {
+        let Ended { overlap, double_holder, is_finding } = ended;
+        if let Some(place) = double_holder {
+            let double_holder = &mut self.pending_holders[place];
+            double_holder.unresolved -= 1;
+            double_holder.longest_ns =
+                double_holder.longest_ns.max(overlap.until.time_ns - overlap.since.time_ns);
+            double_holder.is_acting |= !overlap.dormant;
+            if double_holder.unresolved == 0 {
+                let DoubleHolder { who, longest_ns, is_acting, .. } = *double_holder;
+                self.free_slots.push(place);
+                // Zero-length overlaps do not count.
                 if longest_ns > 0 {
                     self.double_holders += 1;
                     self.dormant += u64::from(!is_acting);

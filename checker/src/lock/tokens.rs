@@ -1,39 +1,41 @@
-//! Fencing tokens of one lock: what was granted, what was returned, and whether it orders the grants.
+//! Checks that the fencing tokens of one lock increase, both as granted and as returned to workers.
 
 use std::collections::BTreeSet;
 
 use crate::history::{Hold, OpId};
 
-/// How many tokens that were learnt out of grant order are kept apart; older ones are folded into one.
-const APART: usize = 256;
+/// Maximum number of out-of-order tokens tracked individually. Beyond this, they are folded into their
+/// maximum.
+const MAX_OUT_OF_ORDER: usize = 256;
 
 /// The tokens of one lock.
 #[derive(Debug, Default)]
 pub(crate) struct Tokens {
-    /// Grants whose token is not larger than one of an earlier grant.
+    /// Grants whose token does not exceed the tokens of all earlier grants.
     pub(crate) faults: u64,
     /// Whether a returned token repeats, or is not larger than one returned before its acquire was invoked.
     pub(crate) is_broken: bool,
-    /// How many tokens were returned.
+    /// Number of tokens returned to workers.
     pub(crate) returned: u64,
 
     /// The highest token among the grants whose token is settled.
     highest_granted: Option<u64>,
-    /// Grants whose token is not known yet, by rank: it comes with the reply.
+    /// Grants whose token will only be known from the response, as `(rank, hold)`.
     unknown: Vec<(u64, Hold)>,
-    /// Tokens that came with a reply while a grant of lower rank had none yet.
-    apart: Vec<(u64, u64)>,
+    /// Tokens learnt while a grant of lower rank still had none, as `(rank, token)`.
+    out_of_order: Vec<(u64, u64)>,
 
-    /// Open acquires, and the highest token that had been returned when they were invoked.
+    /// Pending acquires, each with the highest token returned before its invocation.
     open: Vec<(OpId, Option<u64>)>,
     highest_returned: Option<u64>,
-    /// Returned tokens above what some open acquire must exceed: only these can be returned again unseen.
+    /// Returned tokens above the floor of some pending acquire. Only these could repeat without failing the
+    /// floor check.
     recent: BTreeSet<u64>,
 }
 
 impl Tokens {
-    /// The service granted the lock, and minted a token with it, or did not. A grant to a worker that has the
-    /// lock already, with the token that it has, is not passed on to here.
+    /// Records a grant and the token minted with it, if any. The caller must skip re-entrant grants that
+    /// reuse the holder's token.
     pub(crate) fn granted(&mut self, hold: Hold, rank: u64, token: Option<u64>) {
         match token {
             Some(token) => self.place(rank, token),
@@ -41,19 +43,18 @@ impl Tokens {
         }
     }
 
-    /// No more will be heard of a grant.
+    /// Stops waiting for the token of an evicted grant.
     pub(crate) fn forget(&mut self, hold: Hold) {
         self.unknown.retain(|&(_, other)| other != hold);
         self.settle();
     }
 
-    /// An acquire was invoked.
-    pub(crate) fn asked(&mut self, op: OpId) {
+    pub(crate) fn start_acquire(&mut self, op: OpId) {
         self.open.push((op, self.highest_returned));
     }
 
-    /// An acquire is over; an acknowledged one returned a token, or none.
-    pub(crate) fn answered(&mut self, op: OpId, hold: Option<Hold>, token: Option<u64>) {
+    /// Records the completion of an acquire and checks the token it returned, if any.
+    pub(crate) fn complete_acquire(&mut self, op: OpId, hold: Option<Hold>, token: Option<u64>) {
         let floor =
             self.open.iter().position(|&(other, _)| other == op).map(|at| self.open.swap_remove(at).1);
         if let (Some(token), Some(floor)) = (token, floor) {
@@ -64,7 +65,7 @@ impl Tokens {
         }
         let unknown = self.unknown.iter().position(|&(_, other)| Some(other) == hold);
         if let Some(at) = unknown {
-            // Without a token in the reply there will be none.
+            // If the response has no token, the grant will never have one.
             let (rank, _) = self.unknown.swap_remove(at);
             if let Some(token) = token {
                 self.place(rank, token);
@@ -84,24 +85,23 @@ impl Tokens {
 
     /// Compares a token with those of earlier and of later grants.
     fn place(&mut self, rank: u64, token: u64) {
-        let is_fault = self.highest_granted.is_some_and(|highest| token <= highest)
-            || self.apart.iter().any(
-                |&(other_rank, other)| {
+        let is_fault =
+            self.highest_granted.is_some_and(|highest| token <= highest)
+                || self.out_of_order.iter().any(|&(other_rank, other)| {
                     if other_rank < rank { token <= other } else { token >= other }
-                },
-            );
+                });
         self.faults += u64::from(is_fault);
-        self.apart.push((rank, token));
+        self.out_of_order.push((rank, token));
         self.settle();
     }
 
-    /// Folds the tokens that no grant of lower rank can be compared with any more.
+    /// Folds tokens into `highest_granted` once no grant of lower rank is waiting for its token.
     fn settle(&mut self) {
         let mut first_unknown = self.unknown.iter().map(|&(rank, _)| rank).min().unwrap_or(u64::MAX);
-        if self.apart.len() > APART {
+        if self.out_of_order.len() > MAX_OUT_OF_ORDER {
             first_unknown = u64::MAX;
         }
-        for (_, token) in self.apart.extract_if(.., |&mut (rank, _)| rank < first_unknown) {
+        for (_, token) in self.out_of_order.extract_if(.., |&mut (rank, _)| rank < first_unknown) {
             self.highest_granted = self.highest_granted.max(Some(token));
         }
     }
@@ -125,10 +125,10 @@ mod tests {
         let mut tokens = Tokens::default();
         tokens.granted(Hold(1), 1, None);
         tokens.granted(Hold(2), 2, None);
-        tokens.asked(OpId(1));
-        tokens.asked(OpId(2));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(10));
-        tokens.answered(OpId(1), Some(Hold(1)), Some(11));
+        tokens.start_acquire(OpId(1));
+        tokens.start_acquire(OpId(2));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(10));
+        tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(11));
         assert_eq!(tokens.faults, 1, "the older grant has the larger token");
         assert!(!tokens.is_broken, "they were asked for at the same time");
     }
@@ -136,20 +136,20 @@ mod tests {
     #[test]
     fn a_returned_token_must_exceed_what_was_returned_before_it_was_asked_for() {
         let mut tokens = Tokens::default();
-        tokens.asked(OpId(1));
-        tokens.answered(OpId(1), Some(Hold(1)), Some(5));
-        tokens.asked(OpId(2));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(5));
+        tokens.start_acquire(OpId(1));
+        tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(5));
+        tokens.start_acquire(OpId(2));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(5));
         assert!(tokens.is_broken);
     }
 
     #[test]
     fn a_token_returned_twice_at_the_same_time_is_broken() {
         let mut tokens = Tokens::default();
-        tokens.asked(OpId(1));
-        tokens.asked(OpId(2));
-        tokens.answered(OpId(1), Some(Hold(1)), Some(5));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(5));
+        tokens.start_acquire(OpId(1));
+        tokens.start_acquire(OpId(2));
+        tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(5));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(5));
         assert!(tokens.is_broken);
     }
 
@@ -157,14 +157,14 @@ mod tests {
     fn what_was_returned_meanwhile_is_not_returned_again() {
         let mut tokens = Tokens::default();
         for (op, token) in [(1, 5), (2, 7), (3, 7)] {
-            tokens.asked(OpId(op));
+            tokens.start_acquire(OpId(op));
             if op == 1 {
-                tokens.answered(OpId(1), Some(Hold(1)), Some(token));
+                tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(token));
             }
         }
-        tokens.answered(OpId(2), Some(Hold(2)), Some(7));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(7));
         assert!(!tokens.is_broken);
-        tokens.answered(OpId(3), Some(Hold(3)), Some(7));
+        tokens.complete_acquire(OpId(3), Some(Hold(3)), Some(7));
         assert!(tokens.is_broken, "7 is more than 5, but it is taken");
     }
 
@@ -180,21 +180,21 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_of_which_no_token_is_heard_keeps_the_others_apart_until_it_is_forgotten() {
+    fn an_unknown_token_prevents_folding_until_its_grant_is_evicted() {
         let mut tokens = Tokens::default();
         for hold in [0, 1] {
             tokens.granted(Hold(hold), hold, None);
         }
         tokens.granted(Hold(2), 2, Some(5));
-        assert_eq!((tokens.unknown.len(), tokens.apart.len()), (2, 1));
+        assert_eq!((tokens.unknown.len(), tokens.out_of_order.len()), (2, 1));
         tokens.forget(Hold(1));
         assert_eq!(
-            (&tokens.unknown[..], tokens.apart.len()),
+            (&tokens.unknown[..], tokens.out_of_order.len()),
             (&[(0, Hold(0))][..], 1),
             "0 may still have one"
         );
         tokens.forget(Hold(0));
-        assert_eq!((tokens.unknown.len(), tokens.apart.len()), (0, 0));
+        assert_eq!((tokens.unknown.len(), tokens.out_of_order.len()), (0, 0));
         tokens.granted(Hold(3), 3, Some(5));
         assert_eq!(tokens.faults, 1, "what was folded is compared, too");
     }
@@ -206,20 +206,20 @@ mod tests {
             tokens.granted(Hold(rank), rank, token);
         }
         tokens.forget(Hold(0));
-        assert_eq!((tokens.highest_granted, &tokens.apart[..]), (Some(5), &[(3, 9)][..]));
-        tokens.answered(OpId(2), Some(Hold(2)), Some(6));
+        assert_eq!((tokens.highest_granted, &tokens.out_of_order[..]), (Some(5), &[(3, 9)][..]));
+        tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(6));
         assert_eq!(tokens.faults, 0, "5, 6, 9");
     }
 
     #[test]
-    fn so_many_tokens_are_kept_apart_and_no_more() {
+    fn out_of_order_tokens_are_bounded() {
         let mut tokens = Tokens::default();
         tokens.granted(Hold(0), 0, None);
-        for rank in 1..=APART as u64 {
+        for rank in 1..=MAX_OUT_OF_ORDER as u64 {
             tokens.granted(Hold(rank), rank, Some(rank));
         }
-        assert_eq!(tokens.apart.len(), APART);
+        assert_eq!(tokens.out_of_order.len(), MAX_OUT_OF_ORDER);
         tokens.granted(Hold(1_000), 1_000, Some(1_000));
-        assert_eq!((tokens.apart.len(), tokens.faults), (0, 0));
+        assert_eq!((tokens.out_of_order.len(), tokens.faults), (0, 0));
     }
 }

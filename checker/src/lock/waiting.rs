@@ -1,41 +1,39 @@
-//! Who waits in vain for one lock.
+//! Measures how long workers wait for a lock that is making no progress.
 //!
-//! *Stuck*: somebody waits though no owner believes (it is dead, or gave up, or does not know yet), or though
-//! nobody owns the lock and the service grants it to nobody, is down, or is out of reach of all who wait.
-//! *Blocked*: somebody waits, the owner believes, but it is stopped.
+//! A lock with waiters is *stuck* if no owner believes (the owner died, gave up or has not been notified
+//! yet), or if it has no owner and the service refuses all acquires, is down, or is unreachable for every
+//! waiter. It is *blocked* if the owner believes but is paused.
 
 use crate::evidence::grants::{Grants, Slot};
-use crate::evidence::meter::{Meter, Sum};
+use crate::evidence::meter::{IntervalStats, Meter};
 use crate::history::{NodeId, OpId, WorkerId};
 
-/// Who waits for one lock, and for how long in vain.
+/// The waiters of one lock, and the time for which it was stuck or blocked.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    pub(crate) stuck: Sum,
-    pub(crate) blocked: Sum,
+    pub(crate) stuck: IntervalStats,
+    pub(crate) blocked: IntervalStats,
     waiters: Vec<(OpId, WorkerId)>,
-    /// Servers that grant the lock to nobody.
+    /// Servers that currently refuse all acquires.
     refusing: Vec<NodeId>,
-    /// Whether the service tells when nobody can acquire.
-    is_told: bool,
-    /// The servers that are known.
+    /// Whether the service records its own unavailability.
+    reports_blocking: bool,
+    /// The servers seen so far.
     servers: Vec<NodeId>,
     stuck_meter: Meter,
     blocked_meter: Meter,
 }
 
 impl Waiting {
-    /// A worker begins to wait.
     pub(crate) fn begin(&mut self, op: OpId, worker: WorkerId) {
         self.waiters.push((op, worker));
     }
 
-    /// Its acquire is over.
     pub(crate) fn end(&mut self, op: OpId) {
         self.waiters.retain(|&(other, _)| other != op);
     }
 
-    /// Workers died. Returns the acquires that nobody waits for any more.
+    /// Removes dead workers and returns their pending acquires.
     pub(crate) fn abandon(&mut self, is_dead: impl Fn(WorkerId) -> bool) -> Vec<OpId> {
         self.waiters.extract_if(.., |&mut (_, worker)| is_dead(worker)).map(|(op, _)| op).collect()
     }
@@ -44,59 +42,59 @@ impl Waiting {
         self.waiters.iter().map(|&(_, worker)| worker)
     }
 
-    /// A server of the lock is heard of.
-    pub(crate) fn hear_of(&mut self, server: NodeId) {
+    pub(crate) fn record_server(&mut self, server: NodeId) {
         if !self.servers.contains(&server) {
             self.servers.push(server);
         }
     }
 
-    /// A server grants the lock to nobody, or again to somebody.
+    /// Records that `server` started or stopped refusing all acquires.
     pub(crate) fn block(&mut self, server: NodeId, is_blocked: bool) {
-        self.hear_of(server);
-        self.is_told = true;
+        self.record_server(server);
+        self.reports_blocking = true;
         self.refusing.retain(|&other| other != server);
         if is_blocked {
             self.refusing.push(server);
         }
     }
 
-    /// Something changed: is anybody waiting in vain from now on?
+    /// Re-evaluates whether the lock is stuck or blocked as of `now_ns`.
     pub(crate) fn update(
         &mut self,
         grants: &Grants,
         owners: &[Slot],
-        is_stopped: impl Fn(WorkerId) -> bool,
-        is_out_of_reach: impl Fn(WorkerId, NodeId) -> bool,
+        is_paused: impl Fn(WorkerId) -> bool,
+        is_unreachable: impl Fn(WorkerId, NodeId) -> bool,
         now_ns: u64,
     ) {
-        let somebody_waits = !self.waiters.is_empty();
+        let has_waiters = !self.waiters.is_empty();
         let believing =
             || owners.iter().flat_map(|&owner| &grants[owner].holdings).filter(|holding| holding.believes);
-        let nobody_can = if owners.is_empty() {
-            !self.refusing.is_empty() || self.cannot_be_asked(is_out_of_reach)
+        let is_unavailable = if owners.is_empty() {
+            !self.refusing.is_empty() || self.is_quorum_unreachable(is_unreachable)
         } else {
             believing().next().is_none()
         };
-        let all_are_stopped =
-            believing().next().is_some() && believing().all(|holding| is_stopped(holding.worker));
-        self.stuck_meter.set(somebody_waits && nobody_can, now_ns, &mut self.stuck);
-        self.blocked_meter.set(somebody_waits && all_are_stopped, now_ns, &mut self.blocked);
+        let all_paused = believing().next().is_some() && believing().all(|holding| is_paused(holding.worker));
+        self.stuck_meter.set(has_waiters && is_unavailable, now_ns, &mut self.stuck);
+        self.blocked_meter.set(has_waiters && all_paused, now_ns, &mut self.blocked);
     }
 
-    /// Whether no waiter reaches a majority of the servers. A service of several that tells by itself when nobody can
-    /// acquire is believed: one of them may be enough.
-    fn cannot_be_asked(&self, is_out_of_reach: impl Fn(WorkerId, NodeId) -> bool) -> bool {
+    /// Returns `true` if no waiter can reach a majority of the servers.
+    ///
+    /// A multi-server service that records its own unavailability is trusted instead, since one server may be
+    /// enough for it.
+    fn is_quorum_unreachable(&self, is_unreachable: impl Fn(WorkerId, NodeId) -> bool) -> bool {
         let needed = self.servers.len() / 2 + 1;
-        let is_believed = self.is_told && self.servers.len() > 1;
+        let is_trusted = self.reports_blocking && self.servers.len() > 1;
         !self.servers.is_empty()
-            && !is_believed
+            && !is_trusted
             && self.waiters.iter().all(|&(_, worker)| {
-                self.servers.iter().filter(|&&server| !is_out_of_reach(worker, server)).count() < needed
+                self.servers.iter().filter(|&&server| !is_unreachable(worker, server)).count() < needed
             })
     }
 
-    /// The history is over.
+    /// Closes the open intervals at the end of the history.
     pub(crate) fn finish(&mut self, end_ns: u64) {
         self.stuck_meter.finish(end_ns, &mut self.stuck);
         self.blocked_meter.finish(end_ns, &mut self.blocked);

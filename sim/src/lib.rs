@@ -108,6 +108,7 @@
 
 mod agenda;
 mod clock;
+mod compat;
 mod core;
 mod disk;
 mod engine;
@@ -126,6 +127,7 @@ mod waiting;
 mod world;
 
 pub use clock::EPOCH_NS;
+pub use compat::ConnectError;
 pub use disk::DiskError;
 pub use engine::{EngineKind, RunEnd};
 pub use ids::{HostId, NodeId};

@@ -5,6 +5,7 @@
 mod catalogue;
 mod clock_properties;
 mod clocks;
+mod compat;
 mod connections;
 mod datagrams;
 mod determinism;

@@ -6,18 +6,18 @@
 
 use std::cell::{Cell, RefCell};
 
-use crate::engine::{Calendar, Engine, EngineKind, Place, Weight};
+use crate::engine::{Activity, Engine, EngineKind, EventQueue, Sequence};
 use crate::event::Event;
 use crate::trace::Trace;
 use crate::waiting::Waiter;
 
 pub(crate) struct Agenda {
-    pub(crate) calendar: Calendar<Event>,
+    pub(crate) queue: EventQueue<Event>,
     pub(crate) engine: Engine,
     /// Whether somebody traces the run.
     is_traced: Cell<bool>,
     /// Whether any of the two below waits.
-    has_rest: Cell<bool>,
+    has_deferred: Cell<bool>,
     traces: RefCell<Vec<Trace>>,
     /// Those who go on by a waker of their own, and whoever goes on after them.
     waiters: RefCell<Vec<Waiter>>,
@@ -26,10 +26,10 @@ pub(crate) struct Agenda {
 impl Agenda {
     pub(crate) fn new(engine: EngineKind, seed: u64) -> Self {
         Agenda {
-            calendar: engine.calendar(),
+            queue: engine.queue(),
             engine: Engine::new(engine, seed),
             is_traced: Cell::new(false),
-            has_rest: Cell::new(false),
+            has_deferred: Cell::new(false),
             traces: RefCell::default(),
             waiters: RefCell::default(),
         }
@@ -37,23 +37,23 @@ impl Agenda {
 
     /// True time since the start of the run, in nanoseconds.
     pub(crate) fn now_ns(&self) -> u64 {
-        self.calendar.now_ns()
+        self.queue.now_ns()
     }
 
     /// Reserves the next place among the events of whatever instant.
-    pub(crate) fn reserve(&self) -> Place {
-        self.calendar.reserve()
+    pub(crate) fn reserve(&self) -> Sequence {
+        self.queue.reserve()
     }
 
     /// Lets an event happen at `at_ns`; events of one instant come in the order of asking.
     pub(crate) fn at(&self, at_ns: u64, event: impl Into<Event>) {
-        self.weighed(at_ns, Weight::Matters, event);
+        self.schedule(at_ns, Activity::Foreground, event);
     }
 
     /// The same for an event of this weight.
     #[inline(always)]
-    pub(crate) fn weighed(&self, at_ns: u64, weight: Weight, event: impl Into<Event>) {
-        self.calendar.schedule(at_ns, self.reserve(), weight, event.into());
+    pub(crate) fn schedule(&self, at_ns: u64, activity: Activity, event: impl Into<Event>) {
+        self.queue.schedule(at_ns, self.reserve(), activity, event.into());
     }
 
     /// Lets somebody go on, if anybody waits.
@@ -61,16 +61,16 @@ impl Agenda {
     pub(crate) fn wake(&self, waiter: Option<Waiter>) {
         match waiter {
             None => {}
-            Some(Waiter::Task(task)) if !self.has_rest.get() => self.engine.wake(task),
+            Some(Waiter::Task(task)) if !self.has_deferred.get() => self.engine.wake(task),
             Some(waiter) => {
                 self.waiters.borrow_mut().push(waiter);
-                self.has_rest.set(true);
+                self.has_deferred.set(true);
             }
         }
     }
 
     /// Notes from now on what the parts trace.
-    pub(crate) fn keep_trace(&self) {
+    pub(crate) fn enable_tracing(&self) {
         self.is_traced.set(true);
     }
 
@@ -82,26 +82,26 @@ impl Agenda {
     /// Notes something for whoever traces the run; costs nothing but a look if nobody does.
     pub(crate) fn trace(&self, trace: impl FnOnce() -> Trace) {
         if self.is_traced.get() {
-            self.note(trace);
+            self.push_trace(trace);
         }
     }
 
     /// Out of the way of runs that nobody traces.
     #[cold]
     #[inline(never)]
-    fn note(&self, trace: impl FnOnce() -> Trace) {
+    fn push_trace(&self, trace: impl FnOnce() -> Trace) {
         self.traces.borrow_mut().push(trace());
-        self.has_rest.set(true);
+        self.has_deferred.set(true);
     }
 
     /// Whether something waits that is for the core to do.
-    pub(crate) fn has_rest(&self) -> bool {
-        self.has_rest.get()
+    pub(crate) fn has_deferred(&self) -> bool {
+        self.has_deferred.get()
     }
 
     /// What it is: first to tell whoever traces the run, then to let these go on.
-    pub(crate) fn take_rest(&self) -> (Vec<Trace>, Vec<Waiter>) {
-        self.has_rest.set(false);
+    pub(crate) fn take_deferred(&self) -> (Vec<Trace>, Vec<Waiter>) {
+        self.has_deferred.set(false);
         (self.traces.take(), self.waiters.take())
     }
 }

@@ -22,7 +22,7 @@ use crate::hosts::Hosts;
 use crate::ids::{HostId, NodeId};
 use crate::nemesis::{Nemesis, Notice};
 use crate::net::Network;
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 use crate::timers::Timers;
 use crate::trace::Trace;
 use crate::waiting::{Caller, Waiter};
@@ -33,7 +33,7 @@ use faults::Active;
 pub(crate) type Boot = Rc<dyn Fn(&Rc<Core>, u32)>;
 
 pub(crate) struct Core {
-    pub(crate) luck: Luck,
+    pub(crate) seeds: SeedSource,
     pub(crate) agenda: Agenda,
     pub(crate) hosts: RefCell<Hosts>,
     timers: RefCell<Timers>,
@@ -65,54 +65,54 @@ struct Observers {
 impl Core {
     pub(crate) fn new(engine: EngineKind, seed: u64) -> Self {
         let agenda = Agenda::new(engine, seed);
-        let luck = Luck::new(seed);
+        let seeds = SeedSource::new(seed);
         Core {
             hosts: RefCell::default(),
-            timers: RefCell::new(Timers::new(agenda.calendar.mattering())),
+            timers: RefCell::new(Timers::new(agenda.queue.pending())),
             agenda,
-            net: RefCell::new(Network::new(luck.clone())),
-            disks: RefCell::new(Disks::new(luck.clone())),
-            nemesis: RefCell::new(Nemesis::new(luck.clone())),
+            net: RefCell::new(Network::new(seeds.clone())),
+            disks: RefCell::new(Disks::new(seeds.clone())),
+            nemesis: RefCell::new(Nemesis::new(seeds.clone())),
             active: RefCell::default(),
             boots: RefCell::default(),
-            schedule: RefCell::new(luck.stream(Concern::Schedule, 0)),
+            schedule: RefCell::new(seeds.stream(Concern::Schedule, 0)),
             observers: Observers::default(),
             stop: Cell::new(false),
             digest: Cell::new(0),
-            luck,
+            seeds,
         }
     }
 
     /// Asks the network for something.
     #[inline(always)]
     pub(crate) fn net<R>(&self, act: impl FnOnce(&mut Network, &Agenda) -> R) -> R {
-        self.ask(&self.net, act)
+        self.with_subsystem(&self.net, act)
     }
 
     /// Asks the disks for something.
     pub(crate) fn disks<R>(&self, act: impl FnOnce(&mut Disks, &Agenda) -> R) -> R {
-        self.ask(&self.disks, act)
+        self.with_subsystem(&self.disks, act)
     }
 
     /// Asks the nemesis for something.
     pub(crate) fn nemesis<R>(&self, act: impl FnOnce(&mut Nemesis, &Agenda) -> R) -> R {
-        self.ask(&self.nemesis, act)
+        self.with_subsystem(&self.nemesis, act)
     }
 
     #[inline(always)]
-    fn ask<P, R>(&self, part: &RefCell<P>, act: impl FnOnce(&mut P, &Agenda) -> R) -> R {
+    fn with_subsystem<P, R>(&self, part: &RefCell<P>, act: impl FnOnce(&mut P, &Agenda) -> R) -> R {
         let result = act(&mut part.borrow_mut(), &self.agenda);
-        if self.agenda.has_rest() {
-            self.carry_out();
+        if self.agenda.has_deferred() {
+            self.run_deferred();
         }
         result
     }
 
     /// Does what had to wait until nothing was borrowed.
     #[inline(never)]
-    fn carry_out(&self) {
-        let (traces, waiters) = self.agenda.take_rest();
-        traces.iter().for_each(|trace| self.note(trace));
+    fn run_deferred(&self) {
+        let (traces, waiters) = self.agenda.take_deferred();
+        traces.iter().for_each(|trace| self.emit_trace(trace));
         waiters.into_iter().for_each(|waiter| self.wake(waiter));
     }
 
@@ -135,25 +135,25 @@ impl Core {
         self.digest.set(mix(mix(self.digest.get(), self.agenda.now_ns()), event.fingerprint()));
         match event {
             Event::Net(Net::Connection(to, Step::Arrive))
-                if self.net(|net, agenda| net.arrives_well(agenda, to)) => {}
-            _ => self.fire_any(event),
+                if self.net(|net, agenda| net.try_fast_arrival(agenda, to)) => {}
+            _ => self.fire_slow(event),
         }
     }
 
     /// Out of the way of messages that arrive.
     #[inline(never)]
-    fn fire_any(self: &Rc<Self>, event: Event) {
+    fn fire_slow(self: &Rc<Self>, event: Event) {
         match event {
-            Event::Timer(event) => self.timer_comes_up(event),
+            Event::Timer(event) => self.fire_timer(event),
             Event::Net(event) => {
                 if let Some(delivered) = self.net(|net, agenda| net.fire(agenda, event)) {
                     let operation = self.nemesis(|nemesis, _| nemesis.held_operation(delivered.fault));
-                    self.tell(Notice::DeliverMessage { from: delivered.from, to: delivered.to, operation });
+                    self.notify(Notice::DeliverMessage { from: delivered.from, to: delivered.to, operation });
                 }
             }
             Event::Disk(event) => {
                 if let Some(host) = self.disks(|disks, agenda| disks.fire(agenda, event)) {
-                    self.tell_of_host(host, |node| Notice::FsyncFailed { node });
+                    self.notify_host(host, |node| Notice::FsyncFailed { node });
                 }
             }
             Event::Fault(event) => self.fault(event),
@@ -166,8 +166,8 @@ impl Core {
     }
 
     /// Whether this incarnation of a node's process still lives.
-    pub(crate) fn lives(&self, node: NodeId, incarnation: u32) -> bool {
-        self.hosts.borrow().lives(node, incarnation)
+    pub(crate) fn is_live(&self, node: NodeId, incarnation: u32) -> bool {
+        self.hosts.borrow().is_live(node, incarnation)
     }
 
     /// After each event and all that it made ready: tells whether to stop.
@@ -190,22 +190,22 @@ impl Core {
     }
 
     pub(crate) fn observe_trace(&self, observer: Rc<dyn Fn(&Trace)>) {
-        self.agenda.keep_trace();
+        self.agenda.enable_tracing();
         self.observers.trace.replace(Some(observer));
     }
 
     /// Tells of a fault, with nothing borrowed.
-    fn tell(&self, notice: Notice) {
+    fn notify(&self, notice: Notice) {
         let observer = self.observers.faults.borrow().clone();
         if let Some(observer) = observer {
             observer(&notice);
         }
         if self.agenda.is_traced() {
-            self.note(&Trace::Fault(notice));
+            self.emit_trace(&Trace::Fault(notice));
         }
     }
 
-    fn note(&self, trace: &Trace) {
+    fn emit_trace(&self, trace: &Trace) {
         let observer = self.observers.trace.borrow().clone();
         if let Some(observer) = observer {
             observer(trace);
@@ -213,9 +213,9 @@ impl Core {
     }
 
     /// Tells something of each node of a host.
-    fn tell_of_host(&self, host: HostId, notice: impl Fn(NodeId) -> Notice) {
+    fn notify_host(&self, host: HostId, notice: impl Fn(NodeId) -> Notice) {
         let nodes = self.hosts.borrow().nodes_of(host);
-        nodes.into_iter().for_each(|node| self.tell(notice(node)));
+        nodes.into_iter().for_each(|node| self.notify(notice(node)));
     }
 
     /// Frees what points back to the world: tasks, what nodes run, observers. Handles may outlive the world, and

@@ -30,9 +30,9 @@
 mod content;
 mod directory;
 mod drive;
+mod fault;
 mod fsync;
 mod journal;
-mod trouble;
 
 #[cfg(test)]
 mod tests;
@@ -40,17 +40,17 @@ mod tests;
 use std::fmt;
 
 pub(crate) use drive::Drive;
+pub(crate) use fault::DiskFault;
 pub(crate) use fsync::Fsync;
-pub(crate) use trouble::Trouble;
 
 use crate::agenda::Agenda;
 use crate::event::Disk as Event;
 use crate::ids::HostId;
-use crate::rng::Luck;
+use crate::rng::SeedSource;
 
 /// The disks of all hosts.
 pub(crate) struct Disks {
-    luck: Luck,
+    seeds: SeedSource,
     drives: Vec<Drive>,
 }
 
@@ -81,14 +81,14 @@ impl fmt::Display for DiskError {
 impl std::error::Error for DiskError {}
 
 impl Disks {
-    pub(crate) fn new(luck: Luck) -> Self {
-        Disks { luck, drives: Vec::new() }
+    pub(crate) fn new(seeds: SeedSource) -> Self {
+        Disks { seeds, drives: Vec::new() }
     }
 
     /// The disk of a host; an empty one if nobody has asked for it before.
     pub(crate) fn of(&mut self, host: HostId) -> &mut Drive {
         while self.drives.len() <= host.index() {
-            self.drives.push(Drive::new(&self.luck, HostId(self.drives.len() as u32)));
+            self.drives.push(Drive::new(&self.seeds, HostId(self.drives.len() as u32)));
         }
         &mut self.drives[host.index()]
     }

@@ -4,17 +4,17 @@
 //! the seam. Below it lie only time, the order of events, and the polling of tasks. An engine knows nothing of
 //! processes: whether a task may run now is decided above (`core/tasks.rs`).
 
-mod calendar;
 #[cfg(all(feature = "madsim", madsim))]
 mod madsim;
 mod native;
+mod queue;
 
 use std::fmt::Debug;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::Waker;
 
-pub(crate) use calendar::{Calendar, Mattering, Place, Weight};
+pub(crate) use queue::{Activity, EventQueue, PendingCount, Sequence};
 
 #[cfg(all(feature = "madsim", madsim))]
 use madsim::Madsim;
@@ -51,11 +51,11 @@ impl EngineKind {
     }
 
     /// What is to come, as this engine sees it.
-    pub(crate) fn calendar<E: Copy + Debug>(self) -> Calendar<E> {
+    pub(crate) fn queue<E: Copy + Debug>(self) -> EventQueue<E> {
         match self {
             #[cfg(all(feature = "madsim", madsim))]
-            EngineKind::WrongOrder => Calendar::in_wrong_order(),
-            _ => Calendar::new(),
+            EngineKind::WrongOrder => EventQueue::in_wrong_order(),
+            _ => EventQueue::new(),
         }
     }
 
@@ -148,12 +148,12 @@ impl Engine {
     /// `after_step` tells whether to stop.
     pub(crate) fn run<E: Copy + Debug>(
         &self,
-        calendar: &Calendar<E>,
+        queue: &EventQueue<E>,
         until_ns: u64,
         after_step: impl Fn() -> bool,
         fire: impl Fn(E),
     ) -> RunEnd {
-        delegate!(self, engine => engine.run(calendar, until_ns, after_step, fire))
+        delegate!(self, engine => engine.run(queue, until_ns, after_step, fire))
     }
 
     /// Forgets all tasks, so that a world that its tasks point to can be freed.
@@ -183,15 +183,15 @@ mod tests {
     }
 
     #[test]
-    fn nothing_above_the_seam_knows_of_another_engine() {
-        let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")];
-        while let Some(folder) = folders.pop() {
-            for entry in fs::read_dir(&folder).expect("it is there") {
+    fn only_the_engine_module_mentions_madsim() {
+        let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")];
+        while let Some(directory) = directories.pop() {
+            for entry in fs::read_dir(&directory).expect("it is there") {
                 let path = entry.expect("it can be read").path();
                 if path.ends_with("engine") || path.ends_with("engine.rs") {
                     continue;
                 } else if path.is_dir() {
-                    folders.push(path);
+                    directories.push(path);
                 } else {
                     let text = fs::read_to_string(&path).expect("it is text");
                     assert!(!text.to_lowercase().contains("madsim"), "{}", path.display());

@@ -34,17 +34,17 @@ pub(crate) enum Net {
 #[repr(u32)]
 pub(crate) enum Step {
     /// The request to connect reaches the server.
-    Call,
+    Syn,
     /// The answer reaches the client.
-    Answer,
+    SynReply,
     /// The client's kernel asks again.
-    CallAgain,
+    RetransmitSyn,
     /// What is next on its way gets here.
     Arrive,
     /// The peer's kernel sends again what is on its way.
-    SendAgain,
+    Retransmit,
     /// The kernel asks whether the silent peer is still there.
-    Ask,
+    KeepaliveProbe,
 }
 
 /// Something happens to a disk.
@@ -60,7 +60,7 @@ pub(crate) enum Fault {
     /// It begins.
     Begin(u32),
     /// It does its next step.
-    Beat(u32),
+    Tick(u32),
     /// It ends.
     End(u32),
 }
@@ -70,11 +70,11 @@ impl Event {
     pub(crate) fn fingerprint(self) -> u64 {
         let (kind, high, low) = match self {
             Event::Timer(timer) => (1, timer.slot, timer.generation),
-            Event::Net(Net::Connection(end, step)) => (2 + step as u64, end.serial, end.place),
+            Event::Net(Net::Connection(end, step)) => (2 + step as u64, end.serial, end.end_index),
             Event::Net(Net::Datagram(number)) => (8, 0, number),
             Event::Disk(Disk::Synced { host, sync }) => (9, host.0, sync),
             Event::Fault(Fault::Begin(number)) => (10, 0, number),
-            Event::Fault(Fault::Beat(number)) => (11, 0, number),
+            Event::Fault(Fault::Tick(number)) => (11, 0, number),
             Event::Fault(Fault::End(number)) => (12, 0, number),
         };
         (u64::from(high) << 32 | u64::from(low)) ^ (kind << 60 | kind << 28)

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use crate::clock::{Clock, EPOCH_NS};
 use crate::engine::TaskId;
 use crate::ids::{HostId, NodeId};
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 use crate::waiting::{Caller, Waiter};
 
 /// All hosts and processes of a world.
@@ -42,7 +42,7 @@ pub(crate) struct Gain {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Halt {
     /// It is stopped from outside.
-    Stopped,
+    Paused,
     /// A computation of its own does not yield.
     Busy,
 }
@@ -52,40 +52,40 @@ pub(crate) enum Halt {
 pub(crate) enum Termination {
     /// None of its code waits for that: it ends at once.
     #[default]
-    Unheeded,
+    Unhandled,
     /// Its code will see to it; this task is woken.
-    Heeded(Option<Waiter>),
+    Handled(Option<Waiter>),
     /// It was asked, and its code does not know yet.
-    Asked,
+    Requested,
 }
 
 /// What a halt has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Halted {
     /// Whether the process ran until now.
-    pub(crate) ran: bool,
+    pub(crate) was_running: bool,
     /// Whether nothing of this kind has halted it already.
-    pub(crate) is_news: bool,
+    pub(crate) is_first_of_kind: bool,
 }
 
 /// What the code of a process looks at all the time: whether the process lives, and whether it runs.
 #[derive(Debug, Default)]
-pub(crate) struct Pulse {
+pub(crate) struct ProcessStatus {
     /// The incarnation that lives; 0 if none does.
-    living: Cell<u32>,
+    live_incarnation: Cell<u32>,
     /// The number of the stop in which the process is, if it is stopped.
-    stop: Cell<Option<u32>>,
+    halt_id: Cell<Option<u32>>,
 }
 
-impl Pulse {
+impl ProcessStatus {
     /// Whether this incarnation lives.
-    pub(crate) fn is_of(&self, incarnation: u32) -> bool {
-        self.living.get() == incarnation
+    pub(crate) fn is_current(&self, incarnation: u32) -> bool {
+        self.live_incarnation.get() == incarnation
     }
 
     /// The number of the stop in which the process is now, if it is stopped.
-    pub(crate) fn stop(&self) -> Option<u32> {
-        self.stop.get()
+    pub(crate) fn halt_id(&self) -> Option<u32> {
+        self.halt_id.get()
     }
 }
 
@@ -93,16 +93,16 @@ impl Pulse {
 struct Process {
     name: String,
     host: HostId,
-    pulse: Rc<Pulse>,
+    status: Rc<ProcessStatus>,
     /// Counts its starts: 0 before the first.
     incarnation: u32,
     /// How many faults stop it now, and how many keep it busy.
     halts: [u32; 2],
     /// Counts its stops.
-    stops: u32,
+    halt_count: u32,
     termination: Termination,
     tasks: Vec<Option<TaskId>>,
-    free_places: Vec<u32>,
+    free_slots: Vec<u32>,
     /// Tasks that wanted to run while it was stopped, in that order.
     parked: Vec<Waiter>,
     stream: Stream,
@@ -120,21 +120,21 @@ impl Hosts {
         HostId(self.hosts.len() as u32 - 1)
     }
 
-    pub(crate) fn add_process(&mut self, host: HostId, name: &str, luck: &Luck) -> NodeId {
+    pub(crate) fn add_process(&mut self, host: HostId, name: &str, seeds: &SeedSource) -> NodeId {
         assert!(self.node_id(name).is_none(), "two nodes are called {name:?}");
         let id = NodeId(self.processes.len() as u32);
         self.processes.push(Process {
             name: name.to_owned(),
             host,
-            pulse: Rc::default(),
+            status: Rc::default(),
             incarnation: 0,
             halts: [0; 2],
-            stops: 0,
+            halt_count: 0,
             termination: Termination::default(),
             tasks: Vec::new(),
-            free_places: Vec::new(),
+            free_slots: Vec::new(),
             parked: Vec::new(),
-            stream: luck.stream(Concern::Workload, id.0),
+            stream: seeds.stream(Concern::Workload, id.0),
         });
         id
     }
@@ -168,12 +168,12 @@ impl Hosts {
 /// Life and death.
 impl Hosts {
     /// Whether this incarnation of a process lives.
-    pub(crate) fn lives(&self, node: NodeId, incarnation: u32) -> bool {
-        self.processes[node.index()].pulse.is_of(incarnation)
+    pub(crate) fn is_live(&self, node: NodeId, incarnation: u32) -> bool {
+        self.processes[node.index()].status.is_current(incarnation)
     }
 
-    pub(crate) fn pulse(&self, node: NodeId) -> &Rc<Pulse> {
-        &self.processes[node.index()].pulse
+    pub(crate) fn status(&self, node: NodeId) -> &Rc<ProcessStatus> {
+        &self.processes[node.index()].status
     }
 
     /// The number of the present or last incarnation; 0 if it never ran.
@@ -182,7 +182,7 @@ impl Hosts {
     }
 
     pub(crate) fn is_alive(&self, node: NodeId) -> bool {
-        self.processes[node.index()].lives()
+        self.processes[node.index()].is_live()
     }
 
     pub(crate) fn has_power(&self, host: HostId) -> bool {
@@ -193,13 +193,13 @@ impl Hosts {
     pub(crate) fn start(&mut self, node: NodeId) -> u32 {
         assert!(self.has_power(self.host_of(node)), "without power nothing starts");
         let process = &mut self.processes[node.index()];
-        assert!(!process.lives(), "a process is started while it runs");
+        assert!(!process.is_live(), "a process is started while it runs");
         assert!(
             process.tasks.is_empty() && process.parked.is_empty(),
             "something of the last incarnation is left"
         );
         process.incarnation += 1;
-        process.pulse.living.set(process.incarnation);
+        process.status.live_incarnation.set(process.incarnation);
         process.incarnation
     }
 
@@ -207,34 +207,34 @@ impl Hosts {
     /// an effect.
     pub(crate) fn end(&mut self, node: NodeId) -> Vec<TaskId> {
         let process = &mut self.processes[node.index()];
-        assert!(process.lives(), "only what lives can end");
-        process.pulse.living.set(0);
-        process.pulse.stop.set(None);
+        assert!(process.is_live(), "only what lives can end");
+        process.status.live_incarnation.set(0);
+        process.status.halt_id.set(None);
         (process.halts, process.termination) = ([0; 2], Termination::default());
         process.parked.clear();
-        process.free_places.clear();
+        process.free_slots.clear();
         std::mem::take(&mut process.tasks).into_iter().flatten().collect()
     }
 
     /// Code of a process sees to its end from now on.
-    pub(crate) fn heed_termination(&mut self, node: NodeId) {
+    pub(crate) fn handle_termination(&mut self, node: NodeId) {
         let termination = &mut self.processes[node.index()].termination;
-        if matches!(termination, Termination::Unheeded) {
-            *termination = Termination::Heeded(None);
+        if matches!(termination, Termination::Unhandled) {
+            *termination = Termination::Handled(None);
         }
     }
 
     /// Whether a process was asked to end since its code learnt of it last; if not, the caller goes on when it is.
-    pub(crate) fn learns_of_termination(&mut self, node: NodeId, caller: Caller<'_>) -> bool {
+    pub(crate) fn take_termination_request(&mut self, node: NodeId, caller: Caller<'_>) -> bool {
         let termination = &mut self.processes[node.index()].termination;
-        let is_asked = matches!(termination, Termination::Asked);
-        *termination = Termination::Heeded((!is_asked).then(|| caller.waits()));
-        is_asked
+        let is_requested = matches!(termination, Termination::Requested);
+        *termination = Termination::Handled((!is_requested).then(|| caller.waiter()));
+        is_requested
     }
 
     /// Asks a process to end; tells who sees to that.
     pub(crate) fn terminate(&mut self, node: NodeId) -> Termination {
-        std::mem::replace(&mut self.processes[node.index()].termination, Termination::Asked)
+        std::mem::replace(&mut self.processes[node.index()].termination, Termination::Requested)
     }
 
     /// A host loses power; tells whether it had any.
@@ -261,39 +261,39 @@ impl Hosts {
 /// Stops, and the tasks that wait for their end.
 impl Hosts {
     /// One reason more for a process not to run. Nothing if it is dead.
-    pub(crate) fn halt(&mut self, node: NodeId, why: Halt) -> Option<Halted> {
+    pub(crate) fn halt(&mut self, node: NodeId, reason: Halt) -> Option<Halted> {
         let process = &mut self.processes[node.index()];
-        if !process.lives() {
+        if !process.is_live() {
             return None;
         }
-        let ran = process.pulse.stop().is_none();
-        if ran {
-            process.stops += 1;
-            process.pulse.stop.set(Some(process.stops));
+        let was_running = process.status.halt_id().is_none();
+        if was_running {
+            process.halt_count += 1;
+            process.status.halt_id.set(Some(process.halt_count));
         }
-        process.halts[why as usize] += 1;
-        Some(Halted { ran, is_news: process.halts[why as usize] == 1 })
+        process.halts[reason as usize] += 1;
+        Some(Halted { was_running, is_first_of_kind: process.halts[reason as usize] == 1 })
     }
 
     /// One reason less; tells whether it was the last of its kind. Nothing if the process is dead, or was started
     /// anew meanwhile.
-    pub(crate) fn end_halt(&mut self, node: NodeId, incarnation: u32, why: Halt) -> Option<bool> {
-        if !self.lives(node, incarnation) {
+    pub(crate) fn end_halt(&mut self, node: NodeId, incarnation: u32, reason: Halt) -> Option<bool> {
+        if !self.is_live(node, incarnation) {
             return None;
         }
-        let Process { halts, pulse, .. } = &mut self.processes[node.index()];
-        assert!(halts[why as usize] > 0, "only a process that was halted goes on");
-        halts[why as usize] -= 1;
+        let Process { halts, status, .. } = &mut self.processes[node.index()];
+        assert!(halts[reason as usize] > 0, "only a process that was halted goes on");
+        halts[reason as usize] -= 1;
         if *halts == [0; 2] {
-            pulse.stop.set(None);
+            status.halt_id.set(None);
         }
-        Some(halts[why as usize] == 0)
+        Some(halts[reason as usize] == 0)
     }
 
     /// What wanted to run while a process was halted, if it runs again now.
     pub(crate) fn unpark(&mut self, node: NodeId) -> Option<Vec<Waiter>> {
         let process = &mut self.processes[node.index()];
-        process.pulse.stop().is_none().then(|| std::mem::take(&mut process.parked))
+        process.status.halt_id().is_none().then(|| std::mem::take(&mut process.parked))
     }
 
     pub(crate) fn park(&mut self, node: NodeId, waiter: Waiter) {
@@ -303,34 +303,34 @@ impl Hosts {
     /// Keeps a place for a task that is about to be spawned.
     pub(crate) fn reserve_task(&mut self, node: NodeId) -> u32 {
         let process = &mut self.processes[node.index()];
-        process.free_places.pop().unwrap_or_else(|| {
+        process.free_slots.pop().unwrap_or_else(|| {
             process.tasks.push(None);
             process.tasks.len() as u32 - 1
         })
     }
 
-    pub(crate) fn put_task(&mut self, node: NodeId, place: u32, task: TaskId) {
-        let before = self.processes[node.index()].tasks[place as usize].replace(task);
+    pub(crate) fn put_task(&mut self, node: NodeId, slot: u32, task: TaskId) {
+        let before = self.processes[node.index()].tasks[slot as usize].replace(task);
         assert!(before.is_none(), "two tasks share a place");
     }
 
     /// The task at a place; nothing if it has ended, or its process.
-    pub(crate) fn task(&self, node: NodeId, place: u32) -> Option<TaskId> {
-        self.processes[node.index()].tasks.get(place as usize).copied().flatten()
+    pub(crate) fn task(&self, node: NodeId, slot: u32) -> Option<TaskId> {
+        self.processes[node.index()].tasks.get(slot as usize).copied().flatten()
     }
 
     /// A task has ended, or is given up.
-    pub(crate) fn take_task(&mut self, node: NodeId, place: u32) {
+    pub(crate) fn take_task(&mut self, node: NodeId, slot: u32) {
         let process = &mut self.processes[node.index()];
-        let task = process.tasks[place as usize].take();
+        let task = process.tasks[slot as usize].take();
         assert!(task.is_some(), "a task ends once");
-        process.free_places.push(place);
+        process.free_slots.push(slot);
     }
 }
 
 impl Process {
-    fn lives(&self) -> bool {
-        !self.pulse.is_of(0)
+    fn is_live(&self) -> bool {
+        !self.status.is_current(0)
     }
 }
 
@@ -371,8 +371,7 @@ impl Hosts {
             wall_ppm: sum.wall_ppm.saturating_add(gain.wall_ppm),
             monotonic_ppm: sum.monotonic_ppm.saturating_add(gain.monotonic_ppm),
         });
-        let gain =
-            Gain { wall_ppm: within_bounds(sum.wall_ppm), monotonic_ppm: within_bounds(sum.monotonic_ppm) };
+        let gain = Gain { wall_ppm: clamp_gain(sum.wall_ppm), monotonic_ppm: clamp_gain(sum.monotonic_ppm) };
         state.wall.set_rate(now_ns, gain.wall_ppm);
         state.monotonic.set_rate(now_ns, gain.monotonic_ppm);
         gain
@@ -380,6 +379,6 @@ impl Hosts {
 }
 
 /// Several faults together may ask for a clock that stands still or runs backwards: it crawls.
-fn within_bounds(ppm: i64) -> i64 {
+fn clamp_gain(ppm: i64) -> i64 {
     ppm.clamp(-999_999, 1_000_000_000)
 }

@@ -16,7 +16,7 @@ pub struct HostId(pub u32);
 /// One end of one connection, for whoever holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Endpoint {
-    pub(crate) place: u32,
+    pub(crate) end_index: u32,
     /// Of the connection: no two of a world have the same.
     pub(crate) serial: u32,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// The place of its connection, which no other has while this end is held.
     pub(crate) fn slot(self) -> usize {
-        self.place as usize / 2
+        self.end_index as usize / 2
     }
 }
 

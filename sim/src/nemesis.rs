@@ -14,13 +14,13 @@ use crate::agenda::Agenda;
 use crate::event::Fault as Event;
 use crate::fault::{Fault, Target, What, When};
 use crate::ids::NodeId;
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 
 pub use notice::Notice;
 use roles::Roles;
 
 pub(crate) struct Nemesis {
-    luck: Luck,
+    seeds: SeedSource,
     faults: Vec<State>,
     /// How many of them have their triggers set.
     bound: usize,
@@ -28,7 +28,7 @@ pub(crate) struct Nemesis {
     /// How often each event occurred.
     occurrences: Vec<(&'static str, i64)>,
     /// How many faults want the next message of their victims.
-    lurking: u32,
+    pending_holds: u32,
 }
 
 struct State {
@@ -38,7 +38,7 @@ struct State {
     other_named: Option<NodeId>,
     phase: Phase,
     /// How often the target passed the fault's point.
-    passings: i64,
+    passes: i64,
     /// Who triggered it and is meant by its target, and who is meant by the other one.
     trigger: Option<NodeId>,
     other_trigger: Option<NodeId>,
@@ -46,7 +46,7 @@ struct State {
     /// The operation in the message that it held.
     operation: Option<u64>,
     /// Whether it did anything to anybody.
-    struck: bool,
+    fired: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,19 +56,19 @@ enum Phase {
     /// Its beginning is on the heap.
     Triggered,
     /// Its time has come, but nobody plays the role.
-    Due,
+    AwaitingRole,
     /// It wants the next message of its victim.
-    Lurking,
+    AwaitingMessage,
     /// It began.
     Active,
     /// It is over.
-    Over,
+    Finished,
     /// It will not begin any more.
-    Spared,
+    Cancelled,
 }
 
 /// A fault that begins now, with the nodes that it hits.
-pub(crate) struct Strike {
+pub(crate) struct Injection {
     pub(crate) fault: Rc<Fault>,
     pub(crate) victims: Vec<NodeId>,
     /// The other nodes that it concerns.
@@ -85,14 +85,14 @@ pub(crate) struct Held {
 }
 
 impl Nemesis {
-    pub(crate) fn new(luck: Luck) -> Self {
+    pub(crate) fn new(seeds: SeedSource) -> Self {
         Nemesis {
-            luck,
+            seeds,
             faults: Vec::new(),
             bound: 0,
             roles: Roles::default(),
             occurrences: Vec::new(),
-            lurking: 0,
+            pending_holds: 0,
         }
     }
 
@@ -103,12 +103,12 @@ impl Nemesis {
             named: None,
             other_named: None,
             phase: Phase::Waiting,
-            passings: 0,
+            passes: 0,
             trigger: None,
             other_trigger: None,
             victims: Vec::new(),
             operation: None,
-            struck: false,
+            fired: false,
         }));
     }
 
@@ -131,24 +131,24 @@ impl Nemesis {
             state.other_named = state.fault.what.other().and_then(named);
             if let When::Time { ns } = state.fault.when {
                 state.phase = Phase::Triggered;
-                agenda.at(positive(ns), Event::Begin(index as u32));
+                agenda.at(non_negative(ns), Event::Begin(index as u32));
             }
         }
         self.bound = self.faults.len();
     }
 
     /// No fault begins any more. What has begun goes on, and ends when it would.
-    pub(crate) fn spare(&mut self) {
+    pub(crate) fn cancel_pending(&mut self) {
         for state in &mut self.faults {
-            if matches!(state.phase, Phase::Waiting | Phase::Triggered | Phase::Due) {
-                state.phase = Phase::Spared;
+            if matches!(state.phase, Phase::Waiting | Phase::Triggered | Phase::AwaitingRole) {
+                state.phase = Phase::Cancelled;
             }
         }
     }
 
     /// Of each fault of the schedule, whether it has done anything to anybody.
     pub(crate) fn struck(&self) -> Vec<bool> {
-        self.faults.iter().map(|state| state.struck).collect()
+        self.faults.iter().map(|state| state.fired).collect()
     }
 
     pub(crate) fn enter_role(&mut self, agenda: &Agenda, node: NodeId, role: &'static str) {
@@ -159,7 +159,7 @@ impl Nemesis {
         };
         for (index, state) in self.faults.iter_mut().enumerate() {
             let waits = is_role(&state.fault.target) || state.fault.what.other().is_some_and(is_role);
-            if state.phase == Phase::Due && waits {
+            if state.phase == Phase::AwaitingRole && waits {
                 state.phase = Phase::Triggered;
                 agenda.at(agenda.now_ns(), Event::Begin(index as u32));
             }
@@ -180,27 +180,27 @@ impl Nemesis {
     pub(crate) fn mark(&mut self, agenda: &Agenda, node: NodeId, event: &'static str) {
         let count = self.count(event);
         let roles = &self.roles;
-        let plays = |target: &Target| matches!(target, Target::Role(role) if roles.plays(node, role));
+        let has_role = |target: &Target| matches!(target, Target::Role(role) if roles.has_role(node, role));
         for (index, state) in self.faults.iter_mut().enumerate() {
             let When::Event { name, occurrence, after_ns } = &state.fault.when else { continue };
-            if name == event && *occurrence == count && state.phase != Phase::Spared {
+            if name == event && *occurrence == count && state.phase != Phase::Cancelled {
                 assert_eq!(state.phase, Phase::Waiting, "an occurrence happens once");
                 state.phase = Phase::Triggered;
-                state.trigger = plays(&state.fault.target).then_some(node);
-                state.other_trigger = state.fault.what.other().is_some_and(plays).then_some(node);
-                let at_ns = agenda.now_ns().saturating_add(positive(*after_ns));
+                state.trigger = has_role(&state.fault.target).then_some(node);
+                state.other_trigger = state.fault.what.other().is_some_and(has_role).then_some(node);
+                let at_ns = agenda.now_ns().saturating_add(non_negative(*after_ns));
                 agenda.at(at_ns, Event::Begin(index as u32));
             }
         }
     }
 
     fn count(&mut self, event: &'static str) -> i64 {
-        let place = self.occurrences.iter().position(|(name, _)| *name == event).unwrap_or_else(|| {
+        let position = self.occurrences.iter().position(|(name, _)| *name == event).unwrap_or_else(|| {
             self.occurrences.push((event, 0));
             self.occurrences.len() - 1
         });
-        self.occurrences[place].1 += 1;
-        self.occurrences[place].1
+        self.occurrences[position].1 += 1;
+        self.occurrences[position].1
     }
 
     /// A node passes a point; tells whether that begins a fault, which is an event of its own.
@@ -208,15 +208,15 @@ impl Nemesis {
         let mut begins = false;
         for (index, state) in self.faults.iter_mut().enumerate() {
             let When::Point { name, passing } = &state.fault.when else { continue };
-            let is_meant = match &state.fault.target {
+            let is_targeted = match &state.fault.target {
                 Target::Node(_) => state.named == Some(node),
-                Target::Role(role) | Target::Some { role, .. } => self.roles.plays(node, role),
+                Target::Role(role) | Target::Some { role, .. } => self.roles.has_role(node, role),
             };
-            if state.phase != Phase::Waiting || name != point || !is_meant {
+            if state.phase != Phase::Waiting || name != point || !is_targeted {
                 continue;
             }
-            state.passings += 1;
-            if state.passings == *passing {
+            state.passes += 1;
+            if state.passes == *passing {
                 state.phase = Phase::Triggered;
                 state.trigger = (!matches!(state.fault.target, Target::Some { .. })).then_some(node);
                 agenda.at(agenda.now_ns(), Event::Begin(index as u32));
@@ -228,8 +228,8 @@ impl Nemesis {
 
     /// A fault begins, on the one who triggered it, else on whoever its target means now. Nothing if it lurks
     /// for a message, or has to wait for somebody to play the role.
-    pub(crate) fn begin(&mut self, index: u32) -> Option<Strike> {
-        if self.faults[index as usize].phase == Phase::Spared {
+    pub(crate) fn begin(&mut self, index: u32) -> Option<Injection> {
+        if self.faults[index as usize].phase == Phase::Cancelled {
             return None;
         }
         assert_eq!(
@@ -242,17 +242,17 @@ impl Nemesis {
         let state = &mut self.faults[index as usize];
         let needs_other = matches!(state.fault.what, What::Cut { .. });
         if victims.is_empty() || (needs_other && others.is_empty()) {
-            state.phase = Phase::Due;
+            state.phase = Phase::AwaitingRole;
             return None;
         }
         state.victims.clone_from(&victims);
         if matches!(state.fault.what, What::HoldMessage { .. }) {
-            state.phase = Phase::Lurking;
-            self.lurking += 1;
+            state.phase = Phase::AwaitingMessage;
+            self.pending_holds += 1;
             return None;
         }
         state.phase = Phase::Active;
-        Some(Strike { fault: state.fault.clone(), victims, others })
+        Some(Injection { fault: state.fault.clone(), victims, others })
     }
 
     /// Whom a fault means now.
@@ -262,17 +262,17 @@ impl Nemesis {
             Target::Node(_) => state.named.into_iter().collect(),
             // A partition needs the whole group.
             Target::Role(role) if matches!(state.fault.what, What::Partition { .. }) => {
-                self.roles.players(role)
+                self.roles.members(role)
             }
             Target::Role(role) => {
-                state.trigger.or_else(|| self.roles.players(role).first().copied()).into_iter().collect()
+                state.trigger.or_else(|| self.roles.members(role).first().copied()).into_iter().collect()
             }
             Target::Some { role, share } => {
-                let mut players = self.roles.players(role);
-                self.chance(index).shuffle(&mut players);
-                players.truncate(share.of(players.len()));
-                players.sort_unstable();
-                players
+                let mut members = self.roles.members(role);
+                self.rng(index).shuffle(&mut members);
+                members.truncate(share.of(members.len()));
+                members.sort_unstable();
+                members
             }
         }
     }
@@ -282,58 +282,58 @@ impl Nemesis {
         match state.fault.what.other() {
             Some(Target::Node(_)) => state.other_named.into_iter().collect(),
             Some(Target::Role(role) | Target::Some { role, .. }) => {
-                state.other_trigger.map_or_else(|| self.roles.players(role), |node| vec![node])
+                state.other_trigger.map_or_else(|| self.roles.members(role), |node| vec![node])
             }
             None => Vec::new(),
         }
     }
 
     /// The links that a partition cuts.
-    pub(crate) fn partition(&self, index: u32, strike: &Strike) -> Vec<(NodeId, NodeId)> {
-        let What::Partition { shape } = strike.fault.what else { return Vec::new() };
-        shapes::cuts(shape, &strike.victims, &mut self.chance(index))
+    pub(crate) fn partition(&self, index: u32, injection: &Injection) -> Vec<(NodeId, NodeId)> {
+        let What::Partition { shape } = injection.fault.what else { return Vec::new() };
+        shapes::cuts(shape, &injection.victims, &mut self.rng(index))
     }
 
     /// What a fault leaves to chance: the same whatever other faults there are.
-    fn chance(&self, index: u32) -> Stream {
-        self.luck.stream(Concern::Victims, index)
+    fn rng(&self, index: u32) -> Stream {
+        self.seeds.stream(Concern::Victims, index)
     }
 
     /// A fault did something to somebody.
-    pub(crate) fn has_struck(&mut self, index: u32) {
-        self.faults[index as usize].struck = true;
+    pub(crate) fn record_fired(&mut self, index: u32) {
+        self.faults[index as usize].fired = true;
     }
 
     /// A fault ends; whoever asks takes it back.
     pub(crate) fn end(&mut self, index: u32) {
         let state = &mut self.faults[index as usize];
         assert_eq!(state.phase, Phase::Active, "only an active fault ends");
-        state.phase = Phase::Over;
+        state.phase = Phase::Finished;
     }
 
     /// Whether any fault waits for a message to hold.
-    pub(crate) fn is_lurking(&self) -> bool {
-        self.lurking > 0
+    pub(crate) fn has_pending_hold(&self) -> bool {
+        self.pending_holds > 0
     }
 
     /// Whether a fault wants the message that is about to be sent.
     pub(crate) fn take_hold(&mut self, from: NodeId, to: NodeId, operation: Option<u64>) -> Option<Held> {
-        if self.lurking == 0 {
+        if self.pending_holds == 0 {
             return None;
         }
         let wants = |state: &State| {
             let is_other = || match (state.other_trigger, state.fault.what.other()) {
                 (Some(other), _) => other == to,
-                (None, Some(Target::Role(role) | Target::Some { role, .. })) => self.roles.plays(to, role),
+                (None, Some(Target::Role(role) | Target::Some { role, .. })) => self.roles.has_role(to, role),
                 (None, _) => state.other_named == Some(to),
             };
-            state.phase == Phase::Lurking && state.victims.contains(&from) && is_other()
+            state.phase == Phase::AwaitingMessage && state.victims.contains(&from) && is_other()
         };
         let index = self.faults.iter().position(wants)?;
-        self.lurking -= 1;
+        self.pending_holds -= 1;
         let state = &mut self.faults[index];
-        (state.phase, state.struck, state.operation) = (Phase::Over, true, operation);
-        Some(Held { fault: index as u32, lasts_ns: state.fault.lasts_ns.map(positive) })
+        (state.phase, state.fired, state.operation) = (Phase::Finished, true, operation);
+        Some(Held { fault: index as u32, lasts_ns: state.fault.lasts_ns.map(non_negative) })
     }
 
     /// The operation in the message that a fault held.
@@ -343,6 +343,6 @@ impl Nemesis {
 }
 
 /// Counts and durations of a schedule are checked where it is made; a negative one means nothing.
-pub(crate) fn positive(number: i64) -> u64 {
+pub(crate) fn non_negative(number: i64) -> u64 {
     u64::try_from(number).expect("a count or duration of a fault is negative")
 }

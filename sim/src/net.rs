@@ -20,10 +20,10 @@ mod keepalive;
 mod latency;
 mod links;
 mod lognormal;
+mod pipe;
 mod reading;
 mod segments;
 mod services;
-mod way;
 
 #[cfg(test)]
 mod tests;
@@ -32,18 +32,18 @@ use crate::agenda::Agenda;
 use crate::event::{Net as Event, Step};
 pub(crate) use crate::ids::Endpoint;
 use crate::ids::{HostId, NodeId};
-use crate::rng::{Luck, Stream};
+use crate::rng::{SeedSource, Stream};
 
 pub use connecting::ConnectError;
 pub use keepalive::Keepalive;
 pub use latency::Latency;
 
 pub(crate) use datagrams::SocketId;
-pub(crate) use links::Trouble;
-pub(crate) use segments::{NotSent, Parcel};
+pub(crate) use links::LinkFault;
+pub(crate) use segments::{MessageInfo, NotSent};
 pub(crate) use services::ServiceId;
 
-use connecting::Call;
+use connecting::Handshake;
 use datagrams::Datagrams;
 use end::End;
 use links::Links;
@@ -82,7 +82,7 @@ pub enum Disconnected {
 pub(crate) const NEVER: u64 = u64::MAX / 2;
 
 /// The number of nothing.
-const NOBODY: u32 = u32::MAX;
+const NO_INDEX: u32 = u32::MAX;
 
 /// A message that a fault had held arrived: for observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +100,7 @@ pub(crate) struct Network {
     /// The two of each connection: the client's and the server's.
     ends: Vec<[End; 2]>,
     /// How each pair came to be.
-    calls: Vec<Call>,
+    handshakes: Vec<Handshake>,
     /// Pairs that are free.
     free: Vec<u32>,
     connections: u32,
@@ -133,13 +133,13 @@ struct Process {
 }
 
 impl Network {
-    pub(crate) fn new(luck: Luck) -> Self {
+    pub(crate) fn new(seeds: SeedSource) -> Self {
         Network {
-            links: Links::new(luck),
+            links: Links::new(seeds),
             buffers: Buffers::default(),
             processes: Vec::new(),
             ends: Vec::new(),
-            calls: Vec::new(),
+            handshakes: Vec::new(),
             free: Vec::new(),
             connections: 0,
             services: Services::default(),
@@ -172,33 +172,33 @@ impl Network {
     }
 
     /// Lets a fault trouble all links of a host.
-    pub(crate) fn add_trouble(&mut self, host: HostId, trouble: Trouble) {
-        self.links.add_trouble(host, trouble);
+    pub(crate) fn add_fault(&mut self, host: HostId, fault: LinkFault) {
+        self.links.add_fault(host, fault);
     }
 
     /// Takes one fault's trouble back.
-    pub(crate) fn take_trouble_back(&mut self, host: HostId, trouble: Trouble) {
-        self.links.take_trouble_back(host, trouble);
+    pub(crate) fn remove_fault(&mut self, host: HostId, fault: LinkFault) {
+        self.links.remove_fault(host, fault);
     }
 
     /// What faults do to the links of a host now, in sum.
-    pub(crate) fn trouble(&self, host: HostId) -> Trouble {
-        self.links.trouble_of(host)
+    pub(crate) fn total_fault(&self, host: HostId) -> LinkFault {
+        self.links.host_fault(host)
     }
 
     /// Cuts a link one way; tells whether it was whole before.
     pub(crate) fn cut(&mut self, agenda: &Agenda, from: HostId, to: HostId) -> bool {
-        let was_whole = self.links.cut(from, to);
-        if was_whole {
-            for place in self.ends_between(from, to) {
-                self.lose_owed(agenda, place);
-                self.ask_later(agenda, place);
+        let was_intact = self.links.cut(from, to);
+        if was_intact {
+            for end_index in self.ends_between(from, to) {
+                self.lose_delayed_ack(agenda, end_index);
+                self.arm_keepalive(agenda, end_index);
             }
-            for place in self.ends_between(to, from) {
-                self.ask_later(agenda, place);
+            for end_index in self.ends_between(to, from) {
+                self.arm_keepalive(agenda, end_index);
             }
         }
-        was_whole
+        was_intact
     }
 
     /// The ends on one host whose peers are on another.
@@ -209,36 +209,36 @@ impl Network {
 
     /// Takes a cut back; tells whether the link is whole now. What was lost arrives when it is sent again.
     pub(crate) fn heal(&mut self, agenda: &Agenda, from: HostId, to: HostId) -> bool {
-        let is_whole = self.links.heal(from, to);
-        if is_whole {
+        let is_intact = self.links.heal(from, to);
+        if is_intact {
             for (from, to) in [(from, to), (to, from)] {
                 let link = self.links.between(from, to);
-                self.expect_retries(agenda, link);
+                self.resume_retries(agenda, link);
             }
         }
-        is_whole
+        is_intact
     }
 
     /// Lets an event happen. Tells of a message that a fault had held.
     pub(crate) fn fire(&mut self, agenda: &Agenda, event: Event) -> Option<Delivered> {
         let (end, step) = match event {
             Event::Connection(end, step) => (end, step),
-            Event::Datagram(number) => return self.datagram_arrives(agenda, number),
+            Event::Datagram(number) => return self.on_datagram(agenda, number),
         };
         // Its connection may be long over, and the place somebody else's.
-        if self.end(end.place).serial != end.serial {
+        if self.end(end.end_index).serial != end.serial {
             return None;
         }
         let mut delivered = None;
         match step {
-            Step::Call => self.call_arrives(agenda, end.place),
-            Step::Answer => self.answer_arrives(agenda, end.place),
-            Step::CallAgain => self.call_again(agenda, end.place),
-            Step::Arrive => delivered = self.arrive(agenda, end.place),
-            Step::SendAgain => self.send_again(agenda, end.place),
-            Step::Ask => self.ask(agenda, end.place),
+            Step::Syn => self.on_syn(agenda, end.end_index),
+            Step::SynReply => self.on_syn_reply(agenda, end.end_index),
+            Step::RetransmitSyn => self.retransmit_syn(agenda, end.end_index),
+            Step::Arrive => delivered = self.arrive(agenda, end.end_index),
+            Step::Retransmit => self.retransmit(agenda, end.end_index),
+            Step::KeepaliveProbe => self.on_keepalive_timer(agenda, end.end_index),
         }
-        self.settle(end.place);
+        self.free_if_unused(end.end_index);
         delivered
     }
 
@@ -248,30 +248,34 @@ impl Network {
     }
 
     /// Lets a connection go on at `at_ns`, at this end.
-    fn later(&self, agenda: &Agenda, at_ns: u64, place: u32, step: Step) {
-        agenda.weighed(at_ns, self.end(place).weight, Event::Connection(self.endpoint(place), step));
+    fn schedule_step(&self, agenda: &Agenda, at_ns: u64, end_index: u32, step: Step) {
+        agenda.schedule(
+            at_ns,
+            self.end(end_index).activity,
+            Event::Connection(self.endpoint(end_index), step),
+        );
     }
 
-    fn end(&self, place: u32) -> &End {
-        &self.ends[place as usize / 2][place as usize % 2]
+    fn end(&self, end_index: u32) -> &End {
+        &self.ends[end_index as usize / 2][end_index as usize % 2]
     }
 
-    fn end_mut(&mut self, place: u32) -> &mut End {
-        &mut self.ends[place as usize / 2][place as usize % 2]
+    fn end_mut(&mut self, end_index: u32) -> &mut End {
+        &mut self.ends[end_index as usize / 2][end_index as usize % 2]
     }
 
     /// How the connection of an end came to be.
-    fn call_of(&mut self, place: u32) -> &mut Call {
-        &mut self.calls[place as usize / 2]
+    fn handshake_of(&mut self, end_index: u32) -> &mut Handshake {
+        &mut self.handshakes[end_index as usize / 2]
     }
 
-    fn endpoint(&self, place: u32) -> Endpoint {
-        Endpoint { place, serial: self.end(place).serial }
+    fn endpoint(&self, end_index: u32) -> Endpoint {
+        Endpoint { end_index, serial: self.end(end_index).serial }
     }
 
     /// The place of an end, if its process still holds it.
     fn held(&self, endpoint: Endpoint) -> Option<u32> {
-        let end = self.end(endpoint.place);
-        (end.serial == endpoint.serial && end.is_held).then_some(endpoint.place)
+        let end = self.end(endpoint.end_index);
+        (end.serial == endpoint.serial && end.is_held).then_some(endpoint.end_index)
     }
 }

@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use crate::clock::{nanos, signed};
 use crate::core::Core;
-use crate::engine::Weight;
-use crate::hosts::Pulse;
+use crate::engine::Activity;
+use crate::hosts::ProcessStatus;
 use crate::ids::NodeId;
 use crate::timers::Basis;
 
@@ -43,7 +43,7 @@ pub struct Node {
     pub(crate) core: Rc<Core>,
     pub(crate) id: NodeId,
     pub(crate) incarnation: u32,
-    pulse: Rc<Pulse>,
+    status: Rc<ProcessStatus>,
 }
 
 impl fmt::Debug for Node {
@@ -59,7 +59,7 @@ pub struct Elapsed;
 /// Who it is.
 impl Node {
     pub(crate) fn new(core: &Rc<Core>, id: NodeId, incarnation: u32) -> Self {
-        Node { core: core.clone(), id, incarnation, pulse: core.hosts.borrow().pulse(id).clone() }
+        Node { core: core.clone(), id, incarnation, status: core.hosts.borrow().status(id).clone() }
     }
 
     /// Which node this is.
@@ -74,7 +74,7 @@ impl Node {
 
     /// Whether this incarnation still lives: code of a killed one may run on to its next await.
     pub fn is_alive(&self) -> bool {
-        self.pulse.is_of(self.incarnation)
+        self.status.is_current(self.incarnation)
     }
 
     /// The node of this name.
@@ -113,29 +113,29 @@ impl Node {
 
     /// Waits by the monotonic clock, from the call on. Overdue after a pause, it ends at the resume.
     pub fn sleep(&self, duration: Duration) -> impl Future<Output = ()> + use<> {
-        self.wait(Weight::Matters, duration)
+        self.wait(Activity::Foreground, duration)
     }
 
     /// Waits like [`sleep`](Node::sleep), for the next heartbeat, election or other housekeeping that never ends:
     /// a run in which nothing else is left to happen is over.
     pub fn idle(&self, duration: Duration) -> impl Future<Output = ()> + use<> {
-        self.wait(Weight::Idle, duration)
+        self.wait(Activity::Idle, duration)
     }
 
-    fn wait(&self, weight: Weight, duration: Duration) -> impl Future<Output = ()> + use<> {
+    fn wait(&self, activity: Activity, duration: Duration) -> impl Future<Output = ()> + use<> {
         let target = self.monotonic_deadline(duration);
         let (core, basis) = (self.core.clone(), Basis::Monotonic(self.id));
-        async move { Timer::at_reading(&core, basis, weight, target).await }
+        async move { Timer::at_reading(&core, basis, activity, target).await }
     }
 
     /// Waits until the wall clock shows `wall_ns`; a step of the clock may bring that forward or put it off.
     pub async fn sleep_until_wall(&self, wall_ns: i64) {
-        Timer::at_reading(&self.core, Basis::Wall(self.id), Weight::Matters, wall_ns).await;
+        Timer::at_reading(&self.core, Basis::Wall(self.id), Activity::Foreground, wall_ns).await;
     }
 
     /// Waits like [`sleep_until_wall`](Node::sleep_until_wall), for what no run needs to go on for.
     pub async fn idle_until_wall(&self, wall_ns: i64) {
-        Timer::at_reading(&self.core, Basis::Wall(self.id), Weight::Idle, wall_ns).await;
+        Timer::at_reading(&self.core, Basis::Wall(self.id), Activity::Idle, wall_ns).await;
     }
 
     /// Ends with the future, or with [`Elapsed`] once the monotonic clock has gone on by `duration`. If both
@@ -208,12 +208,13 @@ impl Node {
     /// waits for it ends at once.
     pub fn terminated(&self) -> impl Future<Output = ()> + use<> {
         if self.is_alive() {
-            self.core.hosts.borrow_mut().heed_termination(self.id);
+            self.core.hosts.borrow_mut().handle_termination(self.id);
         }
         let node = self.clone();
         std::future::poll_fn(move |cx| {
-            let learns = || node.core.hosts.borrow_mut().learns_of_termination(node.id, node.core.caller(cx));
-            if node.is_alive() && learns() { Poll::Ready(()) } else { Poll::Pending }
+            let take_request =
+                || node.core.hosts.borrow_mut().take_termination_request(node.id, node.core.caller(cx));
+            if node.is_alive() && take_request() { Poll::Ready(()) } else { Poll::Pending }
         })
     }
 
@@ -226,16 +227,16 @@ impl Node {
         self.core.exit(self.id);
         if let Some(delay) = restarts_after {
             let (id, incarnation) = (self.id, self.incarnation);
-            self.survive(delay, move |core| core.restart(id, incarnation));
+            self.run_detached_after(delay, move |core| core.restart(id, incarnation));
         }
     }
 
     /// Lets something happen after `delay`, though this process is gone by then.
-    fn survive(&self, delay: Duration, act: impl FnOnce(&Rc<Core>) + 'static) {
+    fn run_detached_after(&self, delay: Duration, act: impl FnOnce(&Rc<Core>) + 'static) {
         let core = self.core.clone();
         let target = signed(core.agenda.now_ns().saturating_add(nanos(delay)));
         self.core.agenda.engine.spawn(Box::pin(async move {
-            Timer::at_reading(&core, Basis::True, Weight::Idle, target).await;
+            Timer::at_reading(&core, Basis::True, Activity::Idle, target).await;
             act(&core);
         }));
     }
@@ -250,7 +251,7 @@ impl Node {
             return;
         }
         let host = self.core.cut_power_of(self.id);
-        self.survive(boots_in, move |core| core.power_on(host));
+        self.run_detached_after(boots_in, move |core| core.power_on(host));
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::clock::{nanos, signed};
 use crate::core::Core;
-use crate::engine::Weight;
+use crate::engine::Activity;
 use crate::ids::{HostId, NodeId};
 use crate::node::Timer;
 use crate::timers::Basis;
@@ -62,13 +62,13 @@ impl Probe {
 
     /// Ends when a node's wall clock shows `wall_ns` or more, whether its process runs or not.
     pub async fn wall_reaches(&self, node: NodeId, wall_ns: i64) {
-        Timer::at_reading(&self.core, Basis::Wall(node), Weight::Matters, wall_ns).await;
+        Timer::at_reading(&self.core, Basis::Wall(node), Activity::Foreground, wall_ns).await;
     }
 
     /// Ends when `duration` of true time has passed.
     pub async fn sleep(&self, duration: Duration) {
         let target = self.now_ns().saturating_add(nanos(duration));
-        Timer::at_reading(&self.core, Basis::True, Weight::Matters, signed(target)).await;
+        Timer::at_reading(&self.core, Basis::True, Activity::Foreground, signed(target)).await;
     }
 
     /// Runs a task that belongs to no node: no fault reaches it.

@@ -38,14 +38,14 @@ pub struct Stream {
 
 /// What all streams of a world come from: its seed, until its luck turns.
 #[derive(Clone, Debug)]
-pub(crate) struct Luck {
+pub(crate) struct SeedSource {
     seed: u64,
-    turned: Rc<Cell<u64>>,
+    salt: Rc<Cell<u64>>,
 }
 
-impl Luck {
-    pub(crate) fn new(seed: u64) -> Luck {
-        Luck { seed, turned: Rc::default() }
+impl SeedSource {
+    pub(crate) fn new(seed: u64) -> SeedSource {
+        SeedSource { seed, salt: Rc::default() }
     }
 
     pub(crate) fn seed(&self) -> u64 {
@@ -53,12 +53,12 @@ impl Luck {
     }
 
     /// From now on all streams give other numbers, also those that are still to come.
-    pub(crate) fn turn(&self, to: u64) {
-        self.turned.set(to);
+    pub(crate) fn reseed(&self, to: u64) {
+        self.salt.set(to);
     }
 
     pub(crate) fn stream(&self, concern: Concern, part: u32) -> Stream {
-        Stream { luck: Some((self.turned.clone(), 0)), ..Stream::new(self.seed, concern, part) }
+        Stream { luck: Some((self.salt.clone(), 0)), ..Stream::new(self.seed, concern, part) }
     }
 }
 
@@ -75,21 +75,21 @@ impl Stream {
 
     #[inline(always)]
     fn next(&mut self) -> u64 {
-        if let Some((turned, known)) = &self.luck
-            && turned.get() != *known
+        if let Some((salt, applied)) = &self.luck
+            && salt.get() != *applied
         {
-            self.turn(turned.get());
+            self.reseed(salt.get());
         }
         self.rng.next_u64()
     }
 
     #[cold]
-    fn turn(&mut self, to: u64) {
+    fn reseed(&mut self, to: u64) {
         let (mut key, stream) = (self.rng.get_seed(), self.rng.get_stream());
         key[24..].copy_from_slice(&to.to_le_bytes());
         self.rng = ChaCha8Rng::from_seed(key);
         self.rng.set_stream(stream);
-        self.luck.iter_mut().for_each(|(_, known)| *known = to);
+        self.luck.iter_mut().for_each(|(_, applied)| *applied = to);
     }
 
     /// A number below `bound`, each with the same probability (Lemire's method).
@@ -158,13 +158,13 @@ mod tests {
     }
 
     #[test]
-    fn when_luck_turns_only_what_comes_later_is_another() {
-        let draw = |turn: Option<u64>| {
-            let luck = Luck::new(7);
-            let mut stream = luck.stream(Concern::Workload, 3);
+    fn reseeding_changes_only_later_draws() {
+        let draw = |reseed: Option<u64>| {
+            let seeds = SeedSource::new(7);
+            let mut stream = seeds.stream(Concern::Workload, 3);
             let before = stream.below(1 << 40);
-            turn.inspect(|to| luck.turn(*to));
-            [before, stream.below(1 << 40), luck.stream(Concern::Faults, 0).below(1 << 40)]
+            reseed.inspect(|to| seeds.reseed(*to));
+            [before, stream.below(1 << 40), seeds.stream(Concern::Faults, 0).below(1 << 40)]
         };
         let own = draw(None);
         assert_eq!(own[0], Stream::new(7, Concern::Workload, 3).below(1 << 40));

@@ -7,7 +7,7 @@
 
 use std::task::Poll;
 
-use crate::engine::{Mattering, Place, Weight};
+use crate::engine::{Activity, PendingCount, Sequence};
 use crate::event::Timer as Event;
 use crate::ids::NodeId;
 use crate::waiting::{Caller, Waiter};
@@ -39,7 +39,7 @@ impl Basis {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Due {
     /// At this true time, in this place among the events of that instant.
-    At { ns: u64, place: Place },
+    At { ns: u64, sequence: Sequence },
     /// The process is stopped, with this much left to run.
     Left { ns: u64 },
 }
@@ -48,7 +48,7 @@ pub(crate) enum Due {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) at_ns: u64,
-    pub(crate) place: Place,
+    pub(crate) sequence: Sequence,
     pub(crate) event: Event,
 }
 
@@ -56,9 +56,9 @@ pub(crate) struct Entry {
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// Nobody waits for it any more.
-    Nothing,
+    Stale,
     /// The timer was put off.
-    Later(Entry),
+    Rescheduled(Entry),
     /// The timer is due: who waits for it, and by what it ran.
     Due(Option<Waiter>, Basis),
 }
@@ -66,7 +66,7 @@ pub(crate) enum Outcome {
 pub(crate) struct Timers {
     /// Of the timers that somebody waits for, those that a run goes on for are counted here. The heap's entries are not:
     /// most time-outs are dropped long before they come up.
-    mattering: Mattering,
+    pending: PendingCount,
     slots: Vec<Slot>,
     /// Slots that nobody uses and that had no entry in the heap when they became free.
     clean: Vec<u32>,
@@ -80,7 +80,7 @@ struct Slot {
     /// When that one comes up; absent if it did.
     entry_at: Option<u64>,
     basis: Basis,
-    weight: Weight,
+    activity: Activity,
     /// What the clock must show; unused for running time.
     target: i64,
     state: State,
@@ -94,7 +94,7 @@ enum State {
     /// Somebody uses it, and waits for nothing now.
     Idle,
     /// Due at this true time, in this place among the events of that instant.
-    Armed { at_ns: u64, place: Place },
+    Armed { at_ns: u64, sequence: Sequence },
     /// The process is stopped, with this much left to run.
     Frozen { left_ns: u64 },
     /// It came up.
@@ -102,24 +102,24 @@ enum State {
 }
 
 impl Timers {
-    pub(crate) fn new(mattering: Mattering) -> Self {
-        Timers { mattering, slots: Vec::new(), clean: Vec::new(), trailing: Default::default() }
+    pub(crate) fn new(pending: PendingCount) -> Self {
+        Timers { pending, slots: Vec::new(), clean: Vec::new(), trailing: Default::default() }
     }
 
     /// Begins a timer; tells its slot, and what the heap shall hold if it holds nothing that comes up in time.
     pub(crate) fn begin(
         &mut self,
         basis: Basis,
-        weight: Weight,
+        activity: Activity,
         target: i64,
         due: Due,
     ) -> (u32, Option<Entry>) {
-        let index = self.take_slot(weight, due);
+        let index = self.take_slot(activity, due);
         let slot = &mut self.slots[index as usize];
         assert!(slot.state == State::Free && slot.waiter.is_none(), "a timer slot is used twice");
-        (slot.basis, slot.weight, slot.target) = (basis, weight, target);
+        (slot.basis, slot.activity, slot.target) = (basis, activity, target);
         match due {
-            Due::At { ns, place } => (index, self.arm(index, ns, place)),
+            Due::At { ns, sequence } => (index, self.arm(index, ns, sequence)),
             Due::Left { ns } => {
                 slot.state = State::Frozen { left_ns: ns };
                 (index, None)
@@ -127,23 +127,23 @@ impl Timers {
         }
     }
 
-    fn arm(&mut self, index: u32, at_ns: u64, place: Place) -> Option<Entry> {
+    fn arm(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         let slot = &mut self.slots[index as usize];
-        let was_counted = slot.matters();
-        let entry = slot.arm(index, at_ns, place);
-        self.mattering.add(usize::from(slot.matters() && !was_counted));
+        let was_counted = slot.is_pending();
+        let entry = slot.arm(index, at_ns, sequence);
+        self.pending.add(usize::from(slot.is_pending() && !was_counted));
         entry
     }
 
     fn disarm(&mut self, index: u32, state: State) {
         let slot = &mut self.slots[index as usize];
-        self.mattering.remove(usize::from(slot.matters()));
+        self.pending.remove(usize::from(slot.is_pending()));
         slot.state = state;
     }
 
     /// A slot that nobody uses: if possible one whose entry comes up no later than the timer is due.
-    fn take_slot(&mut self, weight: Weight, due: Due) -> u32 {
-        let trailing = &mut self.trailing[weight as usize];
+    fn take_slot(&mut self, activity: Activity, due: Due) -> u32 {
+        let trailing = &mut self.trailing[activity as usize];
         let in_time = |entry_at: u64| matches!(due, Due::At { ns, .. } if entry_at <= ns);
         if let Some(&slot) = trailing.last()
             && self.slots[slot as usize].entry_at.is_none_or(in_time)
@@ -156,7 +156,7 @@ impl Timers {
                 generation: 0,
                 entry_at: None,
                 basis: Basis::True,
-                weight,
+                activity,
                 target: 0,
                 state: State::Free,
                 waiter: None,
@@ -170,9 +170,9 @@ impl Timers {
     }
 
     /// Lets a timer be due at another time, whatever it was set to before.
-    pub(crate) fn set(&mut self, slot: u32, target: i64, at_ns: u64, place: Place) -> Option<Entry> {
+    pub(crate) fn set(&mut self, slot: u32, target: i64, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         self.slots[slot as usize].target = target;
-        self.arm(slot, at_ns, place)
+        self.arm(slot, at_ns, sequence)
     }
 
     /// Lets a timer never be due, until it is set again.
@@ -186,7 +186,7 @@ impl Timers {
         slot.waiter = None;
         match slot.entry_at {
             None => self.clean.push(index),
-            Some(_) => self.trailing[slot.weight as usize].push(index),
+            Some(_) => self.trailing[slot.activity as usize].push(index),
         }
     }
 
@@ -195,7 +195,7 @@ impl Timers {
         if slot.state == State::Due {
             return Poll::Ready(());
         }
-        slot.waiter = Some(caller.waits());
+        slot.waiter = Some(caller.waiter());
         Poll::Pending
     }
 
@@ -203,19 +203,19 @@ impl Timers {
     pub(crate) fn fire(&mut self, now_ns: u64, event: Event) -> Outcome {
         let slot = &mut self.slots[event.slot as usize];
         if slot.generation != event.generation {
-            return Outcome::Nothing;
+            return Outcome::Stale;
         }
         slot.entry_at = None;
         match slot.state {
-            State::Armed { at_ns, place } if at_ns > now_ns => {
-                Outcome::Later(slot.entry(event.slot, at_ns, place))
+            State::Armed { at_ns, sequence } if at_ns > now_ns => {
+                Outcome::Rescheduled(slot.entry(event.slot, at_ns, sequence))
             }
             State::Armed { .. } => {
                 let outcome = Outcome::Due(slot.waiter.take(), slot.basis);
                 self.disarm(event.slot, State::Due);
                 outcome
             }
-            State::Free | State::Idle | State::Frozen { .. } | State::Due => Outcome::Nothing,
+            State::Free | State::Idle | State::Frozen { .. } | State::Due => Outcome::Stale,
         }
     }
 
@@ -234,7 +234,7 @@ impl Timers {
         &mut self,
         now_ns: u64,
         node: NodeId,
-        reserve: impl FnMut() -> Place,
+        reserve: impl FnMut() -> Sequence,
         entries: &mut Vec<Entry>,
     ) -> Vec<Waiter> {
         let mut due = Vec::new();
@@ -244,13 +244,13 @@ impl Timers {
                 due.extend(slot.waiter.take());
             }
         }
-        let goes_on = |slot: &Slot| match slot.state {
+        let resumed_deadline = |slot: &Slot| match slot.state {
             State::Frozen { left_ns } if slot.basis == Basis::Running(node) => {
                 Some(now_ns.saturating_add(left_ns))
             }
             _ => None,
         };
-        self.rearm(goes_on, reserve, entries);
+        self.rearm(resumed_deadline, reserve, entries);
         due
     }
 
@@ -259,7 +259,7 @@ impl Timers {
     pub(crate) fn clocks_changed(
         &mut self,
         when: impl Fn(Basis, i64) -> Option<u64>,
-        reserve: impl FnMut() -> Place,
+        reserve: impl FnMut() -> Sequence,
         entries: &mut Vec<Entry>,
     ) {
         let moves = |slot: &Slot| match slot.state {
@@ -273,7 +273,7 @@ impl Timers {
     fn rearm(
         &mut self,
         when: impl Fn(&Slot) -> Option<u64>,
-        mut reserve: impl FnMut() -> Place,
+        mut reserve: impl FnMut() -> Sequence,
         entries: &mut Vec<Entry>,
     ) {
         let moved = |(index, slot): (usize, &Slot)| when(slot).map(|at_ns| (at_ns, slot.target, index));
@@ -287,23 +287,23 @@ impl Timers {
 
 impl Slot {
     /// Whether a run goes on until it is due.
-    fn matters(&self) -> bool {
-        self.weight == Weight::Matters && matches!(self.state, State::Armed { .. })
+    fn is_pending(&self) -> bool {
+        self.activity == Activity::Foreground && matches!(self.state, State::Armed { .. })
     }
 
     /// Lets the timer be due; tells what the heap shall hold unless something is there that comes up in time.
-    fn arm(&mut self, index: u32, at_ns: u64, place: Place) -> Option<Entry> {
-        self.state = State::Armed { at_ns, place };
+    fn arm(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Option<Entry> {
+        self.state = State::Armed { at_ns, sequence };
         if self.entry_at.is_some_and(|entry_at| entry_at <= at_ns) {
             return None;
         }
         self.generation += 1;
-        Some(self.entry(index, at_ns, place))
+        Some(self.entry(index, at_ns, sequence))
     }
 
-    fn entry(&mut self, index: u32, at_ns: u64, place: Place) -> Entry {
+    fn entry(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Entry {
         self.entry_at = Some(at_ns);
-        Entry { at_ns, place, event: Event { slot: index, generation: self.generation } }
+        Entry { at_ns, sequence, event: Event { slot: index, generation: self.generation } }
     }
 }
 
@@ -312,26 +312,26 @@ mod tests {
     use super::*;
     use std::task::Waker;
 
-    use crate::engine::Calendar;
+    use crate::engine::EventQueue;
 
     const NODE: NodeId = NodeId(0);
 
     /// Timers, and what the heap was asked to hold.
-    struct Desk {
+    struct Fixture {
         timers: Timers,
-        calendar: Calendar<Event>,
+        queue: EventQueue<Event>,
         heap: Vec<Entry>,
     }
 
-    impl Desk {
+    impl Fixture {
         fn new() -> Self {
-            let calendar = Calendar::new();
-            Desk { timers: Timers::new(calendar.mattering()), calendar, heap: Vec::new() }
+            let queue = EventQueue::new();
+            Fixture { timers: Timers::new(queue.pending()), queue, heap: Vec::new() }
         }
 
         fn begin(&mut self, basis: Basis, at_ns: u64) -> u32 {
-            let due = Due::At { ns: at_ns, place: self.calendar.reserve() };
-            let (slot, entry) = self.timers.begin(basis, Weight::Matters, at_ns as i64, due);
+            let due = Due::At { ns: at_ns, sequence: self.queue.reserve() };
+            let (slot, entry) = self.timers.begin(basis, Activity::Foreground, at_ns as i64, due);
             self.heap.extend(entry);
             slot
         }
@@ -342,65 +342,65 @@ mod tests {
                 self.heap.iter().enumerate().min_by_key(|(_, entry)| entry.at_ns).expect("an entry").0;
             let entry = self.heap.remove(first);
             let outcome = self.timers.fire(entry.at_ns, entry.event);
-            if let Outcome::Later(entry) = outcome {
+            if let Outcome::Rescheduled(entry) = outcome {
                 self.heap.push(entry);
             }
             (entry.at_ns, outcome)
         }
 
-        fn is_due(&mut self, slot: u32) -> bool {
+        fn poll_due(&mut self, slot: u32) -> bool {
             self.timers.poll(slot, Waker::noop().into()).is_ready()
         }
     }
 
     #[test]
     fn a_time_out_that_is_dropped_leaves_its_entry_to_the_next_one() {
-        let mut desk = Desk::new();
+        let mut fixture = Fixture::new();
         for sent_ns in 0..1_000 {
-            let slot = desk.begin(Basis::Monotonic(NODE), sent_ns + 5_000);
-            desk.timers.free(slot);
+            let slot = fixture.begin(Basis::Monotonic(NODE), sent_ns + 5_000);
+            fixture.timers.free(slot);
         }
-        let last = desk.begin(Basis::Monotonic(NODE), 9_000);
-        assert_eq!(desk.heap.len(), 1);
-        assert!(matches!(desk.next(), (5_000, Outcome::Later(_))) && !desk.is_due(last));
-        assert!(matches!(desk.next(), (9_000, Outcome::Due(..))) && desk.is_due(last));
+        let last = fixture.begin(Basis::Monotonic(NODE), 9_000);
+        assert_eq!(fixture.heap.len(), 1);
+        assert!(matches!(fixture.next(), (5_000, Outcome::Rescheduled(_))) && !fixture.poll_due(last));
+        assert!(matches!(fixture.next(), (9_000, Outcome::Due(..))) && fixture.poll_due(last));
     }
 
     #[test]
     fn an_earlier_timer_needs_an_entry_of_its_own() {
-        let mut desk = Desk::new();
-        let slot = desk.begin(Basis::True, 5_000);
-        desk.timers.free(slot);
-        let early = desk.begin(Basis::True, 100);
-        assert!(matches!(desk.next(), (100, Outcome::Due(..))) && desk.is_due(early));
-        assert!(matches!(desk.next(), (5_000, Outcome::Nothing)));
+        let mut fixture = Fixture::new();
+        let slot = fixture.begin(Basis::True, 5_000);
+        fixture.timers.free(slot);
+        let early = fixture.begin(Basis::True, 100);
+        assert!(matches!(fixture.next(), (100, Outcome::Due(..))) && fixture.poll_due(early));
+        assert!(matches!(fixture.next(), (5_000, Outcome::Stale)));
     }
 
     #[test]
-    fn a_stopped_process_keeps_what_it_has_to_run() {
-        let mut desk = Desk::new();
-        let work = desk.begin(Basis::Running(NODE), 1_000);
-        let other = desk.begin(Basis::Running(NodeId(1)), 1_500);
-        desk.timers.freeze(400, NODE);
-        assert!(matches!(desk.next(), (1_000, Outcome::Nothing)));
-        let (calendar, mut entries) = (&desk.calendar, Vec::new());
-        let due = desk.timers.thaw(2_000, NODE, || calendar.reserve(), &mut entries);
+    fn a_pause_preserves_remaining_work() {
+        let mut fixture = Fixture::new();
+        let work = fixture.begin(Basis::Running(NODE), 1_000);
+        let other = fixture.begin(Basis::Running(NodeId(1)), 1_500);
+        fixture.timers.freeze(400, NODE);
+        assert!(matches!(fixture.next(), (1_000, Outcome::Stale)));
+        let (queue, mut entries) = (&fixture.queue, Vec::new());
+        let due = fixture.timers.thaw(2_000, NODE, || queue.reserve(), &mut entries);
         assert!(due.is_empty());
-        desk.heap.extend(entries);
-        assert!(matches!(desk.next(), (1_500, Outcome::Due(..))) && desk.is_due(other));
-        assert!(matches!(desk.next(), (2_600, Outcome::Due(..))) && desk.is_due(work));
+        fixture.heap.extend(entries);
+        assert!(matches!(fixture.next(), (1_500, Outcome::Due(..))) && fixture.poll_due(other));
+        assert!(matches!(fixture.next(), (2_600, Outcome::Due(..))) && fixture.poll_due(work));
     }
 
     #[test]
     fn a_step_of_a_clock_moves_only_its_own_timers() {
-        let mut desk = Desk::new();
+        let mut fixture = Fixture::new();
         let (wall, monotonic) =
-            (desk.begin(Basis::Wall(NODE), 1_000), desk.begin(Basis::Monotonic(NODE), 1_000));
-        let (calendar, mut entries) = (&desk.calendar, Vec::new());
+            (fixture.begin(Basis::Wall(NODE), 1_000), fixture.begin(Basis::Monotonic(NODE), 1_000));
+        let (queue, mut entries) = (&fixture.queue, Vec::new());
         let when = |basis, target: i64| (basis == Basis::Wall(NODE)).then_some(target as u64 - 600);
-        desk.timers.clocks_changed(when, || calendar.reserve(), &mut entries);
-        desk.heap.extend(entries);
-        assert!(matches!(desk.next(), (400, Outcome::Due(..))));
-        assert!(desk.is_due(wall) && !desk.is_due(monotonic));
+        fixture.timers.clocks_changed(when, || queue.reserve(), &mut entries);
+        fixture.heap.extend(entries);
+        assert!(matches!(fixture.next(), (400, Outcome::Due(..))));
+        assert!(fixture.poll_due(wall) && !fixture.poll_due(monotonic));
     }
 }

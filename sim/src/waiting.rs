@@ -28,7 +28,7 @@ impl<'a> Caller<'a> {
     }
 
     /// It waits.
-    pub(crate) fn waits(self) -> Waiter {
+    pub(crate) fn waiter(self) -> Waiter {
         self.task.map_or_else(|| Waiter::Other(self.waker.clone()), Waiter::Task)
     }
 }

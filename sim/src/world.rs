@@ -29,7 +29,7 @@ pub struct World {
 
 impl fmt::Debug for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "World(seed {}, at {} ns)", self.core.luck.seed(), self.core.agenda.now_ns())
+        write!(f, "World(seed {}, at {} ns)", self.core.seeds.seed(), self.core.agenda.now_ns())
     }
 }
 
@@ -66,7 +66,7 @@ impl World {
     where
         F: Future<Output = ()> + 'static,
     {
-        let id = self.core.hosts.borrow_mut().add_process(host, name, &self.core.luck);
+        let id = self.core.hosts.borrow_mut().add_process(host, name, &self.core.seeds);
         self.core.net(|net, _| net.add_process(host));
         self.core.add_boot(Rc::new(move |core, incarnation| {
             let task = boot(Node::new(core, id, incarnation));
@@ -189,9 +189,8 @@ impl World {
         for node in nodes.filter(|node| hosts.borrow().incarnation(*node) == 0) {
             self.core.boot(node);
         }
-        let Agenda { engine, calendar, .. } = &self.core.agenda;
-        let end =
-            engine.run(calendar, nanos(limit), || self.core.after_step(), |event| self.core.fire(event));
+        let Agenda { engine, queue, .. } = &self.core.agenda;
+        let end = engine.run(queue, nanos(limit), || self.core.after_step(), |event| self.core.fire(event));
         self.core.stop.set(false);
         end
     }
@@ -199,8 +198,8 @@ impl World {
     /// Lets the luck turn, between two calls of [`run`](World::run): all that is random is drawn anew from here on, in a
     /// way that `to` names (not 0), and no other fault begins. So one can ask what else could have come of this moment.
     pub fn turn_luck(&mut self, to: u64) {
-        self.core.luck.turn(to);
-        self.core.nemesis(|nemesis, _| nemesis.spare());
+        self.core.seeds.reseed(to);
+        self.core.nemesis(|nemesis, _| nemesis.cancel_pending());
     }
 
     /// Of each fault of the schedule, in its order, whether it has done anything to anybody: whether its moment

@@ -8,12 +8,12 @@ use std::rc::Rc;
 
 use super::Core;
 use crate::disk;
-use crate::engine::Weight;
+use crate::engine::Activity;
 use crate::event;
 use crate::fault::{PauseCause, What};
 use crate::hosts::{Gain, Halt, Termination};
 use crate::ids::{HostId, NodeId};
-use crate::nemesis::{Notice, Strike, positive};
+use crate::nemesis::{Injection, Notice, non_negative};
 use crate::net;
 
 /// In how many steps a ramp goes up.
@@ -21,11 +21,11 @@ const RAMP_STEPS: i64 = 10;
 
 /// A fault in force.
 pub(super) struct Active {
-    strike: Strike,
+    injection: Injection,
     /// What takes back what it has done and not taken back itself.
     undo: Vec<Undo>,
     /// How many steps it has done after its beginning.
-    beats: i64,
+    ticks: i64,
 }
 
 /// Takes a part of a fault back. It names what was changed, not what a target means by then.
@@ -37,8 +37,8 @@ enum Undo {
     StepBack { host: HostId, by_ns: i64 },
     OwnRate { host: HostId },
     Heal { from: HostId, to: HostId },
-    Links { host: HostId, trouble: net::Trouble },
-    Disk { host: HostId, trouble: disk::Trouble },
+    Links { host: HostId, fault: net::LinkFault },
+    Disk { host: HostId, fault: disk::DiskFault },
     Restore { host: HostId },
 }
 
@@ -46,68 +46,68 @@ impl Core {
     pub(super) fn fault(self: &Rc<Self>, event: event::Fault) {
         match event {
             event::Fault::Begin(index) => self.begin_fault(index),
-            event::Fault::Beat(index) => self.next_beat(index),
+            event::Fault::Tick(index) => self.tick_fault(index),
             event::Fault::End(index) => self.end_fault(index),
         }
     }
 
     fn begin_fault(self: &Rc<Self>, index: u32) {
-        let Some(strike) = self.nemesis(|nemesis, _| nemesis.begin(index)) else { return };
-        let undo = self.apply(index, &strike);
+        let Some(injection) = self.nemesis(|nemesis, _| nemesis.begin(index)) else { return };
+        let undo = self.apply(index, &injection);
         if !undo.is_empty() {
-            self.nemesis(|nemesis, _| nemesis.has_struck(index));
+            self.nemesis(|nemesis, _| nemesis.record_fired(index));
         }
-        if let Some(lasts_ns) = duration_ns(&strike) {
+        if let Some(lasts_ns) = duration_ns(&injection) {
             let end_ns = self.agenda.now_ns().saturating_add(lasts_ns);
             self.agenda.at(end_ns, event::Fault::End(index));
         }
-        self.active.borrow_mut().insert(index, Active { strike, undo, beats: 0 });
-        self.schedule_beat(index);
+        self.active.borrow_mut().insert(index, Active { injection, undo, ticks: 0 });
+        self.schedule_tick(index);
     }
 
     /// Some faults do not just begin and end. Nobody waits for their steps: only their end keeps a run going.
-    fn schedule_beat(&self, index: u32) {
+    fn schedule_tick(&self, index: u32) {
         let active = self.active.borrow();
         let Some(active) = active.get(&index) else { return };
-        let every_ns = match &active.strike.fault.what {
-            What::ClockStrobe { every_ns, .. } | What::Flap { every_ns } => positive(*every_ns),
-            What::ClockRamp { over_ns, .. } if active.beats + 1 < RAMP_STEPS => {
-                positive(*over_ns) / RAMP_STEPS.unsigned_abs()
+        let every_ns = match &active.injection.fault.what {
+            What::ClockStrobe { every_ns, .. } | What::Flap { every_ns } => non_negative(*every_ns),
+            What::ClockRamp { over_ns, .. } if active.ticks + 1 < RAMP_STEPS => {
+                non_negative(*over_ns) / RAMP_STEPS.unsigned_abs()
             }
             _ => return,
         };
         let at_ns = self.agenda.now_ns().saturating_add(every_ns.max(1));
-        self.agenda.weighed(at_ns, Weight::Idle, event::Fault::Beat(index));
+        self.agenda.schedule(at_ns, Activity::Idle, event::Fault::Tick(index));
     }
 
     /// What goes there and back is taken back, or done again; a ramp goes up.
-    fn next_beat(self: &Rc<Self>, index: u32) {
+    fn tick_fault(self: &Rc<Self>, index: u32) {
         let active = self.active.borrow_mut().remove(&index);
         // It has ended.
         let Some(mut active) = active else { return };
-        active.beats += 1;
-        if let What::ClockRamp { to_ppm, .. } = active.strike.fault.what {
-            let gain_ppm = to_ppm * (active.beats + 1) / RAMP_STEPS;
-            self.each_host(&active.strike.victims, |host| self.gain(index, host, gain_ppm, gain_ppm));
+        active.ticks += 1;
+        if let What::ClockRamp { to_ppm, .. } = active.injection.fault.what {
+            let gain_ppm = to_ppm * (active.ticks + 1) / RAMP_STEPS;
+            self.each_host(&active.injection.victims, |host| self.gain(index, host, gain_ppm, gain_ppm));
         } else if active.undo.is_empty() {
-            active.undo = self.apply(index, &active.strike);
+            active.undo = self.apply(index, &active.injection);
         } else {
-            active.undo.drain(..).for_each(|undo| self.take_back(index, undo));
+            active.undo.drain(..).for_each(|undo| self.revert(index, undo));
         }
         self.active.borrow_mut().insert(index, active);
-        self.schedule_beat(index);
+        self.schedule_tick(index);
     }
 
     fn end_fault(self: &Rc<Self>, index: u32) {
         self.nemesis(|nemesis, _| nemesis.end(index));
         let active = self.active.borrow_mut().remove(&index).expect("what ends was in force");
-        active.undo.into_iter().for_each(|undo| self.take_back(index, undo));
+        active.undo.into_iter().for_each(|undo| self.revert(index, undo));
     }
 
     /// Does what a fault does, and says what takes it back: nothing if there was nobody and nothing to do it to.
-    fn apply(self: &Rc<Self>, index: u32, strike: &Strike) -> Vec<Undo> {
-        let victims = &strike.victims;
-        match &strike.fault.what {
+    fn apply(self: &Rc<Self>, index: u32, injection: &Injection) -> Vec<Undo> {
+        let victims = &injection.victims;
+        match &injection.fault.what {
             What::Pause { cause: PauseCause::VmSteal } => {
                 let all = self.each_host(victims, |host| self.hosts.borrow().nodes_of(host)).concat();
                 all.into_iter().filter_map(|node| self.pause(node, PauseCause::VmSteal)).collect()
@@ -133,29 +133,31 @@ impl Core {
             What::ClockSlew { by_ns, at_ppm } => {
                 self.each_host(victims, |host| self.gain(index, host, by_ns.signum() * at_ppm, 0))
             }
-            What::Cut { both_ways, .. } => self.cut(&pairs(victims, &strike.others, *both_ways)),
+            What::Cut { both_ways, .. } => self.cut(&pairs(victims, &injection.others, *both_ways)),
             What::Isolate | What::Flap { .. } => {
                 let all: Vec<NodeId> = self.hosts.borrow().nodes().collect();
                 self.cut(&pairs(victims, &all, true))
             }
-            What::Partition { .. } => self.cut(&self.nemesis(|nemesis, _| nemesis.partition(index, strike))),
+            What::Partition { .. } => {
+                self.cut(&self.nemesis(|nemesis, _| nemesis.partition(index, injection)))
+            }
             What::HoldMessage { .. } => unreachable!("a held message is taken when it is sent"),
             What::SlowLink { .. }
             | What::LosePackets { .. }
             | What::DuplicatePackets { .. }
             | What::ReorderPackets { .. } => {
-                let trouble = links_trouble(&strike.fault.what);
-                self.each_host(victims, |host| self.trouble_links(host, trouble))
+                let fault = link_fault(&injection.fault.what);
+                self.each_host(victims, |host| self.add_link_fault(host, fault))
             }
             What::SlowDisk { .. } | What::FullDisk | What::LyingFsync | What::FailingFsync => {
-                let trouble = disk_trouble(index, &strike.fault.what);
-                self.each_host(victims, |host| self.trouble_disk(host, trouble))
+                let fault = disk_fault(index, &injection.fault.what);
+                self.each_host(victims, |host| self.add_disk_fault(host, fault))
             }
             What::RestoreBackup => self.each_host(victims, |host| self.back_up(index, host)),
         }
     }
 
-    fn take_back(self: &Rc<Self>, index: u32, undo: Undo) {
+    fn revert(self: &Rc<Self>, index: u32, undo: Undo) {
         match undo {
             Undo::Resume { node, incarnation, from } => self.resume(node, incarnation, from),
             Undo::Restart { node, incarnation } => self.restart(node, incarnation),
@@ -164,16 +166,16 @@ impl Core {
             Undo::OwnRate { host } => drop(self.gain(index, host, 0, 0)),
             Undo::Heal { from, to } => {
                 if self.net(|net, agenda| net.heal(agenda, from, to)) {
-                    self.tell_of_link(from, to, |from, to| Notice::Heal { from, to });
+                    self.notify_link(from, to, |from, to| Notice::Heal { from, to });
                 }
             }
-            Undo::Links { host, trouble } => {
-                self.net(|net, _| net.take_trouble_back(host, trouble));
-                self.tell_of_links(host);
+            Undo::Links { host, fault } => {
+                self.net(|net, _| net.remove_fault(host, fault));
+                self.notify_link_faults(host);
             }
-            Undo::Disk { host, trouble } => {
-                self.disks(|disks, _| disks.of(host).end_trouble(trouble));
-                self.tell_of_disk(host);
+            Undo::Disk { host, fault } => {
+                self.disks(|disks, _| disks.of(host).remove_fault(fault));
+                self.notify_disk_faults(host);
             }
             Undo::Restore { host } => self.restore(index, host),
         }
@@ -191,35 +193,35 @@ impl Core {
 /// Processes and power.
 impl Core {
     fn pause(&self, node: NodeId, cause: PauseCause) -> Option<Undo> {
-        self.halt(node, Halt::Stopped, Notice::Stop { node, cause })
+        self.halt(node, Halt::Paused, Notice::Stop { node, cause })
     }
 
-    fn halt(&self, node: NodeId, why: Halt, notice: Notice) -> Option<Undo> {
-        let halted = self.hosts.borrow_mut().halt(node, why)?;
-        if halted.ran {
+    fn halt(&self, node: NodeId, reason: Halt, notice: Notice) -> Option<Undo> {
+        let halted = self.hosts.borrow_mut().halt(node, reason)?;
+        if halted.was_running {
             self.timers(|timers| timers.freeze(self.agenda.now_ns(), node));
         }
-        if halted.is_news {
-            self.tell(notice);
+        if halted.is_first_of_kind {
+            self.notify(notice);
         }
-        Some(Undo::Resume { node, incarnation: self.hosts.borrow().incarnation(node), from: why })
+        Some(Undo::Resume { node, incarnation: self.hosts.borrow().incarnation(node), from: reason })
     }
 
     /// Overdue timers and arrivals run in an order drawn from the schedule stream.
     fn resume(&self, node: NodeId, incarnation: u32, from: Halt) {
         let Some(is_over) = self.hosts.borrow_mut().end_halt(node, incarnation, from) else { return };
         if is_over {
-            self.tell(match from {
-                Halt::Stopped => Notice::Resume { node },
+            self.notify(match from {
+                Halt::Paused => Notice::Resume { node },
                 Halt::Busy => Notice::Yield { node },
             });
         }
         let Some(mut waiting) = self.hosts.borrow_mut().unpark(node) else { return };
         waiting.extend(self.thaw(node));
-        let mut chance = self.schedule.borrow_mut();
-        self.net(|net, _| net.shuffle(node, &mut chance));
-        chance.shuffle(&mut waiting);
-        drop(chance);
+        let mut rng = self.schedule.borrow_mut();
+        self.net(|net, _| net.shuffle(node, &mut rng));
+        rng.shuffle(&mut waiting);
+        drop(rng);
         waiting.into_iter().for_each(|waiter| self.wake(waiter));
     }
 
@@ -228,12 +230,12 @@ impl Core {
             return None;
         }
         let incarnation = self.hosts.borrow().incarnation(node);
-        self.tell(Notice::Terminate { node });
+        self.notify(Notice::Terminate { node });
         let termination = self.hosts.borrow_mut().terminate(node);
         match termination {
-            Termination::Unheeded => self.exit(node),
-            Termination::Heeded(waiter) => waiter.into_iter().for_each(|waiter| self.wake(waiter)),
-            Termination::Asked => {}
+            Termination::Unhandled => self.exit(node),
+            Termination::Handled(waiter) => waiter.into_iter().for_each(|waiter| self.wake(waiter)),
+            Termination::Requested => {}
         }
         Some(Undo::Restart { node, incarnation })
     }
@@ -257,7 +259,7 @@ impl Core {
     /// Without power nothing starts, and what was started since needs no start. Who was asked to end, and has not, had
     /// time enough.
     pub(crate) fn restart(self: &Rc<Self>, node: NodeId, incarnation: u32) {
-        if self.lives(node, incarnation) {
+        if self.is_live(node, incarnation) {
             self.kill(node);
         }
         let is_due = {
@@ -266,7 +268,7 @@ impl Core {
             is_last && !hosts.is_alive(node) && hosts.has_power(hosts.host_of(node))
         };
         if is_due {
-            self.start_again(node);
+            self.reboot(node);
         }
     }
 
@@ -285,7 +287,7 @@ impl Core {
                 if self.hosts.borrow().is_alive(node) {
                     self.end_process(node, Notice::PowerOff { node });
                 } else {
-                    self.tell(Notice::PowerOff { node });
+                    self.notify(Notice::PowerOff { node });
                 }
             }
             self.net(|net, agenda| net.power_off(agenda, host));
@@ -298,7 +300,7 @@ impl Core {
             self.net(|net, agenda| net.power_on(agenda, host));
             self.clocks_changed(host);
             let nodes = self.hosts.borrow().nodes_of(host);
-            nodes.into_iter().for_each(|node| self.start_again(node));
+            nodes.into_iter().for_each(|node| self.reboot(node));
         }
     }
 }
@@ -307,7 +309,7 @@ impl Core {
 impl Core {
     fn step_clock(&self, host: HostId, by_ns: i64) -> Undo {
         self.hosts.borrow_mut().step_wall(self.agenda.now_ns(), host, by_ns);
-        self.tell_of_host(host, |node| Notice::ClockStep { node, by_ns });
+        self.notify_host(host, |node| Notice::ClockStep { node, by_ns });
         self.clocks_changed(host);
         Undo::StepBack { host, by_ns }
     }
@@ -316,7 +318,7 @@ impl Core {
         let gain = Gain { wall_ppm, monotonic_ppm };
         let sum = self.hosts.borrow_mut().set_gain(self.agenda.now_ns(), host, fault, gain);
         let Gain { wall_ppm, monotonic_ppm } = sum;
-        self.tell_of_host(host, |node| Notice::ClockRate { node, wall_ppm, monotonic_ppm });
+        self.notify_host(host, |node| Notice::ClockRate { node, wall_ppm, monotonic_ppm });
         self.clocks_changed(host);
         Undo::OwnRate { host }
     }
@@ -335,41 +337,41 @@ impl Core {
         }
         for (from, to) in links.iter().copied() {
             if self.net(|net, agenda| net.cut(agenda, from, to)) {
-                self.tell_of_link(from, to, |from, to| Notice::Cut { from, to });
+                self.notify_link(from, to, |from, to| Notice::Cut { from, to });
             }
         }
         links.into_iter().map(|(from, to)| Undo::Heal { from, to }).collect()
     }
 
-    fn tell_of_link(&self, from: HostId, to: HostId, notice: impl Fn(NodeId, NodeId) -> Notice) {
-        let (speakers, listeners) = (self.hosts.borrow().nodes_of(from), self.hosts.borrow().nodes_of(to));
-        for from in speakers {
-            listeners.iter().for_each(|to| self.tell(notice(from, *to)));
+    fn notify_link(&self, from: HostId, to: HostId, notice: impl Fn(NodeId, NodeId) -> Notice) {
+        let (senders, receivers) = (self.hosts.borrow().nodes_of(from), self.hosts.borrow().nodes_of(to));
+        for from in senders {
+            receivers.iter().for_each(|to| self.notify(notice(from, *to)));
         }
     }
 
-    fn trouble_links(&self, host: HostId, trouble: net::Trouble) -> Undo {
-        self.net(|net, _| net.add_trouble(host, trouble));
-        self.tell_of_links(host);
-        Undo::Links { host, trouble }
+    fn add_link_fault(&self, host: HostId, fault: net::LinkFault) -> Undo {
+        self.net(|net, _| net.add_fault(host, fault));
+        self.notify_link_faults(host);
+        Undo::Links { host, fault }
     }
 
-    fn tell_of_links(&self, host: HostId) {
-        let sum = self.net(|net, _| net.trouble(host));
+    fn notify_link_faults(&self, host: HostId) {
+        let sum = self.net(|net, _| net.total_fault(host));
         let percent = |sum: u64| sum.min(100) as u32;
-        self.tell_of_host(host, |node| Notice::Links {
+        self.notify_host(host, |node| Notice::Links {
             node,
             slower_by_ns: sum.slow_ns,
-            lost_percent: percent(sum.lose),
-            duplicated_percent: percent(sum.duplicate),
-            reordered_percent: percent(sum.reorder),
+            lost_percent: percent(sum.loss_percent),
+            duplicated_percent: percent(sum.duplicate_percent),
+            reordered_percent: percent(sum.reorder_percent),
         });
     }
 
-    fn trouble_disk(&self, host: HostId, trouble: disk::Trouble) -> Undo {
-        self.disks(|disks, agenda| disks.of(host).begin_trouble(agenda.now_ns(), trouble));
-        self.tell_of_disk(host);
-        Undo::Disk { host, trouble }
+    fn add_disk_fault(&self, host: HostId, fault: disk::DiskFault) -> Undo {
+        self.disks(|disks, agenda| disks.of(host).add_fault(agenda.now_ns(), fault));
+        self.notify_disk_faults(host);
+        Undo::Disk { host, fault }
     }
 
     fn back_up(&self, fault: u32, host: HostId) -> Undo {
@@ -381,24 +383,24 @@ impl Core {
         // Whoever hears of the outage sees what will be there afterwards.
         let age_ns = self.disks(|disks, agenda| disks.of(host).restore(agenda.now_ns(), fault));
         self.power_off(host);
-        self.tell_of_host(host, |node| Notice::Restore { node, age_ns });
+        self.notify_host(host, |node| Notice::Restore { node, age_ns });
         self.power_on(host);
     }
 
-    fn tell_of_disk(&self, host: HostId) {
-        let (slower_by_ns, full, lies) = self.disks(|disks, _| disks.of(host).troubles());
-        self.tell_of_host(host, |node| Notice::Disk { node, slower_by_ns, full, lies });
+    fn notify_disk_faults(&self, host: HostId) {
+        let (slower_by_ns, full, lies) = self.disks(|disks, _| disks.of(host).faults());
+        self.notify_host(host, |node| Notice::Disk { node, slower_by_ns, full, lies });
     }
 }
 
 /// How long a fault lasts; for ever if that is nothing.
-fn duration_ns(strike: &Strike) -> Option<u64> {
-    match strike.fault.what {
+fn duration_ns(injection: &Injection) -> Option<u64> {
+    match injection.fault.what {
         What::ClockSlew { by_ns, at_ppm } => {
-            let ns = u128::from(by_ns.unsigned_abs()) * 1_000_000 / u128::from(positive(at_ppm).max(1));
+            let ns = u128::from(by_ns.unsigned_abs()) * 1_000_000 / u128::from(non_negative(at_ppm).max(1));
             Some(u64::try_from(ns).unwrap_or(u64::MAX))
         }
-        _ => strike.fault.lasts_ns.map(positive),
+        _ => injection.fault.lasts_ns.map(non_negative),
     }
 }
 
@@ -411,25 +413,29 @@ fn pairs(some: &[NodeId], others: &[NodeId], both_ways: bool) -> Vec<(NodeId, No
     some.iter().flat_map(|one| each(*one)).collect()
 }
 
-fn links_trouble(what: &What) -> net::Trouble {
-    let usual = net::Trouble::default();
+fn link_fault(what: &What) -> net::LinkFault {
+    let usual = net::LinkFault::default();
     match what {
-        What::SlowLink { by_ns } => net::Trouble { slow_ns: positive(*by_ns), ..usual },
-        What::LosePackets { percent } => net::Trouble { lose: positive(*percent), ..usual },
-        What::DuplicatePackets { percent } => net::Trouble { duplicate: positive(*percent), ..usual },
-        What::ReorderPackets { percent, by_ns } => {
-            net::Trouble { reorder: positive(*percent), reorder_ns: positive(*by_ns), ..usual }
+        What::SlowLink { by_ns } => net::LinkFault { slow_ns: non_negative(*by_ns), ..usual },
+        What::LosePackets { percent } => net::LinkFault { loss_percent: non_negative(*percent), ..usual },
+        What::DuplicatePackets { percent } => {
+            net::LinkFault { duplicate_percent: non_negative(*percent), ..usual }
         }
+        What::ReorderPackets { percent, by_ns } => net::LinkFault {
+            reorder_percent: non_negative(*percent),
+            reorder_ns: non_negative(*by_ns),
+            ..usual
+        },
         _ => unreachable!("it troubles no link: {what:?}"),
     }
 }
 
-fn disk_trouble(fault: u32, what: &What) -> disk::Trouble {
+fn disk_fault(index: u32, what: &What) -> disk::DiskFault {
     match what {
-        What::SlowDisk { by_ns } => disk::Trouble::Slow { by_ns: positive(*by_ns) },
-        What::FullDisk => disk::Trouble::Full,
-        What::LyingFsync => disk::Trouble::Lying,
-        What::FailingFsync => disk::Trouble::Failing { fault },
+        What::SlowDisk { by_ns } => disk::DiskFault::Slow { by_ns: non_negative(*by_ns) },
+        What::FullDisk => disk::DiskFault::Full,
+        What::LyingFsync => disk::DiskFault::Lying,
+        What::FailingFsync => disk::DiskFault::Failing { index },
         _ => unreachable!("it troubles no disk: {what:?}"),
     }
 }

@@ -3,26 +3,27 @@
 use super::Core;
 use crate::ids::NodeId;
 use crate::nemesis::Notice;
-use crate::net::{Message, NEVER, Parcel};
+use crate::net::{Message, MessageInfo, NEVER};
 
 impl Core {
     /// What the network needs to know of a message that is about to be sent: also whether a fault holds it, which
     /// only happens to a message that `is_taken`.
-    pub(crate) fn parcel(
+    pub(crate) fn message_info(
         &self,
         (from, to): (NodeId, NodeId),
         message: &impl Message,
-        is_taken: impl FnOnce() -> bool,
-    ) -> Parcel {
-        let parcel = Parcel { size: message.size(), operation: message.operation(), ..Parcel::default() };
-        if !self.nemesis.borrow().is_lurking() || !is_taken() {
-            return parcel;
+        is_accepted: impl FnOnce() -> bool,
+    ) -> MessageInfo {
+        let info =
+            MessageInfo { size: message.size(), operation: message.operation(), ..MessageInfo::default() };
+        if !self.nemesis.borrow().has_pending_hold() || !is_accepted() {
+            return info;
         }
-        let operation = parcel.operation;
+        let operation = info.operation;
         let held = self.nemesis(|nemesis, _| nemesis.take_hold(from, to, operation));
         if held.is_some() {
-            self.tell(Notice::HoldMessage { from, to, operation });
+            self.notify(Notice::HoldMessage { from, to, operation });
         }
-        Parcel { held: held.map(|held| (held.fault, held.lasts_ns.unwrap_or(NEVER))), ..parcel }
+        MessageInfo { held: held.map(|held| (held.fault, held.lasts_ns.unwrap_or(NEVER))), ..info }
     }
 }

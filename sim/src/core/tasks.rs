@@ -21,21 +21,21 @@ impl Core {
         incarnation: u32,
         task: impl Future<Output = ()> + 'static,
     ) -> Option<(u32, TaskId)> {
-        if !self.lives(node, incarnation) {
+        if !self.is_live(node, incarnation) {
             return None;
         }
-        let place = self.hosts.borrow_mut().reserve_task(node);
-        let task = Box::pin(behind_gate(self.clone(), node, place, task));
+        let slot = self.hosts.borrow_mut().reserve_task(node);
+        let task = Box::pin(run_gated(self.clone(), node, slot, task));
         let id = self.agenda.engine.spawn(task).expect("a process lives only in a world that has not ended");
-        self.hosts.borrow_mut().put_task(node, place, id);
-        Some((place, id))
+        self.hosts.borrow_mut().put_task(node, slot, id);
+        Some((slot, id))
     }
 
     /// Gives a task up, if it has not ended.
-    pub(crate) fn abort(&self, node: NodeId, incarnation: u32, place: u32, task: TaskId) {
+    pub(crate) fn abort(&self, node: NodeId, incarnation: u32, slot: u32, task: TaskId) {
         // Its place may be another one's by now.
-        if self.lives(node, incarnation) && self.hosts.borrow().task(node, place) == Some(task) {
-            self.hosts.borrow_mut().take_task(node, place);
+        if self.is_live(node, incarnation) && self.hosts.borrow().task(node, slot) == Some(task) {
+            self.hosts.borrow_mut().take_task(node, slot);
             self.agenda.engine.abort(task);
         }
     }
@@ -47,8 +47,8 @@ impl Core {
         boot(self, incarnation);
     }
 
-    pub(super) fn start_again(self: &Rc<Self>, node: NodeId) {
-        self.tell(Notice::Restart { node });
+    pub(super) fn reboot(self: &Rc<Self>, node: NodeId) {
+        self.notify(Notice::Restart { node });
         self.boot(node);
     }
 
@@ -56,7 +56,7 @@ impl Core {
     pub(super) fn end_process(&self, node: NodeId, notice: Notice) {
         let tasks = self.hosts.borrow_mut().end(node);
         self.nemesis(|nemesis, _| nemesis.leave_all_roles(node));
-        self.tell(notice);
+        self.notify(notice);
         tasks.into_iter().for_each(|task| self.agenda.engine.abort(task));
     }
 
@@ -66,20 +66,20 @@ impl Core {
     }
 }
 
-async fn behind_gate(core: Rc<Core>, node: NodeId, place: u32, task: impl Future<Output = ()>) {
+async fn run_gated(core: Rc<Core>, node: NodeId, slot: u32, task: impl Future<Output = ()>) {
     let mut task = pin!(task);
-    let (me, pulse) = {
+    let (me, status) = {
         let hosts = core.hosts.borrow();
-        (hosts.task(node, place), hosts.pulse(node).clone())
+        (hosts.task(node, slot), hosts.status(node).clone())
     };
     let mut parked_at = None;
     poll_fn(|cx| {
-        let stop = pulse.stop();
-        if stop.is_some() {
+        let halt_id = status.halt_id();
+        if halt_id.is_some() {
             // Whoever is parked already would run twice.
-            if parked_at != stop {
-                core.hosts.borrow_mut().park(node, core.caller(cx).waits());
-                parked_at = stop;
+            if parked_at != halt_id {
+                core.hosts.borrow_mut().park(node, core.caller(cx).waiter());
+                parked_at = halt_id;
             }
             return Poll::Pending;
         }
@@ -87,7 +87,7 @@ async fn behind_gate(core: Rc<Core>, node: NodeId, place: u32, task: impl Future
     })
     .await;
     // It may have given itself up.
-    if core.hosts.borrow().task(node, place) == me {
-        core.hosts.borrow_mut().take_task(node, place);
+    if core.hosts.borrow().task(node, slot) == me {
+        core.hosts.borrow_mut().take_task(node, slot);
     }
 }

@@ -1,7 +1,7 @@
 //! Joins timers with the clocks that they go by.
 
 use super::Core;
-use crate::engine::Weight;
+use crate::engine::Activity;
 use crate::event;
 use crate::hosts::Hosts;
 use crate::ids::{HostId, NodeId};
@@ -16,23 +16,23 @@ impl Core {
     }
 
     /// Begins a timer that is due once its clock shows `target`; tells its slot.
-    pub(crate) fn begin_timer(&self, basis: Basis, weight: Weight, target: i64) -> u32 {
+    pub(crate) fn begin_timer(&self, basis: Basis, activity: Activity, target: i64) -> u32 {
         let at_ns = self.due_ns(basis, target);
-        self.begin(basis, weight, target, Due::At { ns: at_ns, place: self.agenda.reserve() })
+        self.begin(basis, activity, target, Due::At { ns: at_ns, sequence: self.agenda.reserve() })
     }
 
     /// Begins a timer that is due after `ns` of running time; tells its slot.
     pub(crate) fn begin_work(&self, node: NodeId, ns: u64) -> u32 {
-        let due = if self.hosts.borrow().pulse(node).stop().is_some() {
+        let due = if self.hosts.borrow().status(node).halt_id().is_some() {
             Due::Left { ns }
         } else {
-            Due::At { ns: self.agenda.now_ns().saturating_add(ns), place: self.agenda.reserve() }
+            Due::At { ns: self.agenda.now_ns().saturating_add(ns), sequence: self.agenda.reserve() }
         };
-        self.begin(Basis::Running(node), Weight::Matters, 0, due)
+        self.begin(Basis::Running(node), Activity::Foreground, 0, due)
     }
 
-    fn begin(&self, basis: Basis, weight: Weight, target: i64, due: Due) -> u32 {
-        let (slot, entry) = self.timers(|timers| timers.begin(basis, weight, target, due));
+    fn begin(&self, basis: Basis, activity: Activity, target: i64, due: Due) -> u32 {
+        let (slot, entry) = self.timers(|timers| timers.begin(basis, activity, target, due));
         self.put(entry);
         slot
     }
@@ -44,9 +44,9 @@ impl Core {
     }
 
     fn put(&self, entries: impl IntoIterator<Item = Entry>) {
-        for Entry { at_ns, place, event } in entries {
+        for Entry { at_ns, sequence, event } in entries {
             // Whether the run goes on for it, the timers tell.
-            self.agenda.calendar.schedule(at_ns, place, Weight::Idle, event.into());
+            self.agenda.queue.schedule(at_ns, sequence, Activity::Idle, event.into());
         }
     }
 
@@ -55,13 +55,13 @@ impl Core {
         due_ns(&self.hosts.borrow(), self.agenda.now_ns(), basis, target)
     }
 
-    pub(super) fn timer_comes_up(&self, event: event::Timer) {
+    pub(super) fn fire_timer(&self, event: event::Timer) {
         match self.timers(|timers| timers.fire(self.agenda.now_ns(), event)) {
-            Outcome::Nothing => {}
-            Outcome::Later(entry) => self.put([entry]),
+            Outcome::Stale => {}
+            Outcome::Rescheduled(entry) => self.put([entry]),
             Outcome::Due(waiter, basis) => {
                 if let (true, Some(node)) = (self.agenda.is_traced(), basis.node()) {
-                    self.note(&Trace::Timer { node });
+                    self.emit_trace(&Trace::Timer { node });
                 }
                 waiter.into_iter().for_each(|waiter| self.wake(waiter));
             }

@@ -13,7 +13,7 @@ pub(super) struct Content {
     /// What is not durable of it.
     journal: Journal<Change>,
     /// What the disk holds where a failed fsync left the kernel with another opinion, byte by byte.
-    forgotten: BTreeMap<usize, u8>,
+    stale_on_disk: BTreeMap<usize, u8>,
 }
 
 /// How to take a write or a truncation back.
@@ -91,12 +91,12 @@ impl Content {
     }
 
     /// An fsync up to the place `end` failed: the kernel takes for durable what is not.
-    pub(super) fn forget(&mut self, end: u64) {
+    pub(super) fn fail_sync(&mut self, end: u64) {
         while let Some(change) = self.journal.pop_before(end) {
             self.settle(&change, 0);
             for offset in 0..change.written {
                 let on_disk = change.old.get(offset).copied().unwrap_or(0);
-                self.forgotten.entry(change.at + offset).or_insert(on_disk);
+                self.stale_on_disk.entry(change.at + offset).or_insert(on_disk);
             }
         }
     }
@@ -104,34 +104,34 @@ impl Content {
     /// The disk holds the first `written` bytes of a change now. That a file was cut off gets there in any case.
     fn settle(&mut self, change: &Change, written: usize) {
         if change.written == 0 {
-            self.forgotten.split_off(&change.at);
+            self.stale_on_disk.split_off(&change.at);
         }
         let rewritten = change.at..change.at + written;
-        while let Some((&at, _)) = self.forgotten.range(rewritten.clone()).next() {
-            self.forgotten.remove(&at);
+        while let Some((&at, _)) = self.stale_on_disk.range(rewritten.clone()).next() {
+            self.stale_on_disk.remove(&at);
         }
     }
 
     /// The host lost power: chance says how many of the changes that are not durable have got to the disk, and
     /// whether the last of them is torn.
-    pub(super) fn lose_power(&mut self, chance: &mut Stream) {
-        let kept = chance.between(0, self.journal.len() as u64) as usize;
+    pub(super) fn lose_power(&mut self, rng: &mut Stream) {
+        let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
             && let Some(change) = self.journal.pop_latest()
         {
-            self.take_back(&change, 0);
+            self.undo(&change, 0);
         }
         let last = self.journal.pop_latest();
         self.sync(self.journal.end());
         if let Some(last) = last {
             let mut written = last.written;
-            if written > 1 && chance.below(2) == 0 {
-                written = chance.between(1, written as u64 - 1) as usize;
-                self.take_back(&last, written);
+            if written > 1 && rng.below(2) == 0 {
+                written = rng.between(1, written as u64 - 1) as usize;
+                self.undo(&last, written);
             }
             self.settle(&last, written);
         }
-        for (at, on_disk) in std::mem::take(&mut self.forgotten) {
+        for (at, on_disk) in std::mem::take(&mut self.stale_on_disk) {
             if let Some(byte) = self.cached.get_mut(at) {
                 *byte = on_disk;
             }
@@ -139,7 +139,7 @@ impl Content {
     }
 
     /// Takes back the latest change but for its first `kept` bytes.
-    fn take_back(&mut self, change: &Change, kept: usize) {
+    fn undo(&mut self, change: &Change, kept: usize) {
         let length = if kept == 0 { change.old_length } else { change.old_length.max(change.at + kept) };
         self.cached.resize(length, 0);
         if kept < change.old.len() {

@@ -21,11 +21,11 @@ pub(super) struct Directory {
     files: BTreeMap<FileId, Content>,
     /// How many files there have ever been.
     created: u32,
-    journal: Journal<Naming>,
+    journal: Journal<NameChange>,
 }
 
 /// What happened to a name, with what it takes to take it back.
-enum Naming {
+enum NameChange {
     Created { name: String },
     Renamed { from: String, to: String, over: Option<FileId> },
     Removed { name: String, file: FileId },
@@ -68,7 +68,7 @@ impl Directory {
         let file = self.find(name).unwrap_or_else(|| {
             self.created += 1;
             self.names.insert(name.to_owned(), FileId(self.created));
-            self.journal.push(now_ns, Naming::Created { name: name.to_owned() });
+            self.journal.push(now_ns, NameChange::Created { name: name.to_owned() });
             FileId(self.created)
         });
         self.files.entry(file).or_default()
@@ -79,14 +79,14 @@ impl Directory {
         if from != to {
             self.names.remove(from);
             let over = self.names.insert(to.to_owned(), file);
-            self.journal.push(now_ns, Naming::Renamed { from: from.to_owned(), to: to.to_owned(), over });
+            self.journal.push(now_ns, NameChange::Renamed { from: from.to_owned(), to: to.to_owned(), over });
         }
         Ok(())
     }
 
     pub(super) fn remove(&mut self, now_ns: u64, name: &str) -> Result {
         let (name, file) = self.names.remove_entry(name).ok_or(DiskError::Missing)?;
-        self.journal.push(now_ns, Naming::Removed { name, file });
+        self.journal.push(now_ns, NameChange::Removed { name, file });
         Ok(())
     }
 
@@ -97,53 +97,53 @@ impl Directory {
 
     /// What happened to names before the place `end` is durable.
     pub(super) fn sync(&mut self, end: u64) {
-        while let Some(naming) = self.journal.pop_before(end) {
-            self.settle(naming);
+        while let Some(change) = self.journal.pop_before(end) {
+            self.settle(change);
         }
     }
 
     /// What is old enough is durable.
     pub(super) fn write_back(&mut self, now_ns: u64) {
-        while let Some(naming) = self.journal.pop_written_back(now_ns) {
-            self.settle(naming);
+        while let Some(change) = self.journal.pop_written_back(now_ns) {
+            self.settle(change);
         }
     }
 
     /// Nothing can bring back a file any more whose last name is gone from the disk.
-    fn settle(&mut self, naming: Naming) {
-        if let Naming::Renamed { over: Some(file), .. } | Naming::Removed { file, .. } = naming {
+    fn settle(&mut self, change: NameChange) {
+        if let NameChange::Renamed { over: Some(file), .. } | NameChange::Removed { file, .. } = change {
             self.files.remove(&file);
         }
     }
 
     /// The host lost power: chance says how many changes of names have got to the disk. Then each file loses
     /// its own.
-    pub(super) fn lose_power(&mut self, chance: &mut Stream) {
-        let kept = chance.between(0, self.journal.len() as u64) as usize;
+    pub(super) fn lose_power(&mut self, rng: &mut Stream) {
+        let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
-            && let Some(naming) = self.journal.pop_latest()
+            && let Some(change) = self.journal.pop_latest()
         {
-            self.take_back(naming);
+            self.undo(change);
         }
         self.sync(self.journal.end());
         for content in self.files.values_mut() {
-            content.lose_power(chance);
+            content.lose_power(rng);
         }
     }
 
     /// Takes back the latest change.
-    fn take_back(&mut self, naming: Naming) {
-        match naming {
-            Naming::Created { name } => {
+    fn undo(&mut self, change: NameChange) {
+        match change {
+            NameChange::Created { name } => {
                 let file = self.names.remove(&name).expect("what happened to it later was taken back before");
                 self.files.remove(&file);
             }
-            Naming::Renamed { from, to, over } => {
+            NameChange::Renamed { from, to, over } => {
                 let file = self.names.remove(&to).expect("what happened to it later was taken back before");
                 self.names.insert(from, file);
                 self.names.extend(over.map(|over| (to, over)));
             }
-            Naming::Removed { name, file } => {
+            NameChange::Removed { name, file } => {
                 self.names.insert(name, file);
             }
         }

@@ -5,12 +5,12 @@ use std::ops::RangeInclusive;
 
 use super::content::Content;
 use super::directory::Directory;
-use super::fsync::{Fate, Fsync, Fsyncs, Subject};
-use super::trouble::{Trouble, Troubles};
+use super::fault::{DiskFault, DiskFaults};
+use super::fsync::{Fsync, FsyncOutcome, FsyncScope, Fsyncs};
 use super::{DiskError, Result};
 use crate::agenda::Agenda;
 use crate::ids::HostId;
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 use crate::trace::{DiskStep, Trace};
 
 /// What traces call the directory.
@@ -24,7 +24,7 @@ pub(crate) struct Drive {
     used: u64,
     capacity: u64,
     fsyncs: Fsyncs,
-    troubles: Troubles,
+    faults: DiskFaults,
     /// What is kept elsewhere, by the fault that will bring it back.
     backups: BTreeMap<u32, Backup>,
     /// What survives a power loss: with a stream of its own, so that a fault changes no latency after it.
@@ -34,21 +34,21 @@ pub(crate) struct Drive {
 /// A copy of all files.
 #[derive(Debug)]
 struct Backup {
-    made_ns: u64,
+    created_ns: u64,
     files: Vec<(String, Vec<u8>)>,
 }
 
 impl Drive {
-    pub(super) fn new(luck: &Luck, host: HostId) -> Self {
+    pub(super) fn new(seeds: &SeedSource, host: HostId) -> Self {
         Drive {
             host,
             directory: Directory::default(),
             used: 0,
             capacity: u64::MAX,
-            fsyncs: Fsyncs::new(host, luck.stream(Concern::Disks, 2 * host.0)),
-            troubles: Troubles::default(),
+            fsyncs: Fsyncs::new(host, seeds.stream(Concern::Disks, 2 * host.0)),
+            faults: DiskFaults::default(),
             backups: BTreeMap::new(),
-            survival: luck.stream(Concern::Disks, 2 * host.0 + 1),
+            survival: seeds.stream(Concern::Disks, 2 * host.0 + 1),
         }
     }
 
@@ -97,19 +97,19 @@ impl Drive {
         let old = self.directory.content(name).map_or(0, Content::len);
         let new = new_length(old);
         let others = self.used - old as u64;
-        if new > old && (self.troubles.is_full() || others + new as u64 > self.capacity) {
-            agenda.trace(|| self.noted(DiskStep::Failed, name));
+        if new > old && (self.faults.is_full() || others + new as u64 > self.capacity) {
+            agenda.trace(|| self.trace_event(DiskStep::Failed, name));
             return Err(DiskError::Full);
         }
         self.used = others + new as u64;
         let now_ns = agenda.now_ns();
         let file = self.directory.open(now_ns, name);
-        if !self.troubles.lies() {
+        if !self.faults.lies() {
             file.write_back(now_ns);
         }
         change(file, now_ns);
         assert_eq!(file.len(), new, "{name} has the length that there was room for");
-        agenda.trace(|| self.noted(DiskStep::Written, name));
+        agenda.trace(|| self.trace_event(DiskStep::Written, name));
         Ok(())
     }
 
@@ -117,24 +117,24 @@ impl Drive {
     pub(crate) fn rename(&mut self, agenda: &Agenda, from: &str, to: &str) -> Result {
         let replaced = if from == to { 0 } else { self.directory.content(to).map_or(0, Content::len) };
         self.directory.rename(agenda.now_ns(), from, to)?;
-        self.named(agenda, replaced);
+        self.finish_name_change(agenda, replaced);
         Ok(())
     }
 
     pub(crate) fn remove(&mut self, agenda: &Agenda, name: &str) -> Result {
         let removed = self.directory.content(name).map_or(0, Content::len);
         self.directory.remove(agenda.now_ns(), name)?;
-        self.named(agenda, removed);
+        self.finish_name_change(agenda, removed);
         Ok(())
     }
 
     /// A name changed, and with it `freed` bytes went.
-    fn named(&mut self, agenda: &Agenda, freed: usize) {
+    fn finish_name_change(&mut self, agenda: &Agenda, freed: usize) {
         self.used -= freed as u64;
-        if !self.troubles.lies() {
+        if !self.faults.lies() {
             self.directory.write_back(agenda.now_ns());
         }
-        agenda.trace(|| self.noted(DiskStep::Written, DIRECTORY));
+        agenda.trace(|| self.trace_event(DiskStep::Written, DIRECTORY));
     }
 
     /// What a file holds, if there is one.
@@ -154,47 +154,47 @@ impl Drive {
     pub(crate) fn fsync(&mut self, agenda: &Agenda, name: &str) -> Result<Fsync> {
         let file = self.directory.find(name).ok_or(DiskError::Missing)?;
         let end = self.directory.content(name).map_or(0, Content::latest);
-        let fate = if self.troubles.fails_now() { Fate::Failure } else { self.honesty() };
-        Ok(self.begin_fsync(agenda, Subject::File { file, end }, fate))
+        let outcome = if self.faults.take_failure() { FsyncOutcome::Failure } else { self.default_outcome() };
+        Ok(self.begin_fsync(agenda, FsyncScope::File { file, end }, outcome))
     }
 
     /// Begins to make durable which files there are now, and what they are called.
     pub(crate) fn fsync_directory(&mut self, agenda: &Agenda) -> Fsync {
-        let subject = Subject::Directory { end: self.directory.latest() };
-        self.begin_fsync(agenda, subject, self.honesty())
+        let scope = FsyncScope::Directory { end: self.directory.latest() };
+        self.begin_fsync(agenda, scope, self.default_outcome())
     }
 
-    fn honesty(&self) -> Fate {
-        if self.troubles.lies() { Fate::Lie } else { Fate::Success }
+    fn default_outcome(&self) -> FsyncOutcome {
+        if self.faults.lies() { FsyncOutcome::Lie } else { FsyncOutcome::Success }
     }
 
-    fn begin_fsync(&mut self, agenda: &Agenda, subject: Subject, fate: Fate) -> Fsync {
-        agenda.trace(|| self.noted(DiskStep::Syncing, self.name_of(subject)));
-        self.fsyncs.begin(agenda, subject, fate, self.troubles.slower_by_ns())
+    fn begin_fsync(&mut self, agenda: &Agenda, scope: FsyncScope, outcome: FsyncOutcome) -> Fsync {
+        agenda.trace(|| self.trace_event(DiskStep::Syncing, self.name_of(scope)));
+        self.fsyncs.begin(agenda, scope, outcome, self.faults.slower_by_ns())
     }
 
     /// Ends an fsync; tells whether it failed.
     pub(super) fn end_fsync(&mut self, agenda: &Agenda, number: u32) -> bool {
         // After a power loss the request is gone.
-        let Some((subject, fate)) = self.fsyncs.end(agenda, number) else { return false };
-        match (subject, fate) {
-            (_, Fate::Lie) => {}
-            (Subject::Directory { end }, _) => self.directory.sync(end),
-            (Subject::File { file, end }, _) => {
+        let Some((scope, outcome)) = self.fsyncs.end(agenda, number) else { return false };
+        match (scope, outcome) {
+            (_, FsyncOutcome::Lie) => {}
+            (FsyncScope::Directory { end }, _) => self.directory.sync(end),
+            (FsyncScope::File { file, end }, _) => {
                 if let Some(content) = self.directory.file_mut(file) {
-                    if fate == Fate::Failure { content.forget(end) } else { content.sync(end) }
+                    if outcome == FsyncOutcome::Failure { content.fail_sync(end) } else { content.sync(end) }
                 }
             }
         }
-        let failed = fate == Fate::Failure;
+        let failed = outcome == FsyncOutcome::Failure;
         let step = if failed { DiskStep::Failed } else { DiskStep::Synced };
-        agenda.trace(|| self.noted(step, self.name_of(subject)));
+        agenda.trace(|| self.trace_event(step, self.name_of(scope)));
         failed
     }
 
     /// Whether an fsync of this file is under way, whoever began it.
     pub(crate) fn is_syncing(&self, name: &str) -> bool {
-        self.directory.find(name).is_some_and(|file| self.fsyncs.concern(file))
+        self.directory.find(name).is_some_and(|file| self.fsyncs.covers(file))
     }
 
     /// The host lost power: what is durable is left, and the part of the rest that chance picks.
@@ -207,7 +207,7 @@ impl Drive {
 
     /// Makes durable what is old enough, unless the disk lies about that.
     fn write_back(&mut self, now_ns: u64) {
-        if !self.troubles.lies() {
+        if !self.faults.lies() {
             self.directory.write_back(now_ns);
             self.directory.files_mut().for_each(|file| file.write_back(now_ns));
         }
@@ -230,12 +230,12 @@ impl Drive {
     pub(crate) fn back_up(&mut self, now_ns: u64, fault: u32) {
         let copy = |name: &str| (name.to_owned(), self.read(name).unwrap_or_default().to_vec());
         let files = self.list().map(copy).collect();
-        self.backups.insert(fault, Backup { made_ns: now_ns, files });
+        self.backups.insert(fault, Backup { created_ns: now_ns, files });
     }
 
     /// Has the files of that copy, and no others, all of them durable. Tells how old it is.
     pub(crate) fn restore(&mut self, now_ns: u64, fault: u32) -> u64 {
-        let Backup { made_ns, files } =
+        let Backup { created_ns, files } =
             self.backups.remove(&fault).expect("a copy was made when the fault began");
         self.wipe();
         for (name, bytes) in files {
@@ -243,33 +243,33 @@ impl Drive {
         }
         self.used = self.directory.used();
         self.settle();
-        now_ns - made_ns
+        now_ns - created_ns
     }
 
-    pub(crate) fn begin_trouble(&mut self, now_ns: u64, trouble: Trouble) {
+    pub(crate) fn add_fault(&mut self, now_ns: u64, fault: DiskFault) {
         // What is old enough got to the disk while it was honest.
         self.write_back(now_ns);
-        self.troubles.begin(trouble);
+        self.faults.begin(fault);
     }
 
     /// Takes back what [`begin_trouble`](Drive::begin_trouble) did.
-    pub(crate) fn end_trouble(&mut self, trouble: Trouble) {
-        self.troubles.end(trouble);
+    pub(crate) fn remove_fault(&mut self, fault: DiskFault) {
+        self.faults.end(fault);
     }
 
     /// How much longer an fsync takes, whether there is no room, and whether fsync lies.
-    pub(crate) fn troubles(&self) -> (u64, bool, bool) {
-        (self.troubles.slower_by_ns(), self.troubles.is_full(), self.troubles.lies())
+    pub(crate) fn faults(&self) -> (u64, bool, bool) {
+        (self.faults.slower_by_ns(), self.faults.is_full(), self.faults.lies())
     }
 
-    fn noted(&self, step: DiskStep, file: &str) -> Trace {
+    fn trace_event(&self, step: DiskStep, file: &str) -> Trace {
         Trace::Disk { host: self.host, file: file.to_owned(), step }
     }
 
-    fn name_of(&self, subject: Subject) -> &str {
-        match subject {
-            Subject::File { file, .. } => self.directory.name_of(file).unwrap_or("a removed file"),
-            Subject::Directory { .. } => DIRECTORY,
+    fn name_of(&self, scope: FsyncScope) -> &str {
+        match scope {
+            FsyncScope::File { file, .. } => self.directory.name_of(file).unwrap_or("a removed file"),
+            FsyncScope::Directory { .. } => DIRECTORY,
         }
     }
 }

@@ -23,20 +23,20 @@ pub(super) struct Fsyncs {
     host: HostId,
     latency_ns: RangeInclusive<u64>,
     latencies: Stream,
-    under_way: BTreeMap<u32, (Subject, Fate, Rc<Ticket>)>,
+    in_progress: BTreeMap<u32, (FsyncScope, FsyncOutcome, Rc<Completion>)>,
     begun: u32,
 }
 
 /// What an fsync makes durable: what there was when it began, up to a place in a journal.
 #[derive(Clone, Copy)]
-pub(super) enum Subject {
+pub(super) enum FsyncScope {
     File { file: FileId, end: u64 },
     Directory { end: u64 },
 }
 
 /// What an fsync does; it is settled when it begins.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum FsyncOutcome {
     Success,
     Lie,
     Failure,
@@ -44,14 +44,14 @@ pub(super) enum Fate {
 
 /// An fsync, for whoever waits for it. It goes on without them: the kernel finishes what a killed process began.
 #[must_use = "an fsync has acknowledged nothing before it ends: await it"]
-pub(crate) struct Fsync(Rc<Ticket>);
+pub(crate) struct Fsync(Rc<Completion>);
 
 #[derive(Default)]
-struct Ticket(RefCell<(Option<Result>, Option<Waker>)>);
+struct Completion(RefCell<(Option<Result>, Option<Waker>)>);
 
 impl Fsyncs {
     pub(super) fn new(host: HostId, latencies: Stream) -> Self {
-        Fsyncs { host, latency_ns: LATENCY_NS, latencies, under_way: BTreeMap::new(), begun: 0 }
+        Fsyncs { host, latency_ns: LATENCY_NS, latencies, in_progress: BTreeMap::new(), begun: 0 }
     }
 
     pub(super) fn set_latency(&mut self, latency_ns: RangeInclusive<u64>) {
@@ -62,43 +62,43 @@ impl Fsyncs {
     pub(super) fn begin(
         &mut self,
         agenda: &Agenda,
-        subject: Subject,
-        fate: Fate,
+        scope: FsyncScope,
+        outcome: FsyncOutcome,
         slower_by_ns: u64,
     ) -> Fsync {
         let drawn = self.latencies.between(*self.latency_ns.start(), *self.latency_ns.end());
-        let takes_ns = match fate {
+        let takes_ns = match outcome {
             // As quick as this disk can be, but no quicker: who syncs in a loop would stop time.
-            Fate::Lie => *self.latency_ns.start(),
-            Fate::Success | Fate::Failure => drawn.saturating_add(slower_by_ns),
+            FsyncOutcome::Lie => *self.latency_ns.start(),
+            FsyncOutcome::Success | FsyncOutcome::Failure => drawn.saturating_add(slower_by_ns),
         };
-        let ticket = Rc::<Ticket>::default();
+        let completion = Rc::<Completion>::default();
         self.begun += 1;
-        self.under_way.insert(self.begun, (subject, fate, ticket.clone()));
+        self.in_progress.insert(self.begun, (scope, outcome, completion.clone()));
         let ends = Event::Synced { host: self.host, sync: self.begun };
         agenda.at(agenda.now_ns().saturating_add(takes_ns), ends);
-        Fsync(ticket)
+        Fsync(completion)
     }
 
     /// Ends an fsync, if no power loss did, and tells who waits for it.
-    pub(super) fn end(&mut self, agenda: &Agenda, number: u32) -> Option<(Subject, Fate)> {
-        let (subject, fate, ticket) = self.under_way.remove(&number)?;
-        let mut ticket = ticket.0.borrow_mut();
-        ticket.0 = Some(if fate == Fate::Failure { Err(DiskError::Failed) } else { Ok(()) });
-        agenda.wake(ticket.1.take().map(Waiter::Other));
-        Some((subject, fate))
+    pub(super) fn end(&mut self, agenda: &Agenda, number: u32) -> Option<(FsyncScope, FsyncOutcome)> {
+        let (scope, outcome, completion) = self.in_progress.remove(&number)?;
+        let mut completion = completion.0.borrow_mut();
+        completion.0 = Some(if outcome == FsyncOutcome::Failure { Err(DiskError::Failed) } else { Ok(()) });
+        agenda.wake(completion.1.take().map(Waiter::Other));
+        Some((scope, outcome))
     }
 
     /// Whether one of them is about this file.
-    pub(super) fn concern(&self, file: FileId) -> bool {
+    pub(super) fn covers(&self, file: FileId) -> bool {
         let is_about =
-            |subject: &Subject| matches!(subject, Subject::File { file: other, .. } if *other == file);
-        self.under_way.values().any(|(subject, ..)| is_about(subject))
+            |scope: &FsyncScope| matches!(scope, FsyncScope::File { file: other, .. } if *other == file);
+        self.in_progress.values().any(|(scope, ..)| is_about(scope))
     }
 
     /// The disk has no power: nobody will hear of any of them.
     pub(super) fn clear(&mut self) {
-        self.under_way.clear();
+        self.in_progress.clear();
     }
 }
 

@@ -11,13 +11,13 @@ const WRITTEN_BACK_AFTER_NS: u64 = 30_000_000_000;
 /// The changes that are not durable, oldest first.
 pub(super) struct Journal<T> {
     /// How many changes have left it at its old end.
-    forgotten: u64,
+    start: u64,
     changes: VecDeque<(u64, T)>,
 }
 
 impl<T> Default for Journal<T> {
     fn default() -> Self {
-        Journal { forgotten: 0, changes: VecDeque::new() }
+        Journal { start: 0, changes: VecDeque::new() }
     }
 }
 
@@ -33,12 +33,12 @@ impl<T> Journal<T> {
 
     /// The place behind the latest change.
     pub(super) fn end(&self) -> u64 {
-        self.forgotten + self.changes.len() as u64
+        self.start + self.changes.len() as u64
     }
 
     /// Takes out the oldest change if its place is before `end`.
     pub(super) fn pop_before(&mut self, end: u64) -> Option<T> {
-        if self.forgotten >= end { None } else { self.pop_oldest() }
+        if self.start >= end { None } else { self.pop_oldest() }
     }
 
     /// Takes out the oldest change if the kernel has written it back.
@@ -49,7 +49,7 @@ impl<T> Journal<T> {
 
     fn pop_oldest(&mut self) -> Option<T> {
         let (_, undo) = self.changes.pop_front()?;
-        self.forgotten += 1;
+        self.start += 1;
         Some(undo)
     }
 

@@ -18,19 +18,19 @@ const MS: u64 = 1_000_000;
 const SECOND: u64 = 1000 * MS;
 
 /// A disk, the time, and what is due.
-struct Bench {
+struct Fixture {
     disks: Disks,
     agenda: Agenda,
 }
 
-impl Bench {
+impl Fixture {
     fn new(seed: u64) -> Self {
-        Bench { disks: Disks::new(Luck::new(seed)), agenda: agenda() }
+        Fixture { disks: Disks::new(SeedSource::new(seed)), agenda: agenda() }
     }
 
     /// Calls the disk as the core does.
-    fn ask<R>(&mut self, ask: impl FnOnce(&mut Drive, &Agenda) -> R) -> R {
-        ask(self.disks.of(HOST), &self.agenda)
+    fn with_drive<R>(&mut self, act: impl FnOnce(&mut Drive, &Agenda) -> R) -> R {
+        act(self.disks.of(HOST), &self.agenda)
     }
 
     fn now_ns(&self) -> u64 {
@@ -39,7 +39,7 @@ impl Bench {
 
     /// Lets time go on to `at_ns`, with all events until then in their order.
     fn go_to(&mut self, at_ns: u64) {
-        while let Ok(event) = self.agenda.calendar.next(at_ns) {
+        while let Ok(event) = self.agenda.queue.next(at_ns) {
             let Event::Disk(event) = event else { unreachable!("there is nothing but a disk") };
             self.disks.fire(&self.agenda, event);
         }
@@ -50,19 +50,19 @@ impl Bench {
     }
 
     fn write(&mut self, name: &str, text: &str) {
-        self.ask(|disk, agenda| disk.write(agenda, name, text.into())).expect("there is room");
+        self.with_drive(|disk, agenda| disk.write(agenda, name, text.into())).expect("there is room");
     }
 
     fn append(&mut self, name: &str, text: &str) {
-        self.ask(|disk, agenda| disk.append(agenda, name, text.as_bytes())).expect("there is room");
+        self.with_drive(|disk, agenda| disk.append(agenda, name, text.as_bytes())).expect("there is room");
     }
 
     fn rename(&mut self, from: &str, to: &str) {
-        self.ask(|disk, agenda| disk.rename(agenda, from, to)).expect("there is such a file");
+        self.with_drive(|disk, agenda| disk.rename(agenda, from, to)).expect("there is such a file");
     }
 
     fn begin_fsync(&mut self, name: &str) -> Fsync {
-        self.ask(|disk, agenda| disk.fsync(agenda, name)).expect("there is such a file")
+        self.with_drive(|disk, agenda| disk.fsync(agenda, name)).expect("there is such a file")
     }
 
     /// Waits for an fsync.
@@ -74,7 +74,7 @@ impl Bench {
 
     /// Makes the names durable, too.
     fn fsync_directory(&mut self) {
-        let fsync = self.ask(|disk, agenda| disk.fsync_directory(agenda));
+        let fsync = self.with_drive(|disk, agenda| disk.fsync_directory(agenda));
         self.wait(SECOND);
         assert_eq!(result(fsync), Some(Ok(())));
     }
@@ -86,33 +86,33 @@ impl Bench {
         self.fsync_directory();
     }
 
-    fn begin(&mut self, trouble: Trouble) {
-        self.ask(|disk, agenda| disk.begin_trouble(agenda.now_ns(), trouble));
+    fn begin(&mut self, fault: DiskFault) {
+        self.with_drive(|disk, agenda| disk.add_fault(agenda.now_ns(), fault));
     }
 
-    fn end(&mut self, trouble: Trouble) {
-        self.ask(|disk, _| disk.end_trouble(trouble));
+    fn end(&mut self, fault: DiskFault) {
+        self.with_drive(|disk, _| disk.remove_fault(fault));
     }
 
     fn lose_power(&mut self) {
-        self.ask(|disk, agenda| disk.lose_power(agenda.now_ns()));
+        self.with_drive(|disk, agenda| disk.lose_power(agenda.now_ns()));
     }
 
     fn read(&mut self, name: &str) -> Option<String> {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("tests write text");
-        self.ask(|disk, _| disk.read(name).map(text))
+        self.with_drive(|disk, _| disk.read(name).map(text))
     }
 
     fn files(&mut self) -> Vec<String> {
-        self.ask(|disk, _| disk.list().map(str::to_owned).collect())
+        self.with_drive(|disk, _| disk.list().map(str::to_owned).collect())
     }
 }
 
 fn agenda() -> Agenda {
     let agenda = Agenda::new(EngineKind::Native, 1);
-    agenda.keep_trace();
+    agenda.enable_tracing();
     // Time goes on when nothing happens, too.
-    agenda.calendar.mattering().add(1);
+    agenda.queue.pending().add(1);
     agenda
 }
 
@@ -125,76 +125,78 @@ fn result(fsync: Fsync) -> Option<Result> {
 }
 
 /// What some seeds of a story end in, each end once.
-fn ends<T: Ord>(story: impl Fn(&mut Bench) -> T) -> Vec<T> {
-    let mut ends: Vec<T> = (0..300).map(|seed| story(&mut Bench::new(seed))).collect();
-    ends.sort();
-    ends.dedup();
-    ends
+fn outcomes<T: Ord>(scenario: impl Fn(&mut Fixture) -> T) -> Vec<T> {
+    let mut outcomes: Vec<T> = (0..300).map(|seed| scenario(&mut Fixture::new(seed))).collect();
+    outcomes.sort();
+    outcomes.dedup();
+    outcomes
 }
 
 #[test]
 fn what_was_written_can_be_read() {
-    let mut bench = Bench::new(1);
-    bench.write("log", "one");
-    bench.append("log", " two");
-    assert_eq!(bench.read("log").as_deref(), Some("one two"));
-    bench.ask(|disk, agenda| disk.write_at(agenda, "log", 6, b"ps and downs")).expect("there is room");
-    assert_eq!(bench.read("log").as_deref(), Some("one twps and downs"));
-    bench.ask(|disk, agenda| disk.truncate(agenda, "log", 3)).expect("there is such a file");
-    bench.ask(|disk, agenda| disk.write_at(agenda, "log", 5, b"!")).expect("there is room");
-    assert_eq!(bench.read("log").as_deref(), Some("one\0\0!"));
-    assert_eq!(bench.read("other"), None);
+    let mut fixture = Fixture::new(1);
+    fixture.write("log", "one");
+    fixture.append("log", " two");
+    assert_eq!(fixture.read("log").as_deref(), Some("one two"));
+    fixture
+        .with_drive(|disk, agenda| disk.write_at(agenda, "log", 6, b"ps and downs"))
+        .expect("there is room");
+    assert_eq!(fixture.read("log").as_deref(), Some("one twps and downs"));
+    fixture.with_drive(|disk, agenda| disk.truncate(agenda, "log", 3)).expect("there is such a file");
+    fixture.with_drive(|disk, agenda| disk.write_at(agenda, "log", 5, b"!")).expect("there is room");
+    assert_eq!(fixture.read("log").as_deref(), Some("one\0\0!"));
+    assert_eq!(fixture.read("other"), None);
 }
 
 #[test]
 fn names_can_change() {
-    let mut bench = Bench::new(1);
-    bench.write("b", "old");
-    bench.write("a", "new");
-    assert_eq!(bench.files(), ["a", "b"]);
-    bench.rename("a", "b");
-    assert_eq!((bench.files(), bench.read("b").as_deref()), (vec!["b".to_owned()], Some("new")));
-    bench.rename("b", "b");
-    assert_eq!(bench.read("b").as_deref(), Some("new"));
-    bench.ask(|disk, agenda| disk.remove(agenda, "b")).expect("there is such a file");
-    assert_eq!(bench.files(), [""; 0]);
+    let mut fixture = Fixture::new(1);
+    fixture.write("b", "old");
+    fixture.write("a", "new");
+    assert_eq!(fixture.files(), ["a", "b"]);
+    fixture.rename("a", "b");
+    assert_eq!((fixture.files(), fixture.read("b").as_deref()), (vec!["b".to_owned()], Some("new")));
+    fixture.rename("b", "b");
+    assert_eq!(fixture.read("b").as_deref(), Some("new"));
+    fixture.with_drive(|disk, agenda| disk.remove(agenda, "b")).expect("there is such a file");
+    assert_eq!(fixture.files(), [""; 0]);
     let missing = Err(DiskError::Missing);
-    assert_eq!(bench.ask(|disk, agenda| disk.remove(agenda, "b")), missing);
-    assert_eq!(bench.ask(|disk, agenda| disk.rename(agenda, "b", "c")), missing);
-    assert_eq!(bench.ask(|disk, agenda| disk.truncate(agenda, "b", 0)), missing);
-    assert_eq!(bench.ask(|disk, agenda| disk.fsync(agenda, "b").map(drop)), missing);
+    assert_eq!(fixture.with_drive(|disk, agenda| disk.remove(agenda, "b")), missing);
+    assert_eq!(fixture.with_drive(|disk, agenda| disk.rename(agenda, "b", "c")), missing);
+    assert_eq!(fixture.with_drive(|disk, agenda| disk.truncate(agenda, "b", 0)), missing);
+    assert_eq!(fixture.with_drive(|disk, agenda| disk.fsync(agenda, "b").map(drop)), missing);
 }
 
 #[test]
 fn an_fsync_takes_its_time_while_others_are_under_way() {
-    let mut bench = Bench::new(1);
-    bench.ask(|disk, _| disk.set_fsync(2 * MS..=2 * MS));
-    bench.write("log", "one");
-    let first = bench.begin_fsync("log");
-    bench.wait(MS);
-    bench.append("log", " two");
-    let second = bench.begin_fsync("log");
-    bench.wait(MS);
+    let mut fixture = Fixture::new(1);
+    fixture.with_drive(|disk, _| disk.set_fsync(2 * MS..=2 * MS));
+    fixture.write("log", "one");
+    let first = fixture.begin_fsync("log");
+    fixture.wait(MS);
+    fixture.append("log", " two");
+    let second = fixture.begin_fsync("log");
+    fixture.wait(MS);
     assert_eq!((result(first), result(second)), (Some(Ok(())), None));
-    assert!(bench.ask(|disk, _| disk.is_syncing("log")));
-    bench.wait(MS);
-    assert!(!bench.ask(|disk, _| disk.is_syncing("log")));
+    assert!(fixture.with_drive(|disk, _| disk.is_syncing("log")));
+    fixture.wait(MS);
+    assert!(!fixture.with_drive(|disk, _| disk.is_syncing("log")));
 }
 
 #[test]
 fn each_fsync_draws_its_latency_from_the_disks_own_stream() {
     let latencies = |host, others| {
-        let mut disks = Disks::new(Luck::new(1));
+        let mut disks = Disks::new(SeedSource::new(1));
         let agenda = agenda();
         for other in 0..others {
             disks.of(HostId(5)).write(&agenda, "x", vec![other]).expect("there is room");
             drop(disks.of(HostId(5)).fsync(&agenda, "x"));
         }
-        while agenda.calendar.next(SECOND).is_ok() {}
+        while agenda.queue.next(SECOND).is_ok() {}
         let mut drawn = || {
             let begun_ns = agenda.now_ns();
             drop(disks.of(host).fsync_directory(&agenda));
-            agenda.calendar.next(u64::MAX).expect("an fsync ends");
+            agenda.queue.next(u64::MAX).expect("an fsync ends");
             agenda.now_ns() - begun_ns
         };
         [drawn(), drawn(), drawn()]
@@ -207,19 +209,19 @@ fn each_fsync_draws_its_latency_from_the_disks_own_stream() {
 }
 
 #[test]
-fn the_trace_tells_what_the_disk_does() {
-    let mut bench = Bench::new(1);
-    bench.wait(0);
-    bench.write("a", "x");
-    bench.rename("a", "b");
-    bench.fsync("b").expect("nothing is wrong");
-    let seen = bench.agenda.take_rest().0;
-    let noted = |file: &str, step| Trace::Disk { host: HOST, file: file.to_owned(), step };
+fn disk_operations_are_traced() {
+    let mut fixture = Fixture::new(1);
+    fixture.wait(0);
+    fixture.write("a", "x");
+    fixture.rename("a", "b");
+    fixture.fsync("b").expect("nothing is wrong");
+    let seen = fixture.agenda.take_deferred().0;
+    let trace_event = |file: &str, step| Trace::Disk { host: HOST, file: file.to_owned(), step };
     let steps = [
-        noted("a", DiskStep::Written),
-        noted(".", DiskStep::Written),
-        noted("b", DiskStep::Syncing),
-        noted("b", DiskStep::Synced),
+        trace_event("a", DiskStep::Written),
+        trace_event(".", DiskStep::Written),
+        trace_event("b", DiskStep::Syncing),
+        trace_event("b", DiskStep::Synced),
     ];
     assert_eq!(seen, steps);
 }

@@ -15,7 +15,7 @@ use madsim::runtime::Runtime;
 use madsim::task::spawn_local;
 use madsim::time::sleep;
 
-use super::{Calendar, RunEnd, TaskFuture, TaskId};
+use super::{EventQueue, RunEnd, TaskFuture, TaskId};
 
 /// What becomes ready with one event is done by then, on madsim's clock: that goes on by at most 100 ns with each poll.
 const SETTLED: Duration = Duration::from_millis(10);
@@ -77,7 +77,7 @@ impl Madsim {
 
     pub(crate) fn run<E: Copy + Debug>(
         &self,
-        calendar: &Calendar<E>,
+        queue: &EventQueue<E>,
         until_ns: u64,
         after_step: impl Fn() -> bool,
         fire: impl Fn(E),
@@ -88,13 +88,13 @@ impl Madsim {
                 if after_step() {
                     return RunEnd::Stopped;
                 }
-                let before_ns = calendar.now_ns();
-                let event = match calendar.next(until_ns) {
+                let before_ns = queue.now_ns();
+                let event = match queue.next(until_ns) {
                     Ok(event) => event,
                     Err(end) => return end,
                 };
-                if calendar.now_ns() > before_ns {
-                    sleep(Duration::from_nanos(calendar.now_ns() - before_ns)).await;
+                if queue.now_ns() > before_ns {
+                    sleep(Duration::from_nanos(queue.now_ns() - before_ns)).await;
                 }
                 fire(event);
             }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Wake, Waker};
 
-use super::{Calendar, RunEnd, TaskFuture, TaskId};
+use super::{EventQueue, RunEnd, TaskFuture, TaskId};
 
 pub(crate) struct Native {
     tasks: RefCell<Tasks>,
@@ -89,23 +89,23 @@ impl Native {
     #[inline(always)]
     pub(crate) fn wake(&self, id: TaskId) {
         let mut tasks = self.tasks.borrow_mut();
-        self.woken.join(&mut tasks);
+        self.woken.drain_into(&mut tasks);
         tasks.wake(id);
     }
 
     pub(crate) fn run<E: Copy + Debug>(
         &self,
-        calendar: &Calendar<E>,
+        queue: &EventQueue<E>,
         until_ns: u64,
         after_step: impl Fn() -> bool,
         fire: impl Fn(E),
     ) -> RunEnd {
         loop {
-            self.poll_all(calendar);
+            self.poll_all(queue);
             if after_step() {
                 return RunEnd::Stopped;
             }
-            match calendar.next(until_ns) {
+            match queue.next(until_ns) {
                 Ok(event) => fire(event),
                 Err(end) => return end,
             }
@@ -114,13 +114,13 @@ impl Native {
 
     /// Polls whatever is ready, and what that makes ready.
     #[inline]
-    fn poll_all<E: Copy + Debug>(&self, calendar: &Calendar<E>) {
+    fn poll_all<E: Copy + Debug>(&self, queue: &EventQueue<E>) {
         let mut tasks = self.tasks.borrow_mut();
         loop {
-            self.woken.join(&mut tasks);
+            self.woken.drain_into(&mut tasks);
             let Some((id, mut task)) = tasks.next() else { return };
             drop(tasks);
-            calendar.count_step();
+            queue.count_step();
             self.polled.set((id, task.waker.data()));
             let poll = task.future.as_mut().poll(&mut Context::from_waker(&task.waker));
             tasks = self.tasks.borrow_mut();
@@ -143,10 +143,10 @@ impl Tasks {
             self.slots.push(Slot { generation: 0, is_ready: false, task: None });
             self.slots.len() as u32 - 1
         });
-        let place = &mut self.slots[slot as usize];
-        assert!(place.task.is_none(), "a slot for a task is used twice");
-        let id = TaskId { slot, generation: place.generation };
-        place.task = Some(task(id));
+        let entry = &mut self.slots[slot as usize];
+        assert!(entry.task.is_none(), "a slot for a task is used twice");
+        let id = TaskId { slot, generation: entry.generation };
+        entry.task = Some(task(id));
         id
     }
 
@@ -198,14 +198,14 @@ struct Woken {
 impl Woken {
     /// Lets them stand in line with those that are woken by their numbers.
     #[inline]
-    fn join(&self, tasks: &mut Tasks) {
+    fn drain_into(&self, tasks: &mut Tasks) {
         if self.any.load(Ordering::Acquire) {
-            self.join_now(tasks);
+            self.drain_slow(tasks);
         }
     }
 
     #[inline(never)]
-    fn join_now(&self, tasks: &mut Tasks) {
+    fn drain_slow(&self, tasks: &mut Tasks) {
         self.any.store(false, Ordering::Release);
         let mut woken = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         woken.drain(..).for_each(|id| tasks.wake(id));

@@ -6,36 +6,36 @@ use crate::ids::NodeId;
 #[derive(Default)]
 pub(super) struct Roles {
     /// In the order of entering; twice if entered twice.
-    parts: Vec<(&'static str, NodeId)>,
+    assignments: Vec<(&'static str, NodeId)>,
 }
 
 impl Roles {
     pub(super) fn enter(&mut self, node: NodeId, role: &'static str) {
-        self.parts.push((role, node));
+        self.assignments.push((role, node));
     }
 
     pub(super) fn leave(&mut self, node: NodeId, role: &'static str) {
-        if let Some(place) = self.parts.iter().position(|part| *part == (role, node)) {
-            self.parts.remove(place);
+        if let Some(position) = self.assignments.iter().position(|assignment| *assignment == (role, node)) {
+            self.assignments.remove(position);
         }
     }
 
     pub(super) fn leave_all(&mut self, node: NodeId) {
-        self.parts.retain(|(_, player)| *player != node);
+        self.assignments.retain(|(_, member)| *member != node);
     }
 
-    pub(super) fn plays(&self, node: NodeId, role: &str) -> bool {
-        self.parts.iter().any(|(name, player)| *player == node && *name == role)
+    pub(super) fn has_role(&self, node: NodeId, role: &str) -> bool {
+        self.assignments.iter().any(|(name, member)| *member == node && *name == role)
     }
 
     /// All who play a role, each once, in the order of entering.
-    pub(super) fn players(&self, role: &str) -> Vec<NodeId> {
-        let mut players = Vec::new();
-        for (name, node) in &self.parts {
-            if *name == role && !players.contains(node) {
-                players.push(*node);
+    pub(super) fn members(&self, role: &str) -> Vec<NodeId> {
+        let mut members = Vec::new();
+        for (name, node) in &self.assignments {
+            if *name == role && !members.contains(node) {
+                members.push(*node);
             }
         }
-        players
+        members
     }
 }

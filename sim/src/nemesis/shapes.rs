@@ -32,15 +32,12 @@ fn between(some: &[NodeId], others: &[NodeId]) -> Vec<(NodeId, NodeId)> {
 /// Each hears the majority of which it is the middle, and nobody else.
 fn ring(order: &[NodeId]) -> Vec<(NodeId, NodeId)> {
     let (all, majority) = (order.len(), order.len() / 2 + 1);
-    let hears = |listener: usize, speaker: usize| {
-        let first = (listener + all - majority / 2) % all;
-        (speaker + all - first) % all < majority
+    let hears = |receiver: usize, sender: usize| {
+        let first = (receiver + all - majority / 2) % all;
+        (sender + all - first) % all < majority
     };
-    let pairs = (0..all).flat_map(|listener| (0..all).map(move |speaker| (speaker, listener)));
-    pairs
-        .filter(|&(speaker, listener)| !hears(listener, speaker))
-        .map(|(a, b)| (order[a], order[b]))
-        .collect()
+    let pairs = (0..all).flat_map(|receiver| (0..all).map(move |sender| (sender, receiver)));
+    pairs.filter(|&(sender, receiver)| !hears(receiver, sender)).map(|(a, b)| (order[a], order[b])).collect()
 }
 
 #[cfg(test)]
@@ -64,7 +61,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn everybody_hears_as_many_as_the_shape_says(size in 3u32..10, seed in 0u64..1_000) {
+        fn reachability_matches_the_shape(size in 3u32..10, seed in 0u64..1_000) {
             let counts = |shape| {
                 let mut counts: Vec<usize> = heard(shape, size, seed).iter().map(BTreeSet::len).collect();
                 counts.sort_unstable();
@@ -80,7 +77,7 @@ mod tests {
         }
 
         #[test]
-        fn small_groups_have_little_to_lose(seed in 0u64..100) {
+        fn shapes_handle_groups_of_up_to_two(seed in 0u64..100) {
             for shape in SHAPES {
                 prop_assert_eq!(heard(shape, 0, seed).len(), 0);
                 prop_assert_eq!(heard(shape, 1, seed), [BTreeSet::from([0])]);

@@ -9,7 +9,7 @@
 /// Waits that double from one try to the next, up to a limit.
 pub(super) struct Backoff {
     /// When a first question is asked, after which the waits begin.
-    question_ns: u64,
+    probe_ns: u64,
     first_ns: u64,
     longest_ns: u64,
     /// How long it goes on.
@@ -20,11 +20,11 @@ const SECOND: u64 = 1_000_000_000;
 
 /// Of a request to connect: after 1, 3, 7, 15, 31 and 63 s; after 127 s it has failed.
 pub(super) const CONNECTING: Backoff =
-    Backoff { question_ns: 0, first_ns: SECOND, longest_ns: 120 * SECOND, limit_ns: 127 * SECOND };
+    Backoff { probe_ns: 0, first_ns: SECOND, longest_ns: 120 * SECOND, limit_ns: 127 * SECOND };
 
 /// Of what was not acknowledged: after 0.2, 0.4, 0.8 s and so on; after the sixteenth it has failed.
 pub(super) const SENDING: Backoff = Backoff {
-    question_ns: SECOND / 5,
+    probe_ns: SECOND / 5,
     first_ns: SECOND / 5,
     longest_ns: 120 * SECOND,
     limit_ns: 924_800_000_000,
@@ -36,7 +36,7 @@ pub(super) const ORPHAN_LIMIT_NS: u64 = 102_400_000_000;
 impl Backoff {
     /// The first try after `now` of what was first tried at `since`.
     pub(super) fn next(&self, since: u64, now: u64) -> u64 {
-        let (mut at, mut wait) = (since + self.question_ns, self.first_ns);
+        let (mut at, mut wait) = (since + self.probe_ns, self.first_ns);
         while at <= now {
             at += wait;
             wait = (2 * wait).min(self.longest_ns);
@@ -46,7 +46,7 @@ impl Backoff {
 
     /// When a sender without an acknowledgement stops sending anything new: at its second try.
     pub(super) fn stall(&self, since: u64) -> u64 {
-        since.saturating_add(self.question_ns + self.first_ns)
+        since.saturating_add(self.probe_ns + self.first_ns)
     }
 }
 

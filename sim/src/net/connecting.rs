@@ -11,10 +11,10 @@ use std::task::Poll;
 
 use super::backoff::CONNECTING;
 use super::end::{End, Socket, peer};
-use super::way::Kind;
-use super::{Disconnected, Endpoint, Network, Parcel, Step};
+use super::pipe::SegmentKind;
+use super::{Disconnected, Endpoint, MessageInfo, Network, Step};
 use crate::agenda::Agenda;
-use crate::engine::Weight;
+use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::trace::PacketStep;
 use crate::waiting::Caller;
@@ -29,7 +29,7 @@ pub enum ConnectError {
 }
 
 /// A request to connect, and what the server's half of the connection is made of.
-pub(super) struct Call {
+pub(super) struct Handshake {
     pub(super) service: &'static str,
     /// Typed, so only the service can open it.
     pub(super) offer: Option<Box<dyn Any>>,
@@ -47,15 +47,15 @@ impl Network {
         agenda: &Agenda,
         (from, to): (NodeId, NodeId),
         service: &'static str,
-        weight: Weight,
+        activity: Activity,
         offer: Box<dyn Any>,
     ) -> Endpoint {
         let since = agenda.now_ns();
-        let call = Call { service, offer: Some(offer), since, is_refused: false, failure: None };
-        let client = self.new_pair((from, to), weight, call);
+        let handshake = Handshake { service, offer: Some(offer), since, is_refused: false, failure: None };
+        let client = self.new_pair((from, to), activity, handshake);
         (self.end_mut(client).socket, self.end_mut(client).is_held) = (Socket::Opening, true);
-        self.list(client);
-        self.call(agenda, client, PacketStep::Sent);
+        self.register_with_process(client);
+        self.send_syn(agenda, client, PacketStep::Sent);
         self.endpoint(client)
     }
 
@@ -65,115 +65,116 @@ impl Network {
         client: Endpoint,
         caller: Caller<'_>,
     ) -> Poll<Result<(), ConnectError>> {
-        let Some(place) = self.held(client) else { return Poll::Pending };
-        if let Some(failure) = self.call_of(place).failure {
+        let Some(end_index) = self.held(client) else { return Poll::Pending };
+        if let Some(failure) = self.handshake_of(end_index).failure {
             return Poll::Ready(Err(failure));
         }
-        let end = self.end_mut(place);
+        let end = self.end_mut(end_index);
         if end.socket != Socket::Opening {
             return Poll::Ready(Ok(()));
         }
-        end.reader = Some(caller.waits());
+        end.reader = Some(caller.waiter());
         Poll::Pending
     }
 
-    fn new_pair(&mut self, (from, to): (NodeId, NodeId), weight: Weight, call: Call) -> u32 {
+    fn new_pair(&mut self, (from, to): (NodeId, NodeId), activity: Activity, handshake: Handshake) -> u32 {
         let [here, there] = [from, to].map(|node| self.processes[node.index()].host);
         let links = [self.links.between(here, there), self.links.between(there, here)];
         let serial = self.connections;
         self.connections = serial.checked_add(1).expect("no more than four billion connections");
         let client = match self.free.pop() {
             Some(pair) => {
-                self.calls[pair as usize] = call;
-                self.end_mut(2 * pair).reuse(serial, from, weight, links[0]);
-                self.end_mut(2 * pair + 1).reuse(serial, to, weight, links[1]);
+                self.handshakes[pair as usize] = handshake;
+                self.end_mut(2 * pair).reuse(serial, from, activity, links[0]);
+                self.end_mut(2 * pair + 1).reuse(serial, to, activity, links[1]);
                 2 * pair
             }
             None => {
-                self.calls.push(call);
-                let ends = [End::new(serial, from, weight, links[0]), End::new(serial, to, weight, links[1])];
+                self.handshakes.push(handshake);
+                let ends =
+                    [End::new(serial, from, activity, links[0]), End::new(serial, to, activity, links[1])];
                 self.ends.push(ends);
                 2 * (self.ends.len() as u32 - 1)
             }
         };
-        self.link(client);
-        self.link(peer(client));
+        self.register_with_link(client);
+        self.register_with_link(peer(client));
         client
     }
 
-    fn call(&mut self, agenda: &Agenda, client: u32, step: PacketStep) {
-        self.note(agenda, peer(client), step, None);
+    fn send_syn(&mut self, agenda: &Agenda, client: u32, step: PacketStep) {
+        self.trace_packet(agenda, peer(client), step, None);
         let at = agenda.now_ns().saturating_add(self.links.draw_latency(self.end(client).link));
-        self.later(agenda, at, peer(client), Step::Call);
+        self.schedule_step(agenda, at, peer(client), Step::Syn);
     }
 
     /// A request, or the answer to it, got lost on its way to one end: the client's kernel asks again.
-    fn call_later(&mut self, agenda: &Agenda, to: u32) {
-        self.note(agenda, to, PacketStep::Lost, None);
+    fn schedule_syn_retry(&mut self, agenda: &Agenda, to: u32) {
+        self.trace_packet(agenda, to, PacketStep::Lost, None);
         let client = to & !1;
-        let since = self.call_of(client).since;
+        let since = self.handshake_of(client).since;
         let at = CONNECTING.next(since, agenda.now_ns());
-        self.later(agenda, at, client, Step::CallAgain);
+        self.schedule_step(agenda, at, client, Step::RetransmitSyn);
     }
 
-    pub(super) fn call_again(&mut self, agenda: &Agenda, client: u32) {
+    pub(super) fn retransmit_syn(&mut self, agenda: &Agenda, client: u32) {
         if self.end(client).socket != Socket::Opening {
             return;
         }
-        if agenda.now_ns() - self.call_of(client).since >= CONNECTING.limit_ns {
+        if agenda.now_ns() - self.handshake_of(client).since >= CONNECTING.limit_ns {
             return self.fail(agenda, client, ConnectError::TimedOut);
         }
-        self.call(agenda, client, PacketStep::SentAgain);
+        self.send_syn(agenda, client, PacketStep::SentAgain);
     }
 
     /// The server's kernel answers, whatever its process does.
-    pub(super) fn call_arrives(&mut self, agenda: &Agenda, server: u32) {
+    pub(super) fn on_syn(&mut self, agenda: &Agenda, server: u32) {
         let client = peer(server);
         if !self.links.lets_through(self.end(client).link) {
-            return self.call_later(agenda, server);
+            return self.schedule_syn_retry(agenda, server);
         }
-        let service = self.call_of(server).service;
+        let service = self.handshake_of(server).service;
         let is_offered = self.services.find(self.end(server).node, service).is_some();
-        self.call_of(server).is_refused = !is_offered;
+        self.handshake_of(server).is_refused = !is_offered;
         let step = if is_offered { PacketStep::Arrived } else { PacketStep::Refused };
-        self.note(agenda, server, step, None);
-        self.note(agenda, client, PacketStep::Sent, None);
-        if is_offered && self.end(server).socket == Socket::Gone {
+        self.trace_packet(agenda, server, step, None);
+        self.trace_packet(agenda, client, PacketStep::Sent, None);
+        if is_offered && self.end(server).socket == Socket::Closed {
             // An earlier answer may have been lost with its kernel.
             self.end_mut(client).incoming.clear();
             (self.end_mut(server).socket, self.end_mut(server).is_held) = (Socket::Opening, true);
-            self.list(server);
+            self.register_with_process(server);
         }
         let at = agenda.now_ns().saturating_add(self.links.draw_latency(self.end(server).link));
-        self.later(agenda, at, client, Step::Answer);
+        self.schedule_step(agenda, at, client, Step::SynReply);
     }
 
-    pub(super) fn answer_arrives(&mut self, agenda: &Agenda, client: u32) {
+    pub(super) fn on_syn_reply(&mut self, agenda: &Agenda, client: u32) {
         if self.end(client).socket != Socket::Opening {
             return;
         }
         if !self.links.lets_through(self.end(peer(client)).link) {
-            return self.call_later(agenda, client);
+            return self.schedule_syn_retry(agenda, client);
         }
-        self.note(agenda, client, PacketStep::Arrived, None);
-        if self.call_of(client).is_refused {
+        self.trace_packet(agenda, client, PacketStep::Arrived, None);
+        if self.handshake_of(client).is_refused {
             return self.fail(agenda, client, ConnectError::Refused);
         }
         let now = agenda.now_ns();
         let end = self.end_mut(client);
-        (end.socket, end.heard_at) = (Socket::Open, now);
+        (end.socket, end.last_received_at) = (Socket::Open, now);
         agenda.wake(end.reader.take());
-        self.transmit(agenda, client, Kind::Opening, Parcel::default());
+        self.transmit(agenda, client, SegmentKind::Opening, MessageInfo::default());
     }
 
     fn fail(&mut self, agenda: &Agenda, client: u32, failure: ConnectError) {
-        self.call_of(client).failure = Some(failure);
-        self.end_here(agenda, client, Disconnected::Reset);
+        self.handshake_of(client).failure = Some(failure);
+        self.close_locally(agenda, client, Disconnected::Reset);
     }
 
     /// The client's kernel has confirmed: the connection is there for the server's process.
     pub(super) fn open(&mut self, agenda: &Agenda, server: u32) {
-        let (node, name) = (self.end(server).node, self.call_of(server).service);
+        let (node, name) = (self.end(server).node, self.handshake_of(server).service);
         let service = self.services.find(node, name).expect("who stops offering refuses what is being made");
         let endpoint = self.endpoint(server);
         self.end_mut(server).socket = Socket::Open;

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use super::links::LinkId;
-use super::{Delivered, Event, NEVER, NOBODY, Network, Parcel};
+use super::{Delivered, Event, MessageInfo, NEVER, NO_INDEX, Network};
 use crate::agenda::Agenda;
 use crate::ids::NodeId;
 use crate::trace::{PacketStep, Trace};
@@ -21,9 +21,9 @@ const BUFFER: u64 = 212_992;
 
 /// What a datagram brings.
 #[derive(Clone)]
-pub(crate) struct Letter {
+pub(crate) struct DatagramPayload {
     pub(crate) from: NodeId,
-    pub(crate) payload: Rc<dyn Any>,
+    pub(crate) message: Rc<dyn Any>,
     size: u32,
 }
 
@@ -36,20 +36,20 @@ pub(crate) struct SocketId {
 
 impl SocketId {
     /// What a dead process opens.
-    pub(crate) const NONE: SocketId = SocketId { node: NodeId(NOBODY), serial: NOBODY };
+    pub(crate) const NONE: SocketId = SocketId { node: NodeId(NO_INDEX), serial: NO_INDEX };
 }
 
 #[derive(Default)]
 pub(super) struct Datagrams {
     opened: u32,
-    on_their_way: Vec<Option<Datagram>>,
+    in_flight: Vec<Option<Datagram>>,
     free: Vec<u32>,
 }
 
 pub(super) struct Socket {
     port: &'static str,
     serial: u32,
-    letters: VecDeque<Letter>,
+    received: VecDeque<DatagramPayload>,
     bytes: u64,
     waiter: Option<Waiter>,
 }
@@ -62,16 +62,16 @@ struct Datagram {
     operation: Option<u64>,
     /// The fault that holds it.
     fault: Option<u32>,
-    letter: Letter,
+    payload: DatagramPayload,
 }
 
 impl Datagrams {
     fn keep(&mut self, datagram: Datagram) -> u32 {
         let number = self.free.pop().unwrap_or_else(|| {
-            self.on_their_way.push(None);
-            self.on_their_way.len() as u32 - 1
+            self.in_flight.push(None);
+            self.in_flight.len() as u32 - 1
         });
-        self.on_their_way[number as usize] = Some(datagram);
+        self.in_flight[number as usize] = Some(datagram);
         number
     }
 }
@@ -83,7 +83,7 @@ impl Network {
         self.datagrams.opened += 1;
         let sockets = &mut self.processes[node.index()].sockets;
         assert!(sockets.iter().all(|socket| socket.port != port), "{port:?} is open twice in one process");
-        sockets.push(Socket { port, serial, letters: VecDeque::new(), bytes: 0, waiter: None });
+        sockets.push(Socket { port, serial, received: VecDeque::new(), bytes: 0, waiter: None });
         SocketId { node, serial }
     }
 
@@ -95,17 +95,17 @@ impl Network {
     }
 
     /// Waits for the next datagram.
-    pub(crate) fn poll_datagram(&mut self, id: SocketId, caller: Caller<'_>) -> Poll<Letter> {
+    pub(crate) fn poll_datagram(&mut self, id: SocketId, caller: Caller<'_>) -> Poll<DatagramPayload> {
         let sockets = self.processes.get_mut(id.node.index()).map(|process| &mut process.sockets);
         let socket = sockets.and_then(|it| it.iter_mut().find(|socket| socket.serial == id.serial));
         let Some(socket) = socket else { return Poll::Pending };
-        match socket.letters.pop_front() {
-            Some(letter) => {
-                socket.bytes -= u64::from(letter.size);
-                Poll::Ready(letter)
+        match socket.received.pop_front() {
+            Some(payload) => {
+                socket.bytes -= u64::from(payload.size);
+                Poll::Ready(payload)
             }
             None => {
-                socket.waiter = Some(caller.waits());
+                socket.waiter = Some(caller.waiter());
                 Poll::Pending
             }
         }
@@ -117,25 +117,25 @@ impl Network {
         agenda: &Agenda,
         (from, to): (NodeId, NodeId),
         port: &'static str,
-        payload: Rc<dyn Any>,
-        parcel: Parcel,
+        message: Rc<dyn Any>,
+        info: MessageInfo,
     ) {
         let [here, there] = [from, to].map(|node| self.processes[node.index()].host);
         let link = self.links.between(here, there);
-        let Parcel { operation, size, held, .. } = parcel;
+        let MessageInfo { operation, size, held, .. } = info;
         agenda.trace(|| Trace::Packet { from, to, step: PacketStep::Sent, operation });
         let held_ns = held.map_or(0, |(_, held_ns)| held_ns);
-        let letter = Letter { from, payload, size };
-        let datagram = Datagram { link, to, port, operation, fault: held.map(|(fault, _)| fault), letter };
+        let payload = DatagramPayload { from, message, size };
+        let datagram = Datagram { link, to, port, operation, fault: held.map(|(fault, _)| fault), payload };
         if self.links.duplicates(link) {
-            let latency = self.links.draw_latency_again(link);
-            self.fly(agenda, Datagram { fault: None, ..datagram.clone() }, latency);
+            let latency = self.links.draw_retry_latency(link);
+            self.schedule_datagram(agenda, Datagram { fault: None, ..datagram.clone() }, latency);
         }
         let latency = self.links.draw_latency(link).saturating_add(held_ns);
-        self.fly(agenda, datagram, latency);
+        self.schedule_datagram(agenda, datagram, latency);
     }
 
-    fn fly(&mut self, agenda: &Agenda, datagram: Datagram, latency: u64) {
+    fn schedule_datagram(&mut self, agenda: &Agenda, datagram: Datagram, latency: u64) {
         let late = self.links.delays(datagram.link);
         let at = agenda.now_ns().saturating_add(latency).saturating_add(late);
         // One that is held for ever is as good as lost.
@@ -144,17 +144,17 @@ impl Network {
         }
     }
 
-    pub(super) fn datagram_arrives(&mut self, agenda: &Agenda, number: u32) -> Option<Delivered> {
-        let datagram = self.datagrams.on_their_way[number as usize].take().expect("a datagram arrives once");
+    pub(super) fn on_datagram(&mut self, agenda: &Agenda, number: u32) -> Option<Delivered> {
+        let datagram = self.datagrams.in_flight[number as usize].take().expect("a datagram arrives once");
         self.datagrams.free.push(number);
-        let Datagram { link, to, port, operation, fault, letter } = datagram;
-        let (from, is_through) = (letter.from, self.links.lets_through(link));
+        let Datagram { link, to, port, operation, fault, payload } = datagram;
+        let (from, is_through) = (payload.from, self.links.lets_through(link));
         let sockets = self.processes[to.index()].sockets.iter_mut();
         let socket = sockets.filter(|_| is_through).find(|socket| socket.port == port);
         let step = match socket {
             Some(socket) if socket.bytes < BUFFER => {
-                socket.bytes += u64::from(letter.size);
-                socket.letters.push_back(letter);
+                socket.bytes += u64::from(payload.size);
+                socket.received.push_back(payload);
                 agenda.wake(socket.waiter.take());
                 PacketStep::Arrived
             }

@@ -3,11 +3,11 @@
 //! Ends lie two by two; a place is used again once no process holds either end. So every reference carries the
 //! connection's number: a late event, or the destructor of a dead process, never meets the next tenant.
 
-use super::keepalive::Watch;
+use super::keepalive::KeepaliveState;
 use super::links::LinkId;
-use super::way::Way;
-use super::{Disconnected, NEVER, NOBODY};
-use crate::engine::Weight;
+use super::pipe::Pipe;
+use super::{Disconnected, NEVER, NO_INDEX};
+use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::waiting::Waiter;
 
@@ -15,13 +15,13 @@ use crate::waiting::Waiter;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Socket {
     /// Nothing, or nothing any more: it answers with a reset.
-    Gone,
+    Closed,
     /// The connection is being made.
     Opening,
     /// It receives for a process.
     Open,
     /// The process has closed it; what it had sent is still delivered, and what comes is refused.
-    Left,
+    Orphaned,
 }
 
 pub(super) struct End {
@@ -29,7 +29,7 @@ pub(super) struct End {
     /// The process that it belongs to.
     pub(super) node: NodeId,
     /// Whether a run goes on for the sake of what happens here.
-    pub(super) weight: Weight,
+    pub(super) activity: Activity,
     /// The way from here to the peer.
     pub(super) link: LinkId,
     pub(super) socket: Socket,
@@ -39,72 +39,72 @@ pub(super) struct End {
     pub(super) is_finished: bool,
     /// Why nothing more comes.
     pub(super) ending: Option<Disconnected>,
-    pub(super) incoming: Way,
+    pub(super) incoming: Pipe,
     /// When anything came from the peer's kernel.
-    pub(super) heard_at: u64,
-    pub(super) watch: Watch,
+    pub(super) last_received_at: u64,
+    pub(super) probing: KeepaliveState,
     pub(super) user_timeout_ns: Option<u64>,
     /// The service whose inbox reads it.
     pub(super) inbox: u32,
     /// Its places among the ends of its process, and among those that send through the same link.
-    pub(super) listed: u32,
-    pub(super) linked: u32,
+    pub(super) process_index: u32,
+    pub(super) link_index: u32,
     /// When the last message came that it has not answered. Its kernel waits a moment with the acknowledgement, for
     /// an answer to go with it; but not before the process has answered for the first time.
-    pub(super) owes_since: u64,
-    pub(super) has_answered: bool,
+    pub(super) ack_pending_since: u64,
+    pub(super) has_replied: bool,
     pub(super) reader: Option<Waiter>,
     pub(super) writer: Option<Waiter>,
     /// Waits for the end of the connection.
-    pub(super) mourner: Option<Waiter>,
+    pub(super) close_waiter: Option<Waiter>,
 }
 
 impl End {
-    pub(super) fn new(serial: u32, node: NodeId, weight: Weight, link: LinkId) -> Self {
+    pub(super) fn new(serial: u32, node: NodeId, activity: Activity, link: LinkId) -> Self {
         End {
             serial,
             node,
-            weight,
+            activity,
             link,
-            socket: Socket::Gone,
+            socket: Socket::Closed,
             is_held: false,
             is_finished: false,
             ending: None,
-            incoming: Way::default(),
-            heard_at: 0,
-            watch: Watch::default(),
+            incoming: Pipe::default(),
+            last_received_at: 0,
+            probing: KeepaliveState::default(),
             user_timeout_ns: None,
-            inbox: NOBODY,
-            listed: NOBODY,
-            linked: NOBODY,
-            owes_since: NEVER,
-            has_answered: false,
+            inbox: NO_INDEX,
+            process_index: NO_INDEX,
+            link_index: NO_INDEX,
+            ack_pending_since: NEVER,
+            has_replied: false,
             reader: None,
             writer: None,
-            mourner: None,
+            close_waiter: None,
         }
     }
 
     /// Makes room for the next connection, and keeps the memory of what was on its way.
-    pub(super) fn reuse(&mut self, serial: u32, node: NodeId, weight: Weight, link: LinkId) {
+    pub(super) fn reuse(&mut self, serial: u32, node: NodeId, activity: Activity, link: LinkId) {
         let mut incoming = std::mem::take(&mut self.incoming);
         incoming.clear();
-        *self = End { incoming, ..End::new(serial, node, weight, link) };
+        *self = End { incoming, ..End::new(serial, node, activity, link) };
     }
 }
 
 /// The other end of the same connection.
-pub(super) fn peer(place: u32) -> u32 {
-    place ^ 1
+pub(super) fn peer(end_index: u32) -> u32 {
+    end_index ^ 1
 }
 
 /// An end, and its peer.
-pub(super) fn both(ends: &mut [[End; 2]], place: u32) -> (&mut End, &mut End) {
-    let [client, server] = &mut ends[place as usize / 2];
-    if is_server(place) { (server, client) } else { (client, server) }
+pub(super) fn both(ends: &mut [[End; 2]], end_index: u32) -> (&mut End, &mut End) {
+    let [client, server] = &mut ends[end_index as usize / 2];
+    if is_server(end_index) { (server, client) } else { (client, server) }
 }
 
 /// Whether it is the end of the one who was connected to.
-pub(super) fn is_server(place: u32) -> bool {
-    place % 2 == 1
+pub(super) fn is_server(end_index: u32) -> bool {
+    end_index % 2 == 1
 }

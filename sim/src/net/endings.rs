@@ -8,24 +8,24 @@
 //! A host without power says nothing. Once it is back it knows nothing of old connections, and refuses what comes.
 
 use super::end::{End, Socket, both, is_server, peer};
-use super::way::Kind;
-use super::{Disconnected, Endpoint, NOBODY, Network, Parcel, ServiceId};
+use super::pipe::SegmentKind;
+use super::{Disconnected, Endpoint, MessageInfo, NO_INDEX, Network, ServiceId};
 use crate::agenda::Agenda;
 use crate::ids::{HostId, NodeId};
 
 impl Network {
     /// Says that nothing more will be sent. The peer reads an end of file, and may still send.
     pub(crate) fn finish(&mut self, agenda: &Agenda, at: Endpoint) {
-        if let Some(place) = self.held(at) {
-            self.finish_place(agenda, place);
+        if let Some(end_index) = self.held(at) {
+            self.finish_at(agenda, end_index);
         }
     }
 
     /// The process closes its end, or is dead.
     pub(crate) fn release(&mut self, agenda: &Agenda, at: Endpoint) {
-        if let Some(place) = self.held(at) {
-            self.release_place(agenda, place);
-            self.settle(place);
+        if let Some(end_index) = self.held(at) {
+            self.release_at(agenda, end_index);
+            self.free_if_unused(end_index);
         }
     }
 
@@ -33,11 +33,11 @@ impl Network {
     pub(crate) fn end_process(&mut self, agenda: &Agenda, node: NodeId) {
         self.processes[node.index()].sockets.clear();
         for service in self.services.of(node) {
-            self.stop_offering(agenda, service);
+            self.unbind(agenda, service);
         }
-        for place in self.processes[node.index()].ends.clone() {
-            self.release_place(agenda, place);
-            self.settle(place);
+        for end_index in self.processes[node.index()].ends.clone() {
+            self.release_at(agenda, end_index);
+            self.free_if_unused(end_index);
         }
     }
 
@@ -45,13 +45,13 @@ impl Network {
     pub(crate) fn power_off(&mut self, agenda: &Agenda, host: HostId) {
         for index in 0..self.processes.len() {
             if self.processes[index].host == host {
-                self.vanish(agenda, NodeId(index as u32));
+                self.discard_process(agenda, NodeId(index as u32));
             }
         }
         self.links.set_power(host, false);
         for link in self.links.links_to(host) {
-            for place in self.links.ends(link).clone() {
-                self.ask_later(agenda, place);
+            for end_index in self.links.ends(link).clone() {
+                self.arm_keepalive(agenda, end_index);
             }
         }
     }
@@ -60,117 +60,121 @@ impl Network {
     pub(crate) fn power_on(&mut self, agenda: &Agenda, host: HostId) {
         self.links.set_power(host, true);
         for link in self.links.links_to(host) {
-            self.expect_retries(agenda, link);
+            self.resume_retries(agenda, link);
         }
     }
 
     /// A service is offered no longer. Its inbox is gone, and with it all its connections; a listener leaves alone
     /// those that it gave away.
     pub(crate) fn close_service(&mut self, agenda: &Agenda, service: ServiceId) {
-        let Some((place, _)) = self.services.held(service) else { return };
+        let Some((end_index, _)) = self.services.held(service) else { return };
         self.close_connections(agenda, service);
-        self.stop_offering(agenda, place);
+        self.unbind(agenda, end_index);
     }
 
     /// An inbox closes all its connections, and goes on offering its service.
     pub(crate) fn close_connections(&mut self, agenda: &Agenda, service: ServiceId) {
-        let Some((place, node)) = self.services.held(service) else { return };
+        let Some((end_index, node)) = self.services.held(service) else { return };
         for end in self.processes[node.index()].ends.clone() {
-            if self.end(end).inbox == place {
-                self.release_place(agenda, end);
-                self.settle(end);
+            if self.end(end).inbox == end_index {
+                self.release_at(agenda, end);
+                self.free_if_unused(end);
             }
         }
     }
 
     /// What nobody has accepted yet is refused.
-    fn stop_offering(&mut self, agenda: &Agenda, service: u32) {
+    fn unbind(&mut self, agenda: &Agenda, service: u32) {
         let (node, name, waiting) = self.services.remove(service);
         for endpoint in waiting {
-            if let Some(place) = self.held(endpoint).filter(|place| self.end(*place).inbox != service) {
-                self.end_mut(place).is_held = false;
-                self.refuse(agenda, place);
-                self.settle(place);
+            if let Some(end_index) =
+                self.held(endpoint).filter(|end_index| self.end(*end_index).inbox != service)
+            {
+                self.end_mut(end_index).is_held = false;
+                self.reset_connection(agenda, end_index);
+                self.free_if_unused(end_index);
             }
         }
-        for place in self.processes[node.index()].ends.clone() {
-            let is_its = is_server(place) && self.call_of(place).service == name;
-            if is_its && self.end(place).socket == Socket::Opening {
-                self.end_mut(place).is_held = false;
-                self.forget(place);
-                self.settle(place);
+        for end_index in self.processes[node.index()].ends.clone() {
+            let is_for_service = is_server(end_index) && self.handshake_of(end_index).service == name;
+            if is_for_service && self.end(end_index).socket == Socket::Opening {
+                self.end_mut(end_index).is_held = false;
+                self.forget(end_index);
+                self.free_if_unused(end_index);
             }
         }
     }
 
     /// Nothing is left of a process, and nobody says so.
-    fn vanish(&mut self, agenda: &Agenda, node: NodeId) {
+    fn discard_process(&mut self, agenda: &Agenda, node: NodeId) {
         self.processes[node.index()].sockets.clear();
         for service in self.services.of(node) {
             self.services.remove(service);
         }
-        for place in self.processes[node.index()].ends.clone() {
-            self.lose_owed(agenda, place);
-            self.forget(place);
-            self.end_mut(place).is_held = false;
-            self.settle(place);
+        for end_index in self.processes[node.index()].ends.clone() {
+            self.lose_delayed_ack(agenda, end_index);
+            self.forget(end_index);
+            self.end_mut(end_index).is_held = false;
+            self.free_if_unused(end_index);
         }
     }
 
-    fn finish_place(&mut self, agenda: &Agenda, place: u32) {
-        let end = self.end_mut(place);
+    fn finish_at(&mut self, agenda: &Agenda, end_index: u32) {
+        let end = self.end_mut(end_index);
         if end.socket == Socket::Open && !std::mem::replace(&mut end.is_finished, true) {
-            self.transmit(agenda, place, Kind::Finish, Parcel::default());
+            self.transmit(agenda, end_index, SegmentKind::Finish, MessageInfo::default());
         }
     }
 
-    fn release_place(&mut self, agenda: &Agenda, place: u32) {
-        let end = self.end_mut(place);
+    fn release_at(&mut self, agenda: &Agenda, end_index: u32) {
+        let end = self.end_mut(end_index);
         if !std::mem::replace(&mut end.is_held, false) {
             return;
         }
-        (end.reader, end.writer, end.mourner) = (None, None, None);
+        (end.reader, end.writer, end.close_waiter) = (None, None, None);
         match end.socket {
-            Socket::Open if end.incoming.is_readable() => self.refuse(agenda, place),
+            Socket::Open if end.incoming.is_readable() => self.reset_connection(agenda, end_index),
             Socket::Open => {
-                self.finish_place(agenda, place);
-                self.end_mut(place).socket = Socket::Left;
+                self.finish_at(agenda, end_index);
+                self.end_mut(end_index).socket = Socket::Orphaned;
             }
-            Socket::Opening => self.forget(place),
-            Socket::Left | Socket::Gone => {}
+            Socket::Opening => self.forget(end_index),
+            Socket::Orphaned | Socket::Closed => {}
         }
     }
 
     /// The kernel says that it knows of no such connection, and knows of none from now on.
-    pub(super) fn refuse(&mut self, agenda: &Agenda, place: u32) {
-        self.forget(place);
-        if self.end(peer(place)).socket != Socket::Gone && !self.end(peer(place)).incoming.ends_in_reset() {
-            self.transmit(agenda, place, Kind::Reset, Parcel::default());
+    pub(super) fn reset_connection(&mut self, agenda: &Agenda, end_index: u32) {
+        self.forget(end_index);
+        if self.end(peer(end_index)).socket != Socket::Closed
+            && !self.end(peer(end_index)).incoming.ends_in_reset()
+        {
+            self.transmit(agenda, end_index, SegmentKind::Reset, MessageInfo::default());
         }
     }
 
-    pub(super) fn finish_arrives(&mut self, agenda: &Agenda, place: u32) {
-        if self.end(place).socket == Socket::Open {
-            self.learn(agenda, place, Disconnected::Closed);
+    pub(super) fn on_fin(&mut self, agenda: &Agenda, end_index: u32) {
+        if self.end(end_index).socket == Socket::Open {
+            self.report_disconnect(agenda, end_index, Disconnected::Closed);
         }
     }
 
-    pub(super) fn reset_arrives(&mut self, agenda: &Agenda, place: u32) {
-        if self.end(place).socket != Socket::Gone {
-            self.end_here(agenda, place, Disconnected::Reset);
+    pub(super) fn on_reset(&mut self, agenda: &Agenda, end_index: u32) {
+        if self.end(end_index).socket != Socket::Closed {
+            self.close_locally(agenda, end_index, Disconnected::Reset);
         }
     }
 
     /// For the kernel at this end the connection is over, whatever the other one thinks.
-    pub(super) fn end_here(&mut self, agenda: &Agenda, place: u32, ending: Disconnected) {
-        self.forget(place);
-        self.learn(agenda, place, ending);
+    pub(super) fn close_locally(&mut self, agenda: &Agenda, end_index: u32, ending: Disconnected) {
+        self.forget(end_index);
+        self.report_disconnect(agenda, end_index, ending);
     }
 
-    fn forget(&mut self, place: u32) {
-        self.end_mut(place).socket = Socket::Gone;
-        self.end_mut(peer(place)).incoming.forget();
-        self.abandon(peer(place));
+    fn forget(&mut self, end_index: u32) {
+        self.end_mut(end_index).socket = Socket::Closed;
+        self.end_mut(peer(end_index)).incoming.forget();
+        self.abandon(peer(end_index));
     }
 
     /// A server's kernel that waits for the client to confirm a connection waits in vain if nothing is on its way.
@@ -178,66 +182,69 @@ impl Network {
     pub(super) fn abandon(&mut self, server: u32) {
         let end = self.end_mut(server);
         if is_server(server) && end.socket == Socket::Opening && end.incoming.next().is_none() {
-            (end.socket, end.is_held) = (Socket::Gone, false);
+            (end.socket, end.is_held) = (Socket::Closed, false);
         }
     }
 
     /// Whoever waits for anything at this end goes on.
-    fn learn(&mut self, agenda: &Agenda, place: u32, ending: Disconnected) {
-        let end = self.end_mut(place);
-        let is_news = end.ending.replace(ending).is_none();
+    fn report_disconnect(&mut self, agenda: &Agenda, end_index: u32, ending: Disconnected) {
+        let end = self.end_mut(end_index);
+        let is_first = end.ending.replace(ending).is_none();
         agenda.wake(end.writer.take());
-        agenda.wake(end.mourner.take());
-        if is_news && end.is_held {
-            self.announce(agenda, place);
+        agenda.wake(end.close_waiter.take());
+        if is_first && end.is_held {
+            self.notify_readable(agenda, end_index);
         }
     }
 
     /// Keeps an end among those of its process.
-    pub(super) fn list(&mut self, place: u32) {
-        let (end, _) = both(&mut self.ends, place);
+    pub(super) fn register_with_process(&mut self, end_index: u32) {
+        let (end, _) = both(&mut self.ends, end_index);
         let ends = &mut self.processes[end.node.index()].ends;
-        if end.listed == NOBODY {
-            end.listed = ends.len() as u32;
-            ends.push(place);
+        if end.process_index == NO_INDEX {
+            end.process_index = ends.len() as u32;
+            ends.push(end_index);
         }
     }
 
     /// Keeps an end among those that send through its link.
-    pub(super) fn link(&mut self, place: u32) {
-        let (end, _) = both(&mut self.ends, place);
+    pub(super) fn register_with_link(&mut self, end_index: u32) {
+        let (end, _) = both(&mut self.ends, end_index);
         let ends = self.links.ends(end.link);
-        end.linked = ends.len() as u32;
-        ends.push(place);
+        end.link_index = ends.len() as u32;
+        ends.push(end_index);
     }
 
-    fn unlist(&mut self, place: u32) {
-        let End { node, link, listed, linked, .. } = *self.end(place);
-        if listed != NOBODY {
+    fn unregister(&mut self, end_index: u32) {
+        let End { node, link, process_index, link_index, .. } = *self.end(end_index);
+        if process_index != NO_INDEX {
             let ends = &mut self.processes[node.index()].ends;
-            ends.swap_remove(listed as usize);
-            if let Some(&moved) = ends.get(listed as usize) {
-                self.end_mut(moved).listed = listed;
+            ends.swap_remove(process_index as usize);
+            if let Some(&moved) = ends.get(process_index as usize) {
+                self.end_mut(moved).process_index = process_index;
             }
         }
         let ends = self.links.ends(link);
-        ends.swap_remove(linked as usize);
-        if let Some(&moved) = ends.get(linked as usize) {
-            self.end_mut(moved).linked = linked;
+        ends.swap_remove(link_index as usize);
+        if let Some(&moved) = ends.get(link_index as usize) {
+            self.end_mut(moved).link_index = link_index;
         }
     }
 
     /// If no process holds either end, nobody can ever see anything of the connection: its place is free.
-    pub(super) fn settle(&mut self, place: u32) {
-        let ends = [place, peer(place)];
-        if ends.iter().any(|place| self.end(*place).is_held || self.end(*place).serial == NOBODY) {
+    pub(super) fn free_if_unused(&mut self, end_index: u32) {
+        let ends = [end_index, peer(end_index)];
+        if ends
+            .iter()
+            .any(|end_index| self.end(*end_index).is_held || self.end(*end_index).serial == NO_INDEX)
+        {
             return;
         }
-        for place in ends {
-            self.unlist(place);
-            self.end_mut(place).serial = NOBODY;
+        for end_index in ends {
+            self.unregister(end_index);
+            self.end_mut(end_index).serial = NO_INDEX;
         }
-        self.call_of(place).offer = None;
-        self.free.push(place / 2);
+        self.handshake_of(end_index).offer = None;
+        self.free.push(end_index / 2);
     }
 }

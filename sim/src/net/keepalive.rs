@@ -33,100 +33,101 @@ impl Default for Keepalive {
 }
 
 /// Keepalive at one end.
-pub(super) struct Watch {
+pub(super) struct KeepaliveState {
     keepalive: Option<Keepalive>,
     /// When it was switched on.
     since: u64,
     /// Questions without an answer.
-    asked: u32,
+    probes_sent: u32,
     /// When the next one is due, if any.
-    ask_at: u64,
+    probe_at: u64,
 }
 
-impl Default for Watch {
+impl Default for KeepaliveState {
     fn default() -> Self {
-        Watch { keepalive: None, since: 0, asked: 0, ask_at: NEVER }
+        KeepaliveState { keepalive: None, since: 0, probes_sent: 0, probe_at: NEVER }
     }
 }
 
 impl Network {
     /// Switches keepalive on or off at one end.
     pub(crate) fn set_keepalive(&mut self, agenda: &Agenda, at: Endpoint, keepalive: Option<Keepalive>) {
-        let Some(place) = self.held(at) else { return };
-        self.end_mut(place).watch = Watch { keepalive, since: agenda.now_ns(), ..Watch::default() };
-        if !self.is_round_trip(place) || self.end(peer(place)).socket == Socket::Gone {
-            self.ask_later(agenda, place);
+        let Some(end_index) = self.held(at) else { return };
+        self.end_mut(end_index).probing =
+            KeepaliveState { keepalive, since: agenda.now_ns(), ..KeepaliveState::default() };
+        if !self.is_round_trip(end_index) || self.end(peer(end_index)).socket == Socket::Closed {
+            self.arm_keepalive(agenda, end_index);
         }
     }
 
     /// Limits how long what is sent may stay unacknowledged, and how long a silent peer is asked.
     pub(crate) fn set_user_timeout(&mut self, at: Endpoint, timeout: Option<Duration>) {
-        if let Some(place) = self.held(at) {
-            self.end_mut(place).user_timeout_ns = timeout.map(nanos);
+        if let Some(end_index) = self.held(at) {
+            self.end_mut(end_index).user_timeout_ns = timeout.map(nanos);
         }
     }
 
     /// The peer may be gone, or out of reach: from now on there is something to find out.
-    pub(super) fn ask_later(&mut self, agenda: &Agenda, place: u32) {
-        let end = self.end_mut(place);
-        let Some(keepalive) = end.watch.keepalive else { return };
-        if end.socket != Socket::Open || end.watch.ask_at < NEVER {
+    pub(super) fn arm_keepalive(&mut self, agenda: &Agenda, end_index: u32) {
+        let end = self.end_mut(end_index);
+        let Some(keepalive) = end.probing.keepalive else { return };
+        if end.socket != Socket::Open || end.probing.probe_at < NEVER {
             return;
         }
         // Up to now every question was answered.
-        let (idle, quiet_since) = (nanos(keepalive.idle).max(1), end.heard_at.max(end.watch.since));
+        let (idle, quiet_since) = (nanos(keepalive.idle).max(1), end.last_received_at.max(end.probing.since));
         let answered = (agenda.now_ns() - quiet_since) / idle * idle;
         if answered > 0 {
-            end.heard_at = quiet_since + answered;
+            end.last_received_at = quiet_since + answered;
         }
         let at = (quiet_since + answered).saturating_add(idle);
-        (end.watch.ask_at, end.watch.asked) = (at, 0);
-        self.later(agenda, at, place, Step::Ask);
+        (end.probing.probe_at, end.probing.probes_sent) = (at, 0);
+        self.schedule_step(agenda, at, end_index, Step::KeepaliveProbe);
     }
 
     /// A question is due.
-    pub(super) fn ask(&mut self, agenda: &Agenda, place: u32) {
+    pub(super) fn on_keepalive_timer(&mut self, agenda: &Agenda, end_index: u32) {
         let now = agenda.now_ns();
-        let is_waiting = self.end(peer(place)).incoming.missing_since < NEVER;
-        let end = self.end(place);
-        let Some(keepalive) = end.watch.keepalive.filter(|_| end.watch.ask_at == now) else { return };
+        let is_waiting = self.end(peer(end_index)).incoming.missing_since < NEVER;
+        let end = self.end(end_index);
+        let Some(keepalive) = end.probing.keepalive.filter(|_| end.probing.probe_at == now) else { return };
         if end.socket != Socket::Open {
             return;
         }
-        let first = end.heard_at.max(end.watch.since).saturating_add(nanos(keepalive.idle));
+        let first = end.last_received_at.max(end.probing.since).saturating_add(nanos(keepalive.idle));
         let gives_up = match end.user_timeout_ns {
-            Some(limit) => end.watch.asked > 0 && now - end.heard_at >= limit,
-            None => end.watch.asked >= keepalive.count,
+            Some(limit) => end.probing.probes_sent > 0 && now - end.last_received_at >= limit,
+            None => end.probing.probes_sent >= keepalive.count,
         };
-        let (next, asked) = if is_waiting {
+        let (next, probes_sent) = if is_waiting {
             (now.saturating_add(nanos(keepalive.idle)), 0)
         } else if first > now {
             (first, 0)
         } else if gives_up {
             // It says so, in case that somebody is there who was not heard.
-            self.refuse(agenda, place);
-            return self.end_here(agenda, place, Disconnected::TimedOut);
-        } else if self.is_round_trip(place) {
-            return self.answer(agenda, place);
+            self.reset_connection(agenda, end_index);
+            return self.close_locally(agenda, end_index, Disconnected::TimedOut);
+        } else if self.is_round_trip(end_index) {
+            return self.on_probe_delivered(agenda, end_index);
         } else {
-            (now.saturating_add(nanos(keepalive.interval)), end.watch.asked + 1)
+            (now.saturating_add(nanos(keepalive.interval)), end.probing.probes_sent + 1)
         };
-        let watch = &mut self.end_mut(place).watch;
-        (watch.ask_at, watch.asked) = (next, asked);
-        self.later(agenda, next, place, Step::Ask);
+        let probing = &mut self.end_mut(end_index).probing;
+        (probing.probe_at, probing.probes_sent) = (next, probes_sent);
+        self.schedule_step(agenda, next, end_index, Step::KeepaliveProbe);
     }
 
     /// The question gets through. A peer that is there ends all doubt; the kernel of one that is not says so.
-    fn answer(&mut self, agenda: &Agenda, place: u32) {
-        let end = self.end_mut(place);
-        (end.watch.ask_at, end.watch.asked, end.heard_at) = (NEVER, 0, agenda.now_ns());
-        if self.end(peer(place)).socket == Socket::Gone {
-            self.refuse(agenda, peer(place));
+    fn on_probe_delivered(&mut self, agenda: &Agenda, end_index: u32) {
+        let end = self.end_mut(end_index);
+        (end.probing.probe_at, end.probing.probes_sent, end.last_received_at) = (NEVER, 0, agenda.now_ns());
+        if self.end(peer(end_index)).socket == Socket::Closed {
+            self.reset_connection(agenda, peer(end_index));
         }
     }
 
     /// Whether something gets from one end to the other and back.
-    pub(super) fn is_round_trip(&self, place: u32) -> bool {
-        self.links.is_open(self.end(place).link) && self.links.is_open(self.end(peer(place)).link)
+    pub(super) fn is_round_trip(&self, end_index: u32) -> bool {
+        self.links.is_open(self.end(end_index).link) && self.links.is_open(self.end(peer(end_index)).link)
     }
 }

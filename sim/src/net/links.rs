@@ -11,22 +11,22 @@ use std::time::Duration;
 
 use super::latency::{Latency, Sampler};
 use crate::ids::HostId;
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 
 /// Between processes on one host.
 const LOOPBACK: Latency = Latency::Constant(Duration::from_micros(20));
 
 /// What a fault does to all links of a host, both ways. Several add up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Trouble {
+pub(crate) struct LinkFault {
     /// Every packet is slower by this.
     pub(crate) slow_ns: u64,
     /// How many of a hundred packets are lost.
-    pub(crate) lose: u64,
+    pub(crate) loss_percent: u64,
     /// How many of a hundred datagrams arrive twice.
-    pub(crate) duplicate: u64,
+    pub(crate) duplicate_percent: u64,
     /// How many of a hundred datagrams are late.
-    pub(crate) reorder: u64,
+    pub(crate) reorder_percent: u64,
     /// How late these are.
     pub(crate) reorder_ns: u64,
 }
@@ -36,19 +36,19 @@ pub(crate) struct Trouble {
 pub(super) struct LinkId(u32);
 
 pub(super) struct Links {
-    luck: Luck,
+    seeds: SeedSource,
     latency: Sampler,
     loopback: Sampler,
     hosts: Vec<Host>,
     /// How many faults trouble hosts, and how many links are cut or hosts without power: it spares a look.
-    troubled: u32,
+    active_faults: u32,
     broken: u32,
     links: Vec<Link>,
 }
 
 struct Host {
     powered: bool,
-    trouble: Trouble,
+    fault: LinkFault,
     /// Its links to others that exist, by their numbers.
     links: Vec<Option<LinkId>>,
 }
@@ -62,26 +62,26 @@ struct Link {
     cuts: u32,
     latencies: Stream,
     /// What faults draw, if any: apart, so that they do not shift latencies.
-    chances: Option<Stream>,
+    fault_rng: Option<Stream>,
     /// Ends of connections at its beginning, whose peers are at its end.
     ends: Vec<u32>,
 }
 
 impl Links {
-    pub(super) fn new(luck: Luck) -> Self {
+    pub(super) fn new(seeds: SeedSource) -> Self {
         Links {
-            luck,
+            seeds,
             latency: Sampler::new(&Latency::default()),
             loopback: Sampler::new(&LOOPBACK),
             hosts: Vec::new(),
-            troubled: 0,
+            active_faults: 0,
             broken: 0,
             links: Vec::new(),
         }
     }
 
     pub(super) fn add_host(&mut self) {
-        self.hosts.push(Host { powered: true, trouble: Trouble::default(), links: Vec::new() });
+        self.hosts.push(Host { powered: true, fault: LinkFault::default(), links: Vec::new() });
     }
 
     pub(super) fn set_latency(&mut self, latency: &Latency) {
@@ -99,10 +99,10 @@ impl Links {
             return link;
         }
         assert!(from.0 < 1 << 15 && to.0 < 1 << 15, "too many hosts");
-        let latencies = self.luck.stream(Concern::Network, part(from, to));
+        let latencies = self.seeds.stream(Concern::Network, stream_number(from, to));
         let latency = (from == to).then(|| self.loopback.clone());
         let link = LinkId(self.links.len() as u32);
-        self.links.push(Link { from, to, latency, cuts: 0, latencies, chances: None, ends: Vec::new() });
+        self.links.push(Link { from, to, latency, cuts: 0, latencies, fault_rng: None, ends: Vec::new() });
         let links = &mut self.hosts[from.index()].links;
         links.resize(links.len().max(to.index() + 1), None);
         links[to.index()] = Some(link);
@@ -134,43 +134,43 @@ impl Links {
         self.broken = self.broken + u32::from(before) - u32::from(powered);
     }
 
-    pub(super) fn add_trouble(&mut self, host: HostId, trouble: Trouble) {
-        self.change_trouble(host, trouble, |sum, one| sum.checked_add(one));
-        self.troubled += 1;
+    pub(super) fn add_fault(&mut self, host: HostId, fault: LinkFault) {
+        self.update_fault(host, fault, |sum, one| sum.checked_add(one));
+        self.active_faults += 1;
     }
 
-    pub(super) fn take_trouble_back(&mut self, host: HostId, trouble: Trouble) {
-        self.change_trouble(host, trouble, |sum, one| sum.checked_sub(one));
-        self.troubled -= 1;
+    pub(super) fn remove_fault(&mut self, host: HostId, fault: LinkFault) {
+        self.update_fault(host, fault, |sum, one| sum.checked_sub(one));
+        self.active_faults -= 1;
     }
 
-    fn change_trouble(&mut self, host: HostId, by: Trouble, change: fn(u64, u64) -> Option<u64>) {
-        let sum = &mut self.hosts[host.index()].trouble;
+    fn update_fault(&mut self, host: HostId, by: LinkFault, change: fn(u64, u64) -> Option<u64>) {
+        let sum = &mut self.hosts[host.index()].fault;
         let change = |sum, one| change(sum, one).expect("what is taken back was added");
-        *sum = Trouble {
+        *sum = LinkFault {
             slow_ns: change(sum.slow_ns, by.slow_ns),
-            lose: change(sum.lose, by.lose),
-            duplicate: change(sum.duplicate, by.duplicate),
-            reorder: change(sum.reorder, by.reorder),
+            loss_percent: change(sum.loss_percent, by.loss_percent),
+            duplicate_percent: change(sum.duplicate_percent, by.duplicate_percent),
+            reorder_percent: change(sum.reorder_percent, by.reorder_percent),
             reorder_ns: change(sum.reorder_ns, by.reorder_ns),
         };
     }
 
-    pub(super) fn trouble_of(&self, host: HostId) -> Trouble {
-        self.hosts[host.index()].trouble
+    pub(super) fn host_fault(&self, host: HostId) -> LinkFault {
+        self.hosts[host.index()].fault
     }
 
     /// What troubles a link now: what troubles either host.
-    fn trouble(&self, link: &Link) -> Option<Trouble> {
-        if self.troubled == 0 || link.from == link.to {
+    fn total_fault(&self, link: &Link) -> Option<LinkFault> {
+        if self.active_faults == 0 || link.from == link.to {
             return None;
         }
-        let [from, to] = [link.from, link.to].map(|host| self.trouble_of(host));
-        Some(Trouble {
+        let [from, to] = [link.from, link.to].map(|host| self.host_fault(host));
+        Some(LinkFault {
             slow_ns: from.slow_ns.saturating_add(to.slow_ns),
-            lose: from.lose.saturating_add(to.lose),
-            duplicate: from.duplicate.saturating_add(to.duplicate),
-            reorder: from.reorder.saturating_add(to.reorder),
+            loss_percent: from.loss_percent.saturating_add(to.loss_percent),
+            duplicate_percent: from.duplicate_percent.saturating_add(to.duplicate_percent),
+            reorder_percent: from.reorder_percent.saturating_add(to.reorder_percent),
             reorder_ns: from.reorder_ns.saturating_add(to.reorder_ns),
         })
     }
@@ -180,26 +180,26 @@ impl Links {
     pub(super) fn draw_latency(&mut self, link: LinkId) -> u64 {
         let Link { latency, latencies, .. } = &mut self.links[link.index()];
         let usual = latency.as_ref().unwrap_or(&self.latency).draw(latencies);
-        if self.troubled == 0 { usual } else { usual.saturating_add(self.slowness(link)) }
+        if self.active_faults == 0 { usual } else { usual.saturating_add(self.extra_latency(link)) }
     }
 
     /// The same for a packet that is sent again, which takes no message's place.
-    pub(super) fn draw_latency_again(&mut self, link: LinkId) -> u64 {
-        let slow_ns = self.slowness(link);
+    pub(super) fn draw_retry_latency(&mut self, link: LinkId) -> u64 {
+        let slow_ns = self.extra_latency(link);
         let link = &mut self.links[link.index()];
         let latency = link.latency.as_ref().unwrap_or(&self.latency).clone();
-        latency.draw(link.chances(&self.luck)).saturating_add(slow_ns)
+        latency.draw(link.fault_rng(&self.seeds)).saturating_add(slow_ns)
     }
 
     /// How much slower than usual faults make a link.
     #[inline(never)]
-    fn slowness(&self, link: LinkId) -> u64 {
-        self.trouble(&self.links[link.index()]).map_or(0, |trouble| trouble.slow_ns)
+    fn extra_latency(&self, link: LinkId) -> u64 {
+        self.total_fault(&self.links[link.index()]).map_or(0, |fault| fault.slow_ns)
     }
 
     /// Whether everything gets through everywhere, and nothing is slower than usual.
-    pub(super) fn are_well(&self) -> bool {
-        self.troubled == 0 && self.broken == 0
+    pub(super) fn are_healthy(&self) -> bool {
+        self.active_faults == 0 && self.broken == 0
     }
 
     /// Whether anything gets through now.
@@ -210,25 +210,25 @@ impl Links {
 
     /// Whether the packet that is at the end of the link now gets through.
     pub(super) fn lets_through(&mut self, link: LinkId) -> bool {
-        self.is_open(link) && !self.happens(link, |trouble| trouble.lose)
+        self.is_open(link) && !self.draw_fault(link, |fault| fault.loss_percent)
     }
 
     /// Whether a datagram arrives twice.
     pub(super) fn duplicates(&mut self, link: LinkId) -> bool {
-        self.happens(link, |trouble| trouble.duplicate)
+        self.draw_fault(link, |fault| fault.duplicate_percent)
     }
 
     /// How much later than others a datagram arrives.
     pub(super) fn delays(&mut self, link: LinkId) -> u64 {
-        if !self.happens(link, |trouble| trouble.reorder) {
+        if !self.draw_fault(link, |fault| fault.reorder_percent) {
             return 0;
         }
-        self.trouble(&self.links[link.index()]).map_or(0, |trouble| trouble.reorder_ns)
+        self.total_fault(&self.links[link.index()]).map_or(0, |fault| fault.reorder_ns)
     }
 
-    fn happens(&mut self, link: LinkId, percent: fn(&Trouble) -> u64) -> bool {
-        let percent = self.trouble(&self.links[link.index()]).map_or(0, |trouble| percent(&trouble));
-        percent > 0 && self.links[link.index()].chances(&self.luck).below(100) < percent
+    fn draw_fault(&mut self, link: LinkId, percent: fn(&LinkFault) -> u64) -> bool {
+        let percent = self.total_fault(&self.links[link.index()]).map_or(0, |fault| percent(&fault));
+        percent > 0 && self.links[link.index()].fault_rng(&self.seeds).below(100) < percent
     }
 
     /// The ends of connections that send through a link.
@@ -239,19 +239,19 @@ impl Links {
     /// All links to a host that exist.
     pub(super) fn links_to(&self, host: HostId) -> Vec<LinkId> {
         let leads_there = |(_, link): &(usize, &Link)| link.to == host;
-        self.links.iter().enumerate().filter(leads_there).map(|(place, _)| LinkId(place as u32)).collect()
+        self.links.iter().enumerate().filter(leads_there).map(|(index, _)| LinkId(index as u32)).collect()
     }
 }
 
 impl Link {
-    fn chances(&mut self, luck: &Luck) -> &mut Stream {
-        let part = part(self.from, self.to) | 1;
-        self.chances.get_or_insert_with(|| luck.stream(Concern::Network, part))
+    fn fault_rng(&mut self, seeds: &SeedSource) -> &mut Stream {
+        let part = stream_number(self.from, self.to) | 1;
+        self.fault_rng.get_or_insert_with(|| seeds.stream(Concern::Network, part))
     }
 }
 
 /// Which streams of random numbers are a link's: this one, and the next.
-fn part(from: HostId, to: HostId) -> u32 {
+fn stream_number(from: HostId, to: HostId) -> u32 {
     from.0 << 16 | to.0 << 1
 }
 

@@ -44,8 +44,8 @@ pub(super) fn draw(table: &Table, stream: &mut Stream) -> u64 {
     let rest = random << 1;
     let octave = (rest.leading_zeros() as usize).min(OCTAVES - 1);
     let inward = (rest << octave << 1) >> 32;
-    let place = ((1 << 32) - inward) * STEPS as u64;
-    let (index, part) = (octave * STEPS + (place >> 32) as usize, u128::from(place as u32));
+    let position = ((1 << 32) - inward) * STEPS as u64;
+    let (index, part) = (octave * STEPS + (position >> 32) as usize, u128::from(position as u32));
     let (here, next) = (side[index], side[(index + 1).min(QUANTILES - 1)]);
     let width = ((u128::from(here.abs_diff(next)) * part) >> 32) as u64;
     if here <= next { here + width } else { here - width }

@@ -5,7 +5,7 @@
 use std::task::Poll;
 
 use super::end::{Socket, peer};
-use super::{Disconnected, Endpoint, NOBODY, Network};
+use super::{Disconnected, Endpoint, NO_INDEX, Network};
 use crate::agenda::Agenda;
 use crate::ids::NodeId;
 use crate::waiting::Caller;
@@ -22,14 +22,14 @@ impl Network {
         if let Some(read) = self.take(agenda, at) {
             return Poll::Ready(read);
         }
-        self.end_mut(at.place).reader = Some(caller.waits());
+        self.end_mut(at.end_index).reader = Some(caller.waiter());
         Poll::Pending
     }
 
     /// What is there to be read at an end: a message, its end, or nothing yet. Whoever closed it reads nothing more.
     #[inline(always)]
     pub(super) fn take(&mut self, agenda: &Agenda, at: Endpoint) -> Option<Result<(), Disconnected>> {
-        let end = self.end_mut(at.place);
+        let end = self.end_mut(at.end_index);
         if end.serial != at.serial || !end.is_held {
             return Some(Err(Disconnected::Closed));
         }
@@ -37,32 +37,32 @@ impl Network {
             return end.ending.map(Err);
         }
         end.incoming.read();
-        if end.incoming.is_shut {
-            self.reopen(agenda, at.place);
+        if end.incoming.is_window_closed {
+            self.reopen_window(agenda, at.end_index);
         }
         Some(Ok(()))
     }
 
     /// Waits until the kernel has room again, or the connection is over.
     pub(crate) fn poll_writable(&mut self, at: Endpoint, caller: Caller<'_>) -> Poll<()> {
-        let Some(place) = self.held(at) else { return Poll::Ready(()) };
-        let has_room = self.end(peer(place)).incoming.is_writable(self.buffers.send);
-        let end = self.end_mut(place);
-        if has_room || end.socket == Socket::Gone {
+        let Some(end_index) = self.held(at) else { return Poll::Ready(()) };
+        let has_room = self.end(peer(end_index)).incoming.is_writable(self.buffers.send);
+        let end = self.end_mut(end_index);
+        if has_room || end.socket == Socket::Closed {
             return Poll::Ready(());
         }
-        end.writer = Some(caller.waits());
+        end.writer = Some(caller.waiter());
         Poll::Pending
     }
 
     /// Waits until nothing more can come, without reading what did.
     pub(crate) fn poll_closed(&mut self, at: Endpoint, caller: Caller<'_>) -> Poll<Disconnected> {
-        let Some(place) = self.held(at) else { return Poll::Ready(Disconnected::Closed) };
-        let end = self.end_mut(place);
+        let Some(end_index) = self.held(at) else { return Poll::Ready(Disconnected::Closed) };
+        let end = self.end_mut(end_index);
         match end.ending {
             Some(ending) => Poll::Ready(ending),
             None => {
-                end.mourner = Some(caller.waits());
+                end.close_waiter = Some(caller.waiter());
                 Poll::Pending
             }
         }
@@ -70,21 +70,21 @@ impl Network {
 
     /// What is known of the end of a connection.
     pub(crate) fn ending(&self, at: Endpoint) -> Option<Disconnected> {
-        self.held(at).map_or(Some(Disconnected::Closed), |place| self.end(place).ending)
+        self.held(at).map_or(Some(Disconnected::Closed), |end_index| self.end(end_index).ending)
     }
 
     /// Who is at the other end.
     pub(crate) fn peer_of(&self, at: Endpoint) -> Option<NodeId> {
-        self.held(at).map(|place| self.end(peer(place)).node)
+        self.held(at).map(|end_index| self.end(peer(end_index)).node)
     }
 
     /// There is something to read at an end: its reader goes on.
-    pub(super) fn announce(&mut self, agenda: &Agenda, place: u32) {
-        let endpoint = self.endpoint(place);
-        let end = self.end_mut(place);
+    pub(super) fn notify_readable(&mut self, agenda: &Agenda, end_index: u32) {
+        let endpoint = self.endpoint(end_index);
+        let end = self.end_mut(end_index);
         match end.inbox {
-            NOBODY => agenda.wake(end.reader.take()),
-            inbox => self.services.announce(agenda, inbox, endpoint),
+            NO_INDEX => agenda.wake(end.reader.take()),
+            inbox => self.services.notify_readable(agenda, inbox, endpoint),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::task::Poll;
 
-use super::{Disconnected, Endpoint, NOBODY, Network};
+use super::{Disconnected, Endpoint, NO_INDEX, Network};
 use crate::agenda::Agenda;
 use crate::ids::NodeId;
 use crate::rng::Stream;
@@ -23,7 +23,7 @@ pub(crate) struct ServiceId {
 
 impl ServiceId {
     /// What a dead process offers.
-    pub(crate) const NONE: ServiceId = ServiceId { place: NOBODY, serial: NOBODY };
+    pub(crate) const NONE: ServiceId = ServiceId { place: NO_INDEX, serial: NO_INDEX };
 }
 
 #[derive(Default)]
@@ -83,7 +83,7 @@ impl Services {
         let service = &mut self.services[place as usize];
         let name = (service.node, service.name);
         let ready = std::mem::take(&mut service.ready);
-        (service.serial, service.waiter) = (NOBODY, None);
+        (service.serial, service.waiter) = (NO_INDEX, None);
         assert_eq!(self.names.remove(&name), Some(place), "a service ends once");
         self.free.push(place);
         (name.0, name.1, ready)
@@ -100,7 +100,7 @@ impl Services {
     }
 
     #[inline(always)]
-    pub(super) fn announce(&mut self, agenda: &Agenda, place: u32, connection: Endpoint) {
+    pub(super) fn notify_readable(&mut self, agenda: &Agenda, place: u32, connection: Endpoint) {
         let service = &mut self.services[place as usize];
         service.ready.push_back(connection);
         agenda.wake(service.waiter.take());
@@ -122,12 +122,12 @@ impl Services {
 
 impl Network {
     /// Offers a service whose connections are all read in one place.
-    pub(crate) fn offer_inbox(&mut self, node: NodeId, name: &'static str) -> ServiceId {
+    pub(crate) fn bind_inbox(&mut self, node: NodeId, name: &'static str) -> ServiceId {
         self.offer(node, name, true)
     }
 
     /// Offers a service whose connections are given away one by one.
-    pub(crate) fn offer_listener(&mut self, node: NodeId, name: &'static str) -> ServiceId {
+    pub(crate) fn bind_listener(&mut self, node: NodeId, name: &'static str) -> ServiceId {
         self.offer(node, name, false)
     }
 
@@ -160,7 +160,7 @@ impl Network {
         match service.ready.pop_front() {
             Some(connection) => Poll::Ready(connection),
             None => {
-                service.waiter = Some(caller.waits());
+                service.waiter = Some(caller.waiter());
                 Poll::Pending
             }
         }
@@ -182,12 +182,12 @@ impl Network {
                 return Poll::Ready((endpoint, read));
             }
         }
-        self.services.services[place as usize].waiter = Some(caller.waits());
+        self.services.services[place as usize].waiter = Some(caller.waiter());
         Poll::Pending
     }
 
     /// What the client sent along for whoever serves a connection. It is there once.
     pub(crate) fn take_offer(&mut self, connection: Endpoint) -> Option<Box<dyn Any>> {
-        self.held(connection).and_then(|place| self.call_of(place).offer.take())
+        self.held(connection).and_then(|place| self.handshake_of(place).offer.take())
     }
 }

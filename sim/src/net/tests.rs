@@ -13,15 +13,15 @@ use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
 
 use super::{
-    Buffers, ConnectError, Delivered, Disconnected, Endpoint, Keepalive, Latency, NEVER, Network, NotSent,
-    Parcel, Trouble,
+    Buffers, ConnectError, Delivered, Disconnected, Endpoint, Keepalive, Latency, LinkFault, MessageInfo,
+    NEVER, Network, NotSent,
 };
 use crate::agenda::Agenda;
 use crate::clock::nanos;
-use crate::engine::{EngineKind, Weight};
+use crate::engine::{Activity, EngineKind};
 use crate::event::Event;
 use crate::ids::{HostId, NodeId};
-use crate::rng::Luck;
+use crate::rng::SeedSource;
 use crate::trace::{PacketStep, Trace};
 use crate::waiting::Waiter;
 
@@ -52,23 +52,23 @@ pub(super) const SERVERS: HostId = HostId(1);
 
 impl Rig {
     pub(super) fn new(hosts: u32) -> Self {
-        let mut net = Network::new(Luck::new(1));
+        let mut net = Network::new(SeedSource::new(1));
         net.set_latency(&Latency::Constant(ms(1)));
         for host in 0..hosts {
             net.add_host();
             net.add_process(HostId(host));
         }
         let agenda = Agenda::new(EngineKind::Native, 1);
-        agenda.keep_trace();
+        agenda.enable_tracing();
         // It goes on for heartbeats, too.
-        agenda.calendar.mattering().add(1);
+        agenda.queue.pending().add(1);
         Rig { net, delivered: Vec::new(), trace: Vec::new(), fired: 0, agenda, wakes: Arc::default() }
     }
 
     /// Asks the network for something now.
-    pub(super) fn ask<R>(&mut self, act: impl FnOnce(&mut Network, &Agenda) -> R) -> R {
+    pub(super) fn with_net<R>(&mut self, act: impl FnOnce(&mut Network, &Agenda) -> R) -> R {
         let result = act(&mut self.net, &self.agenda);
-        let (traces, waiters) = self.agenda.take_rest();
+        let (traces, waiters) = self.agenda.take_deferred();
         for waiter in waiters {
             let Waiter::Other(waker) = waiter else { unreachable!("there are no tasks here") };
             waker.wake();
@@ -83,22 +83,22 @@ impl Rig {
 
     /// When the next event happens, if there is any.
     fn next_event(&self) -> Option<Duration> {
-        self.agenda.calendar.next_at().map(Duration::from_nanos)
+        self.agenda.queue.next_at().map(Duration::from_nanos)
     }
 
     /// Lets everything happen up to a time, and lets it be that time.
     pub(super) fn until(&mut self, time: Duration) {
-        while let Ok(event) = self.agenda.calendar.next(nanos(time)) {
+        while let Ok(event) = self.agenda.queue.next(nanos(time)) {
             let Event::Net(event) = event else { unreachable!("there is nothing but a network") };
             self.fired += 1;
-            let delivered = self.ask(|net, agenda| net.fire(agenda, event));
+            let delivered = self.with_net(|net, agenda| net.fire(agenda, event));
             self.delivered.extend(delivered);
         }
         assert_eq!(self.now(), nanos(time), "time does not go back");
     }
 
     /// Lets everything happen that can; tells when the last of it did.
-    pub(super) fn rest(&mut self) -> Duration {
+    pub(super) fn run_until_idle(&mut self) -> Duration {
         while let Some(at) = self.next_event() {
             self.until(at);
         }
@@ -120,14 +120,14 @@ impl Rig {
     }
 
     pub(super) fn connect(&mut self) -> Endpoint {
-        self.ask(|net, agenda| {
-            net.connect(agenda, (CLIENT, SERVER), "service", Weight::Matters, Box::new(()))
+        self.with_net(|net, agenda| {
+            net.connect(agenda, (CLIENT, SERVER), "service", Activity::Foreground, Box::new(()))
         })
     }
 
     pub(super) fn connected(&mut self, client: Endpoint) -> Option<Result<(), ConnectError>> {
         let waker = self.waker();
-        ready(self.ask(|net, _| net.poll_connected(client, (&waker).into())))
+        ready(self.with_net(|net, _| net.poll_connected(client, (&waker).into())))
     }
 
     /// A connection, at 10 ms: the client's end and the server's.
@@ -137,7 +137,7 @@ impl Rig {
 
     pub(super) fn pair_at(&mut self, time: Duration) -> [Endpoint; 2] {
         let waker = self.waker();
-        let listener = self.net.offer_listener(SERVER, "service");
+        let listener = self.net.bind_listener(SERVER, "service");
         let client = self.connect();
         self.until(time);
         assert_eq!(self.connected(client), Some(Ok(())));
@@ -150,17 +150,17 @@ impl Rig {
     }
 
     pub(super) fn send_sized(&mut self, from: Endpoint, size: u32) -> Result<(), NotSent> {
-        self.ask(|net, agenda| net.send(agenda, from, Parcel { size, ..Parcel::default() }))
+        self.with_net(|net, agenda| net.send(agenda, from, MessageInfo { size, ..MessageInfo::default() }))
     }
 
     /// What there is to read at an end, if anything.
     pub(super) fn read(&mut self, at: Endpoint) -> Option<Result<(), Disconnected>> {
         let waker = self.waker();
-        ready(self.ask(|net, agenda| net.poll_read(agenda, at, (&waker).into())))
+        ready(self.with_net(|net, agenda| net.poll_read(agenda, at, (&waker).into())))
     }
 
     pub(super) fn release(&mut self, at: Endpoint) {
-        self.ask(|net, agenda| net.release(agenda, at));
+        self.with_net(|net, agenda| net.release(agenda, at));
     }
 
     /// When the next thing is there to be read at an end, and what.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::sender::{Offer, Queue, SendError, Sender};
 use super::{Node, Timer};
-use crate::engine::Weight;
+use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::net::{ConnectError, Disconnected, Keepalive, Message};
 use crate::timers::Basis;
@@ -31,7 +31,7 @@ pub struct Connection<Out: Message, In> {
     sender: Sender<Out>,
     incoming: Queue<In>,
     /// Limits how long it waits; set anew for each message.
-    patience: RefCell<Option<Timer>>,
+    timeout: RefCell<Option<Timer>>,
 }
 
 impl<Out: Message, In> fmt::Debug for Connection<Out, In> {
@@ -51,7 +51,7 @@ impl Node {
         to: NodeId,
         service: &'static str,
     ) -> Result<Connection<Out, In>, ConnectError> {
-        self.connect_weighed(to, service, Weight::Matters).await
+        self.connect_with(to, service, Activity::Foreground).await
     }
 
     /// Connects like [`connect`](Node::connect), for heartbeats and other housekeeping: if nothing is left to happen
@@ -64,22 +64,23 @@ impl Node {
         to: NodeId,
         service: &'static str,
     ) -> Result<Connection<Out, In>, ConnectError> {
-        self.connect_weighed(to, service, Weight::Idle).await
+        self.connect_with(to, service, Activity::Idle).await
     }
 
-    async fn connect_weighed<Out: Message, In: Message>(
+    async fn connect_with<Out: Message, In: Message>(
         &self,
         to: NodeId,
         service: &'static str,
-        weight: Weight,
+        activity: Activity,
     ) -> Result<Connection<Out, In>, ConnectError> {
         if !self.is_alive() {
             return pending().await;
         }
         let (outgoing, incoming) = (Queue::<Out>::default(), Queue::<In>::default());
         let offer = Offer { incoming: outgoing.clone(), outgoing: incoming.clone() };
-        let end =
-            self.core.net(|net, agenda| net.connect(agenda, (self.id, to), service, weight, Box::new(offer)));
+        let end = self
+            .core
+            .net(|net, agenda| net.connect(agenda, (self.id, to), service, activity, Box::new(offer)));
         let connection = Connection::new(Sender { node: self.clone(), end, peer: to, outgoing }, incoming);
         poll_fn(|cx| self.core.net(|net, _| net.poll_connected(end, self.core.caller(cx)))).await?;
         Ok(connection)
@@ -89,7 +90,7 @@ impl Node {
 /// Sending.
 impl<Out: Message, In> Connection<Out, In> {
     pub(super) fn new(sender: Sender<Out>, incoming: Queue<In>) -> Self {
-        Connection { sender, incoming, patience: RefCell::new(None) }
+        Connection { sender, incoming, timeout: RefCell::new(None) }
     }
 
     /// Sends. Whether it arrives, nobody knows. What the kernel has no room for waits in the memory of the
@@ -144,15 +145,15 @@ impl<Out: Message, In: Message> Connection<Out, In> {
     ///
     /// # Errors
     /// [`NoMessage`].
-    pub async fn recv_within(&self, patience: Duration) -> Result<In, NoMessage> {
+    pub async fn recv_within(&self, timeout: Duration) -> Result<In, NoMessage> {
         let node = &self.sender.node;
-        let target = node.monotonic_deadline(patience);
-        let mut timer = match self.patience.take() {
+        let target = node.monotonic_deadline(timeout);
+        let mut timer = match self.timeout.take() {
             Some(timer) => {
                 timer.set(target);
                 timer
             }
-            None => Timer::at_reading(&node.core, Basis::Monotonic(node.id), Weight::Matters, target),
+            None => Timer::at_reading(&node.core, Basis::Monotonic(node.id), Activity::Foreground, target),
         };
         let result = poll_fn(|cx| match self.poll_recv(cx) {
             Poll::Ready(received) => Poll::Ready(received.map_err(NoMessage::Disconnected)),
@@ -160,7 +161,7 @@ impl<Out: Message, In: Message> Connection<Out, In> {
         })
         .await;
         timer.stop();
-        self.patience.replace(Some(timer));
+        self.timeout.replace(Some(timer));
         result
     }
 

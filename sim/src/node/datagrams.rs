@@ -45,9 +45,9 @@ impl<T: Message + Clone> Datagrams<T> {
     pub fn send(&self, to: NodeId, message: T) {
         let (core, from) = (&self.node.core, self.node.id);
         if self.node.is_alive() {
-            let parcel = core.parcel((from, to), &message, || true);
-            let payload = Rc::new(message);
-            core.net(|net, agenda| net.send_datagram(agenda, (from, to), self.port, payload, parcel));
+            let info = core.message_info((from, to), &message, || true);
+            let message = Rc::new(message);
+            core.net(|net, agenda| net.send_datagram(agenda, (from, to), self.port, message, info));
         }
     }
 
@@ -57,11 +57,11 @@ impl<T: Message + Clone> Datagrams<T> {
     /// If somebody speaks another protocol: messages of another type.
     pub async fn recv(&self) -> (NodeId, T) {
         let core = &self.node.core;
-        let letter = poll_fn(|cx| core.net(|net, _| net.poll_datagram(self.socket, core.caller(cx)))).await;
-        let message = letter.payload.downcast::<T>();
-        let message = message.unwrap_or_else(|_| panic!("{:?} speaks another protocol", letter.from));
+        let payload = poll_fn(|cx| core.net(|net, _| net.poll_datagram(self.socket, core.caller(cx)))).await;
+        let message = payload.message.downcast::<T>();
+        let message = message.unwrap_or_else(|_| panic!("{:?} speaks another protocol", payload.from));
         // It may arrive once more.
-        (letter.from, Rc::unwrap_or_clone(message))
+        (payload.from, Rc::unwrap_or_clone(message))
     }
 }
 

@@ -57,17 +57,17 @@ impl Disk {
 
     /// What a file holds; nothing if there is none.
     pub fn read(&self, file: &str) -> Vec<u8> {
-        self.ask(|drive, _| drive.read(file).map(<[u8]>::to_vec)).unwrap_or_default()
+        self.with_drive(|drive, _| drive.read(file).map(<[u8]>::to_vec)).unwrap_or_default()
     }
 
     /// How many bytes a file holds, if there is one.
     pub fn length(&self, file: &str) -> Option<usize> {
-        self.ask(|drive, _| drive.read(file).map(<[u8]>::len))
+        self.with_drive(|drive, _| drive.read(file).map(<[u8]>::len))
     }
 
     /// The names of all files, in their order.
     pub fn list(&self) -> Vec<String> {
-        self.ask(|drive, _| drive.list().map(str::to_owned).collect())
+        self.with_drive(|drive, _| drive.list().map(str::to_owned).collect())
     }
 }
 
@@ -78,18 +78,18 @@ impl Disk {
     ///
     /// It says nothing of the file's name: see [`sync_directory`](Disk::sync_directory).
     pub fn fsync(&self, file: &str) -> impl Future<Output = Result<(), DiskError>> + use<> {
-        ended(self.begin(|drive, agenda| drive.fsync(agenda, file)))
+        await_fsync(self.begin(|drive, agenda| drive.fsync(agenda, file)))
     }
 
     /// Makes durable which files there are at this call, and what they are called.
     pub fn sync_directory(&self) -> impl Future<Output = Result<(), DiskError>> + use<> {
-        ended(self.begin(|drive, agenda| Ok(drive.fsync_directory(agenda))))
+        await_fsync(self.begin(|drive, agenda| Ok(drive.fsync_directory(agenda))))
     }
 
     /// Whether an fsync of this file is under way. It may be one that an earlier process began: the kernel
     /// finishes it.
     pub fn is_syncing(&self, file: &str) -> bool {
-        self.ask(|drive, _| drive.is_syncing(file))
+        self.with_drive(|drive, _| drive.is_syncing(file))
     }
 
     /// Replaces the content of a file as a careful program does: a new file is written and synced, takes the
@@ -109,7 +109,7 @@ impl Disk {
         &self,
         change: impl FnOnce(&mut Drive, &Agenda) -> Result<(), DiskError>,
     ) -> Result<(), DiskError> {
-        if self.node.is_alive() { self.ask(change) } else { Ok(()) }
+        if self.node.is_alive() { self.with_drive(change) } else { Ok(()) }
     }
 
     /// A dead process begins nothing.
@@ -117,17 +117,17 @@ impl Disk {
         &self,
         begin: impl FnOnce(&mut Drive, &Agenda) -> Result<Fsync, DiskError>,
     ) -> Option<Result<Fsync, DiskError>> {
-        self.node.is_alive().then(|| self.ask(begin))
+        self.node.is_alive().then(|| self.with_drive(begin))
     }
 
-    fn ask<R>(&self, act: impl FnOnce(&mut Drive, &Agenda) -> R) -> R {
+    fn with_drive<R>(&self, act: impl FnOnce(&mut Drive, &Agenda) -> R) -> R {
         let host = self.node.core.hosts.borrow().host_of(self.node.id);
         self.node.core.disks(|disks, agenda| act(disks.of(host), agenda))
     }
 }
 
 /// What is awaited by a dead process never ends.
-async fn ended(begun: Option<Result<Fsync, DiskError>>) -> Result<(), DiskError> {
+async fn await_fsync(begun: Option<Result<Fsync, DiskError>>) -> Result<(), DiskError> {
     match begun {
         Some(fsync) => fsync?.await,
         None => pending().await,

@@ -62,7 +62,7 @@ impl Node {
     /// If the node offers it already.
     pub fn bind<In: Message, Out: Message>(&self, service: &'static str) -> Inbox<In, Out> {
         let service = if self.is_alive() {
-            self.core.net(|net, _| net.offer_inbox(self.id, service))
+            self.core.net(|net, _| net.bind_inbox(self.id, service))
         } else {
             ServiceId::NONE
         };

@@ -30,7 +30,7 @@ impl Node {
     /// If the node offers it already.
     pub fn listen<In: Message, Out: Message>(&self, service: &'static str) -> Listener<In, Out> {
         let service = if self.is_alive() {
-            self.core.net(|net, _| net.offer_listener(self.id, service))
+            self.core.net(|net, _| net.bind_listener(self.id, service))
         } else {
             ServiceId::NONE
         };

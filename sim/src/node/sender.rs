@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::Node;
 use crate::ids::NodeId;
-use crate::net::{Disconnected, Endpoint, Keepalive, Message, NotSent, Parcel};
+use crate::net::{Disconnected, Endpoint, Keepalive, Message, MessageInfo, NotSent};
 
 /// Payloads of one direction: pushed at the sending, readable once the network says that they arrived.
 pub(super) type Queue<T> = Rc<RefCell<VecDeque<T>>>;
@@ -47,22 +47,22 @@ impl<Out> fmt::Debug for Sender<Out> {
 impl<Out: Message> Sender<Out> {
     pub(super) fn send(&self, message: Out) {
         // Whoever wants to know whether the connection is over asks.
-        let _ = self.give(message, true);
+        let _ = self.submit(message, true);
     }
 
     pub(super) fn try_send(&self, message: Out) -> Result<(), SendError<Out>> {
-        self.give(message, false)
+        self.submit(message, false)
     }
 
     /// `is_kept`: whether the process keeps what the kernel has no room for.
-    fn give(&self, message: Out, is_kept: bool) -> Result<(), SendError<Out>> {
+    fn submit(&self, message: Out, may_buffer: bool) -> Result<(), SendError<Out>> {
         let Sender { node: Node { core, id, .. }, end, peer, .. } = self;
         if !self.node.is_alive() {
             return Err(SendError::Disconnected(Disconnected::Closed));
         }
-        let is_taken = || core.net(|net, _| net.takes(*end, is_kept).is_ok());
-        let parcel = Parcel { is_kept, ..core.parcel((*id, *peer), &message, is_taken) };
-        match core.net(|net, agenda| net.send(agenda, *end, parcel)) {
+        let is_accepted = || core.net(|net, _| net.check_send(*end, may_buffer).is_ok());
+        let info = MessageInfo { may_buffer, ..core.message_info((*id, *peer), &message, is_accepted) };
+        match core.net(|net, agenda| net.send(agenda, *end, info)) {
             Ok(()) => {
                 self.outgoing.borrow_mut().push_back(message);
                 Ok(())

@@ -25,8 +25,8 @@ impl Task {
 
     /// Ends the task where it waits, unless it has ended. Its destructors run now, and have their effects.
     pub fn abort(self) {
-        if let Some((place, task)) = self.task {
-            self.node.core.abort(self.node.id, self.node.incarnation, place, task);
+        if let Some((slot, task)) = self.task {
+            self.node.core.abort(self.node.id, self.node.incarnation, slot, task);
         }
     }
 }

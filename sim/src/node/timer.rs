@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll};
 
 use crate::core::Core;
-use crate::engine::Weight;
+use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::timers::Basis;
 
@@ -18,8 +18,8 @@ pub(crate) struct Timer {
 
 impl Timer {
     /// A timer that is due once its clock shows `target`.
-    pub(crate) fn at_reading(core: &Rc<Core>, basis: Basis, weight: Weight, target: i64) -> Timer {
-        Timer { core: core.clone(), slot: core.begin_timer(basis, weight, target) }
+    pub(crate) fn at_reading(core: &Rc<Core>, basis: Basis, activity: Activity, target: i64) -> Timer {
+        Timer { core: core.clone(), slot: core.begin_timer(basis, activity, target) }
     }
 
     /// A timer that is due after `ns` of running time.

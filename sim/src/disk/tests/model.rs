@@ -41,12 +41,12 @@ impl<T: Clone> Versions<T> {
         &self.kept.last().expect("there is always one").1
     }
 
-    fn place(&self) -> usize {
+    fn position(&self) -> usize {
         self.forgotten + self.kept.len() - 1
     }
 
-    fn durable(&mut self, place: usize) {
-        let older = place.saturating_sub(self.forgotten);
+    fn durable(&mut self, position: usize) {
+        let older = position.saturating_sub(self.forgotten);
         self.kept.drain(..older);
         self.forgotten += older;
     }
@@ -115,7 +115,7 @@ impl Model {
     }
 
     /// Takes note of what has become durable.
-    fn look(&mut self, now_ns: u64) {
+    fn update_durability(&mut self, now_ns: u64) {
         if !self.lies {
             self.names.write_back(now_ns);
             self.files.iter_mut().for_each(|file| file.write_back(now_ns));
@@ -124,8 +124,8 @@ impl Model {
         self.syncs.retain_mut(|(fsync, covers)| {
             let pending = Pin::new(fsync).poll(&mut Context::from_waker(Waker::noop())).is_pending();
             match covers {
-                Some((Some(file), place)) if !pending => files[*file].durable(*place),
-                Some((None, place)) if !pending => names.durable(*place),
+                Some((Some(file), position)) if !pending => files[*file].durable(*position),
+                Some((None, position)) if !pending => names.durable(*position),
                 _ => {}
             }
             pending
@@ -147,79 +147,79 @@ impl Model {
 
 const NAMES: [Name; 3] = ["a", "b", "c"];
 
-fn found(bench: &mut Bench) -> Vec<(Name, Vec<u8>)> {
+fn found(fixture: &mut Fixture) -> Vec<(Name, Vec<u8>)> {
     let read = |disk: &mut Drive, name| Some((name, disk.read(name)?.to_vec()));
-    NAMES.iter().filter_map(|name| bench.ask(|disk, _| read(disk, *name))).collect()
+    NAMES.iter().filter_map(|name| fixture.with_drive(|disk, _| read(disk, *name))).collect()
 }
 
 /// Does the same to both.
-fn step(bench: &mut Bench, model: &mut Model, step: Step) {
-    let now_ns = bench.now_ns();
+fn step(fixture: &mut Fixture, model: &mut Model, step: Step) {
+    let now_ns = fixture.now_ns();
     let done = match step {
         Step::Write(name, bytes) => {
             model.truncate(now_ns, name, 0);
             model.write(now_ns, name, |_| 0, &bytes);
-            bench.ask(|disk, agenda| disk.write(agenda, name, bytes))
+            fixture.with_drive(|disk, agenda| disk.write(agenda, name, bytes))
         }
         Step::Append(name, bytes) => {
             model.write(now_ns, name, |length| length, &bytes);
-            bench.ask(|disk, agenda| disk.append(agenda, name, &bytes))
+            fixture.with_drive(|disk, agenda| disk.append(agenda, name, &bytes))
         }
         Step::WriteAt(name, at, bytes) => {
             model.write(now_ns, name, |_| at, &bytes);
-            bench.ask(|disk, agenda| disk.write_at(agenda, name, at, &bytes))
+            fixture.with_drive(|disk, agenda| disk.write_at(agenda, name, at, &bytes))
         }
         Step::Truncate(name, length) => {
             model.truncate(now_ns, name, length);
-            bench.ask(|disk, agenda| disk.truncate(agenda, name, length))
+            fixture.with_drive(|disk, agenda| disk.truncate(agenda, name, length))
         }
         Step::Rename(from, to) => {
             model.rename(now_ns, |names| {
                 let file = names.remove(from);
                 names.extend(file.map(|file| (to, file)));
             });
-            bench.ask(|disk, agenda| disk.rename(agenda, from, to))
+            fixture.with_drive(|disk, agenda| disk.rename(agenda, from, to))
         }
         Step::Remove(name) => {
             model.rename(now_ns, |names| {
                 names.remove(name);
             });
-            bench.ask(|disk, agenda| disk.remove(agenda, name))
+            fixture.with_drive(|disk, agenda| disk.remove(agenda, name))
         }
-        Step::Fsync(name) => bench.ask(|disk, agenda| disk.fsync(agenda, name)).map(|fsync| {
+        Step::Fsync(name) => fixture.with_drive(|disk, agenda| disk.fsync(agenda, name)).map(|fsync| {
             let file = model.file(name).expect("the disk has it");
-            let covers = (Some(file), model.files[file].place());
+            let covers = (Some(file), model.files[file].position());
             model.syncs.push((fsync, (!model.lies).then_some(covers)));
         }),
         Step::FsyncDirectory => {
-            let fsync = bench.ask(|disk, agenda| disk.fsync_directory(agenda));
-            let covers = (None, model.names.place());
+            let fsync = fixture.with_drive(|disk, agenda| disk.fsync_directory(agenda));
+            let covers = (None, model.names.position());
             model.syncs.push((fsync, (!model.lies).then_some(covers)));
             Ok(())
         }
         Step::Wait(for_ns) => {
-            bench.wait(for_ns);
+            fixture.wait(for_ns);
             Ok(())
         }
         Step::Lie(lies) => {
             match (model.lies, lies) {
-                (false, true) => bench.begin(Trouble::Lying),
-                (true, false) => bench.end(Trouble::Lying),
+                (false, true) => fixture.begin(DiskFault::Lying),
+                (true, false) => fixture.end(DiskFault::Lying),
                 _ => {}
             }
             model.lies = lies;
             Ok(())
         }
         Step::LosePower => {
-            bench.lose_power();
-            let found = found(bench);
+            fixture.lose_power();
+            let found = found(fixture);
             assert!(model.allows(&found), "{found:?} was never there: {:?} {:?}", model.names, model.files);
             *model = Model { lies: model.lies, ..Model::holding(found) };
             Ok(())
         }
     };
     assert!(matches!(done, Ok(()) | Err(DiskError::Missing)), "{done:?}");
-    model.look(bench.now_ns());
+    model.update_durability(fixture.now_ns());
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -246,13 +246,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_disk_reads_as_a_simple_one_and_loses_only_what_that_may_lose(seed: u64, steps in steps()) {
-        let (mut bench, mut model) = (Bench::new(seed), Model::holding(Vec::new()));
+    fn the_disk_matches_the_reference_model(seed: u64, steps in steps()) {
+        let (mut fixture, mut model) = (Fixture::new(seed), Model::holding(Vec::new()));
         for next in steps {
-            step(&mut bench, &mut model, next);
+            step(&mut fixture, &mut model, next);
             let latest = model.names.latest().iter();
             let latest: Vec<_> = latest.map(|(name, file)| (*name, model.files[*file].latest().clone())).collect();
-            prop_assert_eq!(found(&mut bench), latest);
+            prop_assert_eq!(found(&mut fixture), latest);
         }
     }
 }

@@ -6,7 +6,7 @@ use super::*;
 fn a_connection_is_there_for_the_server_when_the_client_has_confirmed_it() {
     let mut rig = Rig::new(2);
     let waker = rig.waker();
-    let listener = rig.net.offer_listener(SERVER, "service");
+    let listener = rig.net.bind_listener(SERVER, "service");
     let client = rig.connect();
     rig.until(ms(1));
     assert_eq!(rig.connected(client), None);
@@ -19,18 +19,18 @@ fn a_connection_is_there_for_the_server_when_the_client_has_confirmed_it() {
 }
 
 #[test]
-fn connecting_to_nobody_is_refused_after_a_round_trip() {
+fn an_unbound_service_refuses_after_a_round_trip() {
     let mut rig = Rig::new(2);
     let client = rig.connect();
-    assert_eq!(rig.rest(), ms(2));
+    assert_eq!(rig.run_until_idle(), ms(2));
     assert_eq!(rig.connected(client), Some(Err(ConnectError::Refused)));
 }
 
 #[test]
-fn a_silent_host_is_asked_for_two_minutes() {
+fn connecting_times_out_after_127_seconds() {
     let mut rig = Rig::new(2);
-    rig.net.offer_listener(SERVER, "service");
-    rig.ask(|net, agenda| net.power_off(agenda, SERVERS));
+    rig.net.bind_listener(SERVER, "service");
+    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
     let client = rig.connect();
     rig.until(Duration::from_millis(126_999));
     assert_eq!(rig.connected(client), None);
@@ -49,11 +49,11 @@ fn a_silent_host_is_asked_for_two_minutes() {
 fn a_lost_request_or_answer_is_repeated_after_1_3_and_7_seconds() {
     for (from, to) in [(CLIENTS, SERVERS), (SERVERS, CLIENTS)] {
         let mut rig = Rig::new(2);
-        rig.net.offer_listener(SERVER, "service");
-        rig.ask(|net, agenda| net.cut(agenda, from, to));
+        rig.net.bind_listener(SERVER, "service");
+        rig.with_net(|net, agenda| net.cut(agenda, from, to));
         let client = rig.connect();
         rig.until(ms(3_500));
-        rig.ask(|net, agenda| net.heal(agenda, from, to));
+        rig.with_net(|net, agenda| net.heal(agenda, from, to));
         rig.until(ms(7_001));
         assert_eq!(rig.connected(client), None);
         rig.until(ms(7_002));
@@ -63,16 +63,16 @@ fn a_lost_request_or_answer_is_repeated_after_1_3_and_7_seconds() {
 
 #[test]
 fn a_client_that_gave_up_leaves_nothing_whenever_it_did() {
-    for patience in 0..3 {
+    for timeout_ms in 0..3 {
         let mut rig = Rig::new(2);
         let waker = rig.waker();
-        let listener = rig.net.offer_listener(SERVER, "service");
+        let listener = rig.net.bind_listener(SERVER, "service");
         let client = rig.connect();
-        rig.until(ms(patience));
+        rig.until(ms(timeout_ms));
         rig.release(client);
-        rig.rest();
+        rig.run_until_idle();
         let accepted = ready(rig.net.poll_accept(listener, (&waker).into()));
-        assert_eq!(accepted.is_some(), patience == 2, "after {patience} ms");
+        assert_eq!(accepted.is_some(), timeout_ms == 2, "after {timeout_ms} ms");
         accepted.into_iter().for_each(|server| rig.release(server));
         assert_eq!(rig.net.free.len(), 1);
     }
@@ -82,14 +82,14 @@ fn a_client_that_gave_up_leaves_nothing_whenever_it_did() {
 fn memory_does_not_grow_with_the_number_of_connections() {
     let mut rig = Rig::new(2);
     let waker = rig.waker();
-    let listener = rig.net.offer_listener(SERVER, "service");
+    let listener = rig.net.bind_listener(SERVER, "service");
     for round in 0..10_000 {
         let client = rig.connect();
-        rig.rest();
+        rig.run_until_idle();
         let server = ready(rig.net.poll_accept(listener, (&waker).into())).unwrap();
         rig.send(client).unwrap();
         if round % 2 == 0 {
-            rig.rest();
+            rig.run_until_idle();
             assert_eq!(rig.read(server), Some(Ok(())));
         }
         rig.release(client);
@@ -100,17 +100,17 @@ fn memory_does_not_grow_with_the_number_of_connections() {
 }
 
 #[test]
-fn whoever_holds_an_old_end_never_meets_the_next_tenant_of_its_place() {
+fn a_stale_endpoint_cannot_affect_a_reused_slot() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
     rig.send(client).unwrap();
     rig.release(client);
     rig.release(server);
     let next = rig.connect();
-    assert_eq!(next.place, client.place);
+    assert_eq!(next.end_index, client.end_index);
     assert_eq!(rig.send(client), Err(NotSent::Disconnected(Disconnected::Closed)));
     rig.release(client);
-    rig.rest();
+    rig.run_until_idle();
     assert_eq!(rig.connected(next), Some(Ok(())));
     assert_eq!(rig.read(next), None);
 }
@@ -119,12 +119,12 @@ fn whoever_holds_an_old_end_never_meets_the_next_tenant_of_its_place() {
 fn a_service_that_is_offered_again_after_a_restart_takes_new_connections_only() {
     let mut rig = Rig::new(2);
     let waker = rig.waker();
-    rig.net.offer_listener(SERVER, "service");
+    rig.net.bind_listener(SERVER, "service");
     let client = rig.connect();
     rig.until(ms(2));
-    rig.ask(|net, agenda| net.end_process(agenda, SERVER));
-    let listener = rig.net.offer_listener(SERVER, "service");
-    rig.rest();
+    rig.with_net(|net, agenda| net.end_process(agenda, SERVER));
+    let listener = rig.net.bind_listener(SERVER, "service");
+    rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Err(Disconnected::Reset)));
     assert!(rig.net.poll_accept(listener, (&waker).into()).is_pending());
 }
@@ -133,10 +133,10 @@ fn a_service_that_is_offered_again_after_a_restart_takes_new_connections_only() 
 fn processes_of_one_host_reach_each_other_whatever_happens_to_links() {
     let mut rig = Rig::new(1);
     rig.net.add_process(CLIENTS);
-    rig.net.add_trouble(CLIENTS, Trouble { lose: 100, slow_ns: 5, ..Trouble::default() });
-    rig.net.offer_listener(SERVER, "service");
+    rig.net.add_fault(CLIENTS, LinkFault { loss_percent: 100, slow_ns: 5, ..LinkFault::default() });
+    rig.net.bind_listener(SERVER, "service");
     let client = rig.connect();
-    assert_eq!(rig.rest(), Duration::from_micros(60));
+    assert_eq!(rig.run_until_idle(), Duration::from_micros(60));
     assert_eq!(rig.connected(client), Some(Ok(())));
 }
 
@@ -144,11 +144,11 @@ fn processes_of_one_host_reach_each_other_whatever_happens_to_links() {
 fn every_packet_can_be_traced() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
-    rig.ask(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
     rig.send(client).unwrap();
     rig.until(ms(300));
-    rig.ask(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
-    rig.rest();
+    rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+    rig.run_until_idle();
     assert_eq!(rig.read(server), Some(Ok(())));
     let steps = rig.trace.iter().map(|trace| match trace {
         Trace::Packet { from, step, .. } => (from.0, *step),

@@ -12,18 +12,18 @@ fn received(fault: impl FnOnce(&mut Rig)) -> Vec<u32> {
     fault(&mut rig);
     for number in 0..100_u32 {
         rig.until(ms(u64::from(number)));
-        rig.ask(|net, agenda| {
-            net.send_datagram(agenda, (CLIENT, SERVER), "gossip", Rc::new(number), Parcel::default());
+        rig.with_net(|net, agenda| {
+            net.send_datagram(agenda, (CLIENT, SERVER), "gossip", Rc::new(number), MessageInfo::default());
         });
     }
-    rig.rest();
+    rig.run_until_idle();
     std::iter::from_fn(|| ready(rig.net.poll_datagram(port, (&waker).into())))
-        .map(|letter| *letter.payload.downcast::<u32>().expect("numbers were sent"))
+        .map(|payload| *payload.message.downcast::<u32>().expect("numbers were sent"))
         .collect()
 }
 
-fn trouble(trouble: Trouble) -> impl FnOnce(&mut Rig) {
-    move |rig| rig.net.add_trouble(CLIENTS, trouble)
+fn with_fault(fault: LinkFault) -> impl FnOnce(&mut Rig) {
+    move |rig| rig.net.add_fault(CLIENTS, fault)
 }
 
 #[test]
@@ -33,32 +33,36 @@ fn without_faults_all_arrive_in_order() {
 
 #[test]
 fn some_are_lost_doubled_or_overtaken() {
-    let lost = received(trouble(Trouble { lose: 20, ..Trouble::default() }));
+    let lost = received(with_fault(LinkFault { loss_percent: 20, ..LinkFault::default() }));
     assert!((70..90).contains(&lost.len()), "{}", lost.len());
-    let doubled = received(trouble(Trouble { duplicate: 20, ..Trouble::default() }));
+    let doubled = received(with_fault(LinkFault { duplicate_percent: 20, ..LinkFault::default() }));
     assert!((110..130).contains(&doubled.len()), "{}", doubled.len());
-    let late = received(trouble(Trouble { reorder: 20, reorder_ns: nanos(ms(3)), ..Trouble::default() }));
+    let late = received(with_fault(LinkFault {
+        reorder_percent: 20,
+        reorder_ns: nanos(ms(3)),
+        ..LinkFault::default()
+    }));
     assert!(late.len() == 100 && !late.is_sorted());
 }
 
 #[test]
 fn none_crosses_a_cut_link_or_reaches_a_host_without_power() {
-    assert_eq!(received(|rig| assert!(rig.ask(|net, agenda| net.cut(agenda, CLIENTS, SERVERS)))), []);
-    assert_eq!(received(|rig| rig.ask(|net, agenda| net.power_off(agenda, SERVERS))), []);
+    assert_eq!(received(|rig| assert!(rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS)))), []);
+    assert_eq!(received(|rig| rig.with_net(|net, agenda| net.power_off(agenda, SERVERS))), []);
 }
 
 #[test]
 fn faults_of_one_kind_add_up_and_are_taken_back_one_by_one() {
-    let half = Trouble { lose: 50, ..Trouble::default() };
+    let half = LinkFault { loss_percent: 50, ..LinkFault::default() };
     let both = received(|rig| {
-        rig.net.add_trouble(CLIENTS, half);
-        rig.net.add_trouble(SERVERS, half);
+        rig.net.add_fault(CLIENTS, half);
+        rig.net.add_fault(SERVERS, half);
     });
     assert_eq!(both, []);
     let one = received(|rig| {
-        rig.net.add_trouble(CLIENTS, half);
-        rig.net.add_trouble(CLIENTS, half);
-        rig.net.take_trouble_back(CLIENTS, half);
+        rig.net.add_fault(CLIENTS, half);
+        rig.net.add_fault(CLIENTS, half);
+        rig.net.remove_fault(CLIENTS, half);
     });
     assert!((30..70).contains(&one.len()), "{}", one.len());
 }

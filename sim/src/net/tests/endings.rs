@@ -3,7 +3,7 @@
 use super::*;
 
 fn kill(rig: &mut Rig, node: NodeId) {
-    rig.ask(|net, agenda| net.end_process(agenda, node));
+    rig.with_net(|net, agenda| net.end_process(agenda, node));
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn a_killed_process_that_had_something_unread_leaves_a_reset() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
     rig.send(client).unwrap();
-    rig.rest();
+    rig.run_until_idle();
     rig.send(server).unwrap();
     kill(&mut rig, SERVER);
     assert_eq!(rig.next_at(client), (ms(12), Some(Ok(()))), "what had arrived is read first");
@@ -33,10 +33,10 @@ fn the_first_message_into_a_closed_connection_is_sent_and_the_next_is_not() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
     rig.release(server);
-    rig.rest();
+    rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Err(Disconnected::Closed)));
     assert_eq!(rig.send(client), Ok(()));
-    assert_eq!(rig.rest(), ms(13), "a round trip");
+    assert_eq!(rig.run_until_idle(), ms(13), "a round trip");
     assert_eq!(rig.send(client), Err(NotSent::Disconnected(Disconnected::Reset)));
     assert_eq!(rig.net.ending(client), Some(Disconnected::Reset));
 }
@@ -46,14 +46,14 @@ fn a_half_closed_connection_still_answers() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
     rig.send(client).unwrap();
-    rig.ask(|net, agenda| net.finish(agenda, client));
+    rig.with_net(|net, agenda| net.finish(agenda, client));
     assert_eq!(rig.send(client), Err(NotSent::Disconnected(Disconnected::Closed)));
-    rig.rest();
+    rig.run_until_idle();
     assert_eq!(rig.read(server), Some(Ok(())));
     assert_eq!(rig.read(server), Some(Err(Disconnected::Closed)));
     rig.send(server).unwrap();
     rig.release(server);
-    rig.rest();
+    rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Ok(())));
     assert_eq!(rig.read(client), Some(Err(Disconnected::Closed)));
 }
@@ -64,10 +64,10 @@ fn the_end_can_be_awaited_without_reading() {
     let [client, server] = rig.pair();
     let waker = rig.waker();
     rig.send(server).unwrap();
-    rig.rest();
+    rig.run_until_idle();
     assert!(rig.net.poll_closed(client, (&waker).into()).is_pending());
     rig.release(server);
-    rig.rest();
+    rig.run_until_idle();
     assert_eq!(rig.net.poll_closed(client, (&waker).into()), Poll::Ready(Disconnected::Closed));
     assert_eq!(rig.read(client), Some(Ok(())));
 }
@@ -79,17 +79,17 @@ fn an_end_of_file_crosses_a_cut_link_later_and_a_reset_never() {
         let [client, server] = rig.pair();
         if unread {
             rig.send(client).unwrap();
-            rig.rest();
+            rig.run_until_idle();
         }
-        rig.ask(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+        rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
         kill(&mut rig, SERVER);
         rig.until(secs(1));
-        rig.ask(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
-        rig.rest();
+        rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+        rig.run_until_idle();
         assert_eq!(rig.read(client), learns);
         // Whoever writes learns of it at once.
         assert_eq!(rig.send(client), Ok(()));
-        rig.rest();
+        rig.run_until_idle();
         assert_eq!(rig.net.ending(client), Some(Disconnected::Reset));
         assert_eq!(rig.read(server), Some(Err(Disconnected::Closed)));
     }
@@ -100,12 +100,12 @@ fn what_a_dead_process_left_behind_is_sent_for_a_hundred_seconds() {
     for (healed, arrives) in [(50, true), (110, false)] {
         let mut rig = Rig::new(2);
         let [client, server] = rig.pair();
-        rig.ask(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+        rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
         rig.send(client).unwrap();
         kill(&mut rig, CLIENT);
         rig.until(secs(healed));
-        rig.ask(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
-        rig.rest();
+        rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+        rig.run_until_idle();
         assert_eq!(rig.read(server).is_some(), arrives, "healed after {healed} s");
     }
 }
@@ -114,11 +114,11 @@ fn what_a_dead_process_left_behind_is_sent_for_a_hundred_seconds() {
 fn a_host_without_power_is_silent_and_refuses_old_connections_once_it_is_back() {
     let mut rig = Rig::new(2);
     let [client, _] = rig.pair();
-    rig.ask(|net, agenda| net.power_off(agenda, SERVERS));
+    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
     rig.send(client).unwrap();
     rig.until(secs(5));
     assert_eq!(rig.read(client), None);
-    rig.ask(|net, agenda| net.power_on(agenda, SERVERS));
+    rig.with_net(|net, agenda| net.power_on(agenda, SERVERS));
     assert_eq!(rig.next_at(client), (ms(6_412), Some(Err(Disconnected::Reset))));
 }
 
@@ -127,24 +127,24 @@ fn a_host_without_power_sends_nothing_again() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
     rig.send(client).unwrap();
-    rig.ask(|net, agenda| net.power_off(agenda, CLIENTS));
-    rig.ask(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
+    rig.with_net(|net, agenda| net.power_off(agenda, CLIENTS));
+    rig.with_net(|net, agenda| net.cut(agenda, CLIENTS, SERVERS));
     rig.until(ms(100));
-    rig.ask(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
-    rig.ask(|net, agenda| net.power_on(agenda, CLIENTS));
-    rig.rest();
+    rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
+    rig.with_net(|net, agenda| net.power_on(agenda, CLIENTS));
+    rig.run_until_idle();
     assert_eq!(rig.read(server), None, "what was on its way is lost for good");
     assert!(rig.is_quiet());
 }
 
 #[test]
-fn whoever_waits_in_the_accept_queue_of_a_dead_process_is_reset() {
+fn a_kill_resets_the_accept_queue() {
     let mut rig = Rig::new(2);
-    rig.net.offer_listener(SERVER, "service");
+    rig.net.bind_listener(SERVER, "service");
     let client = rig.connect();
-    rig.rest();
+    rig.run_until_idle();
     kill(&mut rig, SERVER);
-    rig.rest();
+    rig.run_until_idle();
     assert_eq!(rig.read(client), Some(Err(Disconnected::Reset)));
 }
 
@@ -152,18 +152,18 @@ fn whoever_waits_in_the_accept_queue_of_a_dead_process_is_reset() {
 fn an_inbox_reads_all_connections_and_takes_them_with_it() {
     let mut rig = Rig::new(2);
     let waker = rig.waker();
-    let inbox = rig.net.offer_inbox(SERVER, "service");
+    let inbox = rig.net.bind_inbox(SERVER, "service");
     let clients = [rig.connect(), rig.connect()];
-    rig.rest();
+    rig.run_until_idle();
     clients.iter().for_each(|client| rig.send(*client).unwrap());
-    rig.rest();
+    rig.run_until_idle();
     for client in clients {
-        let read = ready(rig.ask(|net, agenda| net.poll_inbox(agenda, inbox, (&waker).into())));
-        assert_eq!(read, Some((Endpoint { place: client.place + 1, ..client }, Ok(()))));
+        let read = ready(rig.with_net(|net, agenda| net.poll_inbox(agenda, inbox, (&waker).into())));
+        assert_eq!(read, Some((Endpoint { end_index: client.end_index + 1, ..client }, Ok(()))));
     }
-    assert!(rig.ask(|net, agenda| net.poll_inbox(agenda, inbox, (&waker).into())).is_pending());
-    rig.ask(|net, agenda| net.close_service(agenda, inbox));
-    rig.rest();
+    assert!(rig.with_net(|net, agenda| net.poll_inbox(agenda, inbox, (&waker).into())).is_pending());
+    rig.with_net(|net, agenda| net.close_service(agenda, inbox));
+    rig.run_until_idle();
     assert!(clients.iter().all(|client| rig.read(*client) == Some(Err(Disconnected::Closed))));
-    assert!(rig.ask(|net, agenda| net.poll_inbox(agenda, inbox, (&waker).into())).is_pending());
+    assert!(rig.with_net(|net, agenda| net.poll_inbox(agenda, inbox, (&waker).into())).is_pending());
 }

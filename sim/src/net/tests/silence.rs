@@ -10,11 +10,11 @@ fn keepalive(idle: u64, interval: u64, count: u32) -> Option<Keepalive> {
 fn noticed(keepalive: Option<Keepalive>, user_timeout: Option<u64>, sends: bool) -> Option<u64> {
     let mut rig = Rig::new(2);
     let [_, server] = rig.pair();
-    rig.ask(|net, agenda| net.set_keepalive(agenda, server, keepalive));
+    rig.with_net(|net, agenda| net.set_keepalive(agenda, server, keepalive));
     rig.net.set_user_timeout(server, user_timeout.map(secs));
     assert!(rig.is_quiet(), "as long as the path is whole, nothing happens");
-    let active = Duration::from_nanos(rig.net.end(server.place).heard_at);
-    rig.ask(|net, agenda| net.power_off(agenda, CLIENTS));
+    let active = Duration::from_nanos(rig.net.end(server.end_index).last_received_at);
+    rig.with_net(|net, agenda| net.power_off(agenda, CLIENTS));
     if sends {
         rig.send(server).unwrap();
     }
@@ -32,13 +32,13 @@ fn an_idle_connection_without_keepalive_is_held_for_ever() {
 }
 
 #[test]
-fn keepalive_notices_after_its_questions() {
+fn keepalive_times_out_after_its_probes() {
     assert_eq!(noticed(Some(Keepalive::default()), None, false), Some(7_875));
     assert_eq!(noticed(keepalive(2, 1, 3), None, false), Some(5));
 }
 
 #[test]
-fn a_user_time_out_replaces_the_number_of_questions() {
+fn a_user_timeout_overrides_the_probe_count() {
     assert_eq!(noticed(keepalive(2, 1, 9), Some(3), false), Some(3));
     assert_eq!(noticed(keepalive(2, 1, 1), Some(30), false), Some(30));
     assert_eq!(noticed(keepalive(60, 10, 9), Some(3), false), Some(70), "it does not ask sooner");
@@ -51,13 +51,13 @@ fn keepalive_is_not_consulted_while_something_is_unacknowledged() {
 }
 
 #[test]
-fn a_peer_that_is_back_and_knows_nothing_is_found_out_by_a_question() {
+fn a_probe_detects_a_rebooted_peer() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
-    rig.ask(|net, agenda| net.set_keepalive(agenda, client, keepalive(60, 10, 9)));
-    rig.ask(|net, agenda| net.power_off(agenda, SERVERS));
+    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(60, 10, 9)));
+    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
     rig.until(secs(5));
-    rig.ask(|net, agenda| net.power_on(agenda, SERVERS));
+    rig.with_net(|net, agenda| net.power_on(agenda, SERVERS));
     let (at, end) = rig.next_at(client);
     assert_eq!((at.as_secs(), end), (60, Some(Err(Disconnected::Reset))));
     assert_eq!(rig.read(server), Some(Err(Disconnected::Closed)));
@@ -67,11 +67,11 @@ fn a_peer_that_is_back_and_knows_nothing_is_found_out_by_a_question() {
 fn a_cut_that_is_healed_in_time_changes_nothing() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
-    rig.ask(|net, agenda| net.set_keepalive(agenda, client, keepalive(2, 1, 3)));
+    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(2, 1, 3)));
     for round in 0..3 {
-        rig.ask(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+        rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
         rig.until(secs(10 * round + 3));
-        rig.ask(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+        rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
         rig.until(secs(10 * round + 10));
         assert!(rig.is_quiet(), "there is nothing left to find out");
     }
@@ -82,18 +82,18 @@ fn a_cut_that_is_healed_in_time_changes_nothing() {
 fn keepalive_that_is_switched_on_too_late_still_notices() {
     let mut rig = Rig::new(2);
     let [client, _] = rig.pair();
-    rig.ask(|net, agenda| net.power_off(agenda, SERVERS));
+    rig.with_net(|net, agenda| net.power_off(agenda, SERVERS));
     rig.until(secs(100));
-    rig.ask(|net, agenda| net.set_keepalive(agenda, client, keepalive(2, 1, 3)));
+    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(2, 1, 3)));
     assert_eq!(rig.next_at(client), (secs(105), Some(Err(Disconnected::TimedOut))));
 }
 
 #[test]
-fn whoever_goes_before_the_last_answer_is_acknowledged_is_held_for_a_quarter_of_an_hour() {
+fn a_lost_delayed_ack_postpones_detection_for_fifteen_minutes() {
     for (gone_after, noticed) in [(10, 924), (50, 5)] {
         let mut rig = Rig::new(2);
         let [client, server] = rig.pair();
-        rig.ask(|net, agenda| net.set_keepalive(agenda, server, keepalive(2, 1, 3)));
+        rig.with_net(|net, agenda| net.set_keepalive(agenda, server, keepalive(2, 1, 3)));
         for _ in 0..2 {
             for (from, to) in [(client, server), (server, client)] {
                 rig.send(from).unwrap();
@@ -102,7 +102,7 @@ fn whoever_goes_before_the_last_answer_is_acknowledged_is_held_for_a_quarter_of_
         }
         let answered = Duration::from_nanos(rig.now());
         rig.until(answered + ms(gone_after));
-        rig.ask(|net, agenda| net.power_off(agenda, CLIENTS));
+        rig.with_net(|net, agenda| net.power_off(agenda, CLIENTS));
         let (at, end) = rig.next_at(server);
         assert_eq!(((at - answered).as_secs(), end), (noticed, Some(Err(Disconnected::TimedOut))));
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 /// Something wrong with a disk that can begin and end. Several of a kind add up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum DiskFault {
     /// Each fsync that begins takes longer.
     Slow {
         /// How much longer each `fsync` takes, in nanoseconds.
@@ -17,13 +17,13 @@ pub(crate) enum Trouble {
     /// The next fsync of a file fails; that is its end, too.
     Failing {
         /// Which fault it is, so that its own end ends it and nobody else's.
-        fault: u32,
+        index: u32,
     },
 }
 
 /// All that is wrong with a disk now.
 #[derive(Default)]
-pub(super) struct Troubles {
+pub(super) struct DiskFaults {
     slower_by_ns: u64,
     full: u32,
     lying: u32,
@@ -31,27 +31,27 @@ pub(super) struct Troubles {
     failing: VecDeque<u32>,
 }
 
-impl Troubles {
-    pub(super) fn begin(&mut self, trouble: Trouble) {
-        match trouble {
-            Trouble::Slow { by_ns } => self.slower_by_ns += by_ns,
-            Trouble::Full => self.full += 1,
-            Trouble::Lying => self.lying += 1,
-            Trouble::Failing { fault } => self.failing.push_back(fault),
+impl DiskFaults {
+    pub(super) fn begin(&mut self, fault: DiskFault) {
+        match fault {
+            DiskFault::Slow { by_ns } => self.slower_by_ns += by_ns,
+            DiskFault::Full => self.full += 1,
+            DiskFault::Lying => self.lying += 1,
+            DiskFault::Failing { index } => self.failing.push_back(index),
         }
     }
 
     /// Takes back what [`begin`](Troubles::begin) did.
-    pub(super) fn end(&mut self, trouble: Trouble) {
+    pub(super) fn end(&mut self, fault: DiskFault) {
         let left = "trouble ends once, after it began";
-        match trouble {
-            Trouble::Slow { by_ns } => {
+        match fault {
+            DiskFault::Slow { by_ns } => {
                 self.slower_by_ns = self.slower_by_ns.checked_sub(by_ns).expect(left);
             }
-            Trouble::Full => self.full = self.full.checked_sub(1).expect(left),
-            Trouble::Lying => self.lying = self.lying.checked_sub(1).expect(left),
+            DiskFault::Full => self.full = self.full.checked_sub(1).expect(left),
+            DiskFault::Lying => self.lying = self.lying.checked_sub(1).expect(left),
             // It may have had its fsync.
-            Trouble::Failing { fault } => self.failing.retain(|failing| *failing != fault),
+            DiskFault::Failing { index } => self.failing.retain(|failing| *failing != index),
         }
     }
 
@@ -68,7 +68,7 @@ impl Troubles {
     }
 
     /// Whether this fsync is the one to fail.
-    pub(super) fn fails_now(&mut self) -> bool {
+    pub(super) fn take_failure(&mut self) -> bool {
         self.failing.pop_front().is_some()
     }
 }

@@ -16,22 +16,22 @@ const STEPS_PER_INSTANT_MAX: u64 = 10_000_000;
 
 /// A place among the events of one instant, whatever instant that will be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place(u64);
+pub(crate) struct Sequence(u64);
 
 /// Whether a run goes on for the sake of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Weight {
+pub(crate) enum Activity {
     /// It does.
-    Matters,
+    Foreground,
     /// It is a heartbeat: if only such events are left, nothing happens any more.
     Idle,
 }
 
 /// Counts what a run goes on for: events, and timers that somebody waits for.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Mattering(Rc<Cell<usize>>);
+pub(crate) struct PendingCount(Rc<Cell<usize>>);
 
-impl Mattering {
+impl PendingCount {
     pub(crate) fn add(&self, number: usize) {
         self.0.set(self.0.get() + number);
     }
@@ -40,18 +40,18 @@ impl Mattering {
         self.0.set(self.0.get() - number);
     }
 
-    pub(crate) fn is_nothing(&self) -> bool {
+    pub(crate) fn is_zero(&self) -> bool {
         self.0.get() == 0
     }
 }
 
 /// True time, and the events that are to come.
-pub(crate) struct Calendar<E> {
+pub(crate) struct EventQueue<E> {
     now_ns: Cell<u64>,
-    next_place: Cell<u64>,
+    next_sequence: Cell<u64>,
     /// Steps since time went on.
     steps: Cell<u64>,
-    mattering: Mattering,
+    pending: PendingCount,
     events: RefCell<Events<E>>,
     #[cfg(all(feature = "madsim", madsim))]
     is_in_wrong_order: bool,
@@ -60,25 +60,25 @@ pub(crate) struct Calendar<E> {
 struct Events<E> {
     heap: BinaryHeap<Scheduled<E>>,
     /// Whether the first of them has happened already.
-    is_first_over: bool,
+    is_root_consumed: bool,
 }
 
 #[derive(Clone, Copy)]
 struct Scheduled<E> {
     /// True time and place in one number: one comparison orders two events.
     key: u128,
-    weight: Weight,
+    activity: Activity,
     event: E,
 }
 
-impl<E: Copy + Debug> Calendar<E> {
+impl<E: Copy + Debug> EventQueue<E> {
     pub(crate) fn new() -> Self {
-        Calendar {
+        EventQueue {
             now_ns: Cell::new(0),
-            next_place: Cell::new(0),
+            next_sequence: Cell::new(0),
             steps: Cell::new(0),
-            mattering: Mattering::default(),
-            events: RefCell::new(Events { heap: BinaryHeap::with_capacity(64), is_first_over: false }),
+            pending: PendingCount::default(),
+            events: RefCell::new(Events { heap: BinaryHeap::with_capacity(64), is_root_consumed: false }),
             #[cfg(all(feature = "madsim", madsim))]
             is_in_wrong_order: false,
         }
@@ -87,7 +87,7 @@ impl<E: Copy + Debug> Calendar<E> {
     /// One with a planted fault: what is scheduled last for an instant comes first.
     #[cfg(all(feature = "madsim", madsim))]
     pub(crate) fn in_wrong_order() -> Self {
-        Calendar { is_in_wrong_order: true, ..Calendar::new() }
+        EventQueue { is_in_wrong_order: true, ..EventQueue::new() }
     }
 
     /// True time, in nanoseconds since the start.
@@ -96,31 +96,31 @@ impl<E: Copy + Debug> Calendar<E> {
     }
 
     /// What is counted as mattering.
-    pub(crate) fn mattering(&self) -> Mattering {
-        self.mattering.clone()
+    pub(crate) fn pending(&self) -> PendingCount {
+        self.pending.clone()
     }
 
     /// Reserves the next place among the events of whatever instant.
-    pub(crate) fn reserve(&self) -> Place {
-        Place(self.next_place.replace(self.next_place.get() + 1))
+    pub(crate) fn reserve(&self) -> Sequence {
+        Sequence(self.next_sequence.replace(self.next_sequence.get() + 1))
     }
 
     /// Lets an event happen at `at_ns`, in a place that was reserved.
     #[inline(always)]
-    pub(crate) fn schedule(&self, at_ns: u64, place: Place, weight: Weight, event: E) {
+    pub(crate) fn schedule(&self, at_ns: u64, sequence: Sequence, activity: Activity, event: E) {
         assert!(at_ns >= self.now_ns.get(), "an event in the past: {event:?} at {at_ns} ns");
-        self.mattering.add(usize::from(weight == Weight::Matters));
+        self.pending.add(usize::from(activity == Activity::Foreground));
         #[cfg(all(feature = "madsim", madsim))]
-        let place = if self.is_in_wrong_order { Place(!place.0) } else { place };
-        let key = u128::from(at_ns) << 64 | u128::from(place.0);
-        self.events.borrow_mut().put(Scheduled { key, weight, event });
+        let sequence = if self.is_in_wrong_order { Sequence(!sequence.0) } else { sequence };
+        let key = u128::from(at_ns) << 64 | u128::from(sequence.0);
+        self.events.borrow_mut().put(Scheduled { key, activity, event });
     }
 
     /// The next event, whose time it is now; or why there is none: only heartbeats are left, or it comes after
     /// `until_ns`, which it is then.
     #[inline(always)]
     pub(crate) fn next(&self, until_ns: u64) -> Result<E, RunEnd> {
-        if self.mattering.is_nothing() {
+        if self.pending.is_zero() {
             return Err(RunEnd::Quiescent);
         }
         let now_ns = self.now_ns.get();
@@ -128,7 +128,7 @@ impl<E: Copy + Debug> Calendar<E> {
             self.now_ns.set(now_ns.max(until_ns));
             return Err(RunEnd::TimeLimit);
         };
-        self.mattering.remove(usize::from(next.weight == Weight::Matters));
+        self.pending.remove(usize::from(next.activity == Activity::Foreground));
         if next.at_ns() > now_ns {
             self.now_ns.set(next.at_ns());
             self.steps.set(0);
@@ -141,7 +141,7 @@ impl<E: Copy + Debug> Calendar<E> {
     #[cfg(test)]
     pub(crate) fn next_at(&self) -> Option<u64> {
         let mut events = self.events.borrow_mut();
-        events.forget_first();
+        events.pop_consumed();
         events.heap.peek().map(Scheduled::at_ns)
     }
 
@@ -156,24 +156,24 @@ impl<E: Copy + Debug> Calendar<E> {
 impl<E: Copy> Events<E> {
     #[inline(always)]
     fn put(&mut self, event: Scheduled<E>) {
-        if !std::mem::take(&mut self.is_first_over) {
+        if !std::mem::take(&mut self.is_root_consumed) {
             self.heap.push(event);
         } else if let Some(mut first) = self.heap.peek_mut() {
             *first = event;
         }
     }
 
-    fn forget_first(&mut self) {
-        if std::mem::take(&mut self.is_first_over) {
+    fn pop_consumed(&mut self) {
+        if std::mem::take(&mut self.is_root_consumed) {
             self.heap.pop();
         }
     }
 
     #[inline(always)]
     fn take_until(&mut self, until_ns: u64) -> Option<Scheduled<E>> {
-        self.forget_first();
+        self.pop_consumed();
         let next = self.heap.peek().filter(|next| next.at_ns() <= until_ns).copied();
-        self.is_first_over = next.is_some();
+        self.is_root_consumed = next.is_some();
         next
     }
 }
@@ -225,20 +225,20 @@ mod tests {
     proptest! {
         /// `None` lets the next event happen, a number schedules one so much later.
         #[test]
-        fn events_come_by_time_and_then_by_place(deeds in proptest::collection::vec(proptest::option::of(0u64..6), 0..200)) {
-            let (calendar, mut expected) = (Calendar::new(), BTreeMap::new());
-            let deeds = deeds.into_iter().enumerate().chain((0..200).map(|_| (0, None)));
-            for (number, deed) in deeds {
-                match deed {
+        fn events_are_ordered_by_time_then_sequence(actions in proptest::collection::vec(proptest::option::of(0u64..6), 0..200)) {
+            let (queue, mut expected) = (EventQueue::new(), BTreeMap::new());
+            let actions = actions.into_iter().enumerate().chain((0..200).map(|_| (0, None)));
+            for (number, action) in actions {
+                match action {
                     Some(later) => {
-                        let (at_ns, place) = (calendar.now_ns() + later, calendar.reserve());
-                        calendar.schedule(at_ns, place, Weight::Matters, number);
-                        expected.insert((at_ns, place.0), number);
+                        let (at_ns, sequence) = (queue.now_ns() + later, queue.reserve());
+                        queue.schedule(at_ns, sequence, Activity::Foreground, number);
+                        expected.insert((at_ns, sequence.0), number);
                     }
                     None => {
                         let next = expected.pop_first();
-                        prop_assert_eq!(calendar.next(u64::MAX).ok(), next.map(|(_, number)| number));
-                        prop_assert!(next.is_none_or(|((at_ns, _), _)| at_ns == calendar.now_ns()));
+                        prop_assert_eq!(queue.next(u64::MAX).ok(), next.map(|(_, number)| number));
+                        prop_assert!(next.is_none_or(|((at_ns, _), _)| at_ns == queue.now_ns()));
                     }
                 }
             }

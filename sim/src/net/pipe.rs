@@ -16,8 +16,8 @@ use super::backoff::SENDING;
 
 /// Something on its way to one end of a connection, or there and not read yet.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Flight {
-    pub(super) kind: Kind,
+pub(super) struct Segment {
+    pub(super) kind: SegmentKind,
     pub(super) size: u32,
     /// The operation that it carries, for whoever traces the run.
     pub(super) operation: Option<u64>,
@@ -27,7 +27,7 @@ pub(super) struct Flight {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum SegmentKind {
     /// The client has heard that it is connected.
     Opening,
     /// A message.
@@ -40,80 +40,80 @@ pub(super) enum Kind {
     Reset,
 }
 
-pub(super) struct Way {
+pub(super) struct Pipe {
     /// Messages that arrived come first.
-    flights: VecDeque<Flight>,
+    segments: VecDeque<Segment>,
     arrived: usize,
     arrived_bytes: u64,
     /// What the sender's kernel keeps until it is acknowledged, and how much of it arrived without that.
     unacknowledged_bytes: u64,
-    unheard_bytes: u64,
+    delivered_unacked_bytes: u64,
     last_at: u64,
     /// When the event of the next arrival fires; later than all times if there is none.
     pub(super) due: u64,
     /// When the oldest segment was sent whose acknowledgement is missing, as far as it is known to be.
     pub(super) missing_since: u64,
     /// Whether that segment arrived, and only its acknowledgement did not.
-    pub(super) is_unheard: bool,
+    pub(super) is_ack_lost: bool,
     /// When the sender's kernel tries again.
-    pub(super) again_at: u64,
+    pub(super) retransmit_at: u64,
     /// The reader's buffer is full, and the next message waits for room.
-    pub(super) is_shut: bool,
+    pub(super) is_window_closed: bool,
     /// Nobody sends again what gets lost: the sender's kernel has forgotten the connection.
-    pub(super) is_forgotten: bool,
+    pub(super) is_abandoned: bool,
 }
 
-impl Default for Way {
+impl Default for Pipe {
     fn default() -> Self {
-        Way {
-            flights: VecDeque::new(),
+        Pipe {
+            segments: VecDeque::new(),
             arrived: 0,
             arrived_bytes: 0,
             unacknowledged_bytes: 0,
-            unheard_bytes: 0,
+            delivered_unacked_bytes: 0,
             last_at: 0,
             due: NEVER,
             missing_since: NEVER,
-            is_unheard: false,
-            again_at: NEVER,
-            is_shut: false,
-            is_forgotten: false,
+            is_ack_lost: false,
+            retransmit_at: NEVER,
+            is_window_closed: false,
+            is_abandoned: false,
         }
     }
 }
 
-impl Way {
+impl Pipe {
     /// Makes it as new, and keeps its memory.
     pub(super) fn clear(&mut self) {
-        let mut flights = std::mem::take(&mut self.flights);
-        flights.clear();
-        *self = Way { flights, ..Way::default() };
+        let mut segments = std::mem::take(&mut self.segments);
+        segments.clear();
+        *self = Pipe { segments, ..Pipe::default() };
     }
 
     /// Puts something behind everything that was sent before; tells when it arrives if its arrival is the next.
     #[inline(always)]
-    pub(super) fn push(&mut self, mut flight: Flight) -> Option<u64> {
-        self.last_at = self.last_at.max(flight.at);
-        flight.at = self.last_at;
-        self.unacknowledged_bytes += u64::from(flight.size);
-        let is_first = self.flights.len() == self.arrived;
-        self.flights.push_back(flight);
-        (is_first && !self.is_stalled(flight.sent_at)).then_some(flight.at)
+    pub(super) fn push(&mut self, mut segment: Segment) -> Option<u64> {
+        self.last_at = self.last_at.max(segment.at);
+        segment.at = self.last_at;
+        self.unacknowledged_bytes += u64::from(segment.size);
+        let is_first = self.segments.len() == self.arrived;
+        self.segments.push_back(segment);
+        (is_first && !self.is_stalled(segment.sent_at)).then_some(segment.at)
     }
 
     /// What arrives next.
     #[inline(always)]
-    pub(super) fn next(&self) -> Option<&Flight> {
-        self.flights.get(self.arrived)
+    pub(super) fn next(&self) -> Option<&Segment> {
+        self.segments.get(self.arrived)
     }
 
     /// One message arrives and is acknowledged, if it is alone, nothing is wrong with the way, and the reader's kernel has
     /// room. Tells when what follows it arrives.
     #[inline(always)]
     pub(super) fn arrive_alone(&mut self, now: u64, buffer: u64) -> Option<u64> {
-        let is_well = self.due == now && !self.is_forgotten && !self.is_unheard && !self.is_full(buffer);
-        self.next().filter(|next| is_well && next.at <= now && next.kind == Kind::Message)?;
-        let follows = self.flights.get(self.arrived + 1).map_or(NEVER, |next| next.at);
+        let is_healthy = self.due == now && !self.is_abandoned && !self.is_ack_lost && !self.is_full(buffer);
+        self.next().filter(|next| is_healthy && next.at <= now && next.kind == SegmentKind::Message)?;
+        let follows = self.segments.get(self.arrived + 1).map_or(NEVER, |next| next.at);
         if follows <= now {
             return None;
         }
@@ -147,34 +147,37 @@ impl Way {
     /// The next message arrives, and waits to be read.
     #[inline(always)]
     pub(super) fn arrive(&mut self) {
-        let flight = self.flights[self.arrived];
-        assert!(matches!(flight.kind, Kind::Message | Kind::Held(_)), "only messages are read");
+        let segment = self.segments[self.arrived];
+        assert!(
+            matches!(segment.kind, SegmentKind::Message | SegmentKind::Held(_)),
+            "only messages are read"
+        );
         self.arrived += 1;
-        self.arrived_bytes += u64::from(flight.size);
-        self.unheard_bytes += u64::from(flight.size);
+        self.arrived_bytes += u64::from(segment.size);
+        self.delivered_unacked_bytes += u64::from(segment.size);
     }
 
     /// What is next is gone: it was no message, or nobody takes it.
     pub(super) fn drop_next(&mut self) {
-        let flight = self.flights.remove(self.arrived).expect("there is a next one");
-        self.unheard_bytes += u64::from(flight.size);
+        let segment = self.segments.remove(self.arrived).expect("there is a next one");
+        self.delivered_unacked_bytes += u64::from(segment.size);
     }
 
     /// Takes out the first message that arrived.
     #[inline(always)]
-    pub(super) fn read(&mut self) -> Flight {
+    pub(super) fn read(&mut self) -> Segment {
         assert!(self.arrived > 0, "only what arrived is read");
-        let flight = self.flights.pop_front().expect("what arrived is here");
+        let segment = self.segments.pop_front().expect("what arrived is here");
         self.arrived -= 1;
-        self.arrived_bytes -= u64::from(flight.size);
-        flight
+        self.arrived_bytes -= u64::from(segment.size);
+        segment
     }
 
     /// The sender's kernel hears that everything which arrived did so.
     #[inline(always)]
     pub(super) fn acknowledge(&mut self) {
-        self.unacknowledged_bytes -= std::mem::take(&mut self.unheard_bytes);
-        (self.missing_since, self.again_at, self.is_unheard) = (NEVER, NEVER, false);
+        self.unacknowledged_bytes -= std::mem::take(&mut self.delivered_unacked_bytes);
+        (self.missing_since, self.retransmit_at, self.is_ack_lost) = (NEVER, NEVER, false);
     }
 
     /// Whether an acknowledgement is missing for so long that nothing new is sent.
@@ -183,30 +186,30 @@ impl Way {
     }
 
     /// Whether what arrives now is only what had arrived before: whatever else there is was not sent yet.
-    pub(super) fn is_repeated(&self, now: u64) -> bool {
-        self.is_unheard && (self.is_stalled(now) || self.next().is_none_or(|next| next.at > now))
+    pub(super) fn is_duplicate(&self, now: u64) -> bool {
+        self.is_ack_lost && (self.is_stalled(now) || self.next().is_none_or(|next| next.at > now))
     }
 
     /// The sender's kernel forgets the connection: what is under way may arrive, nothing is sent again.
     pub(super) fn forget(&mut self) {
         // What is held for ever is not lost, and holds up whatever follows.
-        if self.due >= NEVER && self.next().is_some_and(|flight| flight.at < NEVER) {
+        if self.due >= NEVER && self.next().is_some_and(|segment| segment.at < NEVER) {
             self.drop_rest();
         }
-        (self.missing_since, self.again_at, self.is_unheard) = (NEVER, NEVER, false);
-        (self.is_forgotten, self.is_shut) = (true, false);
+        (self.missing_since, self.retransmit_at, self.is_ack_lost) = (NEVER, NEVER, false);
+        (self.is_abandoned, self.is_window_closed) = (true, false);
     }
 
     /// Drops what did not arrive, but for a last word that is sent without the connection.
     pub(super) fn drop_rest(&mut self) {
-        let last = self.flights.back().copied().filter(|flight| flight.kind == Kind::Reset);
-        self.flights.truncate(self.arrived);
-        self.flights.extend(last);
+        let last = self.segments.back().copied().filter(|segment| segment.kind == SegmentKind::Reset);
+        self.segments.truncate(self.arrived);
+        self.segments.extend(last);
         self.due = NEVER;
     }
 
     /// Whether a reset is on its way.
     pub(super) fn ends_in_reset(&self) -> bool {
-        self.flights.back().is_some_and(|flight| flight.kind == Kind::Reset)
+        self.segments.back().is_some_and(|segment| segment.kind == SegmentKind::Reset)
     }
 }

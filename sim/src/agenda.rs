@@ -1,8 +1,8 @@
-//! What the parts of a world ask for.
+//! The interface through which subsystems schedule events, wake tasks and emit traces.
 //!
-//! The parts – network, disks, timers, clocks, faults – know the time and their own state, and nothing of each
-//! other. What shall happen later, who may go on and what observers shall hear they put on the agenda. Whatever might
-//! ask the world for something in its turn waits there until no part is borrowed; the core sees to it (`core.rs`).
+//! The subsystems (network, disks, timers, clocks, faults) see only the time and their own state. Wakers and
+//! observers may call back into the world, so the agenda defers them until the core (`core.rs`) has released
+//! every subsystem.
 
 use std::cell::{Cell, RefCell};
 
@@ -14,12 +14,12 @@ use crate::waiting::Waiter;
 pub(crate) struct Agenda {
     pub(crate) queue: EventQueue<Event>,
     pub(crate) engine: Engine,
-    /// Whether somebody traces the run.
     is_traced: Cell<bool>,
-    /// Whether any of the two below waits.
+    /// Whether `traces` or `waiters` is non-empty.
     has_deferred: Cell<bool>,
     traces: RefCell<Vec<Trace>>,
-    /// Those who go on by a waker of their own, and whoever goes on after them.
+    /// Deferred wake-ups: custom wakers and, to preserve order, every task woken after something was
+    /// deferred.
     waiters: RefCell<Vec<Waiter>>,
 }
 
@@ -35,28 +35,28 @@ impl Agenda {
         }
     }
 
-    /// True time since the start of the run, in nanoseconds.
+    /// Returns true time, in nanoseconds since the start of the run.
     pub(crate) fn now_ns(&self) -> u64 {
         self.queue.now_ns()
     }
 
-    /// Reserves the next place among the events of whatever instant.
+    /// Reserves the next sequence number.
     pub(crate) fn reserve(&self) -> Sequence {
         self.queue.reserve()
     }
 
-    /// Lets an event happen at `at_ns`; events of one instant come in the order of asking.
+    /// Schedules a foreground event at `at_ns`. Simultaneous events fire in the order they were scheduled.
     pub(crate) fn at(&self, at_ns: u64, event: impl Into<Event>) {
         self.schedule(at_ns, Activity::Foreground, event);
     }
 
-    /// The same for an event of this weight.
+    /// Schedules an event at `at_ns` with the given activity.
     #[inline(always)]
     pub(crate) fn schedule(&self, at_ns: u64, activity: Activity, event: impl Into<Event>) {
         self.queue.schedule(at_ns, self.reserve(), activity, event.into());
     }
 
-    /// Lets somebody go on, if anybody waits.
+    /// Wakes `waiter`, deferring the wake-up if it could re-enter the world or overtake deferred work.
     #[inline(always)]
     pub(crate) fn wake(&self, waiter: Option<Waiter>) {
         match waiter {
@@ -69,24 +69,22 @@ impl Agenda {
         }
     }
 
-    /// Notes from now on what the parts trace.
     pub(crate) fn enable_tracing(&self) {
         self.is_traced.set(true);
     }
 
-    /// Whether anybody traces the run.
     pub(crate) fn is_traced(&self) -> bool {
         self.is_traced.get()
     }
 
-    /// Notes something for whoever traces the run; costs nothing but a look if nobody does.
+    /// Records a trace event. Costs only a flag check when tracing is disabled.
     pub(crate) fn trace(&self, trace: impl FnOnce() -> Trace) {
         if self.is_traced.get() {
             self.push_trace(trace);
         }
     }
 
-    /// Out of the way of runs that nobody traces.
+    /// Kept out of line so that untraced runs do not pay for it.
     #[cold]
     #[inline(never)]
     fn push_trace(&self, trace: impl FnOnce() -> Trace) {
@@ -94,12 +92,11 @@ impl Agenda {
         self.has_deferred.set(true);
     }
 
-    /// Whether something waits that is for the core to do.
     pub(crate) fn has_deferred(&self) -> bool {
         self.has_deferred.get()
     }
 
-    /// What it is: first to tell whoever traces the run, then to let these go on.
+    /// Takes the deferred work. The caller must emit the traces before it wakes the waiters.
     pub(crate) fn take_deferred(&self) -> (Vec<Trace>, Vec<Waiter>) {
         self.has_deferred.set(false);
         (self.traces.take(), self.waiters.take())

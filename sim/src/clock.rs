@@ -1,33 +1,34 @@
-//! Clocks of a node: piecewise linear functions of true time.
+//! Host clocks, modelled as piecewise linear functions of true time.
 //!
-//! The wall clock has an offset, drifts and can be stepped both ways. The monotonic clock drifts and is
-//! never stepped. All arithmetic is in integers.
+//! The wall clock has an offset, drifts, and can be stepped in either direction. The monotonic clock drifts
+//! but is never stepped. All arithmetic uses integers.
 
 use std::time::Duration;
 
-/// 2026-01-01T00:00:00Z in nanoseconds since 1970: what a right wall clock shows at true time 0.
+/// The reading of an accurate wall clock at true time 0: 2026-01-01T00:00:00Z, in nanoseconds since the Unix
+/// epoch.
 pub const EPOCH_NS: i64 = 1_767_225_600_000_000_000;
 
 const BILLION: i128 = 1_000_000_000;
 
-/// One clock: its present straight piece.
+/// The current linear segment of a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
-    /// Where the piece begins, in true time.
+    /// True time at which the segment starts.
     true_ns: u64,
-    /// What the clock shows there.
+    /// Reading at the start of the segment.
     local_ns: i64,
-    /// How much it gains, in parts per billion.
+    /// Rate error, in parts per billion. Positive means fast.
     gain_ppb: i64,
 }
 
 impl Clock {
-    /// A clock that shows `local_ns` at true time `true_ns`.
+    /// Creates a clock that reads `local_ns` at true time `true_ns`.
     pub(crate) fn starting_at(true_ns: u64, local_ns: i64) -> Self {
         Clock { true_ns, local_ns, gain_ppb: 0 }
     }
 
-    /// What the clock shows at true time `true_ns`, which is not before the present piece.
+    /// Returns the reading at `true_ns`, which must not precede the current segment.
     pub(crate) fn read(&self, true_ns: u64) -> i64 {
         assert!(true_ns >= self.true_ns, "a clock is asked about a piece that is over");
         let elapsed = true_ns - self.true_ns;
@@ -39,8 +40,8 @@ impl Clock {
         i64::try_from(local).unwrap_or(if local < 0 { i64::MIN } else { i64::MAX })
     }
 
-    /// The first true time at which the clock shows `local_ns` or more, if its present piece reached that
-    /// far both ways.
+    /// Returns the earliest true time at which the clock reads at least `local_ns`, extrapolating the current
+    /// segment in both directions.
     pub(crate) fn time_of(&self, local_ns: i64) -> u64 {
         let missing = i128::from(local_ns) - i128::from(self.local_ns);
         let elapsed = if self.gain_ppb == 0 {
@@ -52,12 +53,12 @@ impl Clock {
         (i128::from(self.true_ns) + elapsed).clamp(0, i128::from(u64::MAX)) as u64
     }
 
-    /// The same, but not before `now_ns`.
+    /// Returns the earliest true time from `now_ns` on at which the clock reads at least `local_ns`.
     pub(crate) fn when(&self, local_ns: i64, now_ns: u64) -> u64 {
         self.time_of(local_ns).max(now_ns)
     }
 
-    /// Moves what the clock shows at `now_ns` by `by_ns`.
+    /// Steps the clock by `by_ns` at true time `now_ns`.
     pub(crate) fn step(&mut self, now_ns: u64, by_ns: i64) {
         *self = Clock {
             true_ns: now_ns,
@@ -66,7 +67,7 @@ impl Clock {
         };
     }
 
-    /// Lets the clock gain `gain_ppm` from `now_ns` on.
+    /// Sets the rate error to `gain_ppm` from `now_ns` on.
     pub(crate) fn set_rate(&mut self, now_ns: u64, gain_ppm: i64) {
         assert!(gain_ppm > -1_000_000, "a clock that stands still or runs backwards: {gain_ppm} ppm");
         assert!(gain_ppm <= 1_000_000_000, "a clock more than a thousand times too fast: {gain_ppm} ppm");
@@ -74,12 +75,12 @@ impl Clock {
     }
 }
 
-/// A duration in nanoseconds; the largest number if it is longer.
+/// Converts a duration to nanoseconds, saturating at `u64::MAX`.
 pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// A reading as clocks count it, which may be set back below 0.
+/// Converts to a clock reading, saturating. Readings are signed because a step can take them below 0.
 pub(crate) fn signed(ns: u64) -> i64 {
     i64::try_from(ns).unwrap_or(i64::MAX)
 }

@@ -1,8 +1,8 @@
-//! Joins the parts of a world: the only place that knows them all.
+//! Coordination of the subsystems: hosts, timers, network, disks and nemesis.
 //!
-//! Hosts, timers, network, disks and nemesis know time and their own state, and nothing of each other. The core
-//! asks them one at a time, and carries out what they put on their agendas once nothing is borrowed: so a
-//! waker or an observer may do whatever it wants.
+//! The subsystems are independent, and only the core knows them all. It borrows one at a time and runs the
+//! work deferred on the agenda after releasing the borrow, so wakers and observers may safely re-enter the
+//! world.
 
 mod faults;
 mod messages;
@@ -29,7 +29,7 @@ use crate::waiting::{Caller, Waiter};
 
 use faults::Active;
 
-/// Spawns what a node runs when it starts, and again when it restarts: told the number of the incarnation.
+/// A callback that spawns a node's main task on every start. It receives the incarnation number.
 pub(crate) type Boot = Rc<dyn Fn(&Rc<Core>, u32)>;
 
 pub(crate) struct Core {
@@ -40,21 +40,19 @@ pub(crate) struct Core {
     net: RefCell<Network>,
     disks: RefCell<Disks>,
     nemesis: RefCell<Nemesis>,
-    /// Faults that are in force, by their numbers.
+    /// Active faults, keyed by schedule index.
     active: RefCell<BTreeMap<u32, Active>>,
-    /// What each node runs.
+    /// Boot callbacks, indexed by node.
     boots: RefCell<Vec<Boot>>,
-    /// Orders what is due at once when a process resumes.
+    /// Random stream that orders the backlog of a resuming process.
     schedule: RefCell<Stream>,
     observers: Observers,
     pub(crate) stop: Cell<bool>,
     digest: Cell<u64>,
 }
 
-/// Is told of something that happens.
 type Observer<T> = RefCell<Option<Rc<dyn Fn(&T)>>>;
 
-/// Who is told what happens.
 #[derive(Default)]
 struct Observers {
     faults: Observer<Notice>,
@@ -83,18 +81,18 @@ impl Core {
         }
     }
 
-    /// Asks the network for something.
+    /// Calls `act` on the network, then runs any deferred work.
     #[inline(always)]
     pub(crate) fn net<R>(&self, act: impl FnOnce(&mut Network, &Agenda) -> R) -> R {
         self.with_subsystem(&self.net, act)
     }
 
-    /// Asks the disks for something.
+    /// Calls `act` on the disks, then runs any deferred work.
     pub(crate) fn disks<R>(&self, act: impl FnOnce(&mut Disks, &Agenda) -> R) -> R {
         self.with_subsystem(&self.disks, act)
     }
 
-    /// Asks the nemesis for something.
+    /// Calls `act` on the nemesis, then runs any deferred work.
     pub(crate) fn nemesis<R>(&self, act: impl FnOnce(&mut Nemesis, &Agenda) -> R) -> R {
         self.with_subsystem(&self.nemesis, act)
     }
@@ -108,7 +106,7 @@ impl Core {
         result
     }
 
-    /// Does what had to wait until nothing was borrowed.
+    /// Emits deferred traces and wake-ups. No subsystem may be borrowed.
     #[inline(never)]
     fn run_deferred(&self) {
         let (traces, waiters) = self.agenda.take_deferred();
@@ -116,12 +114,12 @@ impl Core {
         waiters.into_iter().for_each(|waiter| self.wake(waiter));
     }
 
-    /// Who asks from within a task.
+    /// Identifies the task or sub-future that is polling with `context`.
     pub(crate) fn caller<'a>(&self, context: &Context<'a>) -> Caller<'a> {
         Caller::new(context.waker(), self.agenda.engine.task_of(context.waker()))
     }
 
-    /// Lets somebody go on, with nothing borrowed: a waker may do whatever it wants.
+    /// Wakes `waiter`. No subsystem may be borrowed, because a waker can run arbitrary code.
     pub(crate) fn wake(&self, waiter: Waiter) {
         match waiter {
             Waiter::Task(task) => self.agenda.engine.wake(task),
@@ -129,7 +127,7 @@ impl Core {
         }
     }
 
-    /// Does what is due now, and lets follow what follows from it.
+    /// Mixes `event` into the digest and dispatches it to its subsystem.
     #[inline]
     pub(crate) fn fire(self: &Rc<Self>, event: Event) {
         self.digest.set(mix(mix(self.digest.get(), self.agenda.now_ns()), event.fingerprint()));
@@ -140,7 +138,7 @@ impl Core {
         }
     }
 
-    /// Out of the way of messages that arrive.
+    /// Dispatches any event. Kept out of line to keep the message arrival path small.
     #[inline(never)]
     fn fire_slow(self: &Rc<Self>, event: Event) {
         match event {
@@ -160,17 +158,17 @@ impl Core {
         }
     }
 
-    /// A number that differs when any event of the run differs.
+    /// Returns a hash of all events fired so far.
     pub(crate) fn digest(&self) -> u64 {
         self.digest.get()
     }
 
-    /// Whether this incarnation of a node's process still lives.
+    /// Returns `true` if the given incarnation of the process is alive.
     pub(crate) fn is_live(&self, node: NodeId, incarnation: u32) -> bool {
         self.hosts.borrow().is_live(node, incarnation)
     }
 
-    /// After each event and all that it made ready: tells whether to stop.
+    /// Calls the step observer once an event and the tasks it woke have run. Returns `true` to stop the run.
     pub(crate) fn after_step(&self) -> bool {
         if let Some(observer) = &*self.observers.steps.borrow() {
             observer();
@@ -194,7 +192,7 @@ impl Core {
         self.observers.trace.replace(Some(observer));
     }
 
-    /// Tells of a fault, with nothing borrowed.
+    /// Reports `notice` to the fault and trace observers. No subsystem may be borrowed.
     fn notify(&self, notice: Notice) {
         let observer = self.observers.faults.borrow().clone();
         if let Some(observer) = observer {
@@ -212,14 +210,14 @@ impl Core {
         }
     }
 
-    /// Tells something of each node of a host.
+    /// Reports one notice for each node on `host`.
     fn notify_host(&self, host: HostId, notice: impl Fn(NodeId) -> Notice) {
         let nodes = self.hosts.borrow().nodes_of(host);
         nodes.into_iter().for_each(|node| self.notify(notice(node)));
     }
 
-    /// Frees what points back to the world: tasks, what nodes run, observers. Handles may outlive the world, and
-    /// their destructors look for themselves.
+    /// Breaks reference cycles by dropping tasks, boot callbacks and observers. Handles may outlive the
+    /// world, so their destructors do their own liveness checks.
     pub(crate) fn clear(&self) {
         let nodes: Vec<_> = self.hosts.borrow().nodes().collect();
         for node in nodes {

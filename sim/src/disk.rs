@@ -1,31 +1,33 @@
-//! Disks: what a process has written lies in the page cache of its host until it is durable.
+//! Simulated disks with a page cache.
 //!
-//! Three places. A process's own buffer is its memory and goes with it. The page cache is the kernel's: a kill
-//! leaves it whole, a power loss does not. What is durable stays.
+//! Data lives in one of three places. A process's own buffers die with the process. The page cache survives a
+//! kill but not a power loss. Durable data survives both.
 //!
 //! # Fault model
-//! - A *power loss* leaves, of what each file got since it was last durable, the first part, as long as chance
-//!   wants it; the last write of it may be torn in the middle. Names (creations, renames, removals) have an
-//!   order of their own, of which chance leaves a first part too. So a new file is safe once it *and* its
-//!   directory were synced, and a rename over a file that was synced before leaves the old or the new, never a
-//!   mixture.
-//! - An honest *fsync* makes durable what the file held when it began. The kernel also writes back by itself
-//!   what is 30 s old.
-//! - A *slow* disk takes longer for an fsync. A *full* one refuses what needs room. A *lying* one reports
-//!   success while nothing becomes durable, neither by fsync nor by the kernel; once it is honest again, the next
-//!   fsync covers all. A *failing* fsync says so once, and the kernel forgets that it had something to write:
-//!   one can still read it, but no later fsync makes it durable, only writing it again does.
-//! - A *backup* is a copy of all files at one instant, and comes back whole.
+//! - A *power loss* keeps a random prefix of each file's unsynced changes, and may tear the last surviving
+//!   write. Directory changes (creations, renames, removals) form a separate sequence, of which a random
+//!   prefix also survives. A new file is therefore safe only once both it and its directory are synced.
+//!   Renaming a synced file over another leaves the old or the new content, never a mixture.
+//! - A successful *fsync* persists what the file held when the call began. The kernel also writes back
+//!   changes that are 30 s old.
+//! - A *slow* disk adds fsync latency. A *full* disk rejects writes that grow a file.
+//! - A *lying* disk reports success but persists nothing, by fsync or by writeback. The first fsync after the
+//!   fault ends covers everything.
+//! - A *failing* fsync reports one error and marks the dirty data clean. The data stays readable, but no
+//!   later fsync persists it unless it is rewritten.
+//! - A *backup* is a point-in-time copy of all files, and is restored in full.
 //!
 //! # Sources
-//! `man 2 fsync`, `man 2 rename`; `vm.dirty_expire_centisecs`, 30 s by default; "fsyncgate", that is
-//! wiki.postgresql.org/wiki/Fsync_Errors; ext4, where the length of a file gets through though its data did not.
+//! `man 2 fsync`, `man 2 rename`; `vm.dirty_expire_centisecs` (30 s by default); "fsyncgate"
+//! (wiki.postgresql.org/wiki/Fsync_Errors); ext4, which can persist a file's length without its data.
 //!
 //! # Not modelled
-//! Pages: Linux writes back 4 KiB at a time, in any order, and writing one byte again saves its neighbours. Here
-//! each byte counts by itself and a file's writes persist in their order. Short writes: one that does not fit
-//! changes nothing. Time for reading and writing, and an fsync that slows down others. Corruption and
-//! misdirected writes. Directories within directories: a name is just a text.
+//! - Pages. Linux writes back 4 KiB pages in any order, and rewriting one byte also saves its neighbours.
+//!   Here bytes are tracked individually and a file's writes persist in order.
+//! - Short writes. A write that does not fit changes nothing.
+//! - Read and write latency, and contention between fsyncs.
+//! - Corruption and misdirected writes.
+//! - Nested directories. A file name is an opaque string.
 
 mod content;
 mod directory;
@@ -54,15 +56,14 @@ pub(crate) struct Disks {
     drives: Vec<Drive>,
 }
 
-/// Why a disk did not do what it was asked for.
+/// An error from a disk operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskError {
-    /// There is no room (`ENOSPC`). Nothing has changed.
+    /// The disk is out of space (`ENOSPC`). The operation had no effect.
     Full,
-    /// The disk could not write (`EIO`). What it should have made durable is as good as lost, and nobody will say
-    /// so again.
+    /// The disk failed to write (`EIO`). Treat the affected data as lost: the error is reported only once.
     Failed,
-    /// There is no file of this name (`ENOENT`).
+    /// The file does not exist (`ENOENT`).
     Missing,
 }
 
@@ -85,7 +86,7 @@ impl Disks {
         Disks { seeds, drives: Vec::new() }
     }
 
-    /// The disk of a host; an empty one if nobody has asked for it before.
+    /// Returns the disk of `host`, creating an empty one on first use.
     pub(crate) fn of(&mut self, host: HostId) -> &mut Drive {
         while self.drives.len() <= host.index() {
             self.drives.push(Drive::new(&self.seeds, HostId(self.drives.len() as u32)));
@@ -93,7 +94,7 @@ impl Disks {
         &mut self.drives[host.index()]
     }
 
-    /// Handles an event; tells whose disk could not write.
+    /// Completes an fsync. Returns the host if the fsync failed.
     pub(crate) fn fire(&mut self, agenda: &Agenda, event: Event) -> Option<HostId> {
         let Event::Synced { host, sync } = event;
         self.of(host).end_fsync(agenda, sync).then_some(host)

@@ -1,8 +1,8 @@
-//! The seam between a world and what runs it.
+//! The boundary between a world and its executor.
 //!
-//! Everything that makes a simulated world – hosts, clocks, connections, disks, faults, randomness – lies above
-//! the seam. Below it lie only time, the order of events, and the polling of tasks. An engine knows nothing of
-//! processes: whether a task may run now is decided above (`core/tasks.rs`).
+//! An engine handles only time, event order and task polling. Hosts, clocks, connections, disks, faults and
+//! randomness are built on top of it. It has no notion of a process: `core/tasks.rs` decides whether a task
+//! may run.
 
 #[cfg(all(feature = "madsim", madsim))]
 mod madsim;
@@ -20,26 +20,25 @@ pub(crate) use queue::{Activity, EventQueue, PendingCount, Sequence};
 use madsim::Madsim;
 use native::Native;
 
-/// A task, ready to be polled.
 pub(crate) type TaskFuture = Pin<Box<dyn Future<Output = ()>>>;
 
-/// Which engine runs a world.
+/// The executor that runs a world.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum EngineKind {
-    /// Our own, built for this job.
+    /// The built-in executor.
     #[default]
     Native,
-    /// That of madsim, for a second opinion.
+    /// madsim's executor, used to cross-check results.
     #[cfg(all(feature = "madsim", madsim))]
     Madsim,
-    /// Our own with a planted fault: what happens at one instant happens in the wrong order. It shows whether a second
-    /// opinion is worth anything.
+    /// The built-in executor with a deliberate bug: simultaneous events fire in reverse order. It tests
+    /// whether the cross-check can detect an engine bug.
     #[cfg(all(feature = "madsim", madsim))]
     WrongOrder,
 }
 
 impl EngineKind {
-    /// Its name, as results give it.
+    /// Returns the name used in results.
     pub fn name(self) -> &'static str {
         match self {
             EngineKind::Native => "native",
@@ -50,7 +49,7 @@ impl EngineKind {
         }
     }
 
-    /// What is to come, as this engine sees it.
+    /// Creates the event queue for this engine.
     pub(crate) fn queue<E: Copy + Debug>(self) -> EventQueue<E> {
         match self {
             #[cfg(all(feature = "madsim", madsim))]
@@ -59,7 +58,7 @@ impl EngineKind {
         }
     }
 
-    /// Another one to ask whether a verdict depends on this one: only `cargo madsim` builds it in.
+    /// Returns the engine to cross-check verdicts on, or `None` unless built with `cargo madsim`.
     pub fn second() -> Option<EngineKind> {
         #[cfg(all(feature = "madsim", madsim))]
         return Some(EngineKind::Madsim);
@@ -67,32 +66,31 @@ impl EngineKind {
         None
     }
 
-    /// Whether this is a build for a second opinion that has none: the feature alone does nothing.
+    /// Returns `true` if the `madsim` feature is enabled without `--cfg madsim`, and so has no effect.
     pub const fn is_half_built() -> bool {
         cfg!(all(feature = "madsim", not(madsim)))
     }
 }
 
-/// Why a run ended.
+/// The reason a run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunEnd {
-    /// Nothing is left that could happen, but for heartbeats.
+    /// No events remain other than idle ones, such as heartbeats.
     Quiescent,
-    /// Somebody asked for the end.
+    /// [`Probe::stop`](crate::Probe::stop) was called.
     Stopped,
     /// The time limit was reached.
     TimeLimit,
 }
 
-/// A task, by its slot and by how often that slot was used.
+/// A task's slot, with a generation that detects reuse of the slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TaskId {
     slot: u32,
     generation: u32,
 }
 
-/// What polls the tasks of a world and lets its events happen. A plain build has one variant, and the branch costs
-/// nothing.
+/// An executor that polls tasks and fires events. A default build has one variant, so dispatch is free.
 pub(crate) enum Engine {
     Native(Native),
     #[cfg(all(feature = "madsim", madsim))]
@@ -110,7 +108,7 @@ macro_rules! delegate {
 }
 
 impl Engine {
-    /// `seed`: for engines that leave the order of what is ready to chance.
+    /// Creates an engine. Only engines that poll ready tasks in random order use `seed`.
     pub(crate) fn new(kind: EngineKind, seed: u64) -> Self {
         #[cfg(not(all(feature = "madsim", madsim)))]
         let _ = seed;
@@ -123,29 +121,28 @@ impl Engine {
         }
     }
 
-    /// Runs a task. In a world that has ended nothing begins: a destructor may still try.
+    /// Spawns a task. Returns `None` once the world is being dropped, when a destructor may still call this.
     pub(crate) fn spawn(&self, task: TaskFuture) -> Option<TaskId> {
         delegate!(self, engine => engine.spawn(task))
     }
 
-    /// Forgets a task, if it has not ended. Its destructors run now.
+    /// Drops a task unless it has finished. Its destructors run immediately.
     pub(crate) fn abort(&self, task: TaskId) {
         delegate!(self, engine => engine.abort(task))
     }
 
-    /// The task that is being polled, if this is its own waker.
+    /// Returns the task being polled if `waker` is that task's own waker.
     pub(crate) fn task_of(&self, waker: &Waker) -> Option<TaskId> {
         delegate!(self, engine => engine.task_of(waker))
     }
 
-    /// Lets a task go on.
     #[inline]
     pub(crate) fn wake(&self, task: TaskId) {
         delegate!(self, engine => engine.wake(task))
     }
 
-    /// Runs until nothing is left or true time `until_ns`. After each event and all that it made ready,
-    /// `after_step` tells whether to stop.
+    /// Runs until quiescence or true time `until_ns`. Calls `after_step` once each event and the tasks it
+    /// woke have run, and stops if it returns `true`.
     pub(crate) fn run<E: Copy + Debug>(
         &self,
         queue: &EventQueue<E>,
@@ -156,7 +153,7 @@ impl Engine {
         delegate!(self, engine => engine.run(queue, until_ns, after_step, fire))
     }
 
-    /// Forgets all tasks, so that a world that its tasks point to can be freed.
+    /// Drops all tasks, breaking their reference cycles with the world.
     pub(crate) fn clear(&self) {
         delegate!(self, engine => engine.clear())
     }
@@ -167,7 +164,7 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    /// What an engine lets the world above it ask for.
+    /// Returns the sorted names of the crate-visible functions in `source`.
     fn exported(source: &str) -> Vec<&str> {
         let mut names: Vec<_> =
             source.split("pub(crate) fn ").skip(1).filter_map(|it| it.split(['(', '<']).next()).collect();

@@ -1,9 +1,8 @@
-//! What can happen later in a world. Events are small and `Copy`: whatever one of them carries lies with the part that
-//! handles it.
+//! Scheduled events. They are small and `Copy`; payloads stay in the subsystem that handles them.
 
 use crate::ids::{Endpoint, HostId};
 
-/// An event, by the part that handles it.
+/// An event, tagged by subsystem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
     Timer(Timer),
@@ -12,61 +11,57 @@ pub(crate) enum Event {
     Fault(Fault),
 }
 
-/// An entry of a timer comes up.
+/// The expiry of a timer's queue entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timer {
     pub(crate) slot: u32,
     pub(crate) generation: u32,
 }
 
-/// Something happens in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Net {
-    /// A connection goes on, at one of its ends.
+    /// A protocol step at one end of a connection.
     Connection(Endpoint, Step),
-    /// A datagram arrives.
+    /// The arrival of the in-flight datagram with this index.
     Datagram(u32),
 }
 
-/// How a connection goes on at one of its ends. It is as wide as what stands beside it, so that events are copied in one
-/// piece: that saves 3 % of the instructions of a message.
+/// A protocol step. It is as wide as the adjacent fields so that events are copied in one piece, which saves
+/// 3 % of the instructions per message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Step {
-    /// The request to connect reaches the server.
+    /// The SYN reaches the server.
     Syn,
-    /// The answer reaches the client.
+    /// The SYN-ACK or refusal reaches the client.
     SynReply,
-    /// The client's kernel asks again.
+    /// The client's kernel retransmits the SYN.
     RetransmitSyn,
-    /// What is next on its way gets here.
+    /// The next in-flight segment reaches this end.
     Arrive,
-    /// The peer's kernel sends again what is on its way.
+    /// The peer's kernel retransmits to this end.
     Retransmit,
-    /// The kernel asks whether the silent peer is still there.
+    /// This end's keepalive timer fires.
     KeepaliveProbe,
 }
 
-/// Something happens to a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disk {
-    /// An fsync ends: whose, and which.
+    /// Fsync number `sync` completes on `host`.
     Synced { host: HostId, sync: u32 },
 }
 
-/// Something happens to the fault of this number.
+/// A lifecycle event of the fault with the given schedule index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// It begins.
     Begin(u32),
-    /// It does its next step.
+    /// The next step of a strobe, flap or ramp.
     Tick(u32),
-    /// It ends.
     End(u32),
 }
 
 impl Event {
-    /// All of it in one number, for the digest of a run.
+    /// Packs the event into one word for the run's digest.
     pub(crate) fn fingerprint(self) -> u64 {
         let (kind, high, low) = match self {
             Event::Timer(timer) => (1, timer.slot, timer.generation),

@@ -1,162 +1,162 @@
-//! Faults as data: what × target × when × how long.
+//! Faults as data: a kind, a target, a trigger and a duration.
 //!
-//! A schedule is generated from a scenario and a seed, then executed as it stands. So it can be printed,
+//! A schedule is generated from a scenario and a seed, then executed verbatim. It can therefore be printed,
 //! saved, edited, replayed and shrunk.
 //!
-//! The numbers of a fault are of the type `N`: of a schedule they are `i64`, and a scenario file that leaves
-//! some of them to chance has ranges there. [`Fault::map`] turns the one into the other.
+//! Numeric parameters have the type `N`: `i64` in a schedule, and a range in a scenario that draws them at
+//! random. [`Fault::map`] converts between the two.
 
 use serde::{Deserialize, Serialize};
 
-/// One fault of a schedule. A schedule may be written by hand: a misspelt key is an error.
+/// One fault in a schedule. Schedules may be written by hand, so unknown keys are rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault<N = i64> {
-    /// What happens, with its numbers.
+    /// The kind of fault and its parameters.
     pub what: What<N>,
-    /// Who is hit: a node, or whoever plays a role when it begins.
+    /// The affected nodes, by name or by their role when the fault begins.
     pub target: Target,
-    /// When it begins: at a time, or with something that happens.
+    /// The trigger that starts the fault.
     pub when: When<N>,
-    /// How long it lasts, in nanoseconds; for ever if absent. A killed node restarts after it, a clock step
-    /// is taken back, a held message arrives this much later.
+    /// Duration in nanoseconds, or `None` for a permanent fault. When it elapses, a killed node restarts and
+    /// a clock step is reverted. For a held message it is the extra delay.
     #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
     pub lasts_ns: Option<N>,
 }
 
-/// What a fault does.
+/// A kind of fault, with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum What<N = i64> {
-    /// Stops all code of a process; its clocks go on, its kernel still receives. The hypervisor's pause stops
-    /// all processes of the host.
+    /// Pauses a process. Its clocks keep running and its kernel keeps receiving. [`PauseCause::VmSteal`]
+    /// pauses every process on the host.
     Pause {
-        /// What people call it.
+        /// The reported cause of the pause.
         cause: PauseCause,
     },
-    /// Lets one computation of a process take all of its time: no other code of it gets to run, and no timer of it
-    /// goes off. Its clocks go on, its kernel still receives.
+    /// Blocks a process in one long computation, so that none of its tasks or timers run. Its clocks keep
+    /// running and its kernel keeps receiving.
     Busy,
-    /// Asks the process to end, as SIGTERM does. Code that [waits for that](crate::Node::terminated) ends it in its own
-    /// time; without such code it ends at once. Who has not ended when the fault does is killed.
+    /// Requests shutdown, like SIGTERM. A process that [handles the request](crate::Node::terminated) exits
+    /// when it is ready; any other exits immediately. A process still alive when the fault ends is killed.
     Terminate,
-    /// Ends the process without running any more of its code. Its kernel closes its connections, the page
+    /// Kills a process without running any more of its code. The kernel closes its connections, and the page
     /// cache survives.
     Kill,
-    /// Ends the host: peers get silence, what was not synced is gone but for a part that chance picks.
+    /// Powers off the host without notifying peers. Only a random part of the unsynced data survives.
     PowerOff,
     /// Steps the wall clock.
     ClockStep {
-        /// By how much, in nanoseconds; negative is back.
+        /// Offset in nanoseconds. Negative values move the clock back.
         by_ns: N,
     },
-    /// Lets the clocks run at another rate, on top of their own drift.
+    /// Changes the rates of the clocks, in addition to their own drift.
     ClockRate {
-        /// How much more the wall clock gains, in parts per million.
+        /// Extra gain of the wall clock, in parts per million.
         wall_ppm: N,
-        /// How much more the monotonic clock gains, in parts per million.
+        /// Extra gain of the monotonic clock, in parts per million.
         monotonic_ppm: N,
     },
-    /// Lets the rate of both clocks grow in ten equal steps, and stay there.
+    /// Changes the rate of both clocks in ten equal steps, then holds the final rate.
     ClockRamp {
-        /// How much more they gain in the end, in parts per million.
+        /// Final extra gain, in parts per million.
         to_ppm: N,
-        /// How long it takes to get there, in nanoseconds.
+        /// Duration of the ramp, in nanoseconds.
         over_ns: N,
     },
-    /// Moves the wall clock without a step: it runs faster or slower until it is where it should be. Ends by
-    /// itself.
+    /// Runs the wall clock fast or slow until it has moved by the given offset. The fault then ends,
+    /// regardless of [`Fault::lasts_ns`].
     ClockSlew {
-        /// By how much, in nanoseconds; negative is back.
+        /// Offset in nanoseconds. Negative values move the clock back.
         by_ns: N,
-        /// How fast, in parts per million.
+        /// Slew rate, in parts per million.
         at_ppm: N,
     },
-    /// Steps the wall clock there and back again, over and over.
+    /// Steps the wall clock back and forth repeatedly.
     ClockStrobe {
-        /// How far, in nanoseconds.
+        /// Step size, in nanoseconds.
         by_ns: N,
-        /// How long it stays on either side, in nanoseconds.
+        /// Interval between steps, in nanoseconds.
         every_ns: N,
     },
-    /// Delays the next message that the target sends there, and with it what follows on that connection.
+    /// Delays the target's next message to `to`, and everything behind it on the same connection.
     HoldMessage {
-        /// To whom the message goes.
+        /// The recipient.
         to: Target,
     },
-    /// Lets nothing get from the target to another node: kernels go on trying, and what was sent arrives after
-    /// the end.
+    /// Drops all packets from the target to another node. Kernels retransmit, so data on a connection arrives
+    /// after the link heals, unless the connection has timed out.
     Cut {
         /// The other end of the link.
         to: Target,
-        /// Whether the way back is cut too.
+        /// Whether the reverse direction is also cut.
         both_ways: bool,
     },
-    /// Cuts the target off from all other hosts, both ways.
+    /// Partitions the target from all other hosts, in both directions.
     Isolate,
-    /// Cuts the target off and lets it back, over and over.
+    /// Isolates and reconnects the target repeatedly.
     Flap {
-        /// How long it is cut off, and how long it is back, in nanoseconds.
+        /// Duration of each disconnected and each connected phase, in nanoseconds.
         every_ns: N,
     },
-    /// Cuts those whom the target means off from each other; everybody else still reaches all of them.
+    /// Partitions the targeted nodes from each other. Nodes outside the group can still reach all of them.
     Partition {
-        /// Who still reaches whom.
+        /// The topology of the partition.
         shape: Shape,
     },
-    /// Makes all messages to and from the target slower.
+    /// Adds latency to all messages to and from the target.
     SlowLink {
-        /// By how much, one way, in nanoseconds.
+        /// Extra one-way latency, in nanoseconds.
         by_ns: N,
     },
-    /// Loses packets to and from the target. Connections send again, and are late; datagrams are gone.
+    /// Drops packets to and from the target. Connections retransmit and see a delay; datagrams are lost.
     LosePackets {
-        /// How many of a hundred.
+        /// Percentage of packets dropped.
         percent: N,
     },
-    /// Delivers datagrams to and from the target twice. Connections sort that out.
+    /// Duplicates datagrams to and from the target. Connections are unaffected.
     DuplicatePackets {
-        /// How many of a hundred.
+        /// Percentage of datagrams duplicated.
         percent: N,
     },
-    /// Lets datagrams to and from the target be overtaken. Connections sort that out.
+    /// Delays some datagrams to and from the target so that others overtake them. Connections are unaffected.
     ReorderPackets {
-        /// How many of a hundred.
+        /// Percentage of datagrams delayed.
         percent: N,
-        /// How much later these arrive, in nanoseconds.
+        /// Extra delay of a reordered datagram, in nanoseconds.
         by_ns: N,
     },
-    /// Makes each `fsync` of the host slower.
+    /// Adds latency to every `fsync` on the host.
     SlowDisk {
-        /// By how much, in nanoseconds.
+        /// Extra latency per `fsync`, in nanoseconds.
         by_ns: N,
     },
-    /// Lets every write that needs room fail.
+    /// Fails every write that grows a file.
     FullDisk,
-    /// Lets `fsync` report success at once while nothing becomes durable.
+    /// Makes `fsync` report success after the disk's minimum latency, without persisting anything.
     LyingFsync,
-    /// Lets the next `fsync` fail. What it should have written is forgotten: a later success does not cover it.
+    /// Fails the next `fsync` of a file. A later successful `fsync` does not cover the affected data.
     FailingFsync,
-    /// Copies all files of the host. When the fault ends, the host is switched off, has that copy on its disk again, and starts.
+    /// Backs up all files on the host. When the fault ends, the host powers off and reboots from the backup.
     RestoreBackup,
 }
 
-/// Who still reaches whom when a group is partitioned.
+/// The topology of a partition within a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Shape {
-    /// One reaches nobody.
+    /// One node is isolated from the rest.
     One,
-    /// A majority and a minority.
+    /// Two halves: a majority and a minority if the group's size is odd.
     Halves,
-    /// As [`Halves`](Shape::Halves), but for one who reaches both.
+    /// Like [`Halves`](Shape::Halves), except that one node can reach both sides.
     Bridge,
-    /// Everybody reaches a majority, and no two reach the same one.
+    /// Every node sees a majority, and no two nodes see the same one.
     Ring,
 }
 
 impl<N> What<N> {
-    /// The other node that it concerns, beside its target.
+    /// Returns the far end of a held message or a cut, or `None` for other kinds.
     pub fn other(&self) -> Option<&Target> {
         match self {
             What::HoldMessage { to } | What::Cut { to, .. } => Some(to),
@@ -165,57 +165,59 @@ impl<N> What<N> {
     }
 }
 
-/// Why code stops running.
+/// The cause of a process pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PauseCause {
     /// A stop-the-world garbage collection.
     Gc,
-    /// Somebody sent SIGSTOP.
+    /// The process received SIGSTOP.
     Sigstop,
     /// A page fault on memory that was swapped out.
     PageFault,
-    /// The hypervisor gave the processor to somebody else: all processes of the host stop.
+    /// The hypervisor descheduled the virtual machine, pausing every process on the host.
     VmSteal,
 }
 
-/// Whom a fault hits.
+/// The nodes that a fault affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Target {
-    /// The node of this name.
+    /// The node with this name.
     Node(String),
-    /// Whoever plays this role when the fault fires, the first of several; a fault that finds nobody waits for
-    /// the first. If it is triggered by a point or an event of a node that plays the role then, it is aimed
-    /// at that node.
+    /// The node that has this role when the fault fires, or the earliest to enter it if several do. If none
+    /// does, the fault waits for one.
+    ///
+    /// If a node with the role triggers the fault through a point or an event, that node is the target. A
+    /// partition applies to all nodes with the role.
     Role(String),
-    /// Some of those who play a role when the fault fires, picked by chance.
+    /// A random subset of the nodes that have a role when the fault fires.
     Some {
-        /// What they must be when the fault begins.
+        /// The role to select from.
         role: String,
-        /// How many of them.
+        /// The size of the subset.
         share: Share,
     },
 }
 
-/// How many of a group.
+/// The size of a subset, relative to its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Share {
-    /// One of them.
+    /// One node.
     One,
-    /// As many as can be missing while the others are still more than half, but one at least.
+    /// The most nodes that leave more than half of the group unaffected, but at least one.
     Minority,
-    /// As many as can be missing while the others are still more than two thirds, but one at least.
+    /// The most nodes that leave more than two thirds of the group unaffected, but at least one.
     MinorityThird,
-    /// Just more than half.
+    /// The smallest majority.
     Majority,
-    /// All.
+    /// Every node.
     All,
 }
 
 impl Share {
-    /// How many of `all` that is; none of none.
+    /// Returns the subset size for a group of `all` nodes, which is 0 for an empty group.
     pub fn of(self, all: usize) -> usize {
         let least_one = |number: usize| number.max(1).min(all);
         match self {
@@ -228,36 +230,35 @@ impl Share {
     }
 }
 
-/// When a fault begins.
+/// The trigger that starts a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "at", rename_all = "kebab-case")]
 pub enum When<N = i64> {
-    /// At this true time.
+    /// At a given true time.
     Time {
         /// Nanoseconds since the start of the run.
         ns: N,
     },
-    /// At the entry of the target's n-th passing of a work point, counted over all nodes that the target
-    /// names.
+    /// When the target enters a work point for the n-th time, counted across all nodes that match the target.
     Point {
         /// Name of the point.
         name: String,
-        /// Which passing, from 1.
+        /// The pass that triggers the fault, counting from 1.
         passing: N,
     },
     /// Some time after the n-th occurrence of an event.
     Event {
         /// Name of the event.
         name: String,
-        /// Which occurrence, from 1.
+        /// The occurrence that triggers the fault, counting from 1.
         occurrence: N,
-        /// How long after it, in nanoseconds.
+        /// Delay after the event, in nanoseconds.
         after_ns: N,
     },
 }
 
 impl<N> Fault<N> {
-    /// The same fault with other numbers. `number` is asked in a fixed order: what, when, how long.
+    /// Maps every numeric parameter through `number`, in a fixed order: `what`, `when`, `lasts_ns`.
     pub fn map<M>(&self, mut number: impl FnMut(&N) -> M) -> Fault<M> {
         let what = self.what.map(&mut number);
         let when = match &self.when {
@@ -272,7 +273,7 @@ impl<N> Fault<N> {
 }
 
 impl<N> What<N> {
-    /// The same with other numbers, asked for in the order of their fields.
+    /// Maps every numeric parameter through `number`, in field order.
     pub fn map<M>(&self, number: &mut impl FnMut(&N) -> M) -> What<M> {
         match self {
             What::Pause { cause } => What::Pause { cause: *cause },

@@ -1,8 +1,8 @@
-//! Hosts and the processes that run on them: power, clocks, life and death.
+//! Hosts and their processes: power, clocks and process lifecycle.
 //!
-//! Fault model: a process is stopped or killed, a host loses power or its clocks go wrong. A wall clock runs on
-//! without power, as its battery lets it; a monotonic clock starts anew at each power-on. Not modelled: the time
-//! that starting takes.
+//! A process can be paused or killed, and a host can lose power or have faulty clocks. The wall clock is
+//! battery-backed and keeps running without power; the monotonic clock restarts from 0 at power-on. Start-up
+//! time is not modelled.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -21,89 +21,88 @@ pub(crate) struct Hosts {
 }
 
 struct Host {
-    /// How many faults keep it without power now.
+    /// Number of active power outages.
     outages: u32,
     wall: Clock,
     monotonic: Clock,
-    /// What its clocks gain by themselves.
+    /// Fault-free drift of the clocks.
     drift: Gain,
-    /// What faults add to that, by the fault's number.
+    /// Extra gain from each active fault, with the fault's schedule index.
     gains: Vec<(u32, Gain)>,
 }
 
-/// How much clocks gain, in parts per million.
+/// Rate errors of a host's clocks. Positive means fast.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Gain {
     pub(crate) wall_ppm: i64,
     pub(crate) monotonic_ppm: i64,
 }
 
-/// Why no code of a process gets to run, but for the one computation that keeps it busy.
+/// The reason a live process cannot run its tasks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Halt {
-    /// It is stopped from outside.
+    /// The process is paused externally.
     Paused,
-    /// A computation of its own does not yield.
+    /// One of its own computations does not yield.
     Busy,
 }
 
-/// How far a process is with its end, when it is asked for it.
+/// The state of a process's SIGTERM handling.
 #[derive(Debug, Default)]
 pub(crate) enum Termination {
-    /// None of its code waits for that: it ends at once.
+    /// No handler is installed, so a request ends the process immediately.
     #[default]
     Unhandled,
-    /// Its code will see to it; this task is woken.
+    /// A handler is installed. A request wakes the waiter, if any.
     Handled(Option<Waiter>),
-    /// It was asked, and its code does not know yet.
+    /// A request is pending, and the handler has not seen it yet.
     Requested,
 }
 
-/// What a halt has changed.
+/// The effect of adding a halt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Halted {
-    /// Whether the process ran until now.
     pub(crate) was_running: bool,
-    /// Whether nothing of this kind has halted it already.
+    /// Whether no other halt with the same reason was active.
     pub(crate) is_first_of_kind: bool,
 }
 
-/// What the code of a process looks at all the time: whether the process lives, and whether it runs.
+/// The liveness and halt state of a process, shared with its handles and tasks because they check it
+/// constantly.
 #[derive(Debug, Default)]
 pub(crate) struct ProcessStatus {
-    /// The incarnation that lives; 0 if none does.
+    /// 0 while the process is dead.
     live_incarnation: Cell<u32>,
-    /// The number of the stop in which the process is, if it is stopped.
     halt_id: Cell<Option<u32>>,
 }
 
 impl ProcessStatus {
-    /// Whether this incarnation lives.
+    /// Returns `true` if the given incarnation of the process is alive.
     pub(crate) fn is_current(&self, incarnation: u32) -> bool {
         self.live_incarnation.get() == incarnation
     }
 
-    /// The number of the stop in which the process is now, if it is stopped.
+    /// Returns a number that identifies the current halt, or `None` if the process is not halted.
     pub(crate) fn halt_id(&self) -> Option<u32> {
         self.halt_id.get()
     }
 }
 
-/// A process of a host. Its restarts are incarnations of the same node.
+/// The process of a node. Each restart is a new incarnation.
 struct Process {
     name: String,
     host: HostId,
     status: Rc<ProcessStatus>,
-    /// Counts its starts: 0 before the first.
+    /// Number of starts so far.
     incarnation: u32,
-    /// How many faults stop it now, and how many keep it busy.
+    /// Number of active halts, indexed by [`Halt`].
     halts: [u32; 2],
-    /// Counts its stops.
+    /// Number of transitions from running to halted.
     halt_count: u32,
     termination: Termination,
     tasks: Vec<Option<TaskId>>,
     free_slots: Vec<u32>,
-    /// Tasks that wanted to run while it was stopped, in that order.
+    /// Tasks woken during the current halt, in wake-up order.
     parked: Vec<Waiter>,
     stream: Stream,
 }
@@ -147,7 +146,7 @@ impl Hosts {
         (0..self.processes.len() as u32).map(NodeId)
     }
 
-    /// The processes of a host, living or not.
+    /// Returns the nodes on `host`, alive or not.
     pub(crate) fn nodes_of(&self, host: HostId) -> Vec<NodeId> {
         self.nodes().filter(|node| self.host_of(*node) == host).collect()
     }
@@ -165,9 +164,9 @@ impl Hosts {
     }
 }
 
-/// Life and death.
+/// Process lifecycle and power.
 impl Hosts {
-    /// Whether this incarnation of a process lives.
+    /// Returns `true` if the given incarnation of the process is alive.
     pub(crate) fn is_live(&self, node: NodeId, incarnation: u32) -> bool {
         self.processes[node.index()].status.is_current(incarnation)
     }
@@ -176,7 +175,7 @@ impl Hosts {
         &self.processes[node.index()].status
     }
 
-    /// The number of the present or last incarnation; 0 if it never ran.
+    /// Returns the current or most recent incarnation, or 0 if the process has never started.
     pub(crate) fn incarnation(&self, node: NodeId) -> u32 {
         self.processes[node.index()].incarnation
     }
@@ -189,7 +188,7 @@ impl Hosts {
         self.hosts[host.index()].outages == 0
     }
 
-    /// Begins the next incarnation of a process.
+    /// Starts the next incarnation of a process and returns its number.
     pub(crate) fn start(&mut self, node: NodeId) -> u32 {
         assert!(self.has_power(self.host_of(node)), "without power nothing starts");
         let process = &mut self.processes[node.index()];
@@ -203,8 +202,8 @@ impl Hosts {
         process.incarnation
     }
 
-    /// Ends a process; gives back its tasks, which the engine must forget. Nothing that their destructors do has
-    /// an effect.
+    /// Marks a process dead and returns its tasks, which the caller must abort. Their destructors will have
+    /// no effect.
     pub(crate) fn end(&mut self, node: NodeId) -> Vec<TaskId> {
         let process = &mut self.processes[node.index()];
         assert!(process.is_live(), "only what lives can end");
@@ -216,7 +215,7 @@ impl Hosts {
         std::mem::take(&mut process.tasks).into_iter().flatten().collect()
     }
 
-    /// Code of a process sees to its end from now on.
+    /// Records that the process handles termination requests from now on.
     pub(crate) fn handle_termination(&mut self, node: NodeId) {
         let termination = &mut self.processes[node.index()].termination;
         if matches!(termination, Termination::Unhandled) {
@@ -224,7 +223,7 @@ impl Hosts {
         }
     }
 
-    /// Whether a process was asked to end since its code learnt of it last; if not, the caller goes on when it is.
+    /// Consumes a pending termination request and returns `true`, or registers `caller` for the next one.
     pub(crate) fn take_termination_request(&mut self, node: NodeId, caller: Caller<'_>) -> bool {
         let termination = &mut self.processes[node.index()].termination;
         let is_requested = matches!(termination, Termination::Requested);
@@ -232,19 +231,19 @@ impl Hosts {
         is_requested
     }
 
-    /// Asks a process to end; tells who sees to that.
+    /// Requests termination and returns the previous handler state.
     pub(crate) fn terminate(&mut self, node: NodeId) -> Termination {
         std::mem::replace(&mut self.processes[node.index()].termination, Termination::Requested)
     }
 
-    /// A host loses power; tells whether it had any.
+    /// Begins an outage. Returns `true` if the host had power until now.
     pub(crate) fn lose_power(&mut self, host: HostId) -> bool {
         let host = &mut self.hosts[host.index()];
         host.outages += 1;
         host.outages == 1
     }
 
-    /// One outage less; tells whether the host has power again now.
+    /// Ends an outage. Returns `true` if it was the last one.
     pub(crate) fn regain_power(&mut self, now_ns: u64, host: HostId) -> bool {
         let state = &mut self.hosts[host.index()];
         assert!(state.outages > 0, "power comes back only where it was lost");
@@ -258,9 +257,9 @@ impl Hosts {
     }
 }
 
-/// Stops, and the tasks that wait for their end.
+/// Halts and task bookkeeping.
 impl Hosts {
-    /// One reason more for a process not to run. Nothing if it is dead.
+    /// Adds a halt. Returns `None` if the process is dead.
     pub(crate) fn halt(&mut self, node: NodeId, reason: Halt) -> Option<Halted> {
         let process = &mut self.processes[node.index()];
         if !process.is_live() {
@@ -275,8 +274,8 @@ impl Hosts {
         Some(Halted { was_running, is_first_of_kind: process.halts[reason as usize] == 1 })
     }
 
-    /// One reason less; tells whether it was the last of its kind. Nothing if the process is dead, or was started
-    /// anew meanwhile.
+    /// Removes a halt and returns whether it was the last with this reason. Returns `None` if the process has
+    /// since died or restarted.
     pub(crate) fn end_halt(&mut self, node: NodeId, incarnation: u32, reason: Halt) -> Option<bool> {
         if !self.is_live(node, incarnation) {
             return None;
@@ -290,7 +289,7 @@ impl Hosts {
         Some(halts[reason as usize] == 0)
     }
 
-    /// What wanted to run while a process was halted, if it runs again now.
+    /// Takes the parked tasks, or returns `None` if the process is still halted.
     pub(crate) fn unpark(&mut self, node: NodeId) -> Option<Vec<Waiter>> {
         let process = &mut self.processes[node.index()];
         process.status.halt_id().is_none().then(|| std::mem::take(&mut process.parked))
@@ -300,7 +299,7 @@ impl Hosts {
         self.processes[node.index()].parked.push(waiter);
     }
 
-    /// Keeps a place for a task that is about to be spawned.
+    /// Reserves a slot for a task that is about to be spawned.
     pub(crate) fn reserve_task(&mut self, node: NodeId) -> u32 {
         let process = &mut self.processes[node.index()];
         process.free_slots.pop().unwrap_or_else(|| {
@@ -314,12 +313,12 @@ impl Hosts {
         assert!(before.is_none(), "two tasks share a place");
     }
 
-    /// The task at a place; nothing if it has ended, or its process.
+    /// Returns the task in `slot`, or `None` if the task or its process has ended.
     pub(crate) fn task(&self, node: NodeId, slot: u32) -> Option<TaskId> {
         self.processes[node.index()].tasks.get(slot as usize).copied().flatten()
     }
 
-    /// A task has ended, or is given up.
+    /// Frees the slot of a finished or aborted task.
     pub(crate) fn take_task(&mut self, node: NodeId, slot: u32) {
         let process = &mut self.processes[node.index()];
         let task = process.tasks[slot as usize].take();
@@ -344,7 +343,7 @@ impl Hosts {
         &self.hosts[host.index()].monotonic
     }
 
-    /// How far off the wall clock is at the start, and what both clocks gain by themselves.
+    /// Sets the initial wall clock offset and the drift of both clocks.
     pub(crate) fn set_clocks(&mut self, host: HostId, offset_ns: i64, drift: Gain) {
         let state = &mut self.hosts[host.index()];
         state.wall = Clock::starting_at(0, EPOCH_NS.saturating_add(offset_ns));
@@ -356,8 +355,7 @@ impl Hosts {
         self.hosts[host.index()].wall.step(now_ns, by_ns);
     }
 
-    /// What a fault adds to the gain of a host's clocks from now on, in place of what it added before. Gives
-    /// back what they gain in all.
+    /// Replaces the gain that `fault` contributes to a host's clocks. Returns the total gain.
     pub(crate) fn set_gain(&mut self, now_ns: u64, host: HostId, fault: u32, gain: Gain) -> Gain {
         let gains = &mut self.hosts[host.index()].gains;
         gains.retain(|(other, _)| *other != fault);
@@ -378,7 +376,7 @@ impl Hosts {
     }
 }
 
-/// Several faults together may ask for a clock that stands still or runs backwards: it crawls.
+/// Clamps a gain to the supported range. Overlapping faults could otherwise stop or reverse a clock.
 fn clamp_gain(ppm: i64) -> i64 {
     ppm.clamp(-999_999, 1_000_000_000)
 }

@@ -1,28 +1,28 @@
-//! What the things of a world are called.
+//! Identifiers of nodes, hosts and connection ends.
 
 use serde::{Deserialize, Serialize};
 
-/// A node: a process, by its place in the order in which the nodes of a world were added. Its restarts are the
-/// same node.
+/// The ID of a node (a process). IDs are assigned in the order nodes are added and are stable across
+/// restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeId(pub u32);
 
-/// A host: a machine with a kernel, clocks, a disk and power, on which one or more nodes run.
+/// The ID of a host: a machine whose kernel, clocks, disk and power supply are shared by the nodes on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct HostId(pub u32);
 
-/// One end of one connection, for whoever holds it.
+/// A handle to one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Endpoint {
     pub(crate) end_index: u32,
-    /// Of the connection: no two of a world have the same.
+    /// The connection's serial number, unique within a world.
     pub(crate) serial: u32,
 }
 
 impl Endpoint {
-    /// The place of its connection, which no other has while this end is held.
+    /// Returns the connection's slot, which is not reused while this end is held.
     pub(crate) fn slot(self) -> usize {
         self.end_index as usize / 2
     }

@@ -1,11 +1,12 @@
 //! Deterministic simulation of nodes, clocks, networks, disks and their faults.
 //!
-//! # A tour
+//! # Example
 //!
-//! A world is made of nodes. A node is a name and a closure: what its process runs when it starts, and again
-//! when it restarts. Its code is ordinary `async` Rust, and sees the world through a [`Node`] handle only.
-//! Here a server with an [`Inbox`] answers a client with a [`Connection`], and what the client has to tell
-//! is noted with the true time, which only a [`Probe`] sees:
+//! A [`World`] consists of nodes. Each node has a name and a closure that runs whenever its process starts or
+//! restarts. Node code is ordinary `async` Rust and interacts with the world only through a [`Node`] handle.
+//!
+//! Below, a server reads requests from an [`Inbox`] and a client calls it over a [`Connection`]. The result
+//! is logged with *true time*, the simulator's global clock, which only a [`Probe`] can read.
 //!
 //! ```
 //! use std::{cell::RefCell, rc::Rc, time::Duration};
@@ -16,7 +17,7 @@
 //! struct Number(u64);
 //! impl Message for Number {}
 //!
-//! fn story(faults: &[Fault]) -> Vec<String> {
+//! fn simulate(faults: &[Fault]) -> Vec<String> {
 //!     let mut world = World::new(7);
 //!     world.set_latency(Latency::Constant(Duration::from_millis(1)));
 //!     world.add_node("server", |node| async move {
@@ -26,85 +27,88 @@
 //!             client.send(Number(2 * number));
 //!         }
 //!     });
-//!     let (notes, probe) = (Rc::new(RefCell::new(Vec::new())), world.probe());
-//!     let notebook = notes.clone();
+//!     let (log, probe) = (Rc::new(RefCell::new(Vec::new())), world.probe());
+//!     let client_log = log.clone();
 //!     world.add_node("client", move |node| {
-//!         let (notes, probe) = (notebook.clone(), probe.clone());
+//!         let (log, probe) = (client_log.clone(), probe.clone());
 //!         async move {
-//!             let server = node.connect(node.lookup("server"), "double").await.expect("it listens");
+//!             let server = node.connect(node.lookup("server"), "double").await.expect("server is bound");
 //!             server.send(Number(21));
-//!             let answer = node.timeout(Duration::from_millis(50), server.recv()).await;
-//!             let answer = answer.map(|answer| answer.map(|Number(number)| number));
-//!             notes.borrow_mut().push(format!("{} ms: {answer:?}", probe.now_ns() / 1_000_000));
+//!             let reply = node.timeout(Duration::from_millis(50), server.recv()).await;
+//!             let reply = reply.map(|reply| reply.map(|Number(number)| number));
+//!             log.borrow_mut().push(format!("{} ms: {reply:?}", probe.now_ns() / 1_000_000));
 //!         }
 //!     });
 //!     world.add_faults(faults);
 //!     world.run(Duration::from_secs(60));
-//!     notes.take()
+//!     log.take()
 //! }
 //!
 //! // Two milliseconds to connect, one to the server, three of work, one back.
-//! assert_eq!(story(&[]), ["7 ms: Ok(Ok(42))"]);
+//! assert_eq!(simulate(&[]), ["7 ms: Ok(Ok(42))"]);
 //!
-//! // A fault: a garbage collection stops the server for a second, just when it begins to multiply.
+//! // Pause the server for one second of garbage collection as it starts to multiply.
 //! let pause = Fault {
 //!     what: What::Pause { cause: PauseCause::Gc },
 //!     target: Target::Node("server".to_owned()),
 //!     when: When::Point { name: "multiply".to_owned(), passing: 1 },
 //!     lasts_ns: Some(1_000_000_000),
 //! };
-//! assert_eq!(story(&[pause]), ["52 ms: Err(Elapsed)"]);
+//! assert_eq!(simulate(&[pause]), ["52 ms: Err(Elapsed)"]);
 //! ```
 //!
-//! The name of a [`work`](Node::work) point is where a fault can be aimed: nothing happens between two awaits,
-//! so code has a point wherever real code could be stopped, such as between the check of a lease and the write
-//! that it protects. Had the pause begun one millisecond later, with two milliseconds of work left, these two
-//! would follow the resume; clocks go on meanwhile, and so does the kernel, which receives and acknowledges.
-//! What else can go wrong, to whom and when is in [`fault`].
+//! Faults can target named [`work`](Node::work) points. Code between two awaits runs atomically, so add a
+//! point wherever real code could be paused, such as between a lease check and the write it protects. Had the
+//! pause above begun one millisecond later, the remaining two milliseconds of work would have run after the
+//! resume. During a pause, clocks keep running and the kernel still receives and acknowledges packets. See
+//! [`fault`] for all fault kinds, targets and triggers.
 //!
-//! # Hosts, nodes, tasks
+//! # Hosts, nodes and tasks
 //!
-//! A node is a process. [`World::add_node`] gives it a host of its own; with [`World::add_node_on`] several share
-//! one: its power, its clocks, its disk, its links. What a node [spawns](Node::spawn) are its tasks. A kill ends a
-//! process, and its kernel tells the peers; a power loss ends the host, and nobody hears of it.
+//! A node is a process, and can [spawn](Node::spawn) tasks. [`World::add_node`] puts it on its own host. With
+//! [`World::add_node_on`], several nodes share a host's power, clocks, disk and links. When a process is
+//! killed, its kernel notifies the peers. When a host loses power, they are not notified.
 //!
 //! # Determinism
 //!
-//! A run is its seed, its parameters and its fault schedule, all of them data. Events have one total order,
-//! by (true time, place); there are no threads, no time of the machine, no hashing. So the same binary gives
-//! the same run, on every thread and however often, and [`World::digest`] tells whether it did. Node code must
-//! do its part: no randomness but [`Node::draw`], no clock but the node's, no iteration over hash maps, and
-//! nothing shared between nodes but messages. A message that would share memory does not compile:
+//! A run is determined by its seed, parameters and fault schedule, all of which are data. Events are totally
+//! ordered by true time and sequence number, and the simulator uses no threads, OS time or hashing. The same
+//! binary therefore reproduces a run on any thread, which [`World::digest`] lets you verify.
+//!
+//! Node code must be deterministic too: take randomness only from [`Node::draw`], read only the node's
+//! clocks, do not iterate over hash maps, and communicate with other nodes only by messages. A message that
+//! shares memory through an `Rc` does not compile:
 //!
 //! ```compile_fail
 //! struct Shared(std::rc::Rc<std::cell::RefCell<u64>>);
 //! impl fencepost_sim::Message for Shared {}
 //! ```
 //!
-//! # Streams of randomness
+//! # Random streams
 //!
-//! Each [`Concern`] has a [`Stream`] of its own, and within it each node, each link and each disk. One more
-//! fault, client or heartbeat changes what it touches and does not reshuffle the rest. A schedule that is
-//! drawn at random is generated from [`Concern::Faults`] before the run, and then executed like one written
-//! by hand: it can be printed, edited, replayed and shrunk.
+//! Each [`Concern`] has its own [`Stream`], as does each node, link and disk within a concern. Adding a
+//! fault, client or heartbeat does not shift unrelated draws. A random schedule is generated from
+//! [`Concern::Faults`] before the run and then executed like a handwritten one, so it can be printed, edited,
+//! replayed and shrunk.
 //!
 //! # Incarnations
 //!
-//! A handle belongs to one incarnation of a process and dies with it. When a process is killed its code does
-//! not run on; its destructors do (Rust sees to that), but what they do through handles has no effect, and
-//! the next incarnation starts with what the disk has. A [`Probe`] is no handle of a node: what observers
-//! record in destructors of node code is for them to guard with [`Node::is_alive`].
+//! Each start of a process is an *incarnation*, and a handle is valid for only one. Killing a process drops
+//! its tasks. Their destructors run, but calls through their handles have no effect, and the next incarnation
+//! starts with only the contents of the disk. A [`Probe`] is not tied to an incarnation, so destructors that
+//! record observations must check [`Node::is_alive`] themselves.
 //!
-//! # Watching
+//! # Observing a run
 //!
-//! [`World::observe_faults`] tells what befalls whom, [`World::observe_steps`] is the place for invariants that
-//! must hold after every step, and [`World::trace`] shows every packet, timer, fault and operation of a disk.
+//! [`World::observe_faults`] reports faults as they begin and end. [`World::observe_steps`] lets you check
+//! invariants after every step. [`World::trace`] reports every packet, timer, fault and disk operation.
 //!
-//! # How it is built
+//! # Architecture
 //!
-//! The parts – `hosts`, `timers`, `net`, `disk`, `nemesis` – know time and their own state, and put on an
-//! `agenda` what shall follow. `core` joins them, on an `engine` that knows only time, the order of events and
-//! the polling of tasks. The header of each part says what it models, and what it does not.
+//! The subsystems (`hosts`, `timers`, `net`, `disk`, `nemesis`) see only the time and their own state, and
+//! put follow-up work on the `agenda`. `core` connects them and runs on an `engine`, which handles time,
+//! event order and task polling. Each subsystem's module documentation states what it does and does not
+//! model.
 
 mod agenda;
 mod clock;

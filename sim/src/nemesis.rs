@@ -1,8 +1,7 @@
-//! Executes a fault schedule: when a fault begins, whom it hits, when it ends. What it does to them is up to the
-//! core (`core/faults.rs`).
+//! Fault scheduling: triggers, target selection and lifecycle. `core/faults.rs` applies the effects.
 //!
-//! Every fault begins as an event of its own, also one that code triggers (by passing a point, marking an
-//! event or entering a role). So no code runs on in a process that was stopped or killed.
+//! Every fault begins in its own event, even when node code triggers it by passing a point, marking an event
+//! or entering a role. A fault therefore never pauses or kills a process in the middle of a poll.
 
 pub(crate) mod notice;
 mod roles;
@@ -22,65 +21,63 @@ use roles::Roles;
 pub(crate) struct Nemesis {
     seeds: SeedSource,
     faults: Vec<State>,
-    /// How many of them have their triggers set.
+    /// Number of leading entries of `faults` that have been bound.
     bound: usize,
     roles: Roles,
-    /// How often each event occurred.
+    /// Occurrence count of each named event.
     occurrences: Vec<(&'static str, i64)>,
-    /// How many faults want the next message of their victims.
+    /// Number of faults in [`Phase::AwaitingMessage`].
     pending_holds: u32,
 }
 
 struct State {
     fault: Rc<Fault>,
-    /// The node that its target names, and the one that `what` names besides.
+    /// The target, if given by node name. `other_named` is the equivalent for [`What::other`].
     named: Option<NodeId>,
     other_named: Option<NodeId>,
     phase: Phase,
-    /// How often the target passed the fault's point.
+    /// Number of times the target has passed the fault's point.
     passes: i64,
-    /// Who triggered it and is meant by its target, and who is meant by the other one.
+    /// The triggering node, if it matches the target. `other_trigger` is the equivalent for [`What::other`].
     trigger: Option<NodeId>,
     other_trigger: Option<NodeId>,
     victims: Vec<NodeId>,
-    /// The operation in the message that it held.
+    /// The operation ID of the held message.
     operation: Option<u64>,
-    /// Whether it did anything to anybody.
+    /// Whether the fault has had any effect.
     fired: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// It waits for its trigger.
+    /// The trigger has not occurred yet.
     Waiting,
-    /// Its beginning is on the heap.
+    /// The `Begin` event is queued.
     Triggered,
-    /// Its time has come, but nobody plays the role.
+    /// The trigger has occurred, but no node has the required role.
     AwaitingRole,
-    /// It wants the next message of its victim.
+    /// The fault will hold its victim's next matching message.
     AwaitingMessage,
-    /// It began.
     Active,
-    /// It is over.
     Finished,
-    /// It will not begin any more.
+    /// The fault will never begin.
     Cancelled,
 }
 
-/// A fault that begins now, with the nodes that it hits.
+/// A fault with its targets resolved to nodes.
 pub(crate) struct Injection {
     pub(crate) fault: Rc<Fault>,
     pub(crate) victims: Vec<NodeId>,
-    /// The other nodes that it concerns.
+    /// The nodes that [`What::other`] resolved to.
     pub(crate) others: Vec<NodeId>,
 }
 
-/// A message that is held.
+/// A hold placed on a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Held {
-    /// The fault that holds it.
+    /// Schedule index of the fault that held the message.
     pub(crate) fault: u32,
-    /// For how long; for ever if absent.
+    /// The delay, or `None` to hold the message forever.
     pub(crate) lasts_ns: Option<u64>,
 }
 
@@ -96,7 +93,7 @@ impl Nemesis {
         }
     }
 
-    /// Takes a schedule over. It means something once it is [bound](Nemesis::bind).
+    /// Appends faults to the schedule. They must be [bound](Nemesis::bind) before the world runs.
     pub(crate) fn load(&mut self, faults: &[Fault]) {
         self.faults.extend(faults.iter().map(|fault| State {
             fault: Rc::new(fault.clone()),
@@ -112,11 +109,11 @@ impl Nemesis {
         }));
     }
 
-    /// Looks up the nodes that new faults name, and sets their triggers.
+    /// Resolves the node names of newly loaded faults and schedules those with a time trigger.
     ///
     /// # Panics
-    /// If a node does not exist: such a fault would never do anything, and somebody misspelt a name. If a
-    /// fault should begin at a time that is over.
+    /// Panics if a start time is in the past, or if a named node does not exist: a misspelt name would
+    /// otherwise disable the fault silently.
     pub(crate) fn bind(&mut self, agenda: &Agenda, node_id: impl Fn(&str) -> Option<NodeId>) {
         let named = |target: &Target| match target {
             Target::Node(name) => {
@@ -137,7 +134,7 @@ impl Nemesis {
         self.bound = self.faults.len();
     }
 
-    /// No fault begins any more. What has begun goes on, and ends when it would.
+    /// Cancels all faults that have not begun. The others end as scheduled.
     pub(crate) fn cancel_pending(&mut self) {
         for state in &mut self.faults {
             if matches!(state.phase, Phase::Waiting | Phase::Triggered | Phase::AwaitingRole) {
@@ -146,7 +143,7 @@ impl Nemesis {
         }
     }
 
-    /// Of each fault of the schedule, whether it has done anything to anybody.
+    /// Returns whether each fault has had any effect, in schedule order.
     pub(crate) fn struck(&self) -> Vec<bool> {
         self.faults.iter().map(|state| state.fired).collect()
     }
@@ -170,13 +167,12 @@ impl Nemesis {
         self.roles.leave(node, role);
     }
 
-    /// A process is gone: it plays no role any more.
     pub(crate) fn leave_all_roles(&mut self, node: NodeId) {
         self.roles.leave_all(node);
     }
 
-    /// An event happens to a node. A fault that it triggers and that is aimed at a role which the node plays
-    /// now is meant for this node, whoever plays the role when the fault begins.
+    /// Records an event at `node`. If this triggers a fault that targets one of the node's current roles, the
+    /// fault is pinned to this node, even if the role changes hands before it begins.
     pub(crate) fn mark(&mut self, agenda: &Agenda, node: NodeId, event: &'static str) {
         let count = self.count(event);
         let roles = &self.roles;
@@ -203,7 +199,7 @@ impl Nemesis {
         self.occurrences[position].1
     }
 
-    /// A node passes a point; tells whether that begins a fault, which is an event of its own.
+    /// Records that `node` passed `point`. Returns `true` if this queued the `Begin` event of a fault.
     pub(crate) fn pass_point(&mut self, agenda: &Agenda, node: NodeId, point: &str) -> bool {
         let mut begins = false;
         for (index, state) in self.faults.iter_mut().enumerate() {
@@ -226,8 +222,8 @@ impl Nemesis {
         begins
     }
 
-    /// A fault begins, on the one who triggered it, else on whoever its target means now. Nothing if it lurks
-    /// for a message, or has to wait for somebody to play the role.
+    /// Begins a fault on the node that triggered it, or else on the nodes that its target now resolves to.
+    /// Returns `None` if the fault was cancelled or must wait for a message or a role.
     pub(crate) fn begin(&mut self, index: u32) -> Option<Injection> {
         if self.faults[index as usize].phase == Phase::Cancelled {
             return None;
@@ -255,7 +251,7 @@ impl Nemesis {
         Some(Injection { fault: state.fault.clone(), victims, others })
     }
 
-    /// Whom a fault means now.
+    /// Resolves a fault's target against the current roles.
     fn victims(&self, index: u32) -> Vec<NodeId> {
         let state = &self.faults[index as usize];
         match &state.fault.target {
@@ -288,35 +284,33 @@ impl Nemesis {
         }
     }
 
-    /// The links that a partition cuts.
+    /// Returns the directed links that a partition cuts.
     pub(crate) fn partition(&self, index: u32, injection: &Injection) -> Vec<(NodeId, NodeId)> {
         let What::Partition { shape } = injection.fault.what else { return Vec::new() };
         shapes::cuts(shape, &injection.victims, &mut self.rng(index))
     }
 
-    /// What a fault leaves to chance: the same whatever other faults there are.
+    /// Returns the fault's own random stream, which draws by other faults do not affect.
     fn rng(&self, index: u32) -> Stream {
         self.seeds.stream(Concern::Victims, index)
     }
 
-    /// A fault did something to somebody.
     pub(crate) fn record_fired(&mut self, index: u32) {
         self.faults[index as usize].fired = true;
     }
 
-    /// A fault ends; whoever asks takes it back.
+    /// Marks a fault finished. The caller reverts its effects.
     pub(crate) fn end(&mut self, index: u32) {
         let state = &mut self.faults[index as usize];
         assert_eq!(state.phase, Phase::Active, "only an active fault ends");
         state.phase = Phase::Finished;
     }
 
-    /// Whether any fault waits for a message to hold.
     pub(crate) fn has_pending_hold(&self) -> bool {
         self.pending_holds > 0
     }
 
-    /// Whether a fault wants the message that is about to be sent.
+    /// Consumes the first pending hold that matches an outgoing message, if any.
     pub(crate) fn take_hold(&mut self, from: NodeId, to: NodeId, operation: Option<u64>) -> Option<Held> {
         if self.pending_holds == 0 {
             return None;
@@ -336,13 +330,13 @@ impl Nemesis {
         Some(Held { fault: index as u32, lasts_ns: state.fault.lasts_ns.map(non_negative) })
     }
 
-    /// The operation in the message that a fault held.
+    /// Returns the operation ID of the message that the fault held, if it had one.
     pub(crate) fn held_operation(&self, index: u32) -> Option<u64> {
         self.faults[index as usize].operation
     }
 }
 
-/// Counts and durations of a schedule are checked where it is made; a negative one means nothing.
+/// Converts a count or duration to `u64`. Panics if it is negative: the schedule's producer must validate it.
 pub(crate) fn non_negative(number: i64) -> u64 {
     u64::try_from(number).expect("a count or duration of a fault is negative")
 }

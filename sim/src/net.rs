@@ -1,15 +1,15 @@
-//! The network: ordered connections between processes as Linux' TCP keeps them, and datagrams.
+//! The simulated network: connections modelled on Linux TCP, and datagrams.
 //!
-//! A connection is a pair of ends. What is sent arrives in order and at most once; two connections have no mutual
-//! order. Payloads lie in typed queues with whoever holds the ends; this part knows only that something of some
-//! size is on its way, or has arrived, and keeps count.
+//! A connection is a pair of ends. It delivers messages in order and at most once, with no ordering across
+//! connections. Payloads stay in typed queues owned by the connection's handles; this module tracks only
+//! sizes and delivery state. All times are nanoseconds of true time.
 //!
-//! Fault model, by file: what lies between two hosts (`links`), retransmission and everything that follows from it
-//! (`segments`, `way`, `backoff`), ends of connections, processes and hosts (`endings`), silent peers
-//! (`keepalive`), making connections (`connecting`), datagrams (`datagrams`).
+//! The submodules describe the fault model: links between hosts (`links`), retransmission (`segments`,
+//! `pipe`, `backoff`), teardown of connections, processes and hosts (`endings`), unresponsive peers
+//! (`keepalive`), the handshake (`connecting`) and datagrams (`datagrams`).
 //!
-//! Source: the behaviour of Linux 6, as measured with PostgreSQL and Redis. Not modelled: anything that only bytes
-//! show, such as half a message; throughput; addresses and ports.
+//! Source: the behaviour of Linux 6, measured with PostgreSQL and Redis. Not modelled: byte-level effects
+//! such as partial messages, throughput, and addresses and ports.
 
 mod backoff;
 mod connecting;
@@ -49,45 +49,46 @@ use end::End;
 use links::Links;
 use services::Services;
 
-/// What can be sent. It crosses from one machine to another, so it shares no memory with anything:
+/// A value that can be sent between nodes. It crosses machines, so it must not share memory:
 ///
 /// ```compile_fail,E0277
 /// struct Shared(std::rc::Rc<std::cell::RefCell<u64>>);
 /// impl fencepost_sim::Message for Shared {}
 /// ```
 pub trait Message: Send + 'static {
-    /// The operation that this message carries, for the records of who held or lost it.
+    /// Returns the ID of the operation that this message carries, for traces and fault notices. The default,
+    /// `None`, means that it belongs to no operation.
     fn operation(&self) -> Option<u64> {
         None
     }
 
-    /// How many bytes it takes on its way.
+    /// Returns the size on the wire, in bytes. Defaults to 100.
     fn size(&self) -> u32 {
         100
     }
 }
 
-/// Why nothing more comes from a connection.
+/// The reason a connection will deliver no more messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disconnected {
-    /// The other end closed it, or will send nothing more.
+    /// The peer closed the connection or shut down its sending half.
     Closed,
-    /// The other end's kernel knows nothing of it: the process is gone, or did not read what it got.
+    /// The peer's kernel reset the connection, because the process is gone or closed it with unread data.
     Reset,
-    /// The other end was silent for too long.
+    /// The peer was unresponsive for too long.
     TimedOut,
 }
 
-/// How long a message is held that never arrives, and an instant that is later than all others.
+/// Sentinel for an infinite delay, or for a time later than any event.
 pub(crate) const NEVER: u64 = u64::MAX / 2;
 
-/// The number of nothing.
+/// Sentinel for an absent index or serial number.
 const NO_INDEX: u32 = u32::MAX;
 
-/// A message that a fault had held arrived: for observers.
+/// The arrival of a held message, to be reported to observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Delivered {
-    /// Its place in the schedule: who heals it names it.
+    /// Schedule index of the fault that held the message.
     pub(crate) fault: u32,
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
@@ -97,28 +98,28 @@ pub(crate) struct Network {
     links: Links,
     buffers: Buffers,
     processes: Vec<Process>,
-    /// The two of each connection: the client's and the server's.
+    /// The client and server ends of each connection. An end's index is `2 * slot`, plus 1 for the server.
     ends: Vec<[End; 2]>,
-    /// How each pair came to be.
+    /// Handshake state, indexed by connection slot.
     handshakes: Vec<Handshake>,
-    /// Pairs that are free.
+    /// Connection slots available for reuse.
     free: Vec<u32>,
     connections: u32,
     services: Services,
     datagrams: Datagrams,
 }
 
-/// How many bytes the kernels keep for each end of a connection.
+/// Kernel buffer sizes for each end of a connection, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Buffers {
-    /// Sent, and not acknowledged.
+    /// Limit on unacknowledged data.
     pub(crate) send: u64,
-    /// Arrived, and not read.
+    /// Limit on unread data.
     pub(crate) receive: u64,
 }
 
 impl Default for Buffers {
-    /// What Linux 6.18 took for a peer that reads nothing.
+    /// Returns the sizes measured on Linux 6.18 with a peer that never reads.
     fn default() -> Self {
         Buffers { send: 900 << 10, receive: 100 << 10 }
     }
@@ -126,9 +127,8 @@ impl Default for Buffers {
 
 struct Process {
     host: HostId,
-    /// Ends that belong to it, also those that it has closed and that are not over yet.
+    /// The process's connection ends, including closed ones that have not been freed yet.
     ends: Vec<u32>,
-    /// Where it receives datagrams.
     sockets: Vec<datagrams::Socket>,
 }
 
@@ -147,12 +147,12 @@ impl Network {
         }
     }
 
-    /// Hosts are added in the order of their numbers.
+    /// Registers the next host, in ID order.
     pub(crate) fn add_host(&mut self) {
         self.links.add_host();
     }
 
-    /// Processes are added in the order of their numbers, once; their restarts are the same process.
+    /// Registers the next process, in ID order. Restarts reuse the registration.
     pub(crate) fn add_process(&mut self, host: HostId) {
         self.processes.push(Process { host, ends: Vec::new(), sockets: Vec::new() });
     }
@@ -161,32 +161,32 @@ impl Network {
         self.buffers = buffers;
     }
 
-    /// Sets the latency of all links that have none of their own.
+    /// Sets the default latency of links between hosts.
     pub(crate) fn set_latency(&mut self, latency: &Latency) {
         self.links.set_latency(latency);
     }
 
-    /// Sets the latency of one link, one way.
+    /// Overrides the latency of one directed link.
     pub(crate) fn set_link_latency(&mut self, from: HostId, to: HostId, latency: &Latency) {
         self.links.set_link_latency(from, to, latency);
     }
 
-    /// Lets a fault trouble all links of a host.
+    /// Applies `fault` to all links of `host`.
     pub(crate) fn add_fault(&mut self, host: HostId, fault: LinkFault) {
         self.links.add_fault(host, fault);
     }
 
-    /// Takes one fault's trouble back.
+    /// Reverts one call to [`add_fault`](Network::add_fault).
     pub(crate) fn remove_fault(&mut self, host: HostId, fault: LinkFault) {
         self.links.remove_fault(host, fault);
     }
 
-    /// What faults do to the links of a host now, in sum.
+    /// Returns the sum of the active link faults on `host`.
     pub(crate) fn total_fault(&self, host: HostId) -> LinkFault {
         self.links.host_fault(host)
     }
 
-    /// Cuts a link one way; tells whether it was whole before.
+    /// Adds a cut to a directed link. Returns `true` if the link was intact.
     pub(crate) fn cut(&mut self, agenda: &Agenda, from: HostId, to: HostId) -> bool {
         let was_intact = self.links.cut(from, to);
         if was_intact {
@@ -201,13 +201,14 @@ impl Network {
         was_intact
     }
 
-    /// The ends on one host whose peers are on another.
+    /// Returns the ends on `from` whose peers are on `to`.
     fn ends_between(&mut self, from: HostId, to: HostId) -> Vec<u32> {
         let link = self.links.between(from, to);
         self.links.ends(link).clone()
     }
 
-    /// Takes a cut back; tells whether the link is whole now. What was lost arrives when it is sent again.
+    /// Removes one cut, and returns `true` if it was the last. Lost segments arrive with the next
+    /// retransmission.
     pub(crate) fn heal(&mut self, agenda: &Agenda, from: HostId, to: HostId) -> bool {
         let is_intact = self.links.heal(from, to);
         if is_intact {
@@ -219,13 +220,13 @@ impl Network {
         is_intact
     }
 
-    /// Lets an event happen. Tells of a message that a fault had held.
+    /// Handles an event. Returns the held message that it delivered, if any.
     pub(crate) fn fire(&mut self, agenda: &Agenda, event: Event) -> Option<Delivered> {
         let (end, step) = match event {
             Event::Connection(end, step) => (end, step),
             Event::Datagram(number) => return self.on_datagram(agenda, number),
         };
-        // Its connection may be long over, and the place somebody else's.
+        // The connection may have ended and its slot been reused.
         if self.end(end.end_index).serial != end.serial {
             return None;
         }
@@ -242,12 +243,11 @@ impl Network {
         delivered
     }
 
-    /// What arrived at a process on several connections while it was stopped has no mutual order.
+    /// Shuffles the order in which a resuming process reads its connections, which have no mutual ordering.
     pub(crate) fn shuffle(&mut self, node: NodeId, stream: &mut Stream) {
         self.services.shuffle(node, stream);
     }
 
-    /// Lets a connection go on at `at_ns`, at this end.
     fn schedule_step(&self, agenda: &Agenda, at_ns: u64, end_index: u32, step: Step) {
         agenda.schedule(
             at_ns,
@@ -264,7 +264,6 @@ impl Network {
         &mut self.ends[end_index as usize / 2][end_index as usize % 2]
     }
 
-    /// How the connection of an end came to be.
     fn handshake_of(&mut self, end_index: u32) -> &mut Handshake {
         &mut self.handshakes[end_index as usize / 2]
     }
@@ -273,7 +272,7 @@ impl Network {
         Endpoint { end_index, serial: self.end(end_index).serial }
     }
 
-    /// The place of an end, if its process still holds it.
+    /// Returns the end's index, or `None` if its process no longer holds it.
     fn held(&self, endpoint: Endpoint) -> Option<u32> {
         let end = self.end(endpoint.end_index);
         (end.serial == endpoint.serial && end.is_held).then_some(endpoint.end_index)

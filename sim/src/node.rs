@@ -1,4 +1,4 @@
-//! Nodes, and the handle by which their code sees the world.
+//! The API available to node code.
 
 mod connection;
 mod datagrams;
@@ -33,11 +33,11 @@ pub use sender::SendError;
 pub use task::Task;
 pub(crate) use timer::Timer;
 
-/// The handle by which the code of a node sees the world: its own clocks, connections and disk, and nothing
-/// of true time or of other nodes.
+/// A process's handle to its own clocks, connections and disk. It exposes neither true time nor the state of
+/// other nodes.
 ///
-/// A handle belongs to one incarnation. After a kill nothing that is done with it has an effect, and what is
-/// awaited on it never ends.
+/// A handle belongs to one incarnation. After a kill, calls through it have no effect and its futures never
+/// complete.
 #[derive(Clone)]
 pub struct Node {
     pub(crate) core: Rc<Core>,
@@ -52,72 +52,73 @@ impl fmt::Debug for Node {
     }
 }
 
-/// A time-out passed.
+/// The error returned when [`Node::timeout`] expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Elapsed;
 
-/// Who it is.
+/// Identity.
 impl Node {
     pub(crate) fn new(core: &Rc<Core>, id: NodeId, incarnation: u32) -> Self {
         Node { core: core.clone(), id, incarnation, status: core.hosts.borrow().status(id).clone() }
     }
 
-    /// Which node this is.
+    /// Returns this node's ID.
     pub fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The name by which other nodes look it up.
+    /// Returns the name by which other nodes [look up](Node::lookup) this node.
     pub fn name(&self) -> String {
         self.core.hosts.borrow().name(self.id).to_owned()
     }
 
-    /// Whether this incarnation still lives: code of a killed one may run on to its next await.
+    /// Returns `true` if this incarnation is alive. Code of a dead incarnation may run until its next await.
     pub fn is_alive(&self) -> bool {
         self.status.is_current(self.incarnation)
     }
 
-    /// The node of this name.
+    /// Returns the ID of the named node.
     ///
     /// # Panics
-    /// If there is none: names are wired by whoever builds the world.
+    /// Panics if no such node exists, which is a mistake in the world's set-up.
     pub fn lookup(&self, name: &str) -> NodeId {
         self.core.hosts.borrow().node_id(name).unwrap_or_else(|| panic!("no node is called {name:?}"))
     }
 }
 
-/// Time, as the node's clocks show it.
+/// Local time.
 impl Node {
-    /// The wall clock: nanoseconds since 1970, as this node believes.
+    /// Reads the host's wall clock, in nanoseconds since the Unix epoch.
     pub fn wall_ns(&self) -> i64 {
         let hosts = self.core.hosts.borrow();
         hosts.wall(hosts.host_of(self.id)).read(self.core.agenda.now_ns())
     }
 
-    /// The wall clock in whole milliseconds since 1970.
+    /// Reads the host's wall clock, in whole milliseconds since the Unix epoch.
     pub fn wall_ms(&self) -> i64 {
         self.wall_ns().div_euclid(1_000_000)
     }
 
-    /// The monotonic clock: nanoseconds since the host's last start, never going back.
+    /// Reads the host's monotonic clock, in nanoseconds since the host last booted.
     pub fn monotonic_ns(&self) -> u64 {
         let hosts = self.core.hosts.borrow();
         let reading = hosts.monotonic(hosts.host_of(self.id)).read(self.core.agenda.now_ns());
         u64::try_from(reading).expect("a monotonic clock starts at 0 and never goes back")
     }
 
-    /// What the monotonic clock shows when `duration` has passed.
+    /// Returns the monotonic reading `duration` from now, in nanoseconds.
     pub(crate) fn monotonic_deadline(&self, duration: Duration) -> i64 {
         signed(self.monotonic_ns().saturating_add(nanos(duration)))
     }
 
-    /// Waits by the monotonic clock, from the call on. Overdue after a pause, it ends at the resume.
+    /// Sleeps for `duration` on the monotonic clock, measured from this call. A sleep that expires during a
+    /// pause completes when the process resumes.
     pub fn sleep(&self, duration: Duration) -> impl Future<Output = ()> + use<> {
         self.wait(Activity::Foreground, duration)
     }
 
-    /// Waits like [`sleep`](Node::sleep), for the next heartbeat, election or other housekeeping that never ends:
-    /// a run in which nothing else is left to happen is over.
+    /// Sleeps like [`sleep`](Node::sleep), but does not keep the run alive. Use it for heartbeats, election
+    /// timers and other endless housekeeping.
     pub fn idle(&self, duration: Duration) -> impl Future<Output = ()> + use<> {
         self.wait(Activity::Idle, duration)
     }
@@ -128,21 +129,21 @@ impl Node {
         async move { Timer::at_reading(&core, basis, activity, target).await }
     }
 
-    /// Waits until the wall clock shows `wall_ns`; a step of the clock may bring that forward or put it off.
+    /// Sleeps until the wall clock reaches `wall_ns`. A clock step can shorten or extend the sleep.
     pub async fn sleep_until_wall(&self, wall_ns: i64) {
         Timer::at_reading(&self.core, Basis::Wall(self.id), Activity::Foreground, wall_ns).await;
     }
 
-    /// Waits like [`sleep_until_wall`](Node::sleep_until_wall), for what no run needs to go on for.
+    /// Sleeps like [`sleep_until_wall`](Node::sleep_until_wall), but does not keep the run alive.
     pub async fn idle_until_wall(&self, wall_ns: i64) {
         Timer::at_reading(&self.core, Basis::Wall(self.id), Activity::Idle, wall_ns).await;
     }
 
-    /// Ends with the future, or with [`Elapsed`] once the monotonic clock has gone on by `duration`. If both
-    /// are due when the process gets to run, the future wins.
+    /// Awaits `future` for at most `duration` on the monotonic clock. If both are ready when the process
+    /// runs, the future wins.
     ///
     /// # Errors
-    /// [`Elapsed`]: the future is dropped; what it had sent stays sent.
+    /// Returns [`Elapsed`] on timeout. The future is dropped, but messages it has sent are not recalled.
     pub async fn timeout<F: Future>(&self, duration: Duration, future: F) -> Result<F::Output, Elapsed> {
         let mut future = pin!(future);
         let mut timer = pin!(self.sleep(duration));
@@ -154,18 +155,19 @@ impl Node {
     }
 }
 
-/// Work, and where it can be stopped.
+/// Work points, tasks and randomness.
 impl Node {
-    /// Computes for a while, at a named point. A pause stops the work and the rest follows after the resume.
+    /// Simulates `duration` of computation at a named point. A pause suspends the work, and the remainder
+    /// runs after the resume.
     ///
-    /// A fault that is aimed at a passing of this point fires at its entry.
+    /// A fault triggered by this point fires on entry.
     pub async fn work(&self, point: &'static str, duration: Duration) {
         self.pass(point);
-        // Even work that takes no time is an event of its own, after the fault: the code does not run on.
+        // Yield even for zero-length work, so that a triggered fault fires before the caller continues.
         Timer::running(&self.core, self.id, nanos(duration)).await;
     }
 
-    /// Passes a named point at which no time is spent: only a fault that is aimed at it makes the code wait.
+    /// Passes a named point that takes no time. Yields only if this triggers a fault.
     pub async fn point(&self, point: &'static str) {
         if self.pass(point) {
             Timer::running(&self.core, self.id, 0).await;
@@ -176,15 +178,15 @@ impl Node {
         self.is_alive() && self.core.nemesis(|nemesis, agenda| nemesis.pass_point(agenda, self.id, point))
     }
 
-    /// Runs another task of this node, beside the present one.
+    /// Spawns a concurrent task in this process.
     pub fn spawn(&self, task: impl Future<Output = ()> + 'static) -> Task {
         Task::new(self, self.core.spawn(self.id, self.incarnation, task))
     }
 
-    /// A number drawn from the node's own stream. A dead process draws the lowest.
+    /// Draws a uniform number from the node's random stream. A dead process gets the start of the range.
     ///
     /// # Panics
-    /// If the range is empty.
+    /// Panics if the range is empty.
     pub fn draw(&self, range: RangeInclusive<u64>) -> u64 {
         if !self.is_alive() {
             return *range.start();
@@ -192,20 +194,22 @@ impl Node {
         self.core.hosts.borrow_mut().stream(self.id).between(*range.start(), *range.end())
     }
 
-    /// A duration drawn from the node's own stream.
+    /// Draws a uniform duration from the node's random stream.
     ///
     /// # Panics
-    /// If the range is empty.
+    /// Panics if the range is empty.
     pub fn draw_duration(&self, range: RangeInclusive<Duration>) -> Duration {
         Duration::from_nanos(self.draw(nanos(*range.start())..=nanos(*range.end())))
     }
 }
 
-/// Its end.
+/// Shutdown.
 impl Node {
-    /// Waits until the process is asked to end, as by SIGTERM. From this call on, that is up to its own code, which calls
-    /// [`exit`](Node::exit) when it is ready; if it is asked once more, it can wait for that, too. A process that never
-    /// waits for it ends at once.
+    /// Waits for a termination request, like a SIGTERM handler.
+    ///
+    /// From this call on, the process is responsible for calling [`exit`](Node::exit) when it is ready. It
+    /// can call this method again to wait for another request. A process that has never called it exits as
+    /// soon as a request arrives.
     pub fn terminated(&self) -> impl Future<Output = ()> + use<> {
         if self.is_alive() {
             self.core.hosts.borrow_mut().handle_termination(self.id);
@@ -218,8 +222,9 @@ impl Node {
         })
     }
 
-    /// Ends this process: its kernel closes its connections. With `restarts_after`, whoever watches over it starts it
-    /// again so much later. What its code does between this call and its next await has no effect.
+    /// Exits the process, and the kernel closes its connections. A supervisor restarts it after
+    /// `restarts_after`; `None` schedules no restart. Code between this call and the next await has no
+    /// effect.
     pub fn exit(&self, restarts_after: Option<Duration>) {
         if !self.is_alive() {
             return;
@@ -231,7 +236,7 @@ impl Node {
         }
     }
 
-    /// Lets something happen after `delay`, though this process is gone by then.
+    /// Calls `act` after `delay` of true time, from an idle task that outlives this process.
     fn run_detached_after(&self, delay: Duration, act: impl FnOnce(&Rc<Core>) + 'static) {
         let core = self.core.clone();
         let target = signed(core.agenda.now_ns().saturating_add(nanos(delay)));
@@ -242,10 +247,10 @@ impl Node {
     }
 }
 
-/// Its host.
+/// Host control.
 impl Node {
-    /// Switches the host off and on again, as its watchdog does: whatever runs on it is gone, and so is what was not synced.
-    /// It takes so long to boot.
+    /// Power-cycles the host, as a hardware watchdog does. All its processes die and unsynced data may be
+    /// lost. The host comes back after `boots_in`.
     pub fn reset_host(&self, boots_in: Duration) {
         if !self.is_alive() {
             return;
@@ -255,23 +260,23 @@ impl Node {
     }
 }
 
-/// What faults go by.
+/// Fault triggers and targets.
 impl Node {
-    /// Says that something happened after which a fault may begin.
+    /// Records an occurrence of a named event, which may trigger a fault.
     pub fn mark(&self, event: &'static str) {
         if self.is_alive() {
             self.core.nemesis(|nemesis, agenda| nemesis.mark(agenda, self.id, event));
         }
     }
 
-    /// Plays a role from now on, so that faults can aim at it.
+    /// Adds this node to `role`, so that faults can target it by that role.
     pub fn enter_role(&self, role: &'static str) {
         if self.is_alive() {
             self.core.nemesis(|nemesis, agenda| nemesis.enter_role(agenda, self.id, role));
         }
     }
 
-    /// Plays a role no longer.
+    /// Reverts one call to [`enter_role`](Node::enter_role).
     pub fn leave_role(&self, role: &'static str) {
         if self.is_alive() {
             self.core.nemesis(|nemesis, _| nemesis.leave_role(self.id, role));

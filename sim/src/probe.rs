@@ -1,4 +1,4 @@
-//! Who watches a world from outside.
+//! Observation of a world from outside its nodes.
 
 use std::fmt;
 use std::future::Future;
@@ -12,8 +12,10 @@ use crate::ids::{HostId, NodeId};
 use crate::node::Timer;
 use crate::timers::Basis;
 
-/// Sees true time and every clock, is never stopped, and changes nothing: for recording and for starting
-/// what a run needs. Node code must not have one.
+/// An observer's handle to true time and every node's clocks. It is immune to faults and does not modify
+/// nodes.
+///
+/// Use it to record and orchestrate a run. The logic of a node must not depend on one.
 #[derive(Clone)]
 pub struct Probe {
     pub(crate) core: Rc<Core>,
@@ -26,57 +28,57 @@ impl fmt::Debug for Probe {
 }
 
 impl Probe {
-    /// True time, in nanoseconds since the start of the run.
+    /// Returns true time, in nanoseconds since the start of the run.
     pub fn now_ns(&self) -> u64 {
         self.core.agenda.now_ns()
     }
 
-    /// What a node's wall clock shows, in nanoseconds since 1970.
+    /// Reads a node's wall clock, in nanoseconds since the Unix epoch.
     pub fn wall_ns(&self, node: NodeId) -> i64 {
         let hosts = self.core.hosts.borrow();
         hosts.wall(hosts.host_of(node)).read(self.now_ns())
     }
 
-    /// When a node's monotonic clock shows `monotonic_ns`, in true time, at its present rate: in the past or
-    /// in the future.
+    /// Converts a past or future reading of a node's monotonic clock to true time, assuming the clock's
+    /// current rate.
     pub fn true_ns_of_monotonic(&self, node: NodeId, monotonic_ns: u64) -> u64 {
         let hosts = self.core.hosts.borrow();
         hosts.monotonic(hosts.host_of(node)).time_of(signed(monotonic_ns))
     }
 
-    /// The node of this name.
+    /// Returns the ID of the named node, or `None` if there is no such node.
     pub fn node_id(&self, name: &str) -> Option<NodeId> {
         self.core.hosts.borrow().node_id(name)
     }
 
-    /// The names of all nodes of a host.
+    /// Returns the names of all nodes on `host`.
     pub fn names_on(&self, host: HostId) -> Vec<String> {
         let hosts = self.core.hosts.borrow();
         hosts.nodes_of(host).into_iter().map(|node| hosts.name(node).to_owned()).collect()
     }
 
-    /// The name of a node.
+    /// Returns the name of `node`.
     pub fn name(&self, node: NodeId) -> String {
         self.core.hosts.borrow().name(node).to_owned()
     }
 
-    /// Ends when a node's wall clock shows `wall_ns` or more, whether its process runs or not.
+    /// Waits until a node's wall clock reads at least `wall_ns`, whether or not its process is running.
     pub async fn wall_reaches(&self, node: NodeId, wall_ns: i64) {
         Timer::at_reading(&self.core, Basis::Wall(node), Activity::Foreground, wall_ns).await;
     }
 
-    /// Ends when `duration` of true time has passed.
+    /// Sleeps for `duration` of true time.
     pub async fn sleep(&self, duration: Duration) {
         let target = self.now_ns().saturating_add(nanos(duration));
         Timer::at_reading(&self.core, Basis::True, Activity::Foreground, signed(target)).await;
     }
 
-    /// Runs a task that belongs to no node: no fault reaches it.
+    /// Spawns a task that belongs to no node and is unaffected by faults.
     pub fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         self.core.agenda.engine.spawn(Box::pin(task));
     }
 
-    /// Ends the run once everything that is ready now has run.
+    /// Stops the run once all ready tasks have been polled.
     pub fn stop(&self) {
         self.core.stop.set(true);
     }

@@ -1,7 +1,7 @@
-//! Randomness: one seed, one independent ChaCha8 stream per concern.
+//! Independent ChaCha8 random streams derived from one seed.
 //!
-//! Streams of one seed share the key and differ in ChaCha's stream number, so adding one fault, one draw of
-//! latency or one client does not reshuffle anything else.
+//! The streams share a key and differ in ChaCha's stream number, so adding a fault, a latency draw or a
+//! client does not shift the draws of other streams.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -9,34 +9,35 @@ use std::rc::Rc;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-/// What a stream of random numbers is for.
+/// The purpose of a random stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Concern {
-    /// Order of what is due at once when a process resumes.
+    /// The order in which a resuming process handles its backlog.
     Schedule,
-    /// How long each packet travels, and which are lost.
+    /// Packet latency and loss.
     Network,
-    /// What nodes do: one stream per node.
+    /// Draws by node code, with one stream per node.
     Workload,
-    /// The numbers of faults that the scenario leaves open.
+    /// Fault parameters that the scenario gives as ranges.
     Faults,
-    /// Latencies of disks and what survives a power loss.
+    /// Disk latency, and the data that survives a power loss.
     Disks,
-    /// Offsets and drift of clocks.
+    /// Clock offsets and drift.
     Clocks,
-    /// Whom a fault picks when it begins.
+    /// The selection of a fault's target nodes.
     Victims,
 }
 
-/// A stream of random numbers.
+/// A deterministic stream of random numbers.
 #[derive(Clone, Debug)]
 pub struct Stream {
     rng: ChaCha8Rng,
-    /// How often the luck of its world has turned, and how much of that it knows.
+    /// The world's current salt and the salt last applied to `rng`, or `None` for a standalone stream. The
+    /// field's name is part of the public `Debug` output.
     luck: Option<(Rc<Cell<u64>>, u64)>,
 }
 
-/// What all streams of a world come from: its seed, until its luck turns.
+/// The source of a world's random streams: its seed, and a shared salt that is 0 until the world is reseeded.
 #[derive(Clone, Debug)]
 pub(crate) struct SeedSource {
     seed: u64,
@@ -52,7 +53,7 @@ impl SeedSource {
         self.seed
     }
 
-    /// From now on all streams give other numbers, also those that are still to come.
+    /// Reseeds all existing and future streams with the salt `to`.
     pub(crate) fn reseed(&self, to: u64) {
         self.salt.set(to);
     }
@@ -63,7 +64,8 @@ impl SeedSource {
 }
 
 impl Stream {
-    /// The stream of a seed for a concern. `part` tells streams of one concern apart (a node's number).
+    /// Creates the stream for `seed` and `concern`. `part`, such as a node ID, distinguishes streams within a
+    /// concern.
     pub fn new(seed: u64, concern: Concern, part: u32) -> Self {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&seed.to_le_bytes());
@@ -92,15 +94,15 @@ impl Stream {
         self.luck.iter_mut().for_each(|(_, applied)| *applied = to);
     }
 
-    /// A number below `bound`, each with the same probability (Lemire's method).
+    /// Draws a uniform number in `0..bound`, using Lemire's method.
     ///
     /// # Panics
-    /// If `bound` is 0.
+    /// Panics if `bound` is 0.
     #[inline(always)]
     pub fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "there is no number below 0");
         let mut product = u128::from(self.next()) * u128::from(bound);
-        // The division is only needed where a draw may have to be thrown away, which is almost never.
+        // Divide only when the draw might be rejected, which is rare.
         if (product as u64) < bound {
             let threshold = bound.wrapping_neg() % bound;
             while (product as u64) < threshold {
@@ -110,10 +112,10 @@ impl Stream {
         (product >> 64) as u64
     }
 
-    /// A number from `low` to `high`, both included. Equal ends cost no draw.
+    /// Draws a uniform number in `low..=high`. Equal bounds consume no randomness.
     ///
     /// # Panics
-    /// If `low` is above `high`.
+    /// Panics if `low > high`.
     #[inline(always)]
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         assert!(low <= high, "an empty range: {low}..{high}");
@@ -124,16 +126,16 @@ impl Stream {
         }
     }
 
-    /// A signed number from `low` to `high`, both included.
+    /// Draws a uniform signed number in `low..=high`.
     ///
     /// # Panics
-    /// If `low` is above `high`.
+    /// Panics if `low > high`.
     pub fn between_signed(&mut self, low: i64, high: i64) -> i64 {
         assert!(low <= high, "an empty range: {low}..{high}");
         low.wrapping_add(self.between(0, high.wrapping_sub(low) as u64) as i64)
     }
 
-    /// Puts items into an order drawn at random.
+    /// Shuffles `items` uniformly.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.below(last as u64 + 1) as usize);

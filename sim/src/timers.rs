@@ -1,9 +1,9 @@
-//! Timers: by true time, by a clock of a node, or by the running time of a process.
+//! Timers on true time, a host clock or the running time of a process.
 //!
-//! They are lazy. A time-out that is dropped because its reply came leaves its entry in the engine's heap, and
-//! the next timer that is due no earlier takes the slot over with that entry: when it comes up, it is put
-//! back to where the timer belongs. So a call with a time-out costs the heap nothing. The place among the
-//! events of one instant is the one that was reserved when the timer was armed.
+//! Cancellation is lazy. A dropped timeout leaves its entry in the event queue, and the next timer with the
+//! same or a later deadline inherits the slot and the entry. If the entry fires early, it is requeued for the
+//! real deadline. A request that completes within its timeout therefore needs no heap operation. A requeued
+//! entry uses the sequence number that was reserved when the timer was armed.
 
 use std::task::Poll;
 
@@ -12,21 +12,21 @@ use crate::event::Timer as Event;
 use crate::ids::NodeId;
 use crate::waiting::{Caller, Waiter};
 
-/// What a timer runs by.
+/// The time source of a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Basis {
-    /// True time: for observers only.
+    /// True time, which is not available to node code.
     True,
-    /// The node's monotonic clock: `sleep` and time-outs.
+    /// The node's monotonic clock, used for sleeps and timeouts.
     Monotonic(NodeId),
-    /// The node's wall clock: a step may bring it forward or put it off.
+    /// The node's wall clock. A clock step can make the timer fire earlier or later.
     Wall(NodeId),
-    /// The time during which the process runs: a pause stops it, and the rest follows after the resume.
+    /// The running time of the process, which does not advance during a halt.
     Running(NodeId),
 }
 
 impl Basis {
-    /// Whose timer it is; nobody's if it goes by true time.
+    /// Returns the node that provides the time, or `None` for true time.
     pub(crate) fn node(self) -> Option<NodeId> {
         match self {
             Basis::True => None,
@@ -35,16 +35,16 @@ impl Basis {
     }
 }
 
-/// When a timer that is set now will be due.
+/// The deadline of a new timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Due {
-    /// At this true time, in this place among the events of that instant.
+    /// Due at this true time, with this sequence number.
     At { ns: u64, sequence: Sequence },
-    /// The process is stopped, with this much left to run.
+    /// The process is halted with this much running time left.
     Left { ns: u64 },
 }
 
-/// What the engine's heap shall hold.
+/// An entry that the caller must add to the event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) at_ns: u64,
@@ -52,36 +52,36 @@ pub(crate) struct Entry {
     pub(crate) event: Event,
 }
 
-/// What follows from an entry that came up.
+/// The result of firing a queue entry.
 #[derive(Debug)]
 pub(crate) enum Outcome {
-    /// Nobody waits for it any more.
+    /// The entry no longer belongs to an armed timer.
     Stale,
-    /// The timer was put off.
+    /// The deadline is later, so the caller must queue this entry.
     Rescheduled(Entry),
-    /// The timer is due: who waits for it, and by what it ran.
+    /// The timer expired. Contains its waiter, if any, and its time source.
     Due(Option<Waiter>, Basis),
 }
 
 pub(crate) struct Timers {
-    /// Of the timers that somebody waits for, those that a run goes on for are counted here. The heap's entries are not:
-    /// most time-outs are dropped long before they come up.
+    /// Armed foreground timers are counted here instead of their queue entries, because most timeouts are
+    /// dropped long before they fire.
     pending: PendingCount,
     slots: Vec<Slot>,
-    /// Slots that nobody uses and that had no entry in the heap when they became free.
+    /// Free slots that had no queue entry when they were freed.
     clean: Vec<u32>,
-    /// Slots that nobody uses and that had one, the last freed one last, by the weight of their last timer.
+    /// Stacks of free slots that still had a queue entry, indexed by the activity of their last timer.
     trailing: [Vec<u32>; 2],
 }
 
 struct Slot {
-    /// Counts entries of the slot in the heap: only the last one means anything.
+    /// Generation of the slot's latest queue entry. Older entries are stale.
     generation: u32,
-    /// When that one comes up; absent if it did.
+    /// True time of that entry, or `None` if it has fired.
     entry_at: Option<u64>,
     basis: Basis,
     activity: Activity,
-    /// What the clock must show; unused for running time.
+    /// The deadline as a clock reading, in nanoseconds. Unused for running time.
     target: i64,
     state: State,
     waiter: Option<Waiter>,
@@ -89,15 +89,19 @@ struct Slot {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Nobody uses the slot.
     Free,
-    /// Somebody uses it, and waits for nothing now.
+    /// Allocated but not armed.
     Idle,
-    /// Due at this true time, in this place among the events of that instant.
-    Armed { at_ns: u64, sequence: Sequence },
-    /// The process is stopped, with this much left to run.
-    Frozen { left_ns: u64 },
-    /// It came up.
+    /// Due at this true time, with this sequence number.
+    Armed {
+        at_ns: u64,
+        sequence: Sequence,
+    },
+    /// The process is halted with this much running time left.
+    Frozen {
+        left_ns: u64,
+    },
+    /// Expired.
     Due,
 }
 
@@ -106,7 +110,7 @@ impl Timers {
         Timers { pending, slots: Vec::new(), clean: Vec::new(), trailing: Default::default() }
     }
 
-    /// Begins a timer; tells its slot, and what the heap shall hold if it holds nothing that comes up in time.
+    /// Starts a timer. Returns its slot and, if one is needed, a new entry to queue.
     pub(crate) fn begin(
         &mut self,
         basis: Basis,
@@ -141,7 +145,7 @@ impl Timers {
         slot.state = state;
     }
 
-    /// A slot that nobody uses: if possible one whose entry comes up no later than the timer is due.
+    /// Allocates a slot, preferring one whose leftover entry fires no later than `due`.
     fn take_slot(&mut self, activity: Activity, due: Due) -> u32 {
         let trailing = &mut self.trailing[activity as usize];
         let in_time = |entry_at: u64| matches!(due, Due::At { ns, .. } if entry_at <= ns);
@@ -169,13 +173,13 @@ impl Timers {
         self.slots[slot as usize].basis
     }
 
-    /// Lets a timer be due at another time, whatever it was set to before.
+    /// Resets a timer's deadline. Returns a new entry to queue if one is needed.
     pub(crate) fn set(&mut self, slot: u32, target: i64, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         self.slots[slot as usize].target = target;
         self.arm(slot, at_ns, sequence)
     }
 
-    /// Lets a timer never be due, until it is set again.
+    /// Disarms the timer until it is set again.
     pub(crate) fn stop(&mut self, slot: u32) {
         self.disarm(slot, State::Idle);
     }
@@ -199,7 +203,7 @@ impl Timers {
         Poll::Pending
     }
 
-    /// An entry comes up: the timer is due, or its deadline was put off, or nobody waits for it any more.
+    /// Handles a queue entry that has fired.
     pub(crate) fn fire(&mut self, now_ns: u64, event: Event) -> Outcome {
         let slot = &mut self.slots[event.slot as usize];
         if slot.generation != event.generation {
@@ -219,7 +223,7 @@ impl Timers {
         }
     }
 
-    /// A process stops: what it still has to run waits.
+    /// Suspends the running-time timers of a halted process.
     pub(crate) fn freeze(&mut self, now_ns: u64, node: NodeId) {
         for index in 0..self.slots.len() {
             let slot = &self.slots[index];
@@ -229,7 +233,7 @@ impl Timers {
         }
     }
 
-    /// A process runs again, and what it still has to run goes on. Who had nothing left to run may go on now.
+    /// Resumes the running-time timers of a process. Returns the waiters of those with no time left.
     pub(crate) fn thaw(
         &mut self,
         now_ns: u64,
@@ -254,8 +258,8 @@ impl Timers {
         due
     }
 
-    /// Clocks were stepped or run at another rate. `when` tells, of a timer's basis and target, when it is due
-    /// now; nothing if no clock of its own changed.
+    /// Rearms timers after a clock step or rate change. `when` maps a timer's basis and target to its new
+    /// deadline in true time, or to `None` if its clock is unaffected.
     pub(crate) fn clocks_changed(
         &mut self,
         when: impl Fn(Basis, i64) -> Option<u64>,
@@ -269,7 +273,8 @@ impl Timers {
         self.rearm(moves, reserve, entries);
     }
 
-    /// Arms timers anew. Those that are overdue at once fire in the order in which they would have fired.
+    /// Rearms the timers that `when` selects. Timers that become overdue together fire in their original
+    /// deadline order.
     fn rearm(
         &mut self,
         when: impl Fn(&Slot) -> Option<u64>,
@@ -286,12 +291,12 @@ impl Timers {
 }
 
 impl Slot {
-    /// Whether a run goes on until it is due.
+    /// Returns `true` if this timer keeps the run alive.
     fn is_pending(&self) -> bool {
         self.activity == Activity::Foreground && matches!(self.state, State::Armed { .. })
     }
 
-    /// Lets the timer be due; tells what the heap shall hold unless something is there that comes up in time.
+    /// Arms the timer. Returns an entry to queue, or `None` if the existing entry fires early enough.
     fn arm(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         self.state = State::Armed { at_ns, sequence };
         if self.entry_at.is_some_and(|entry_at| entry_at <= at_ns) {
@@ -316,7 +321,7 @@ mod tests {
 
     const NODE: NodeId = NodeId(0);
 
-    /// Timers, and what the heap was asked to hold.
+    /// Timers with a stand-in for the event heap.
     struct Fixture {
         timers: Timers,
         queue: EventQueue<Event>,
@@ -336,7 +341,7 @@ mod tests {
             slot
         }
 
-        /// Lets the earliest entry come up; tells when, and what follows.
+        /// Fires the earliest entry and returns its time and outcome.
         fn next(&mut self) -> (u64, Outcome) {
             let first =
                 self.heap.iter().enumerate().min_by_key(|(_, entry)| entry.at_ns).expect("an entry").0;

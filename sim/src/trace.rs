@@ -1,54 +1,54 @@
-//! What can be seen of a run, step by step, by whoever asks for it.
+//! Trace events, reported to the observer set by [`World::trace`](crate::World::trace).
 
 use serde::Serialize;
 
 use crate::ids::{HostId, NodeId};
 use crate::nemesis::notice::Notice;
 
-/// One step of a run.
+/// An event in the trace of a run.
 #[expect(missing_docs, reason = "a field that is named after its type needs no words")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Trace {
-    /// A packet, or what became of it.
+    /// A packet was sent, delivered or dropped.
     Packet {
         from: NodeId,
         to: NodeId,
-        /// What happened to it.
+        /// The stage that the packet reached.
         step: PacketStep,
-        /// The operation that it carries.
+        /// The message's [operation ID](crate::Message::operation), if any.
         #[serde(skip_serializing_if = "Option::is_none")]
         operation: Option<u64>,
     },
-    /// A timer of a node is due.
+    /// A node's timer fired.
     Timer { node: NodeId },
-    /// A disk was asked for something, or has done it.
+    /// A disk operation started or completed.
     Disk { host: HostId, file: String, step: DiskStep },
     /// A fault began or ended.
     Fault(Notice),
 }
 
-/// What happened to a packet.
+/// A stage in the life of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PacketStep {
-    /// The sender's kernel has sent it.
+    /// The sender's kernel transmitted the packet.
     Sent,
-    /// It arrived.
+    /// The packet reached its destination.
     Arrived,
-    /// It got lost; if it belongs to a connection, it will be sent again.
+    /// The packet was lost. A live connection will retransmit it.
     Lost,
-    /// It was sent again.
+    /// The packet was retransmitted.
     SentAgain,
-    /// Nobody was there to take it.
+    /// The destination had no socket for the packet.
     Refused,
 }
 
-/// What happened to a file.
+/// A stage of a disk operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskStep {
-    /// Its content changed in the page cache.
+    /// The file changed in the page cache.
     Written,
     /// An `fsync` began.
     Syncing,

@@ -1,20 +1,20 @@
-//! Who waits for something, and goes on when it happens.
+//! Wake-up handles for pending futures.
 //!
-//! Most often that is a whole task of the world: then its number is enough. What waits for one thing among others,
-//! as combinators of futures let it, has a waker of its own.
+//! Most futures are polled with their task's own waker, so the task ID is enough to wake them. A combinator
+//! may supply a different waker, which has to be cloned and stored.
 
 use std::task::Waker;
 
 use crate::engine::TaskId;
 
-/// Who waits.
+/// A stored handle that wakes a pending future.
 #[derive(Clone, Debug)]
 pub(crate) enum Waiter {
     Task(TaskId),
     Other(Waker),
 }
 
-/// Who asks, and will wait if there is nothing yet.
+/// The borrowed identity of a polling future, converted to a [`Waiter`] only if it has to wait.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caller<'a> {
     waker: &'a Waker,
@@ -22,12 +22,11 @@ pub(crate) struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    /// `task`: whose own waker that is, if it is one's.
+    /// Creates a caller. `task` is the task that owns `waker`, or `None` for any other waker.
     pub(crate) fn new(waker: &'a Waker, task: Option<TaskId>) -> Self {
         Caller { waker, task }
     }
 
-    /// It waits.
     pub(crate) fn waiter(self) -> Waiter {
         self.task.map_or_else(|| Waiter::Other(self.waker.clone()), Waiter::Task)
     }

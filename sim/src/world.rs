@@ -1,4 +1,4 @@
-//! A simulated world, as whoever builds and runs it sees it.
+//! The API for building and running a simulation.
 
 use std::fmt;
 use std::future::Future;
@@ -19,10 +19,9 @@ use crate::node::Node;
 use crate::probe::Probe;
 use crate::trace::Trace;
 
-/// A simulated world: hosts and the nodes on them, their clocks, network and disks, and the faults that befall
-/// them.
+/// A simulation of hosts and their nodes, clocks, network, disks and faults.
 ///
-/// Everything in it lives on one thread and depends on nothing but the seed and what was added.
+/// A world runs on one thread, and its behaviour depends only on its seed and configuration.
 pub struct World {
     core: Rc<Core>,
 }
@@ -33,19 +32,19 @@ impl fmt::Debug for World {
     }
 }
 
-/// What is in it.
+/// Configuration.
 impl World {
-    /// An empty world on the native engine.
+    /// Creates an empty world on the native engine.
     pub fn new(seed: u64) -> Self {
         World::on(EngineKind::Native, seed)
     }
 
-    /// An empty world on an engine.
+    /// Creates an empty world on the given engine.
     pub fn on(engine: EngineKind, seed: u64) -> Self {
         World { core: Rc::new(Core::new(engine, seed)) }
     }
 
-    /// Adds a node on a host of its own. `boot` is what its process runs: at the start of the run, and after each
+    /// Adds a node on a new host. `boot` creates its main task at the start of the run and after each
     /// restart.
     pub fn add_node<F>(&mut self, name: &str, boot: impl Fn(Node) -> F + 'static) -> NodeId
     where
@@ -55,13 +54,13 @@ impl World {
         self.add_node_on(host, name, boot)
     }
 
-    /// Adds a host with nothing on it.
+    /// Adds a host with no nodes.
     pub fn add_host(&mut self) -> HostId {
         self.core.net(|net, _| net.add_host());
         self.core.hosts.borrow_mut().add_host()
     }
 
-    /// Adds a node on a host that others may share: its power, its clocks, its disk and its links.
+    /// Adds a node to an existing host. Nodes on a host share its power, clocks, disk and links.
     pub fn add_node_on<F>(&mut self, host: HostId, name: &str, boot: impl Fn(Node) -> F + 'static) -> NodeId
     where
         F: Future<Output = ()> + 'static,
@@ -75,39 +74,39 @@ impl World {
         id
     }
 
-    /// Sets the latency of all links that have none of their own.
+    /// Sets the default latency of links between hosts.
     pub fn set_latency(&mut self, latency: Latency) {
         self.core.net(|net, _| net.set_latency(&latency));
     }
 
-    /// Sets the latency of the link between the hosts of two nodes, one way.
+    /// Overrides the latency of the directed link between the hosts of two nodes.
     pub fn set_link_latency(&mut self, from: NodeId, to: NodeId, latency: Latency) {
         let (from, to) = (self.host_of(from), self.host_of(to));
         self.core.net(|net, _| net.set_link_latency(from, to, &latency));
     }
 
-    /// Sets how many bytes the kernels keep for each end of a connection: sent and not acknowledged, arrived and
-    /// not read.
+    /// Sets the kernel buffer sizes of every connection end, in bytes. `send` limits unacknowledged data, and
+    /// `receive` limits unread data.
     pub fn set_buffers(&mut self, send: u64, receive: u64) {
         self.core.net(|net, _| net.set_buffers(Buffers { send, receive }));
     }
 
-    /// Sets how long an `fsync` takes on the host of a node.
+    /// Sets the `fsync` latency of a node's host.
     pub fn set_fsync(&mut self, node: NodeId, latency: RangeInclusive<Duration>) {
         let (host, latency_ns) = (self.host_of(node), nanos(*latency.start())..=nanos(*latency.end()));
         self.core.disks(|disks, _| disks.of(host).set_fsync(latency_ns));
     }
 
-    /// Sets how many bytes the disk of a node's host has room for.
+    /// Sets the disk capacity of a node's host.
     pub fn set_disk_capacity(&mut self, node: NodeId, bytes: u64) {
         let host = self.host_of(node);
         self.core.disks(|disks, _| disks.of(host).set_capacity(bytes));
     }
 
-    /// Puts a file on the disk of a node's host, durable as if it had always been there.
+    /// Writes a file to the disk of a node's host and makes the disk's contents durable immediately.
     ///
     /// # Panics
-    /// If there is no room for it.
+    /// Panics if the file does not fit.
     pub fn put_file(&mut self, node: NodeId, name: &str, content: Vec<u8>) {
         let host = self.host_of(node);
         self.core.disks(|disks, agenda| {
@@ -117,25 +116,24 @@ impl World {
         });
     }
 
-    /// Puts an empty disk into the host of a node, between two calls of [`run`](World::run): what comes back is a
-    /// new machine with an old name.
+    /// Erases the disk of a node's host. Call it between calls to [`run`](World::run) to model a replacement
+    /// machine with the same name.
     pub fn empty_disk(&mut self, node: NodeId) {
         let host = self.host_of(node);
         self.core.disks(|disks, _| disks.of(host).wipe());
     }
 
-    /// Sets how far off the wall clock of a node's host is at the start, and how much its clocks gain, in parts
-    /// per million.
+    /// Sets the initial wall clock offset of a node's host, and the drift of its clocks in parts per million.
     ///
     /// # Panics
-    /// If the world has run already: then only faults change clocks.
+    /// Panics if time has already advanced. From then on, only faults can change clocks.
     pub fn set_clock(&mut self, node: NodeId, offset_ns: i64, wall_ppm: i64, monotonic_ppm: i64) {
         assert_eq!(self.core.agenda.now_ns(), 0, "clocks are set before the run");
         let host = self.host_of(node);
         self.core.hosts.borrow_mut().set_clocks(host, offset_ns, Gain { wall_ppm, monotonic_ppm });
     }
 
-    /// Adds a fault schedule: what it names happens, and nothing else.
+    /// Appends faults to the schedule. The world injects no faults of its own.
     pub fn add_faults(&mut self, faults: &[Fault]) {
         self.core.nemesis(|nemesis, _| nemesis.load(faults));
     }
@@ -145,43 +143,43 @@ impl World {
     }
 }
 
-/// Who watches it.
+/// Observation.
 impl World {
-    /// Is told of each fault at the instant at which it begins or ends.
+    /// Sets the observer to call at the instant each fault begins or ends.
     pub fn observe_faults(&mut self, observer: impl Fn(&Notice) + 'static) {
         self.core.observe_faults(Rc::new(observer));
     }
 
-    /// Is called after each event and all that follows from it at once: for invariants that must always hold.
+    /// Sets the observer to call once each event and the tasks it woke have run. Use it to check invariants.
     pub fn observe_steps(&mut self, observer: impl Fn() + 'static) {
         self.core.observe_steps(Rc::new(observer));
     }
 
-    /// Is told of every packet, timer, fault and operation of a disk.
+    /// Enables tracing, and sets the observer to call for every packet, timer, fault and disk operation.
     pub fn trace(&mut self, observer: impl Fn(&Trace) + 'static) {
         self.core.observe_trace(Rc::new(observer));
     }
 
-    /// What watches this world.
+    /// Returns a probe for observing this world.
     pub fn probe(&self) -> Probe {
         Probe { core: self.core.clone() }
     }
 
-    /// The names of the nodes, by their numbers.
+    /// Returns the node names, indexed by node ID.
     pub fn node_names(&self) -> Vec<String> {
         let hosts = self.core.hosts.borrow();
         hosts.nodes().map(|node| hosts.name(node).to_owned()).collect()
     }
 }
 
-/// Its course.
+/// Execution.
 impl World {
-    /// Starts all nodes in the order in which they were added, and runs until nothing is left that could
-    /// happen, a probe stops it, or true time is `limit`. A later call goes on from there.
+    /// Starts the nodes in the order they were added, and runs until the world is quiescent, a probe stops
+    /// it, or true time reaches `limit`. A later call continues the run.
     ///
     /// # Panics
-    /// If code of a node panics, if a fault names a node that does not exist or begins at a time that is over, or
-    /// if the world makes no progress: millions of steps without time going on.
+    /// Panics if node code panics, if a fault names an unknown node or starts in the past, or if the world
+    /// takes ten million steps without time advancing.
     pub fn run(&mut self, limit: Duration) -> RunEnd {
         let hosts = &self.core.hosts;
         self.core.nemesis(|nemesis, agenda| nemesis.bind(agenda, |name| hosts.borrow().node_id(name)));
@@ -195,28 +193,30 @@ impl World {
         end
     }
 
-    /// Lets the luck turn, between two calls of [`run`](World::run): all that is random is drawn anew from here on, in a
-    /// way that `to` names (not 0), and no other fault begins. So one can ask what else could have come of this moment.
+    /// Reseeds every random stream and cancels the faults that have not begun. Call it between calls to
+    /// [`run`](World::run) to explore other continuations of the same prefix. `to` selects the continuation
+    /// and must not be 0.
     pub fn turn_luck(&mut self, to: u64) {
         self.core.seeds.reseed(to);
         self.core.nemesis(|nemesis, _| nemesis.cancel_pending());
     }
 
-    /// Of each fault of the schedule, in its order, whether it has done anything to anybody: whether its moment
-    /// came, and there was a process, a clock, a link or a message to do it to.
+    /// Returns whether each fault has fired, in schedule order. A fault has fired if it was triggered and
+    /// found a process, clock, link, disk or message to act on.
     pub fn struck(&self) -> Vec<bool> {
         self.core.nemesis(|nemesis, _| nemesis.struck())
     }
 
-    /// A number made from every event of the run: its instant, its kind, whom it concerns. Two runs whose
-    /// events differ differ in it. What messages and files hold is not in it: compare histories for that.
+    /// Returns a hash of the time, kind and subject of every event so far, for detecting runs that diverge.
+    /// It excludes the contents of messages and files; compare histories to check those.
     pub fn digest(&self) -> u64 {
         self.core.digest()
     }
 }
 
 impl Drop for World {
-    /// Tasks, services and observers point back to the world: without this nothing of it would be freed.
+    /// Breaks the reference cycles through tasks, services and observers, which would otherwise leak the
+    /// world.
     fn drop(&mut self) {
         self.core.clear();
     }

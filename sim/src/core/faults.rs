@@ -1,8 +1,8 @@
-//! What faults do to processes, hosts, clocks, links and disks, and how it is taken back.
+//! Application and reversal of faults on processes, hosts, clocks, links and disks.
 //!
-//! Faults of one kind may overlap: a process runs again when its last pause is over, a host has power again when
-//! its last outage is over, a link is whole when its last cut is healed; steps and rates of a clock add up, and
-//! so does what troubles links and disks.
+//! Faults of the same kind may overlap. A process resumes after its last pause, a host powers on after its
+//! last outage, and a link heals after its last cut. Clock steps, clock rates, link faults and disk faults
+//! are additive.
 
 use std::rc::Rc;
 
@@ -16,19 +16,19 @@ use crate::ids::{HostId, NodeId};
 use crate::nemesis::{Injection, Notice, non_negative};
 use crate::net;
 
-/// In how many steps a ramp goes up.
+/// Number of equal rate increments in a clock ramp.
 const RAMP_STEPS: i64 = 10;
 
-/// A fault in force.
+/// A fault that has begun and not yet ended.
 pub(super) struct Active {
     injection: Injection,
-    /// What takes back what it has done and not taken back itself.
+    /// Effects that still have to be reverted.
     undo: Vec<Undo>,
-    /// How many steps it has done after its beginning.
+    /// Number of ticks since the fault began.
     ticks: i64,
 }
 
-/// Takes a part of a fault back. It names what was changed, not what a target means by then.
+/// The reversal of one effect. It records what was changed, because the target may resolve differently later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Undo {
     Resume { node: NodeId, incarnation: u32, from: Halt },
@@ -65,7 +65,8 @@ impl Core {
         self.schedule_tick(index);
     }
 
-    /// Some faults do not just begin and end. Nobody waits for their steps: only their end keeps a run going.
+    /// Schedules the next tick of a strobe, flap or ramp. Ticks are idle events: only the end of the fault
+    /// keeps the run alive.
     fn schedule_tick(&self, index: u32) {
         let active = self.active.borrow();
         let Some(active) = active.get(&index) else { return };
@@ -80,10 +81,10 @@ impl Core {
         self.agenda.schedule(at_ns, Activity::Idle, event::Fault::Tick(index));
     }
 
-    /// What goes there and back is taken back, or done again; a ramp goes up.
+    /// Toggles a strobe or flap, or advances a ramp.
     fn tick_fault(self: &Rc<Self>, index: u32) {
         let active = self.active.borrow_mut().remove(&index);
-        // It has ended.
+        // The fault may have ended since this tick was scheduled.
         let Some(mut active) = active else { return };
         active.ticks += 1;
         if let What::ClockRamp { to_ppm, .. } = active.injection.fault.what {
@@ -104,7 +105,7 @@ impl Core {
         active.undo.into_iter().for_each(|undo| self.revert(index, undo));
     }
 
-    /// Does what a fault does, and says what takes it back: nothing if there was nobody and nothing to do it to.
+    /// Applies a fault and returns the steps that revert it. The result is empty if the fault had no effect.
     fn apply(self: &Rc<Self>, index: u32, injection: &Injection) -> Vec<Undo> {
         let victims = &injection.victims;
         match &injection.fault.what {
@@ -181,7 +182,7 @@ impl Core {
         }
     }
 
-    /// Does something to each host of some nodes, once.
+    /// Calls `act` once for each distinct host of `nodes`.
     fn each_host<R>(&self, nodes: &[NodeId], act: impl FnMut(HostId) -> R) -> Vec<R> {
         let mut hosts: Vec<HostId> = nodes.iter().map(|node| self.hosts.borrow().host_of(*node)).collect();
         hosts.sort_unstable();
@@ -207,7 +208,8 @@ impl Core {
         Some(Undo::Resume { node, incarnation: self.hosts.borrow().incarnation(node), from: reason })
     }
 
-    /// Overdue timers and arrivals run in an order drawn from the schedule stream.
+    /// Ends one halt. If the process can run again, wakes its overdue timers and arrivals in an order drawn
+    /// from the schedule stream.
     fn resume(&self, node: NodeId, incarnation: u32, from: Halt) {
         let Some(is_over) = self.hosts.borrow_mut().end_halt(node, incarnation, from) else { return };
         if is_over {
@@ -240,7 +242,7 @@ impl Core {
         Some(Undo::Restart { node, incarnation })
     }
 
-    /// A process ends itself.
+    /// Handles a voluntary process exit.
     pub(crate) fn exit(&self, node: NodeId) {
         self.end_process(node, Notice::Exit { node });
         self.net(|net, agenda| net.end_process(agenda, node));
@@ -256,8 +258,8 @@ impl Core {
         Some(Undo::Restart { node, incarnation })
     }
 
-    /// Without power nothing starts, and what was started since needs no start. Who was asked to end, and has not, had
-    /// time enough.
+    /// Restarts a process, unless its host is off or it has already restarted. A process that has outlived
+    /// its termination grace period is killed first.
     pub(crate) fn restart(self: &Rc<Self>, node: NodeId, incarnation: u32) {
         if self.is_live(node, incarnation) {
             self.kill(node);
@@ -272,7 +274,7 @@ impl Core {
         }
     }
 
-    /// Switches off the host of a node.
+    /// Powers off the host of `node` and returns that host.
     pub(crate) fn cut_power_of(&self, node: NodeId) -> HostId {
         let host = self.hosts.borrow().host_of(node);
         self.power_off(host);
@@ -326,7 +328,7 @@ impl Core {
 
 /// Links and disks.
 impl Core {
-    /// Cuts links between the hosts of these nodes, from the first of each pair to the second.
+    /// Cuts the directed link between the hosts of each `(from, to)` pair.
     fn cut(&self, pairs: &[(NodeId, NodeId)]) -> Vec<Undo> {
         let mut links: Vec<(HostId, HostId)> = Vec::new();
         for (from, to) in pairs {
@@ -380,7 +382,7 @@ impl Core {
     }
 
     fn restore(self: &Rc<Self>, fault: u32, host: HostId) {
-        // Whoever hears of the outage sees what will be there afterwards.
+        // Restore first, so that observers of the outage see the disk that the host will boot from.
         let age_ns = self.disks(|disks, agenda| disks.of(host).restore(agenda.now_ns(), fault));
         self.power_off(host);
         self.notify_host(host, |node| Notice::Restore { node, age_ns });
@@ -393,7 +395,7 @@ impl Core {
     }
 }
 
-/// How long a fault lasts; for ever if that is nothing.
+/// Returns the duration of a fault, or `None` if it is permanent.
 fn duration_ns(injection: &Injection) -> Option<u64> {
     match injection.fault.what {
         What::ClockSlew { by_ns, at_ppm } => {
@@ -404,7 +406,7 @@ fn duration_ns(injection: &Injection) -> Option<u64> {
     }
 }
 
-/// Each of some with each of the others, and the way back.
+/// Returns the Cartesian product of `some` and `others`, plus the reversed pairs if `both_ways` is set.
 fn pairs(some: &[NodeId], others: &[NodeId], both_ways: bool) -> Vec<(NodeId, NodeId)> {
     let ways = if both_ways { 2 } else { 1 };
     let each = |one: NodeId| {

@@ -1,4 +1,4 @@
-//! Joins messages with the faults that hold them back.
+//! Interception of outgoing messages by `HoldMessage` faults.
 
 use super::Core;
 use crate::ids::NodeId;
@@ -6,8 +6,8 @@ use crate::nemesis::Notice;
 use crate::net::{Message, MessageInfo, NEVER};
 
 impl Core {
-    /// What the network needs to know of a message that is about to be sent: also whether a fault holds it, which
-    /// only happens to a message that `is_taken`.
+    /// Builds the network's metadata for an outgoing message. A pending hold applies only if `is_accepted`
+    /// confirms that the kernel will take the message.
     pub(crate) fn message_info(
         &self,
         (from, to): (NodeId, NodeId),

@@ -1,7 +1,7 @@
-//! Tasks of processes: when they run, and when they are gone.
+//! Task lifecycle within a process.
 //!
-//! Each is behind a gate, which keeps it from running while its process is stopped. So an engine needs to know
-//! nothing of processes.
+//! Every task is wrapped in a gate that parks it while its process is halted, so engines need no notion of a
+//! process.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;
@@ -14,7 +14,7 @@ use crate::ids::NodeId;
 use crate::nemesis::Notice;
 
 impl Core {
-    /// Runs a task of a process; tells its place among them, and which it is. A dead process begins nothing.
+    /// Spawns a task and returns its slot in the process and its ID, or `None` if the incarnation is dead.
     pub(crate) fn spawn(
         self: &Rc<Self>,
         node: NodeId,
@@ -31,16 +31,16 @@ impl Core {
         Some((slot, id))
     }
 
-    /// Gives a task up, if it has not ended.
+    /// Aborts a task unless it has already finished.
     pub(crate) fn abort(&self, node: NodeId, incarnation: u32, slot: u32, task: TaskId) {
-        // Its place may be another one's by now.
+        // The slot may have been reused.
         if self.is_live(node, incarnation) && self.hosts.borrow().task(node, slot) == Some(task) {
             self.hosts.borrow_mut().take_task(node, slot);
             self.agenda.engine.abort(task);
         }
     }
 
-    /// Starts a node's process: at the beginning, and after its end.
+    /// Starts the next incarnation of a node's process.
     pub(crate) fn boot(self: &Rc<Self>, node: NodeId) {
         let incarnation = self.hosts.borrow_mut().start(node);
         let boot = self.boots.borrow()[node.index()].clone();
@@ -52,7 +52,8 @@ impl Core {
         self.boot(node);
     }
 
-    /// Ends a process, life first of all: whatever the destructors of its tasks do has no effect then.
+    /// Ends a process. It is marked dead before its tasks are dropped, so that their destructors have no
+    /// effect.
     pub(super) fn end_process(&self, node: NodeId, notice: Notice) {
         let tasks = self.hosts.borrow_mut().end(node);
         self.nemesis(|nemesis, _| nemesis.leave_all_roles(node));
@@ -60,7 +61,7 @@ impl Core {
         tasks.into_iter().for_each(|task| self.agenda.engine.abort(task));
     }
 
-    /// What each node runs, in the order of their numbers.
+    /// Registers the boot callback of the next node, in ID order.
     pub(crate) fn add_boot(&self, boot: super::Boot) {
         self.boots.borrow_mut().push(boot);
     }
@@ -76,7 +77,7 @@ async fn run_gated(core: Rc<Core>, node: NodeId, slot: u32, task: impl Future<Ou
     poll_fn(|cx| {
         let halt_id = status.halt_id();
         if halt_id.is_some() {
-            // Whoever is parked already would run twice.
+            // Park once per halt, or the task would be woken twice.
             if parked_at != halt_id {
                 core.hosts.borrow_mut().park(node, core.caller(cx).waiter());
                 parked_at = halt_id;
@@ -86,7 +87,7 @@ async fn run_gated(core: Rc<Core>, node: NodeId, slot: u32, task: impl Future<Ou
         task.as_mut().poll(cx)
     })
     .await;
-    // It may have given itself up.
+    // The task may have aborted itself.
     if core.hosts.borrow().task(node, slot) == me {
         core.hosts.borrow_mut().take_task(node, slot);
     }

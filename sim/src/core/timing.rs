@@ -1,4 +1,4 @@
-//! Joins timers with the clocks that they go by.
+//! Translation of timer deadlines from host clocks to true time.
 
 use super::Core;
 use crate::engine::Activity;
@@ -10,18 +10,17 @@ use crate::trace::Trace;
 use crate::waiting::Waiter;
 
 impl Core {
-    /// Asks the timers for something.
     pub(crate) fn timers<R>(&self, act: impl FnOnce(&mut Timers) -> R) -> R {
         act(&mut self.timers.borrow_mut())
     }
 
-    /// Begins a timer that is due once its clock shows `target`; tells its slot.
+    /// Starts a timer that fires when its clock reads `target`. Returns its slot.
     pub(crate) fn begin_timer(&self, basis: Basis, activity: Activity, target: i64) -> u32 {
         let at_ns = self.due_ns(basis, target);
         self.begin(basis, activity, target, Due::At { ns: at_ns, sequence: self.agenda.reserve() })
     }
 
-    /// Begins a timer that is due after `ns` of running time; tells its slot.
+    /// Starts a timer that fires after the process has run for `ns`. Returns its slot.
     pub(crate) fn begin_work(&self, node: NodeId, ns: u64) -> u32 {
         let due = if self.hosts.borrow().status(node).halt_id().is_some() {
             Due::Left { ns }
@@ -37,7 +36,7 @@ impl Core {
         slot
     }
 
-    /// Lets a timer be due at another reading of its clock.
+    /// Resets a timer to fire when its clock reads `target`.
     pub(crate) fn set_timer(&self, slot: u32, target: i64) {
         let at_ns = self.due_ns(self.timers(|timers| timers.basis(slot)), target);
         self.put(self.timers(|timers| timers.set(slot, target, at_ns, self.agenda.reserve())));
@@ -45,12 +44,12 @@ impl Core {
 
     fn put(&self, entries: impl IntoIterator<Item = Entry>) {
         for Entry { at_ns, sequence, event } in entries {
-            // Whether the run goes on for it, the timers tell.
+            // `Timers` maintains the pending count itself, so its queue entries are idle.
             self.agenda.queue.schedule(at_ns, sequence, Activity::Idle, event.into());
         }
     }
 
-    /// The first true time from now on at which the clock of `basis` shows `target`.
+    /// Returns the earliest true time from now on at which the clock of `basis` has reached `target`.
     fn due_ns(&self, basis: Basis, target: i64) -> u64 {
         due_ns(&self.hosts.borrow(), self.agenda.now_ns(), basis, target)
     }
@@ -68,7 +67,7 @@ impl Core {
         }
     }
 
-    /// Clocks of a host were stepped or run at another rate.
+    /// Reschedules a host's timers after a clock step or rate change.
     pub(super) fn clocks_changed(&self, host: HostId) {
         let (hosts, now_ns) = (self.hosts.borrow(), self.agenda.now_ns());
         let when = |basis: Basis, target| match basis {
@@ -82,7 +81,7 @@ impl Core {
         self.put(entries);
     }
 
-    /// A process runs again: tells who can go on at once.
+    /// Resumes the running-time timers of a process. Returns the waiters that are ready immediately.
     pub(super) fn thaw(&self, node: NodeId) -> Vec<Waiter> {
         let (now_ns, mut entries) = (self.agenda.now_ns(), Vec::new());
         let due = self.timers(|timers| timers.thaw(now_ns, node, || self.agenda.reserve(), &mut entries));

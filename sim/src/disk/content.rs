@@ -1,27 +1,27 @@
-//! What one file holds, and what of it is durable.
+//! File contents and their durability.
 
 use std::collections::BTreeMap;
 
 use super::journal::Journal;
 use crate::rng::Stream;
 
-/// A file without its name.
+/// A file's data, independent of its name.
 #[derive(Default)]
 pub(super) struct Content {
-    /// What everybody reads.
+    /// The page cache's view, which reads return.
     cached: Vec<u8>,
-    /// What is not durable of it.
+    /// Changes that are not yet durable.
     journal: Journal<Change>,
-    /// What the disk holds where a failed fsync left the kernel with another opinion, byte by byte.
+    /// On-disk bytes, by offset, where a failed fsync left the disk out of step with the cache.
     stale_on_disk: BTreeMap<usize, u8>,
 }
 
-/// How to take a write or a truncation back.
+/// The undo record of a write or truncation.
 struct Change {
     at: usize,
-    /// How many bytes were written; none by a truncation.
+    /// Number of bytes written; 0 for a truncation.
     written: usize,
-    /// What was there, as far as the file went.
+    /// The overwritten or truncated bytes, up to the previous end of the file.
     old: Vec<u8>,
     old_length: usize,
 }
@@ -35,12 +35,12 @@ impl Content {
         self.cached.len()
     }
 
-    /// The place of the latest change, for [`sync`](Content::sync).
+    /// Returns the journal position after the latest change, for [`sync`](Content::sync).
     pub(super) fn latest(&self) -> u64 {
         self.journal.end()
     }
 
-    /// Writes into the file; what lies between its end and `at` becomes zeros.
+    /// Writes at byte offset `at`, zero-filling any gap after the end of the file.
     pub(super) fn write_at(&mut self, now_ns: u64, at: usize, bytes: &[u8]) {
         if bytes.is_empty() {
             return;
@@ -55,7 +55,7 @@ impl Content {
         self.journal.push(now_ns, Change { at, written: bytes.len(), old, old_length });
     }
 
-    /// Empties the file and fills it anew: two changes, between which a power loss can come.
+    /// Truncates and rewrites the file. These are two changes, and a power loss can separate them.
     pub(super) fn replace(&mut self, now_ns: u64, bytes: Vec<u8>) {
         let written = bytes.len();
         let old = std::mem::replace(&mut self.cached, bytes);
@@ -68,7 +68,7 @@ impl Content {
         }
     }
 
-    /// Cuts the file off, or lets it grow with zeros.
+    /// Sets the file's length in bytes, truncating it or extending it with zeros.
     pub(super) fn truncate(&mut self, now_ns: u64, length: usize) {
         let old_length = self.cached.len();
         let old = self.cached.get(length..).map(<[u8]>::to_vec).unwrap_or_default();
@@ -76,21 +76,21 @@ impl Content {
         self.journal.push(now_ns, Change { at: length.min(old_length), written: 0, old, old_length });
     }
 
-    /// What was written before the place `end` is durable.
+    /// Persists the changes before journal position `end`.
     pub(super) fn sync(&mut self, end: u64) {
         while let Some(change) = self.journal.pop_before(end) {
             self.settle(&change, change.written);
         }
     }
 
-    /// What is old enough is durable.
+    /// Persists the changes that are old enough for kernel writeback.
     pub(super) fn write_back(&mut self, now_ns: u64) {
         while let Some(change) = self.journal.pop_written_back(now_ns) {
             self.settle(&change, change.written);
         }
     }
 
-    /// An fsync up to the place `end` failed: the kernel takes for durable what is not.
+    /// Records a failed fsync: marks the changes before `end` clean without persisting their data.
     pub(super) fn fail_sync(&mut self, end: u64) {
         while let Some(change) = self.journal.pop_before(end) {
             self.settle(&change, 0);
@@ -101,7 +101,7 @@ impl Content {
         }
     }
 
-    /// The disk holds the first `written` bytes of a change now. That a file was cut off gets there in any case.
+    /// Records that the first `written` bytes of `change` reached the disk. A truncation always does.
     fn settle(&mut self, change: &Change, written: usize) {
         if change.written == 0 {
             self.stale_on_disk.split_off(&change.at);
@@ -112,8 +112,7 @@ impl Content {
         }
     }
 
-    /// The host lost power: chance says how many of the changes that are not durable have got to the disk, and
-    /// whether the last of them is torn.
+    /// Simulates a power loss: keeps a random prefix of the unsynced changes and may tear the last of them.
     pub(super) fn lose_power(&mut self, rng: &mut Stream) {
         let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
@@ -138,7 +137,7 @@ impl Content {
         }
     }
 
-    /// Takes back the latest change but for its first `kept` bytes.
+    /// Undoes the latest change, except for its first `kept` bytes.
     fn undo(&mut self, change: &Change, kept: usize) {
         let length = if kept == 0 { change.old_length } else { change.old_length.max(change.at + kept) };
         self.cached.resize(length, 0);

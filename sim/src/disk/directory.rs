@@ -1,7 +1,7 @@
-//! The names of a disk's files.
+//! The mapping from names to files.
 //!
-//! A name and what it stands for become durable each by itself: a file that was synced can be without its name
-//! after a power loss, and a name without what was written.
+//! Names and contents become durable independently. After a power loss, a synced file may have lost its name,
+//! and a name may point to a file that has lost its data.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,21 @@ use super::journal::Journal;
 use super::{DiskError, Result};
 use crate::rng::Stream;
 
-/// A file, whatever it is called. Never used again.
+/// A file's identity, stable across renames and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileId(u32);
 
-/// All files of a disk, those included that only a power loss could bring back.
+/// All files on a disk, including unlinked ones that a power loss could bring back.
 #[derive(Default)]
 pub(super) struct Directory {
     names: BTreeMap<String, FileId>,
     files: BTreeMap<FileId, Content>,
-    /// How many files there have ever been.
+    /// Number of files ever created.
     created: u32,
     journal: Journal<NameChange>,
 }
 
-/// What happened to a name, with what it takes to take it back.
+/// The undo record of a directory change.
 enum NameChange {
     Created { name: String },
     Renamed { from: String, to: String, over: Option<FileId> },
@@ -40,7 +40,7 @@ impl Directory {
         self.names.keys().map(String::as_str)
     }
 
-    /// What a file is called; nothing if it was removed.
+    /// Returns the name of `file`, or `None` if it was unlinked.
     pub(super) fn name_of(&self, file: FileId) -> Option<&str> {
         self.names.iter().find(|(_, named)| **named == file).map(|(name, _)| name.as_str())
     }
@@ -49,7 +49,7 @@ impl Directory {
         self.find(name).map(|file| &self.files[&file])
     }
 
-    /// A file that may be gone for good.
+    /// Returns the content of `file`, or `None` if it is permanently gone.
     pub(super) fn file_mut(&mut self, file: FileId) -> Option<&mut Content> {
         self.files.get_mut(&file)
     }
@@ -58,12 +58,12 @@ impl Directory {
         self.files.values_mut()
     }
 
-    /// The length of all files that have a name.
+    /// Returns the total size of all named files, in bytes.
     pub(super) fn used(&self) -> u64 {
         self.names.values().map(|file| self.files[file].len() as u64).sum()
     }
 
-    /// The file of a name, created if there is none.
+    /// Opens the named file, creating it if necessary.
     pub(super) fn open(&mut self, now_ns: u64, name: &str) -> &mut Content {
         let file = self.find(name).unwrap_or_else(|| {
             self.created += 1;
@@ -90,34 +90,34 @@ impl Directory {
         Ok(())
     }
 
-    /// The place of the latest change, for [`sync`](Directory::sync).
+    /// Returns the journal position after the latest change, for [`sync`](Directory::sync).
     pub(super) fn latest(&self) -> u64 {
         self.journal.end()
     }
 
-    /// What happened to names before the place `end` is durable.
+    /// Persists the changes before journal position `end`.
     pub(super) fn sync(&mut self, end: u64) {
         while let Some(change) = self.journal.pop_before(end) {
             self.settle(change);
         }
     }
 
-    /// What is old enough is durable.
+    /// Persists the changes that are old enough for kernel writeback.
     pub(super) fn write_back(&mut self, now_ns: u64) {
         while let Some(change) = self.journal.pop_written_back(now_ns) {
             self.settle(change);
         }
     }
 
-    /// Nothing can bring back a file any more whose last name is gone from the disk.
+    /// Frees the file, if any, that a now durable change unlinked.
     fn settle(&mut self, change: NameChange) {
         if let NameChange::Renamed { over: Some(file), .. } | NameChange::Removed { file, .. } = change {
             self.files.remove(&file);
         }
     }
 
-    /// The host lost power: chance says how many changes of names have got to the disk. Then each file loses
-    /// its own.
+    /// Simulates a power loss: keeps a random prefix of the unsynced directory changes, then does likewise
+    /// within each file.
     pub(super) fn lose_power(&mut self, rng: &mut Stream) {
         let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
@@ -131,7 +131,7 @@ impl Directory {
         }
     }
 
-    /// Takes back the latest change.
+    /// Undoes `change`, which must be the latest.
     fn undo(&mut self, change: NameChange) {
         match change {
             NameChange::Created { name } => {

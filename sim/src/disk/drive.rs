@@ -13,21 +13,21 @@ use crate::ids::HostId;
 use crate::rng::{Concern, SeedSource, Stream};
 use crate::trace::{DiskStep, Trace};
 
-/// What traces call the directory.
+/// The directory's name in traces.
 const DIRECTORY: &str = ".";
 
-/// The disk of one host.
 pub(crate) struct Drive {
     host: HostId,
     directory: Directory,
-    /// The length of all files, and the most that it can be.
+    /// Total size of all files, in bytes. Writes cannot grow it beyond `capacity`.
     used: u64,
     capacity: u64,
     fsyncs: Fsyncs,
     faults: DiskFaults,
-    /// What is kept elsewhere, by the fault that will bring it back.
+    /// Backups, keyed by the index of the fault that will restore them.
     backups: BTreeMap<u32, Backup>,
-    /// What survives a power loss: with a stream of its own, so that a fault changes no latency after it.
+    /// Random stream that decides what survives a power loss. It is separate so that a fault does not shift
+    /// later fsync latencies.
     survival: Stream,
 }
 
@@ -52,41 +52,39 @@ impl Drive {
         }
     }
 
-    /// How long an fsync takes, without trouble.
+    /// Sets the fault-free fsync latency.
     pub(crate) fn set_fsync(&mut self, latency_ns: RangeInclusive<u64>) {
         self.fsyncs.set_latency(latency_ns);
     }
 
-    /// How many bytes all files may have together.
     pub(crate) fn set_capacity(&mut self, bytes: u64) {
         self.capacity = bytes;
     }
 
-    /// Replaces the content of a file: empties it, then fills it.
+    /// Truncates a file, then writes `bytes` to it.
     pub(crate) fn write(&mut self, agenda: &Agenda, name: &str, bytes: Vec<u8>) -> Result {
         let length = bytes.len();
         self.change(agenda, name, |_| length, |file, now_ns| file.replace(now_ns, bytes))
     }
 
-    /// Adds to the end of a file.
     pub(crate) fn append(&mut self, agenda: &Agenda, name: &str, bytes: &[u8]) -> Result {
         let longer = |length| length + bytes.len();
         self.change(agenda, name, longer, |file, now_ns| file.write_at(now_ns, file.len(), bytes))
     }
 
-    /// Writes into a file; what lies between its end and `at` becomes zeros.
+    /// Writes at byte offset `at`, zero-filling any gap after the end of the file.
     pub(crate) fn write_at(&mut self, agenda: &Agenda, name: &str, at: usize, bytes: &[u8]) -> Result {
         let longer = |length: usize| if bytes.is_empty() { length } else { length.max(at + bytes.len()) };
         self.change(agenda, name, longer, |file, now_ns| file.write_at(now_ns, at, bytes))
     }
 
-    /// Cuts a file off, or lets it grow with zeros.
+    /// Sets the file's length in bytes, truncating it or extending it with zeros.
     pub(crate) fn truncate(&mut self, agenda: &Agenda, name: &str, length: usize) -> Result {
         self.directory.find(name).ok_or(DiskError::Missing)?;
         self.change(agenda, name, |_| length, |file, now_ns| file.truncate(now_ns, length))
     }
 
-    /// Changes a file, created if need be, if there is room for its new length.
+    /// Applies `change` to a file, creating it if necessary. Fails if the new length does not fit.
     fn change(
         &mut self,
         agenda: &Agenda,
@@ -113,7 +111,7 @@ impl Drive {
         Ok(())
     }
 
-    /// Gives a file another name; whoever had that name is gone.
+    /// Renames a file, replacing any existing file named `to`.
     pub(crate) fn rename(&mut self, agenda: &Agenda, from: &str, to: &str) -> Result {
         let replaced = if from == to { 0 } else { self.directory.content(to).map_or(0, Content::len) };
         self.directory.rename(agenda.now_ns(), from, to)?;
@@ -128,7 +126,7 @@ impl Drive {
         Ok(())
     }
 
-    /// A name changed, and with it `freed` bytes went.
+    /// Accounts for a rename or removal that released `freed` bytes.
     fn finish_name_change(&mut self, agenda: &Agenda, freed: usize) {
         self.used -= freed as u64;
         if !self.faults.lies() {
@@ -137,20 +135,19 @@ impl Drive {
         agenda.trace(|| self.trace_event(DiskStep::Written, DIRECTORY));
     }
 
-    /// What a file holds, if there is one.
     pub(crate) fn read(&self, name: &str) -> Option<&[u8]> {
         self.directory.content(name).map(Content::bytes)
     }
 
-    /// The names of all files, in their order.
+    /// Returns all file names in sorted order.
     pub(crate) fn list(&self) -> impl Iterator<Item = &str> {
         self.directory.names()
     }
 }
 
-/// What becomes durable.
+/// Durability.
 impl Drive {
-    /// Begins to make durable what a file holds now.
+    /// Starts an fsync that covers the file's current content.
     pub(crate) fn fsync(&mut self, agenda: &Agenda, name: &str) -> Result<Fsync> {
         let file = self.directory.find(name).ok_or(DiskError::Missing)?;
         let end = self.directory.content(name).map_or(0, Content::latest);
@@ -158,7 +155,7 @@ impl Drive {
         Ok(self.begin_fsync(agenda, FsyncScope::File { file, end }, outcome))
     }
 
-    /// Begins to make durable which files there are now, and what they are called.
+    /// Starts an fsync that covers the current directory entries.
     pub(crate) fn fsync_directory(&mut self, agenda: &Agenda) -> Fsync {
         let scope = FsyncScope::Directory { end: self.directory.latest() };
         self.begin_fsync(agenda, scope, self.default_outcome())
@@ -173,9 +170,9 @@ impl Drive {
         self.fsyncs.begin(agenda, scope, outcome, self.faults.slower_by_ns())
     }
 
-    /// Ends an fsync; tells whether it failed.
+    /// Completes an fsync. Returns `true` if it failed.
     pub(super) fn end_fsync(&mut self, agenda: &Agenda, number: u32) -> bool {
-        // After a power loss the request is gone.
+        // A power loss may have cancelled the request.
         let Some((scope, outcome)) = self.fsyncs.end(agenda, number) else { return false };
         match (scope, outcome) {
             (_, FsyncOutcome::Lie) => {}
@@ -192,12 +189,12 @@ impl Drive {
         failed
     }
 
-    /// Whether an fsync of this file is under way, whoever began it.
+    /// Returns `true` if an fsync of the file is in progress, whichever process started it.
     pub(crate) fn is_syncing(&self, name: &str) -> bool {
         self.directory.find(name).is_some_and(|file| self.fsyncs.covers(file))
     }
 
-    /// The host lost power: what is durable is left, and the part of the rest that chance picks.
+    /// Simulates a power loss: keeps durable data and a random part of the rest.
     pub(crate) fn lose_power(&mut self, now_ns: u64) {
         self.write_back(now_ns);
         self.fsyncs.clear();
@@ -205,7 +202,7 @@ impl Drive {
         self.used = self.directory.used();
     }
 
-    /// Makes durable what is old enough, unless the disk lies about that.
+    /// Performs kernel writeback, unless the disk is lying.
     fn write_back(&mut self, now_ns: u64) {
         if !self.faults.lies() {
             self.directory.write_back(now_ns);
@@ -213,27 +210,27 @@ impl Drive {
         }
     }
 
-    /// Makes everything durable, as if it had always been there.
+    /// Makes everything durable immediately.
     pub(crate) fn settle(&mut self) {
         self.directory.sync(self.directory.latest());
         self.directory.files_mut().for_each(|file| file.sync(file.latest()));
     }
 
-    /// Somebody put in an empty disk while the host was off.
+    /// Replaces the disk with an empty one, as if swapped while the host was off.
     pub(crate) fn wipe(&mut self) {
         self.fsyncs.clear();
         self.directory = Directory::default();
         self.used = 0;
     }
 
-    /// Copies all files, as a process reads them.
+    /// Copies all files, including their unsynced changes.
     pub(crate) fn back_up(&mut self, now_ns: u64, fault: u32) {
         let copy = |name: &str| (name.to_owned(), self.read(name).unwrap_or_default().to_vec());
         let files = self.list().map(copy).collect();
         self.backups.insert(fault, Backup { created_ns: now_ns, files });
     }
 
-    /// Has the files of that copy, and no others, all of them durable. Tells how old it is.
+    /// Durably replaces all files with the backup taken by `fault`. Returns its age in nanoseconds.
     pub(crate) fn restore(&mut self, now_ns: u64, fault: u32) -> u64 {
         let Backup { created_ns, files } =
             self.backups.remove(&fault).expect("a copy was made when the fault began");
@@ -247,17 +244,16 @@ impl Drive {
     }
 
     pub(crate) fn add_fault(&mut self, now_ns: u64, fault: DiskFault) {
-        // What is old enough got to the disk while it was honest.
+        // Writeback is lazy, so catch up before the disk can start lying.
         self.write_back(now_ns);
         self.faults.begin(fault);
     }
 
-    /// Takes back what [`begin_trouble`](Drive::begin_trouble) did.
     pub(crate) fn remove_fault(&mut self, fault: DiskFault) {
         self.faults.end(fault);
     }
 
-    /// How much longer an fsync takes, whether there is no room, and whether fsync lies.
+    /// Returns the extra fsync latency in nanoseconds, whether the disk is full, and whether it lies.
     pub(crate) fn faults(&self) -> (u64, bool, bool) {
         (self.faults.slower_by_ns(), self.faults.is_full(), self.faults.lies())
     }

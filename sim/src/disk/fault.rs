@@ -1,33 +1,33 @@
-//! What is wrong with a disk.
+//! Disk fault state.
 
 use std::collections::VecDeque;
 
-/// Something wrong with a disk that can begin and end. Several of a kind add up.
+/// A reversible disk fault. Faults of the same kind accumulate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DiskFault {
-    /// Each fsync that begins takes longer.
+    /// Adds latency to every new fsync.
     Slow {
-        /// How much longer each `fsync` takes, in nanoseconds.
+        /// Extra latency per `fsync`, in nanoseconds.
         by_ns: u64,
     },
-    /// What needs room fails.
+    /// Fails every write that grows a file.
     Full,
-    /// An fsync that begins succeeds, and nothing is durable.
+    /// Makes new fsyncs succeed without persisting anything.
     Lying,
-    /// The next fsync of a file fails; that is its end, too.
+    /// Fails the next fsync of a file, which consumes the fault.
     Failing {
-        /// Which fault it is, so that its own end ends it and nobody else's.
+        /// Schedule index, so that ending this fault does not cancel another.
         index: u32,
     },
 }
 
-/// All that is wrong with a disk now.
+/// The combined effect of a disk's active faults.
 #[derive(Default)]
 pub(super) struct DiskFaults {
     slower_by_ns: u64,
     full: u32,
     lying: u32,
-    /// Each lets one fsync fail, the first one first.
+    /// Faults that will each fail one fsync, oldest first.
     failing: VecDeque<u32>,
 }
 
@@ -41,7 +41,6 @@ impl DiskFaults {
         }
     }
 
-    /// Takes back what [`begin`](Troubles::begin) did.
     pub(super) fn end(&mut self, fault: DiskFault) {
         let left = "trouble ends once, after it began";
         match fault {
@@ -50,7 +49,7 @@ impl DiskFaults {
             }
             DiskFault::Full => self.full = self.full.checked_sub(1).expect(left),
             DiskFault::Lying => self.lying = self.lying.checked_sub(1).expect(left),
-            // It may have had its fsync.
+            // An fsync may already have consumed the fault.
             DiskFault::Failing { index } => self.failing.retain(|failing| *failing != index),
         }
     }
@@ -67,7 +66,7 @@ impl DiskFaults {
         self.lying > 0
     }
 
-    /// Whether this fsync is the one to fail.
+    /// Consumes a pending fsync failure. Returns `true` if there was one.
     pub(super) fn take_failure(&mut self) -> bool {
         self.failing.pop_front().is_some()
     }

@@ -1,4 +1,4 @@
-//! What is being made durable, and who waits for it.
+//! In-progress fsyncs and their futures.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -15,10 +15,10 @@ use crate::ids::HostId;
 use crate::rng::Stream;
 use crate::waiting::Waiter;
 
-/// How long an fsync takes if nobody says otherwise: a solid-state disk, from quick to busy.
+/// Default fsync latency: the range from an idle SSD to a busy one.
 const LATENCY_NS: RangeInclusive<u64> = 200_000..=1_000_000;
 
-/// All fsyncs of a disk that are under way, by a number that is never used again.
+/// A disk's in-progress fsyncs, keyed by a number that is never reused.
 pub(super) struct Fsyncs {
     host: HostId,
     latency_ns: RangeInclusive<u64>,
@@ -27,14 +27,14 @@ pub(super) struct Fsyncs {
     begun: u32,
 }
 
-/// What an fsync makes durable: what there was when it began, up to a place in a journal.
+/// The changes that an fsync covers: those before `end`, the journal position at which it began.
 #[derive(Clone, Copy)]
 pub(super) enum FsyncScope {
     File { file: FileId, end: u64 },
     Directory { end: u64 },
 }
 
-/// What an fsync does; it is settled when it begins.
+/// The outcome of an fsync, decided when it begins.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum FsyncOutcome {
     Success,
@@ -42,7 +42,8 @@ pub(super) enum FsyncOutcome {
     Failure,
 }
 
-/// An fsync, for whoever waits for it. It goes on without them: the kernel finishes what a killed process began.
+/// A future for the result of an fsync. Dropping it does not cancel the fsync: the kernel finishes what a
+/// killed process began.
 #[must_use = "an fsync has acknowledged nothing before it ends: await it"]
 pub(crate) struct Fsync(Rc<Completion>);
 
@@ -68,7 +69,7 @@ impl Fsyncs {
     ) -> Fsync {
         let drawn = self.latencies.between(*self.latency_ns.start(), *self.latency_ns.end());
         let takes_ns = match outcome {
-            // As quick as this disk can be, but no quicker: who syncs in a loop would stop time.
+            // Use the minimum latency rather than zero, or an fsync loop would stop time from advancing.
             FsyncOutcome::Lie => *self.latency_ns.start(),
             FsyncOutcome::Success | FsyncOutcome::Failure => drawn.saturating_add(slower_by_ns),
         };
@@ -80,7 +81,7 @@ impl Fsyncs {
         Fsync(completion)
     }
 
-    /// Ends an fsync, if no power loss did, and tells who waits for it.
+    /// Completes an fsync and wakes its waiter. Returns `None` if a power loss cancelled it.
     pub(super) fn end(&mut self, agenda: &Agenda, number: u32) -> Option<(FsyncScope, FsyncOutcome)> {
         let (scope, outcome, completion) = self.in_progress.remove(&number)?;
         let mut completion = completion.0.borrow_mut();
@@ -89,14 +90,14 @@ impl Fsyncs {
         Some((scope, outcome))
     }
 
-    /// Whether one of them is about this file.
+    /// Returns `true` if an fsync of `file` is in progress.
     pub(super) fn covers(&self, file: FileId) -> bool {
         let is_about =
             |scope: &FsyncScope| matches!(scope, FsyncScope::File { file: other, .. } if *other == file);
         self.in_progress.values().any(|(scope, ..)| is_about(scope))
     }
 
-    /// The disk has no power: nobody will hear of any of them.
+    /// Cancels all fsyncs on power loss. Their futures never complete.
     pub(super) fn clear(&mut self) {
         self.in_progress.clear();
     }

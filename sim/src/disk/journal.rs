@@ -1,16 +1,16 @@
-//! What the page cache knows and the disk does not yet.
+//! An undo log of changes that are in the page cache but not yet on disk.
 //!
-//! A journal of *undoing*: each entry says how to take one change back, so what it costs goes by what changed and
-//! not by the size of the file. To become durable is to be forgotten here.
+//! Each entry reverts one change, so the cost is proportional to the change rather than to the file. A change
+//! becomes durable when its entry is discarded.
 
 use std::collections::VecDeque;
 
-/// How old a change is when the kernel has written it back by itself: `vm.dirty_expire_centisecs`.
+/// Age at which the kernel writes a change back (`vm.dirty_expire_centisecs`).
 const WRITTEN_BACK_AFTER_NS: u64 = 30_000_000_000;
 
-/// The changes that are not durable, oldest first.
+/// Unsynced changes, oldest first.
 pub(super) struct Journal<T> {
-    /// How many changes have left it at its old end.
+    /// Position of the oldest entry, which is the number of entries removed from the front.
     start: u64,
     changes: VecDeque<(u64, T)>,
 }
@@ -31,17 +31,17 @@ impl<T> Journal<T> {
         self.changes.len()
     }
 
-    /// The place behind the latest change.
+    /// Returns the position after the latest change.
     pub(super) fn end(&self) -> u64 {
         self.start + self.changes.len() as u64
     }
 
-    /// Takes out the oldest change if its place is before `end`.
+    /// Removes the oldest change if its position is before `end`.
     pub(super) fn pop_before(&mut self, end: u64) -> Option<T> {
         if self.start >= end { None } else { self.pop_oldest() }
     }
 
-    /// Takes out the oldest change if the kernel has written it back.
+    /// Removes the oldest change if it is due for writeback.
     pub(super) fn pop_written_back(&mut self, now_ns: u64) -> Option<T> {
         let (at_ns, _) = self.changes.front()?;
         if at_ns + WRITTEN_BACK_AFTER_NS > now_ns { None } else { self.pop_oldest() }
@@ -53,7 +53,7 @@ impl<T> Journal<T> {
         Some(undo)
     }
 
-    /// Takes out the latest change, to take it back.
+    /// Removes the latest change so that the caller can undo it.
     pub(super) fn pop_latest(&mut self) -> Option<T> {
         self.changes.pop_back().map(|(_, undo)| undo)
     }

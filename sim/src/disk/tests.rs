@@ -1,4 +1,4 @@
-//! One disk by itself, with a small heap that gives its events back.
+//! Tests of a single disk, driven by a minimal event loop.
 
 use std::future::Future;
 use std::pin::pin;
@@ -17,7 +17,6 @@ const HOST: HostId = HostId(0);
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1000 * MS;
 
-/// A disk, the time, and what is due.
 struct Fixture {
     disks: Disks,
     agenda: Agenda,
@@ -37,7 +36,7 @@ impl Fixture {
         self.agenda.now_ns()
     }
 
-    /// Lets time go on to `at_ns`, with all events until then in their order.
+    /// Advances time to `at_ns`, firing events in order.
     fn go_to(&mut self, at_ns: u64) {
         while let Ok(event) = self.agenda.queue.next(at_ns) {
             let Event::Disk(event) = event else { unreachable!("there is nothing but a disk") };
@@ -65,21 +64,21 @@ impl Fixture {
         self.with_drive(|disk, agenda| disk.fsync(agenda, name)).expect("there is such a file")
     }
 
-    /// Waits for an fsync.
+    /// Syncs a file and waits for the result.
     fn fsync(&mut self, name: &str) -> Result {
         let fsync = self.begin_fsync(name);
         self.wait(SECOND);
         result(fsync).expect("it takes less than a second")
     }
 
-    /// Makes the names durable, too.
+    /// Syncs the directory and waits for it to succeed.
     fn fsync_directory(&mut self) {
         let fsync = self.with_drive(|disk, agenda| disk.fsync_directory(agenda));
         self.wait(SECOND);
         assert_eq!(result(fsync), Some(Ok(())));
     }
 
-    /// A file that has long been there.
+    /// Creates a file whose name and content are durable.
     fn durable(&mut self, name: &str, text: &str) {
         self.write(name, text);
         self.fsync(name).expect("nothing is wrong");
@@ -111,12 +110,12 @@ impl Fixture {
 fn agenda() -> Agenda {
     let agenda = Agenda::new(EngineKind::Native, 1);
     agenda.enable_tracing();
-    // Time goes on when nothing happens, too.
+    // Prevent quiescence, so that time advances even with no events.
     agenda.queue.pending().add(1);
     agenda
 }
 
-/// What an fsync has said so far.
+/// Returns the result of an fsync, or `None` if it is still pending.
 fn result(fsync: Fsync) -> Option<Result> {
     match pin!(fsync).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => Some(result),
@@ -124,7 +123,7 @@ fn result(fsync: Fsync) -> Option<Result> {
     }
 }
 
-/// What some seeds of a story end in, each end once.
+/// Returns the distinct outcomes of `scenario` over 300 seeds, sorted.
 fn outcomes<T: Ord>(scenario: impl Fn(&mut Fixture) -> T) -> Vec<T> {
     let mut outcomes: Vec<T> = (0..300).map(|seed| scenario(&mut Fixture::new(seed))).collect();
     outcomes.sort();

@@ -1,8 +1,8 @@
-//! Somebody else's scheduler and timers under the same world: a second opinion on what our own event loop shows.
+//! An engine built on madsim's scheduler and timers, used to cross-check the native event loop.
 //!
-//! [madsim](https://github.com/madsim-rs/madsim) polls whatever is ready in an order that it draws, and lets time go on only when
-//! nothing is. Its own clock moves with each poll and never stands still between two events, so true time is that of the last event
-//! here, as in the native engine: then differences come from the order of tasks alone.
+//! [madsim](https://github.com/madsim-rs/madsim) polls ready tasks in random order and jumps ahead in time
+//! only when none is ready. Its clock also advances with every poll, so this engine takes true time from the
+//! last event, as the native one does. Any difference in results then comes from task order alone.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
@@ -17,7 +17,7 @@ use madsim::time::sleep;
 
 use super::{EventQueue, RunEnd, TaskFuture, TaskId};
 
-/// What becomes ready with one event is done by then, on madsim's clock: that goes on by at most 100 ns with each poll.
+/// Time on madsim's clock within which all tasks woken by one event have run. Each poll takes at most 100 ns.
 const SETTLED: Duration = Duration::from_millis(10);
 
 pub(crate) struct Madsim {
@@ -25,20 +25,20 @@ pub(crate) struct Madsim {
     tasks: Rc<Tasks>,
 }
 
-/// The tasks of the world. madsim polls a stub for each of them, so that they can be ended here and now.
+/// The world's tasks. madsim polls only a stub for each, so that a task can be dropped synchronously.
 #[derive(Default)]
 struct Tasks {
     slots: RefCell<Vec<Slot>>,
-    /// Those that madsim has not heard of.
+    /// Tasks whose stubs have not been spawned yet.
     fresh: RefCell<Vec<TaskId>>,
     cleared: Cell<bool>,
 }
 
 #[derive(Default)]
 struct Slot {
-    /// Absent while it is polled, and when it has ended.
+    /// `None` while the task is being polled and after it has ended.
     future: Option<TaskFuture>,
-    /// Wakes the stub.
+    /// The stub's waker.
     waker: Option<Waker>,
     has_ended: bool,
 }
@@ -66,7 +66,7 @@ impl Madsim {
         drop(all);
     }
 
-    /// Everybody here is woken by madsim's wakers.
+    /// Returns `None`: every task is woken through madsim's wakers.
     pub(crate) fn task_of(&self, _: &Waker) -> Option<TaskId> {
         None
     }
@@ -101,7 +101,7 @@ impl Madsim {
         })
     }
 
-    /// Lets madsim do whatever is ready, and what that makes ready.
+    /// Yields to madsim until no task is ready.
     async fn settle(&self) {
         loop {
             let fresh = std::mem::take(&mut *self.tasks.fresh.borrow_mut());
@@ -136,9 +136,9 @@ impl Tasks {
             slot.has_ended = true;
             (slot.future.take(), slot.waker.take())
         };
-        // Destructors may call into the world: nothing is borrowed now.
+        // Drop outside the borrow, because destructors may re-enter the world.
         drop(future);
-        // The stub ends by itself.
+        // Wake the stub so that it finishes.
         waker.inspect(Waker::wake_by_ref);
     }
 

@@ -1,7 +1,8 @@
-//! The native engine: tasks are futures that it polls by hand, in the order in which they were woken.
+//! The native engine, which polls tasks in wake-up order.
 //!
-//! No threads, no OS time, no hashing, no floats. What waits as a whole task is woken by its number. Whatever else
-//! waits – combinators rely on that – has a real waker, which is safe: it leaves the number with its own engine.
+//! It uses no threads, OS time, hashing or floating point. A task that waits with its own waker is woken
+//! directly by ID. Combinators need a real `Waker`; these are safe because each one only queues the task's ID
+//! with the engine that created it.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
@@ -14,9 +15,9 @@ use super::{EventQueue, RunEnd, TaskFuture, TaskId};
 
 pub(crate) struct Native {
     tasks: RefCell<Tasks>,
-    /// Set for good when the world ends: nothing is spawned any more.
+    /// Set permanently when the world is dropped, to reject further spawns.
     cleared: Cell<bool>,
-    /// The task that was polled last, and what its waker points to.
+    /// The most recently polled task and the data pointer of its waker.
     polled: Cell<(TaskId, *const ())>,
     woken: Arc<Woken>,
 }
@@ -25,16 +26,16 @@ pub(crate) struct Native {
 struct Tasks {
     slots: Vec<Slot>,
     free: Vec<u32>,
-    /// Those that want to be polled, in the order in which they were woken. Each is in here at most once.
+    /// The run queue, in wake-up order. A task is pending in it at most once.
     ready: Vec<TaskId>,
-    /// How many of them have had their turn.
+    /// Number of entries of `ready` already consumed.
     polled: usize,
 }
 
 struct Slot {
     generation: u32,
     is_ready: bool,
-    /// Absent while the task is being polled.
+    /// `None` while the task is being polled and after it has ended.
     task: Option<Box<Task>>,
 }
 
@@ -67,7 +68,7 @@ impl Native {
 
     pub(crate) fn abort(&self, id: TaskId) {
         let task = self.tasks.borrow_mut().end(id);
-        // Destructors may call into the world: nothing is borrowed now.
+        // Drop outside the borrow, because destructors may re-enter the world.
         drop(task);
     }
 
@@ -112,7 +113,7 @@ impl Native {
         }
     }
 
-    /// Polls whatever is ready, and what that makes ready.
+    /// Polls tasks until none is ready.
     #[inline]
     fn poll_all<E: Copy + Debug>(&self, queue: &EventQueue<E>) {
         let mut tasks = self.tasks.borrow_mut();
@@ -150,7 +151,7 @@ impl Tasks {
         id
     }
 
-    /// Ends a task's use of its slot, unless it has ended; gives it back if it is not being polled.
+    /// Frees a task's slot and returns the task. Returns `None` if it has already ended or is being polled.
     fn end(&mut self, id: TaskId) -> Option<Box<Task>> {
         let slot = &mut self.slots[id.slot as usize];
         if slot.generation != id.generation {
@@ -170,7 +171,7 @@ impl Tasks {
         }
     }
 
-    /// Takes out the next task that wants to be polled.
+    /// Takes the next ready task out of its slot.
     #[inline]
     fn next(&mut self) -> Option<(TaskId, Box<Task>)> {
         while let Some(&id) = self.ready.get(self.polled) {
@@ -187,16 +188,16 @@ impl Tasks {
     }
 }
 
-/// Tasks that were woken by their wakers.
+/// Tasks woken through a `Waker`.
 #[derive(Default)]
 struct Woken {
     tasks: Mutex<Vec<TaskId>>,
-    /// Spares a look into an empty list.
+    /// Whether `tasks` is non-empty. Avoids locking an empty list.
     any: AtomicBool,
 }
 
 impl Woken {
-    /// Lets them stand in line with those that are woken by their numbers.
+    /// Moves the woken tasks to the run queue, behind those already woken by ID.
     #[inline]
     fn drain_into(&self, tasks: &mut Tasks) {
         if self.any.load(Ordering::Acquire) {

@@ -1,7 +1,7 @@
-//! What is to come, in one total order: by true time, and within an instant by place.
+//! The event queue, totally ordered by true time and then by sequence number.
 //!
-//! Most events lead to one other event. So the first of the heap stays where it is while it happens, and the next
-//! one that is scheduled takes its place: that moves half as much as taking one out and putting another in.
+//! Most events schedule exactly one successor. The heap's root therefore stays in place while it fires, and
+//! the next event scheduled overwrites it. This moves half as many entries as a pop followed by a push.
 
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
@@ -11,23 +11,23 @@ use std::rc::Rc;
 
 use super::RunEnd;
 
-/// So many steps at one instant are no work but a loop that never lets time pass.
+/// Number of steps at one instant beyond which the run is considered livelocked.
 const STEPS_PER_INSTANT_MAX: u64 = 10_000_000;
 
-/// A place among the events of one instant, whatever instant that will be.
+/// A sequence number that orders simultaneous events. It can be reserved before the event's time is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sequence(u64);
 
-/// Whether a run goes on for the sake of an event.
+/// The effect of an event or timer on quiescence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Activity {
-    /// It does.
+    /// Keeps the run alive.
     Foreground,
-    /// It is a heartbeat: if only such events are left, nothing happens any more.
+    /// Housekeeping, such as a heartbeat. The run ends when only idle events remain.
     Idle,
 }
 
-/// Counts what a run goes on for: events, and timers that somebody waits for.
+/// A shared count of the foreground events and armed foreground timers that keep a run alive.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingCount(Rc<Cell<usize>>);
 
@@ -45,11 +45,11 @@ impl PendingCount {
     }
 }
 
-/// True time, and the events that are to come.
+/// The current true time and the scheduled events.
 pub(crate) struct EventQueue<E> {
     now_ns: Cell<u64>,
     next_sequence: Cell<u64>,
-    /// Steps since time went on.
+    /// Number of steps since time last advanced.
     steps: Cell<u64>,
     pending: PendingCount,
     events: RefCell<Events<E>>,
@@ -59,13 +59,13 @@ pub(crate) struct EventQueue<E> {
 
 struct Events<E> {
     heap: BinaryHeap<Scheduled<E>>,
-    /// Whether the first of them has happened already.
+    /// Whether the heap's root has already fired and may be overwritten.
     is_root_consumed: bool,
 }
 
 #[derive(Clone, Copy)]
 struct Scheduled<E> {
-    /// True time and place in one number: one comparison orders two events.
+    /// True time and sequence number, packed so that one comparison orders two events.
     key: u128,
     activity: Activity,
     event: E,
@@ -84,28 +84,27 @@ impl<E: Copy + Debug> EventQueue<E> {
         }
     }
 
-    /// One with a planted fault: what is scheduled last for an instant comes first.
+    /// Creates a deliberately broken queue that fires simultaneous events in reverse order.
     #[cfg(all(feature = "madsim", madsim))]
     pub(crate) fn in_wrong_order() -> Self {
         EventQueue { is_in_wrong_order: true, ..EventQueue::new() }
     }
 
-    /// True time, in nanoseconds since the start.
+    /// Returns true time, in nanoseconds since the start of the run.
     pub(crate) fn now_ns(&self) -> u64 {
         self.now_ns.get()
     }
 
-    /// What is counted as mattering.
     pub(crate) fn pending(&self) -> PendingCount {
         self.pending.clone()
     }
 
-    /// Reserves the next place among the events of whatever instant.
+    /// Reserves the next sequence number.
     pub(crate) fn reserve(&self) -> Sequence {
         Sequence(self.next_sequence.replace(self.next_sequence.get() + 1))
     }
 
-    /// Lets an event happen at `at_ns`, in a place that was reserved.
+    /// Schedules `event` at `at_ns` with a previously reserved sequence number.
     #[inline(always)]
     pub(crate) fn schedule(&self, at_ns: u64, sequence: Sequence, activity: Activity, event: E) {
         assert!(at_ns >= self.now_ns.get(), "an event in the past: {event:?} at {at_ns} ns");
@@ -116,8 +115,10 @@ impl<E: Copy + Debug> EventQueue<E> {
         self.events.borrow_mut().put(Scheduled { key, activity, event });
     }
 
-    /// The next event, whose time it is now; or why there is none: only heartbeats are left, or it comes after
-    /// `until_ns`, which it is then.
+    /// Advances time to the next event and returns it.
+    ///
+    /// Fails with `Quiescent` if only idle events remain. If the next event is later than `until_ns`,
+    /// advances to `until_ns` and fails with `TimeLimit`.
     #[inline(always)]
     pub(crate) fn next(&self, until_ns: u64) -> Result<E, RunEnd> {
         if self.pending.is_zero() {
@@ -137,7 +138,7 @@ impl<E: Copy + Debug> EventQueue<E> {
         Ok(next.event)
     }
 
-    /// When the next event happens, if there is any.
+    /// Returns the time of the next event, or `None` if the queue is empty.
     #[cfg(test)]
     pub(crate) fn next_at(&self) -> Option<u64> {
         let mut events = self.events.borrow_mut();
@@ -145,7 +146,7 @@ impl<E: Copy + Debug> EventQueue<E> {
         events.heap.peek().map(Scheduled::at_ns)
     }
 
-    /// Counts what is done at one instant.
+    /// Counts a step at the current instant, and panics on livelock.
     pub(crate) fn count_step(&self) {
         self.steps.set(self.steps.get() + 1);
         let has_progress = self.steps.get() <= STEPS_PER_INSTANT_MAX;
@@ -197,7 +198,7 @@ impl<E> PartialOrd for Scheduled<E> {
         Some(self.cmp(other))
     }
 
-    // The heap asks no more than this, and one comparison of two numbers answers it.
+    // `BinaryHeap` uses only `le` and `ge`, and each needs just one integer comparison.
     fn le(&self, other: &Self) -> bool {
         self.key >= other.key
     }
@@ -208,7 +209,7 @@ impl<E> PartialOrd for Scheduled<E> {
 }
 
 impl<E> Ord for Scheduled<E> {
-    /// The heap gives the greatest first, so earlier is greater.
+    /// Reverses the order, because `BinaryHeap` is a max-heap.
     fn cmp(&self, other: &Self) -> Ordering {
         other.key.cmp(&self.key)
     }
@@ -223,7 +224,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// `None` lets the next event happen, a number schedules one so much later.
+        /// `None` pops the next event; `Some(delay)` schedules one.
         #[test]
         fn events_are_ordered_by_time_then_sequence(actions in proptest::collection::vec(proptest::option::of(0u64..6), 0..200)) {
             let (queue, mut expected) = (EventQueue::new(), BTreeMap::new());

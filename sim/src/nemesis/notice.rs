@@ -1,4 +1,4 @@
-//! What an observer is told of faults.
+//! Fault notifications for observers.
 
 #![expect(missing_docs, reason = "a field that is named after its type needs no words")]
 
@@ -7,100 +7,101 @@ use serde::Serialize;
 use crate::fault::PauseCause;
 use crate::ids::NodeId;
 
-/// A fault began or ended, told at that instant. What befalls a host is told of each of its nodes.
+/// A notification that a fault has just begun or ended. Host-level faults are reported once per node on the
+/// host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
 pub enum Notice {
-    /// A process was stopped.
+    /// A process was paused.
     Stop {
         node: NodeId,
-        /// Why.
+        /// The reported cause of the pause.
         cause: PauseCause,
     },
-    /// A process runs again.
+    /// A process resumed from a pause.
     Resume { node: NodeId },
-    /// A process computes, and lets nothing else of it run.
+    /// A process entered a computation that blocks all its tasks.
     Busy { node: NodeId },
-    /// It lets the rest of it run again.
+    /// A process finished its blocking computation.
     Yield { node: NodeId },
-    /// A process was asked to end.
+    /// A process received a termination request.
     Terminate { node: NodeId },
-    /// A process has ended itself.
+    /// A process exited.
     Exit { node: NodeId },
-    /// A process was ended.
+    /// A process was killed.
     Kill { node: NodeId },
     /// A host lost power.
     PowerOff { node: NodeId },
-    /// A process was started again.
+    /// A process restarted.
     Restart { node: NodeId },
     /// A wall clock was stepped.
     ClockStep {
         node: NodeId,
-        /// How far it went forward, in nanoseconds; back if negative.
+        /// Offset in nanoseconds. Negative values move the clock back.
         by_ns: i64,
     },
-    /// Clocks run at another rate.
+    /// A host's clock rates changed.
     ClockRate {
         node: NodeId,
-        /// How much the wall clock gains, all in all.
+        /// Total gain of the wall clock, in parts per million.
         wall_ppm: i64,
-        /// How much the monotonic clock gains, all in all.
+        /// Total gain of the monotonic clock, in parts per million.
         monotonic_ppm: i64,
     },
-    /// A message will not arrive for a long time.
+    /// A fault began to hold a message.
     HoldMessage {
         from: NodeId,
         to: NodeId,
-        /// The operation that it carries.
+        /// The message's [operation ID](crate::Message::operation), if any.
         operation: Option<u64>,
     },
-    /// A held message arrives.
+    /// A held message arrived.
     DeliverMessage {
         from: NodeId,
         to: NodeId,
-        /// The operation that it carries.
+        /// The message's [operation ID](crate::Message::operation), if any.
         operation: Option<u64>,
     },
     /// A link was cut.
     Cut {
-        /// From whom nothing gets through.
+        /// The sending side of the directed link.
         from: NodeId,
         to: NodeId,
     },
-    /// A link is whole again.
+    /// A link healed.
     Heal {
-        /// From whom messages get through again.
+        /// The sending side of the directed link.
         from: NodeId,
         to: NodeId,
     },
-    /// Messages to and from a node are treated in another way from now on; all 0 is as usual.
+    /// The faults on a node's links changed. The fields are totals, and all are 0 for healthy links.
     Links {
         node: NodeId,
-        /// How much later they arrive, one way.
+        /// Extra one-way latency, in nanoseconds.
         slower_by_ns: u64,
-        /// How many of a hundred packets are lost.
+        /// Percentage of packets dropped.
         lost_percent: u32,
-        /// How many of a hundred datagrams come twice.
+        /// Percentage of datagrams duplicated.
         duplicated_percent: u32,
-        /// How many of a hundred datagrams are overtaken.
+        /// Percentage of datagrams delayed.
         reordered_percent: u32,
     },
-    /// A disk works in another way from now on; 0 and false is as usual.
+    /// The faults on a node's disk changed. The fields are totals, and are 0 or `false` for a healthy disk.
     Disk {
         node: NodeId,
-        /// How much longer each `fsync` takes.
+        /// Extra latency per `fsync`, in nanoseconds.
         slower_by_ns: u64,
-        /// Whether writes that need room fail.
+        /// Whether writes that grow a file fail.
         full: bool,
-        /// Whether `fsync` reports success while nothing becomes durable.
+        /// Whether `fsync` reports success without persisting anything.
         lies: bool,
     },
-    /// An `fsync` failed, and what it should have written will never be durable.
+    /// An `fsync` failed. The data it covered will not become durable unless it is rewritten.
     FsyncFailed { node: NodeId },
-    /// The disk of a node that is off has the files of a backup, and no others.
+    /// The disk of a powered-off node was replaced with a backup.
     Restore {
         node: NodeId,
-        /// How long ago that was made.
+        /// Age of the backup, in nanoseconds.
         age_ns: u64,
     },
 }

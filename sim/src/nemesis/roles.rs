@@ -1,11 +1,10 @@
-//! Who plays which role.
+//! Role membership, used to resolve fault targets.
 
 use crate::ids::NodeId;
 
-/// Roles, by which faults find their victims.
 #[derive(Default)]
 pub(super) struct Roles {
-    /// In the order of entering; twice if entered twice.
+    /// In order of entry. A node that entered a role twice appears twice.
     assignments: Vec<(&'static str, NodeId)>,
 }
 
@@ -28,7 +27,7 @@ impl Roles {
         self.assignments.iter().any(|(name, member)| *member == node && *name == role)
     }
 
-    /// All who play a role, each once, in the order of entering.
+    /// Returns the distinct nodes that have `role`, in order of entry.
     pub(super) fn members(&self, role: &str) -> Vec<NodeId> {
         let mut members = Vec::new();
         for (name, node) in &self.assignments {

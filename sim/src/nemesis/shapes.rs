@@ -1,13 +1,12 @@
-//! Who is cut off from whom when a group is partitioned.
+//! Partition topologies.
 //!
-//! The shapes are those of Jepsen's nemesis (`jepsen.nemesis`: `split-one`, `bisect`, `bridge`,
-//! `majorities-ring`).
+//! The shapes follow `jepsen.nemesis`: `split-one`, `bisect`, `bridge` and `majorities-ring`.
 
 use crate::fault::Shape;
 use crate::ids::NodeId;
 use crate::rng::Stream;
 
-/// The links that a partition cuts, each one way.
+/// Returns the directed links that a partition cuts.
 pub(super) fn cuts(shape: Shape, group: &[NodeId], stream: &mut Stream) -> Vec<(NodeId, NodeId)> {
     let mut order = group.to_vec();
     stream.shuffle(&mut order);
@@ -29,7 +28,7 @@ fn between(some: &[NodeId], others: &[NodeId]) -> Vec<(NodeId, NodeId)> {
     some.iter().flat_map(|one| others.iter().flat_map(|other| [(*one, *other), (*other, *one)])).collect()
 }
 
-/// Each hears the majority of which it is the middle, and nobody else.
+/// Returns cuts such that each node receives only from the majority centred on it.
 fn ring(order: &[NodeId]) -> Vec<(NodeId, NodeId)> {
     let (all, majority) = (order.len(), order.len() / 2 + 1);
     let hears = |receiver: usize, sender: usize| {
@@ -51,7 +50,7 @@ mod tests {
 
     const SHAPES: [Shape; 4] = [Shape::One, Shape::Halves, Shape::Bridge, Shape::Ring];
 
-    /// Whom each node of a group of `size` still hears, itself included.
+    /// Returns, for each node, the nodes it can still receive from, including itself.
     fn heard(shape: Shape, size: u32, seed: u64) -> Vec<BTreeSet<u32>> {
         let group: Vec<NodeId> = (0..size).map(NodeId).collect();
         let cuts = &cuts(shape, &group, &mut Stream::new(seed, Concern::Victims, 0));

@@ -1,28 +1,29 @@
-//! When a kernel tries again.
+//! TCP retransmission schedules.
 //!
-//! Source: Linux' defaults (`tcp_syn_retries` 6, `tcp_retries2` 15, `tcp_orphan_retries` 0, which means 8), a
-//! smallest time-out of 200 ms and a largest of 120 s; measured on Linux 6.18, where the last of what was sent is
-//! given up after 939 s, for its clock ticks are coarse. Not modelled: that time-outs grow with the measured round
-//! trip; fast retransmission, which mends a single loss sooner if other packets follow; that since 6.5 requests to
-//! connect are repeated every second at first.
+//! Source: the Linux defaults (`tcp_syn_retries` 6, `tcp_retries2` 15, `tcp_orphan_retries` 0, which means
+//! 8), with timeouts between 200 ms and 120 s. Measured on Linux 6.18, which gives up on unacknowledged data
+//! after 939 s because its timer ticks are coarse.
+//!
+//! Not modelled: timeouts that grow with the measured round-trip time; fast retransmit, which repairs a
+//! single loss sooner when more packets follow; the initial one-second SYN retries of Linux 6.5 and later.
 
-/// Waits that double from one try to the next, up to a limit.
+/// A capped exponential backoff.
 pub(super) struct Backoff {
-    /// When a first question is asked, after which the waits begin.
+    /// Delay of the initial probe, after which the backoff starts.
     probe_ns: u64,
     first_ns: u64,
     longest_ns: u64,
-    /// How long it goes on.
+    /// Total time before the kernel gives up.
     pub(super) limit_ns: u64,
 }
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Of a request to connect: after 1, 3, 7, 15, 31 and 63 s; after 127 s it has failed.
+/// The SYN schedule: retries after 1, 3, 7, 15, 31 and 63 s, and failure after 127 s.
 pub(super) const CONNECTING: Backoff =
     Backoff { probe_ns: 0, first_ns: SECOND, longest_ns: 120 * SECOND, limit_ns: 127 * SECOND };
 
-/// Of what was not acknowledged: after 0.2, 0.4, 0.8 s and so on; after the sixteenth it has failed.
+/// The data schedule: retries after 0.2, 0.4, 0.8 s and so on, and failure once the sixteenth times out.
 pub(super) const SENDING: Backoff = Backoff {
     probe_ns: SECOND / 5,
     first_ns: SECOND / 5,
@@ -30,11 +31,11 @@ pub(super) const SENDING: Backoff = Backoff {
     limit_ns: 924_800_000_000,
 };
 
-/// How long a kernel goes on with what a process left behind that is gone: eight times.
+/// Retransmission limit for an orphaned socket (eight retries).
 pub(super) const ORPHAN_LIMIT_NS: u64 = 102_400_000_000;
 
 impl Backoff {
-    /// The first try after `now` of what was first tried at `since`.
+    /// Returns the time of the first retry after `now` for a packet first sent at `since`.
     pub(super) fn next(&self, since: u64, now: u64) -> u64 {
         let (mut at, mut wait) = (since + self.probe_ns, self.first_ns);
         while at <= now {
@@ -44,7 +45,7 @@ impl Backoff {
         at
     }
 
-    /// When a sender without an acknowledgement stops sending anything new: at its second try.
+    /// Returns the time of the second retry, from which an unacknowledged sender transmits no new data.
     pub(super) fn stall(&self, since: u64) -> u64 {
         since.saturating_add(self.probe_ns + self.first_ns)
     }

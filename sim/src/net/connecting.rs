@@ -1,10 +1,10 @@
-//! How connections come to be.
+//! The three-way handshake.
 //!
-//! The client's kernel asks, the server's answers, and the client's confirms; only then does the server's process
-//! get to see the connection. Kernels do all of it: a stopped process is connected to like any other. Whoever is
-//! not heard is asked again, less and less often, until the client's kernel or its process gives up.
+//! The server process sees a connection only after the client's final ACK. Kernels perform the whole
+//! handshake, so connecting to a paused process succeeds. A lost SYN or reply is retried with backoff until
+//! the client's kernel or process gives up.
 //!
-//! Not modelled: a full accept queue, which drops requests.
+//! Not modelled: dropping requests when the accept queue is full.
 
 use std::any::Any;
 use std::task::Poll;
@@ -19,29 +19,29 @@ use crate::ids::NodeId;
 use crate::trace::PacketStep;
 use crate::waiting::Caller;
 
-/// Why a connection was not made.
+/// An error from a connection attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectError {
-    /// The host is there, but no process offers the service.
+    /// The host is reachable, but the node is not listening on the service.
     Refused,
-    /// Nobody answered for two minutes.
+    /// The host did not respond within 127 s.
     TimedOut,
 }
 
-/// A request to connect, and what the server's half of the connection is made of.
+/// The state of a connection attempt.
 pub(super) struct Handshake {
     pub(super) service: &'static str,
-    /// Typed, so only the service can open it.
+    /// The server's payload queues, type-erased. Only the service knows the type to downcast to.
     pub(super) offer: Option<Box<dyn Any>>,
     since: u64,
-    /// What the server's kernel said last.
+    /// Whether the server's latest reply was a refusal.
     is_refused: bool,
     failure: Option<ConnectError>,
 }
 
 impl Network {
-    /// Asks a process for a connection to one of its services. `offer` is for whoever accepts it; `weight` is that of
-    /// all that happens on the connection.
+    /// Starts a handshake and returns the client's end. The accepting service receives `offer`, and
+    /// `activity` applies to all events on the connection.
     pub(crate) fn connect(
         &mut self,
         agenda: &Agenda,
@@ -59,7 +59,7 @@ impl Network {
         self.endpoint(client)
     }
 
-    /// Waits for the answer.
+    /// Polls for the result of the handshake.
     pub(crate) fn poll_connected(
         &mut self,
         client: Endpoint,
@@ -108,7 +108,7 @@ impl Network {
         self.schedule_step(agenda, at, peer(client), Step::Syn);
     }
 
-    /// A request, or the answer to it, got lost on its way to one end: the client's kernel asks again.
+    /// Schedules a retry after a SYN or its reply was lost on the way to `to`.
     fn schedule_syn_retry(&mut self, agenda: &Agenda, to: u32) {
         self.trace_packet(agenda, to, PacketStep::Lost, None);
         let client = to & !1;
@@ -127,7 +127,7 @@ impl Network {
         self.send_syn(agenda, client, PacketStep::SentAgain);
     }
 
-    /// The server's kernel answers, whatever its process does.
+    /// Replies to a SYN. The kernel does this even while the server process is halted.
     pub(super) fn on_syn(&mut self, agenda: &Agenda, server: u32) {
         let client = peer(server);
         if !self.links.lets_through(self.end(client).link) {
@@ -140,7 +140,7 @@ impl Network {
         self.trace_packet(agenda, server, step, None);
         self.trace_packet(agenda, client, PacketStep::Sent, None);
         if is_offered && self.end(server).socket == Socket::Closed {
-            // An earlier answer may have been lost with its kernel.
+            // Discard segments left by an earlier server socket, whose reply may have been lost.
             self.end_mut(client).incoming.clear();
             (self.end_mut(server).socket, self.end_mut(server).is_held) = (Socket::Opening, true);
             self.register_with_process(server);
@@ -172,7 +172,7 @@ impl Network {
         self.close_locally(agenda, client, Disconnected::Reset);
     }
 
-    /// The client's kernel has confirmed: the connection is there for the server's process.
+    /// Hands the connection to the service when the client's final ACK arrives.
     pub(super) fn open(&mut self, agenda: &Agenda, server: u32) {
         let (node, name) = (self.end(server).node, self.handshake_of(server).service);
         let service = self.services.find(node, name).expect("who stops offering refuses what is being made");

@@ -1,8 +1,8 @@
-//! Datagrams: each for itself, and nobody answers for them.
+//! Unreliable, unordered datagrams.
 //!
-//! Fault model: lost, doubled, overtaken by others; dropped if the host is off, the link is cut, nobody listens at
-//! the port, or the reader does not keep up. Nobody is told. Each allocates once: they are for heartbeats and
-//! gossip, not for bulk.
+//! Faults can drop, duplicate or reorder a datagram. It is also dropped silently if the host is off, the link
+//! is cut, the port is closed or the receive buffer is full. Each datagram allocates once, so they suit
+//! heartbeats and gossip rather than bulk traffic.
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -16,10 +16,10 @@ use crate::ids::NodeId;
 use crate::trace::{PacketStep, Trace};
 use crate::waiting::{Caller, Waiter};
 
-/// How many bytes wait for a reader (`rmem_default`).
+/// Receive buffer size, in bytes (`rmem_default`).
 const BUFFER: u64 = 212_992;
 
-/// What a datagram brings.
+/// A datagram's message, with its sender and its size in bytes.
 #[derive(Clone)]
 pub(crate) struct DatagramPayload {
     pub(crate) from: NodeId,
@@ -27,7 +27,7 @@ pub(crate) struct DatagramPayload {
     size: u32,
 }
 
-/// Where datagrams are received.
+/// A handle to a datagram socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SocketId {
     node: NodeId,
@@ -35,7 +35,7 @@ pub(crate) struct SocketId {
 }
 
 impl SocketId {
-    /// What a dead process opens.
+    /// The inert handle given to a dead process.
     pub(crate) const NONE: SocketId = SocketId { node: NodeId(NO_INDEX), serial: NO_INDEX };
 }
 
@@ -60,7 +60,7 @@ struct Datagram {
     to: NodeId,
     port: &'static str,
     operation: Option<u64>,
-    /// The fault that holds it.
+    /// Schedule index of the fault that holds this datagram, if any.
     fault: Option<u32>,
     payload: DatagramPayload,
 }
@@ -77,7 +77,6 @@ impl Datagrams {
 }
 
 impl Network {
-    /// Receives what is sent to a port of a process.
     pub(crate) fn open_port(&mut self, node: NodeId, port: &'static str) -> SocketId {
         let serial = self.datagrams.opened;
         self.datagrams.opened += 1;
@@ -87,14 +86,12 @@ impl Network {
         SocketId { node, serial }
     }
 
-    /// Receives nothing more there.
     pub(crate) fn close_port(&mut self, id: SocketId) {
         if let Some(process) = self.processes.get_mut(id.node.index()) {
             process.sockets.retain(|socket| socket.serial != id.serial);
         }
     }
 
-    /// Waits for the next datagram.
     pub(crate) fn poll_datagram(&mut self, id: SocketId, caller: Caller<'_>) -> Poll<DatagramPayload> {
         let sockets = self.processes.get_mut(id.node.index()).map(|process| &mut process.sockets);
         let socket = sockets.and_then(|it| it.iter_mut().find(|socket| socket.serial == id.serial));
@@ -111,7 +108,6 @@ impl Network {
         }
     }
 
-    /// Sends a datagram to a port of a process.
     pub(crate) fn send_datagram(
         &mut self,
         agenda: &Agenda,
@@ -138,7 +134,7 @@ impl Network {
     fn schedule_datagram(&mut self, agenda: &Agenda, datagram: Datagram, latency: u64) {
         let late = self.links.delays(datagram.link);
         let at = agenda.now_ns().saturating_add(latency).saturating_add(late);
-        // One that is held for ever is as good as lost.
+        // A datagram that is held forever is effectively lost.
         if at < NEVER {
             agenda.at(at, Event::Datagram(self.datagrams.keep(datagram)));
         }

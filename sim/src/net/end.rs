@@ -1,7 +1,8 @@
-//! One end of a connection, as the kernel of its host sees it, and where all of them are kept.
+//! Kernel state for one end of a connection.
 //!
-//! Ends lie two by two; a place is used again once no process holds either end. So every reference carries the
-//! connection's number: a late event, or the destructor of a dead process, never meets the next tenant.
+//! Ends are stored in pairs, and a slot is reused once neither end is held. Every handle carries the
+//! connection's serial number, so that a late event or a dead process's destructor cannot affect the slot's
+//! next connection.
 
 use super::keepalive::KeepaliveState;
 use super::links::LinkId;
@@ -11,51 +12,49 @@ use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::waiting::Waiter;
 
-/// What a kernel knows of an end.
+/// The state of a socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Socket {
-    /// Nothing, or nothing any more: it answers with a reset.
+    /// The socket does not exist, or no longer does. The kernel replies with a reset.
     Closed,
-    /// The connection is being made.
+    /// The handshake is in progress.
     Opening,
-    /// It receives for a process.
+    /// The connection is established.
     Open,
-    /// The process has closed it; what it had sent is still delivered, and what comes is refused.
+    /// The process has closed the socket. Outgoing data is still delivered; incoming data triggers a reset.
     Orphaned,
 }
 
 pub(super) struct End {
     pub(super) serial: u32,
-    /// The process that it belongs to.
+    /// The owning process.
     pub(super) node: NodeId,
-    /// Whether a run goes on for the sake of what happens here.
     pub(super) activity: Activity,
-    /// The way from here to the peer.
+    /// The link from this end to its peer.
     pub(super) link: LinkId,
     pub(super) socket: Socket,
-    /// Whether a process holds it, or a service on its behalf.
+    /// Whether the process, or a service on its behalf, holds this end.
     pub(super) is_held: bool,
-    /// Whether the process said that it sends nothing more.
+    /// Whether the process has shut down the sending half.
     pub(super) is_finished: bool,
-    /// Why nothing more comes.
+    /// The reason for the disconnect, or `None` while messages can still arrive.
     pub(super) ending: Option<Disconnected>,
     pub(super) incoming: Pipe,
-    /// When anything came from the peer's kernel.
+    /// Time of the last packet from the peer's kernel.
     pub(super) last_received_at: u64,
     pub(super) probing: KeepaliveState,
     pub(super) user_timeout_ns: Option<u64>,
-    /// The service whose inbox reads it.
+    /// Index of the inbox service that reads this end, or `NO_INDEX`.
     pub(super) inbox: u32,
-    /// Its places among the ends of its process, and among those that send through the same link.
+    /// Position in the process's list of ends. `link_index` is the position in the link's list.
     pub(super) process_index: u32,
     pub(super) link_index: u32,
-    /// When the last message came that it has not answered. Its kernel waits a moment with the acknowledgement, for
-    /// an answer to go with it; but not before the process has answered for the first time.
+    /// Arrival time of the last message not yet replied to, or `NEVER`. Once the process has replied for the
+    /// first time, its kernel delays ACKs so that they can piggyback on replies.
     pub(super) ack_pending_since: u64,
     pub(super) has_replied: bool,
     pub(super) reader: Option<Waiter>,
     pub(super) writer: Option<Waiter>,
-    /// Waits for the end of the connection.
     pub(super) close_waiter: Option<Waiter>,
 }
 
@@ -85,7 +84,7 @@ impl End {
         }
     }
 
-    /// Makes room for the next connection, and keeps the memory of what was on its way.
+    /// Resets this end for a new connection, keeping the segment queue's allocation.
     pub(super) fn reuse(&mut self, serial: u32, node: NodeId, activity: Activity, link: LinkId) {
         let mut incoming = std::mem::take(&mut self.incoming);
         incoming.clear();
@@ -93,18 +92,17 @@ impl End {
     }
 }
 
-/// The other end of the same connection.
+/// Returns the index of the connection's other end.
 pub(super) fn peer(end_index: u32) -> u32 {
     end_index ^ 1
 }
 
-/// An end, and its peer.
+/// Returns an end and its peer, in that order.
 pub(super) fn both(ends: &mut [[End; 2]], end_index: u32) -> (&mut End, &mut End) {
     let [client, server] = &mut ends[end_index as usize / 2];
     if is_server(end_index) { (server, client) } else { (client, server) }
 }
 
-/// Whether it is the end of the one who was connected to.
 pub(super) fn is_server(end_index: u32) -> bool {
     end_index % 2 == 1
 }

@@ -1,11 +1,12 @@
-//! How connections end.
+//! Connection teardown.
 //!
-//! A process that closes its end, or that dies, leaves its kernel behind, which says so: with an end of file after
-//! everything that was sent, or, if something lies there unread, with a reset, which is sent once and repeated by
-//! nobody. Whatever arrives at a closed end is refused with a reset. So the first message into a connection that
-//! the peer has closed is sent, its sender learns of the reset later, and what became of it nobody knows.
+//! When a process closes its end or dies, its kernel sends a FIN after all pending data. If there is unread
+//! data, it sends a reset instead, which is never retransmitted. Data that reaches a closed end also triggers
+//! a reset. The first send after the peer has closed therefore succeeds; the sender sees the reset later and
+//! cannot tell whether the message was processed.
 //!
-//! A host without power says nothing. Once it is back it knows nothing of old connections, and refuses what comes.
+//! A powered-off host sends nothing. After it reboots, it resets any old connection on which a packet
+//! arrives.
 
 use super::end::{End, Socket, both, is_server, peer};
 use super::pipe::SegmentKind;
@@ -14,14 +15,14 @@ use crate::agenda::Agenda;
 use crate::ids::{HostId, NodeId};
 
 impl Network {
-    /// Says that nothing more will be sent. The peer reads an end of file, and may still send.
+    /// Shuts down the sending half. The peer reads end-of-file and can still send.
     pub(crate) fn finish(&mut self, agenda: &Agenda, at: Endpoint) {
         if let Some(end_index) = self.held(at) {
             self.finish_at(agenda, end_index);
         }
     }
 
-    /// The process closes its end, or is dead.
+    /// Closes an end on behalf of its process.
     pub(crate) fn release(&mut self, agenda: &Agenda, at: Endpoint) {
         if let Some(end_index) = self.held(at) {
             self.release_at(agenda, end_index);
@@ -29,7 +30,7 @@ impl Network {
         }
     }
 
-    /// A process has ended; its host is there to close what it had.
+    /// Closes the sockets and services of a dead process, as its kernel would.
     pub(crate) fn end_process(&mut self, agenda: &Agenda, node: NodeId) {
         self.processes[node.index()].sockets.clear();
         for service in self.services.of(node) {
@@ -41,7 +42,7 @@ impl Network {
         }
     }
 
-    /// A host loses power, and with it everything that its kernel knew. Its processes need no end of their own.
+    /// Discards a host's kernel state. The caller need not call `end_process` for its processes.
     pub(crate) fn power_off(&mut self, agenda: &Agenda, host: HostId) {
         for index in 0..self.processes.len() {
             if self.processes[index].host == host {
@@ -56,7 +57,6 @@ impl Network {
         }
     }
 
-    /// A host has power again.
     pub(crate) fn power_on(&mut self, agenda: &Agenda, host: HostId) {
         self.links.set_power(host, true);
         for link in self.links.links_to(host) {
@@ -64,15 +64,14 @@ impl Network {
         }
     }
 
-    /// A service is offered no longer. Its inbox is gone, and with it all its connections; a listener leaves alone
-    /// those that it gave away.
+    /// Closes a service. An inbox closes all its connections; a listener leaves accepted ones open.
     pub(crate) fn close_service(&mut self, agenda: &Agenda, service: ServiceId) {
         let Some((end_index, _)) = self.services.held(service) else { return };
         self.close_connections(agenda, service);
         self.unbind(agenda, end_index);
     }
 
-    /// An inbox closes all its connections, and goes on offering its service.
+    /// Closes all connections of an inbox, which keeps listening.
     pub(crate) fn close_connections(&mut self, agenda: &Agenda, service: ServiceId) {
         let Some((end_index, node)) = self.services.held(service) else { return };
         for end in self.processes[node.index()].ends.clone() {
@@ -83,7 +82,7 @@ impl Network {
         }
     }
 
-    /// What nobody has accepted yet is refused.
+    /// Removes a service and rejects the connections that it has not accepted.
     fn unbind(&mut self, agenda: &Agenda, service: u32) {
         let (node, name, waiting) = self.services.remove(service);
         for endpoint in waiting {
@@ -105,7 +104,7 @@ impl Network {
         }
     }
 
-    /// Nothing is left of a process, and nobody says so.
+    /// Discards a process's network state without notifying its peers.
     fn discard_process(&mut self, agenda: &Agenda, node: NodeId) {
         self.processes[node.index()].sockets.clear();
         for service in self.services.of(node) {
@@ -143,7 +142,7 @@ impl Network {
         }
     }
 
-    /// The kernel says that it knows of no such connection, and knows of none from now on.
+    /// Discards the socket and sends a reset, unless the peer is closed or a reset is already in flight.
     pub(super) fn reset_connection(&mut self, agenda: &Agenda, end_index: u32) {
         self.forget(end_index);
         if self.end(peer(end_index)).socket != Socket::Closed
@@ -165,7 +164,7 @@ impl Network {
         }
     }
 
-    /// For the kernel at this end the connection is over, whatever the other one thinks.
+    /// Ends the connection at this end, regardless of the peer's state.
     pub(super) fn close_locally(&mut self, agenda: &Agenda, end_index: u32, ending: Disconnected) {
         self.forget(end_index);
         self.report_disconnect(agenda, end_index, ending);
@@ -177,8 +176,8 @@ impl Network {
         self.abandon(peer(end_index));
     }
 
-    /// A server's kernel that waits for the client to confirm a connection waits in vain if nothing is on its way.
-    /// Its process never hears of it.
+    /// Drops a half-open server socket if the client's final ACK is not in flight. The server process never
+    /// sees the connection.
     pub(super) fn abandon(&mut self, server: u32) {
         let end = self.end_mut(server);
         if is_server(server) && end.socket == Socket::Opening && end.incoming.next().is_none() {
@@ -186,7 +185,7 @@ impl Network {
         }
     }
 
-    /// Whoever waits for anything at this end goes on.
+    /// Records the disconnect and wakes every waiter on this end.
     fn report_disconnect(&mut self, agenda: &Agenda, end_index: u32, ending: Disconnected) {
         let end = self.end_mut(end_index);
         let is_first = end.ending.replace(ending).is_none();
@@ -197,7 +196,6 @@ impl Network {
         }
     }
 
-    /// Keeps an end among those of its process.
     pub(super) fn register_with_process(&mut self, end_index: u32) {
         let (end, _) = both(&mut self.ends, end_index);
         let ends = &mut self.processes[end.node.index()].ends;
@@ -207,7 +205,6 @@ impl Network {
         }
     }
 
-    /// Keeps an end among those that send through its link.
     pub(super) fn register_with_link(&mut self, end_index: u32) {
         let (end, _) = both(&mut self.ends, end_index);
         let ends = self.links.ends(end.link);
@@ -231,7 +228,7 @@ impl Network {
         }
     }
 
-    /// If no process holds either end, nobody can ever see anything of the connection: its place is free.
+    /// Frees the connection's slot if neither end is held, since no process can observe it any more.
     pub(super) fn free_if_unused(&mut self, end_index: u32) {
         let ends = [end_index, peer(end_index)];
         if ends

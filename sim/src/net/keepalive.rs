@@ -1,11 +1,12 @@
-//! Whether a silent peer is still there.
+//! TCP keepalive.
 //!
-//! A kernel that keeps a connection alive asks after `idle` of silence, then every `interval`, and gives up after
-//! `count` questions without an answer, or, if there is a user time-out, at the first question after it. It does
-//! not ask while something is unacknowledged: then retransmission decides. As long as the path is whole and the
-//! peer there, nothing of this can be seen, so nothing of it happens: questions begin when a path breaks.
+//! The kernel sends a probe after `idle` of silence and then every `interval`. It gives up after `count`
+//! unanswered probes or, if a user timeout is set, at the first probe after that timeout. It does not probe
+//! while data is unacknowledged; the retransmission limit applies instead.
 //!
-//! Source: `tcp_keepalive_timer` of Linux, and the times that were measured with PostgreSQL.
+//! Probes to a reachable, live peer are unobservable, so they are simulated only once a path breaks.
+//!
+//! Source: Linux's `tcp_keepalive_timer`, and timings measured with PostgreSQL.
 
 use std::time::Duration;
 
@@ -14,32 +15,31 @@ use super::{Disconnected, Endpoint, NEVER, Network, Step};
 use crate::agenda::Agenda;
 use crate::clock::nanos;
 
-/// How a kernel finds out that a silent peer is gone. The default is that of Linux, once it is switched on.
+/// TCP keepalive settings. The default values are those that Linux uses once keepalive is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Keepalive {
-    /// The silence before the first question.
+    /// Idle time before the first probe.
     pub idle: Duration,
-    /// The time from one question to the next.
+    /// Time between probes.
     pub interval: Duration,
-    /// How many questions go unanswered before the connection is given up.
+    /// Number of unanswered probes after which the connection times out.
     pub count: u32,
 }
 
 impl Default for Keepalive {
-    /// 2 h, 75 s, 9 times: 2 h 11 min 15 s.
+    /// Returns 2 h, 75 s and 9 probes, which detect a dead peer after 2 h 11 min 15 s.
     fn default() -> Self {
         Keepalive { idle: Duration::from_secs(7200), interval: Duration::from_secs(75), count: 9 }
     }
 }
 
-/// Keepalive at one end.
 pub(super) struct KeepaliveState {
     keepalive: Option<Keepalive>,
-    /// When it was switched on.
+    /// Time at which keepalive was enabled.
     since: u64,
-    /// Questions without an answer.
+    /// Number of consecutive unanswered probes.
     probes_sent: u32,
-    /// When the next one is due, if any.
+    /// Time of the next probe, or `NEVER`.
     probe_at: u64,
 }
 
@@ -50,7 +50,7 @@ impl Default for KeepaliveState {
 }
 
 impl Network {
-    /// Switches keepalive on or off at one end.
+    /// Enables keepalive at one end, or disables it if `keepalive` is `None`.
     pub(crate) fn set_keepalive(&mut self, agenda: &Agenda, at: Endpoint, keepalive: Option<Keepalive>) {
         let Some(end_index) = self.held(at) else { return };
         self.end_mut(end_index).probing =
@@ -60,21 +60,21 @@ impl Network {
         }
     }
 
-    /// Limits how long what is sent may stay unacknowledged, and how long a silent peer is asked.
+    /// Sets `TCP_USER_TIMEOUT`, which limits both retransmission and keepalive probing.
     pub(crate) fn set_user_timeout(&mut self, at: Endpoint, timeout: Option<Duration>) {
         if let Some(end_index) = self.held(at) {
             self.end_mut(end_index).user_timeout_ns = timeout.map(nanos);
         }
     }
 
-    /// The peer may be gone, or out of reach: from now on there is something to find out.
+    /// Starts simulating probes, because the peer may now be dead or unreachable.
     pub(super) fn arm_keepalive(&mut self, agenda: &Agenda, end_index: u32) {
         let end = self.end_mut(end_index);
         let Some(keepalive) = end.probing.keepalive else { return };
         if end.socket != Socket::Open || end.probing.probe_at < NEVER {
             return;
         }
-        // Up to now every question was answered.
+        // Account for the earlier probes, which would all have been answered.
         let (idle, quiet_since) = (nanos(keepalive.idle).max(1), end.last_received_at.max(end.probing.since));
         let answered = (agenda.now_ns() - quiet_since) / idle * idle;
         if answered > 0 {
@@ -85,7 +85,6 @@ impl Network {
         self.schedule_step(agenda, at, end_index, Step::KeepaliveProbe);
     }
 
-    /// A question is due.
     pub(super) fn on_keepalive_timer(&mut self, agenda: &Agenda, end_index: u32) {
         let now = agenda.now_ns();
         let is_waiting = self.end(peer(end_index)).incoming.missing_since < NEVER;
@@ -104,7 +103,7 @@ impl Network {
         } else if first > now {
             (first, 0)
         } else if gives_up {
-            // It says so, in case that somebody is there who was not heard.
+            // Send a reset, in case the peer is alive and only its replies were lost.
             self.reset_connection(agenda, end_index);
             return self.close_locally(agenda, end_index, Disconnected::TimedOut);
         } else if self.is_round_trip(end_index) {
@@ -117,7 +116,7 @@ impl Network {
         self.schedule_step(agenda, next, end_index, Step::KeepaliveProbe);
     }
 
-    /// The question gets through. A peer that is there ends all doubt; the kernel of one that is not says so.
+    /// Stops probing. If the peer's socket no longer exists, its kernel replies with a reset.
     fn on_probe_delivered(&mut self, agenda: &Agenda, end_index: u32) {
         let end = self.end_mut(end_index);
         (end.probing.probe_at, end.probing.probes_sent, end.last_received_at) = (NEVER, 0, agenda.now_ns());
@@ -126,7 +125,7 @@ impl Network {
         }
     }
 
-    /// Whether something gets from one end to the other and back.
+    /// Returns `true` if the links in both directions are open.
     pub(super) fn is_round_trip(&self, end_index: u32) -> bool {
         self.links.is_open(self.end(end_index).link) && self.links.is_open(self.end(peer(end_index)).link)
     }

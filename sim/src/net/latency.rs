@@ -1,7 +1,8 @@
-//! How long a message is on its way.
+//! Message latency distributions.
 //!
-//! Integers only: a seed gives the same latencies on every machine. The tail is that of a log-normal
-//! distribution, which is what round trips in real networks look like; two numbers that operators know give it.
+//! Sampling uses only integers, so a seed gives the same latencies on every machine. The long-tailed
+//! distribution is log-normal, like round trips in real networks, and takes two figures that operators know:
+//! the median and p99.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -11,41 +12,41 @@ use super::lognormal;
 use crate::clock::nanos;
 use crate::rng::Stream;
 
-/// A distribution of latencies, one way.
+/// A distribution of one-way latencies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Latency {
-    /// Always the same.
+    /// A fixed latency.
     Constant(Duration),
-    /// Each value of the range with the same probability.
+    /// A uniform distribution over the range.
     Uniform(RangeInclusive<Duration>),
-    /// Log-normal: most are near the median, and a few take much longer.
+    /// A log-normal distribution: most latencies are near the median, and a few are much higher.
     Tail {
-        /// Half of all messages are faster.
+        /// The 50th percentile.
         median: Duration,
-        /// One of a hundred is slower.
+        /// The 99th percentile.
         p99: Duration,
     },
 }
 
 impl Default for Latency {
-    /// 100–300 µs: one data centre.
+    /// Returns 100–300 µs, typical within one data centre.
     fn default() -> Self {
         Latency::Uniform(Duration::from_micros(100)..=Duration::from_micros(300))
     }
 }
 
-/// A distribution, ready for drawing.
+/// A latency distribution prepared for sampling, in nanoseconds.
 #[derive(Clone)]
 pub(super) enum Sampler {
     Constant(u64),
-    /// The lowest, and how many there are.
+    /// The minimum and the number of possible values.
     Uniform(u64, u64),
     Tail(Rc<lognormal::Table>),
 }
 
 impl Sampler {
     /// # Panics
-    /// If a range is empty, or a 99th percentile below its median.
+    /// Panics if the range is empty or `p99` is below the median.
     pub(super) fn new(latency: &Latency) -> Self {
         match latency {
             Latency::Constant(latency) => Sampler::Constant(nanos(*latency)),
@@ -64,7 +65,7 @@ impl Sampler {
         }
     }
 
-    /// Nanoseconds for one message. What is always the same costs no draw.
+    /// Draws a latency in nanoseconds. A constant latency consumes no randomness.
     #[inline]
     pub(super) fn draw(&self, stream: &mut Stream) -> u64 {
         match self {

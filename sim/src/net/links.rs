@@ -1,11 +1,12 @@
-//! What lies between two hosts: how long it takes, what is lost, and what faults do to it.
+//! Directed links between hosts: latency, loss and faults.
 //!
-//! Fault model: a link is cut one way; it loses, delays, duplicates and reorders packets. Each fault is counted
-//! or added, so several of one kind may overlap, and each is taken back exactly. A host without power is as good
-//! as a link that is cut. What a fault catches is whatever arrives while it lasts.
+//! A link can be cut, and can drop, delay, duplicate and reorder packets. Faults are counted or summed, so
+//! they can overlap and each can be reverted exactly. A link to a powered-off host behaves as if cut. Cuts
+//! and loss apply to packets that arrive during the fault; delay and duplication are decided when a packet is
+//! sent.
 //!
-//! Every link has its own streams of random numbers: the n-th message on a link has the same latency whatever
-//! happens on other links, and whatever faults make of it.
+//! Each link has its own random streams, so the base latency of its n-th message is independent of other
+//! links and of faults.
 
 use std::time::Duration;
 
@@ -13,25 +14,22 @@ use super::latency::{Latency, Sampler};
 use crate::ids::HostId;
 use crate::rng::{Concern, SeedSource, Stream};
 
-/// Between processes on one host.
+/// Latency between processes on the same host.
 const LOOPBACK: Latency = Latency::Constant(Duration::from_micros(20));
 
-/// What a fault does to all links of a host, both ways. Several add up.
+/// A fault's effect on all links of a host, in both directions. Overlapping faults are summed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LinkFault {
-    /// Every packet is slower by this.
+    /// Extra one-way latency, in nanoseconds.
     pub(crate) slow_ns: u64,
-    /// How many of a hundred packets are lost.
     pub(crate) loss_percent: u64,
-    /// How many of a hundred datagrams arrive twice.
     pub(crate) duplicate_percent: u64,
-    /// How many of a hundred datagrams are late.
     pub(crate) reorder_percent: u64,
-    /// How late these are.
+    /// Extra delay of a reordered datagram, in nanoseconds.
     pub(crate) reorder_ns: u64,
 }
 
-/// A directed link, by its place.
+/// The index of a directed link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LinkId(u32);
 
@@ -40,7 +38,8 @@ pub(super) struct Links {
     latency: Sampler,
     loopback: Sampler,
     hosts: Vec<Host>,
-    /// How many faults trouble hosts, and how many links are cut or hosts without power: it spares a look.
+    /// Number of active [`LinkFault`]s. With `broken`, the number of cuts and powered-off hosts, it lets a
+    /// healthy network skip per-link checks.
     active_faults: u32,
     broken: u32,
     links: Vec<Link>,
@@ -49,21 +48,21 @@ pub(super) struct Links {
 struct Host {
     powered: bool,
     fault: LinkFault,
-    /// Its links to others that exist, by their numbers.
+    /// Outgoing links, indexed by destination host. `None` until first used.
     links: Vec<Option<LinkId>>,
 }
 
 struct Link {
     from: HostId,
     to: HostId,
-    /// Its own distribution, if it has one.
+    /// An override, or `None` to use the default latency.
     latency: Option<Sampler>,
-    /// How many faults cut it now.
+    /// Number of active cuts.
     cuts: u32,
     latencies: Stream,
-    /// What faults draw, if any: apart, so that they do not shift latencies.
+    /// Random stream for faults, created on first use. It is separate so that faults do not shift latencies.
     fault_rng: Option<Stream>,
-    /// Ends of connections at its beginning, whose peers are at its end.
+    /// Connection ends that send over this link.
     ends: Vec<u32>,
 }
 
@@ -93,7 +92,7 @@ impl Links {
         self.links[link.index()].latency = Some(Sampler::new(latency));
     }
 
-    /// The link from one host to another.
+    /// Returns the link from `from` to `to`, creating it on first use.
     pub(super) fn between(&mut self, from: HostId, to: HostId) -> LinkId {
         if let Some(&Some(link)) = self.hosts[from.index()].links.get(to.index()) {
             return link;
@@ -109,7 +108,7 @@ impl Links {
         link
     }
 
-    /// Cuts a link; tells whether it was whole before.
+    /// Adds a cut to a directed link. Returns `true` if the link was intact.
     pub(super) fn cut(&mut self, from: HostId, to: HostId) -> bool {
         assert_ne!(from, to, "no fault reaches the loopback of a host");
         let link = self.between(from, to);
@@ -119,7 +118,7 @@ impl Links {
         *cuts == 1
     }
 
-    /// Takes a cut back; tells whether the link is whole now.
+    /// Removes one cut. Returns `true` if it was the last.
     pub(super) fn heal(&mut self, from: HostId, to: HostId) -> bool {
         let link = self.between(from, to);
         let cuts = &mut self.links[link.index()].cuts;
@@ -160,7 +159,7 @@ impl Links {
         self.hosts[host.index()].fault
     }
 
-    /// What troubles a link now: what troubles either host.
+    /// Returns the sum of both hosts' faults, or `None` for a loopback link or when no link fault is active.
     fn total_fault(&self, link: &Link) -> Option<LinkFault> {
         if self.active_faults == 0 || link.from == link.to {
             return None;
@@ -175,7 +174,7 @@ impl Links {
         })
     }
 
-    /// How long a packet that is sent now takes.
+    /// Draws the latency of a packet sent now, in nanoseconds.
     #[inline(always)]
     pub(super) fn draw_latency(&mut self, link: LinkId) -> u64 {
         let Link { latency, latencies, .. } = &mut self.links[link.index()];
@@ -183,7 +182,8 @@ impl Links {
         if self.active_faults == 0 { usual } else { usual.saturating_add(self.extra_latency(link)) }
     }
 
-    /// The same for a packet that is sent again, which takes no message's place.
+    /// Draws the latency of a repeated packet from the fault stream, so that later messages keep their
+    /// latencies.
     pub(super) fn draw_retry_latency(&mut self, link: LinkId) -> u64 {
         let slow_ns = self.extra_latency(link);
         let link = &mut self.links[link.index()];
@@ -191,34 +191,34 @@ impl Links {
         latency.draw(link.fault_rng(&self.seeds)).saturating_add(slow_ns)
     }
 
-    /// How much slower than usual faults make a link.
+    /// Returns the latency that faults add to `link`, in nanoseconds.
     #[inline(never)]
     fn extra_latency(&self, link: LinkId) -> u64 {
         self.total_fault(&self.links[link.index()]).map_or(0, |fault| fault.slow_ns)
     }
 
-    /// Whether everything gets through everywhere, and nothing is slower than usual.
+    /// Returns `true` if there are no link faults, cuts or powered-off hosts.
     pub(super) fn are_healthy(&self) -> bool {
         self.active_faults == 0 && self.broken == 0
     }
 
-    /// Whether anything gets through now.
+    /// Returns `true` if the link is not cut and its destination has power.
     pub(super) fn is_open(&self, link: LinkId) -> bool {
         let link = &self.links[link.index()];
         link.cuts == 0 && self.hosts[link.to.index()].powered
     }
 
-    /// Whether the packet that is at the end of the link now gets through.
+    /// Decides whether a packet arriving now is delivered, drawing for packet loss.
     pub(super) fn lets_through(&mut self, link: LinkId) -> bool {
         self.is_open(link) && !self.draw_fault(link, |fault| fault.loss_percent)
     }
 
-    /// Whether a datagram arrives twice.
+    /// Draws whether a datagram is duplicated.
     pub(super) fn duplicates(&mut self, link: LinkId) -> bool {
         self.draw_fault(link, |fault| fault.duplicate_percent)
     }
 
-    /// How much later than others a datagram arrives.
+    /// Draws a datagram's reordering delay in nanoseconds, which is 0 if it is not reordered.
     pub(super) fn delays(&mut self, link: LinkId) -> u64 {
         if !self.draw_fault(link, |fault| fault.reorder_percent) {
             return 0;
@@ -231,12 +231,12 @@ impl Links {
         percent > 0 && self.links[link.index()].fault_rng(&self.seeds).below(100) < percent
     }
 
-    /// The ends of connections that send through a link.
+    /// Returns the connection ends that send over `link`.
     pub(super) fn ends(&mut self, link: LinkId) -> &mut Vec<u32> {
         &mut self.links[link.index()].ends
     }
 
-    /// All links to a host that exist.
+    /// Returns the links to `host` that have been created so far.
     pub(super) fn links_to(&self, host: HostId) -> Vec<LinkId> {
         let leads_there = |(_, link): &(usize, &Link)| link.to == host;
         self.links.iter().enumerate().filter(leads_there).map(|(index, _)| LinkId(index as u32)).collect()
@@ -250,7 +250,7 @@ impl Link {
     }
 }
 
-/// Which streams of random numbers are a link's: this one, and the next.
+/// Returns the number of a link's latency stream. The next number is its fault stream.
 fn stream_number(from: HostId, to: HostId) -> u32 {
     from.0 << 16 | to.0 << 1
 }

@@ -1,18 +1,18 @@
-//! A log-normal distribution in integers.
+//! A log-normal distribution in integer arithmetic.
 //!
-//! `log(latency)` is normal, so a latency is `median × (p99 / median)^t`, where `t` is how many times as far from
-//! the median as the 99th percentile a normally distributed number lies. For `t` there is a table of quantiles;
-//! the powers are worked out once, in fixed point, so that a draw costs one random number and one interpolation.
+//! `log(latency)` is normal, so a latency is `median × (p99 / median)^t`, where `t` is a normal variate
+//! scaled to be 1 at the 99th percentile. The quantiles of `t` are tabulated and the powers are precomputed
+//! in fixed point, so a draw costs one random number and one interpolation.
 
 use crate::rng::Stream;
 
-/// Quantiles are listed for tails of 1/1, 1/2, 1/4 and so on of a side, with as many steps between them.
+/// Number of quantiles per octave. Each octave halves the remaining tail probability.
 const STEPS: usize = 4;
-/// The longest tail is one of 65,536 on either side; it is not longer than that.
+/// Number of octaves. Each side of the distribution is truncated at its outermost 1/65,536.
 const OCTAVES: usize = 16;
 const QUANTILES: usize = OCTAVES * STEPS + 1;
 
-/// How far from the median the quantiles of a normal distribution lie, where 65,536 is the 99th percentile.
+/// Distances of the normal quantiles from the median, scaled so that the 99th percentile is 65,536.
 #[rustfmt::skip]
 const DISTANCES: [u64; QUANTILES] = [
     0, 4432, 8976, 13769, 19001, 21873, 24992, 28453, 32407, 34647, 37130, 39941,
@@ -40,7 +40,8 @@ pub(super) fn table(median: u64, p99: u64) -> Table {
 pub(super) fn draw(table: &Table, stream: &mut Stream) -> u64 {
     let random = stream.between(0, u64::MAX);
     let side = &table[(random >> 63) as usize];
-    // How much of a side lies farther out: a power of two, and what follows it.
+    // Treat the remaining bits as a tail probability: leading zeros select the octave, the rest a position in
+    // it.
     let rest = random << 1;
     let octave = (rest.leading_zeros() as usize).min(OCTAVES - 1);
     let inward = (rest << octave << 1) >> 32;
@@ -51,7 +52,7 @@ pub(super) fn draw(table: &Table, stream: &mut Stream) -> u64 {
     if here <= next { here + width } else { here - width }
 }
 
-/// The binary logarithm of a number that is not below one.
+/// Returns the fixed-point binary logarithm of `number`, treating values below one as one.
 fn log2(number: u128) -> u128 {
     let whole = number.max(ONE).ilog2() - 62;
     let (mut rest, mut result) = (number.max(ONE) >> whole, u128::from(whole) << 62);
@@ -65,7 +66,7 @@ fn log2(number: u128) -> u128 {
     result
 }
 
-/// Two to the power of a number that is not negative; no more than a factor of some billions.
+/// Returns two to the power of `number` in fixed point. The exponent's integer part is capped at 32.
 fn exp2(number: u128) -> u128 {
     let (mut result, mut root) = (ONE, 2 * ONE);
     for bit in (22..62).rev() {

@@ -1,65 +1,63 @@
-//! One direction of a connection: what is on its way, what arrived and was not read, and what the sender's
-//! kernel knows of it.
+//! One direction of a connection: in-flight segments, unread messages and the sender's retransmission state.
 //!
-//! Fault-free, a way has one event on the heap, and only while something is on its way: the arrival of the first.
-//! Acknowledgements are no events; the sender learns of an arrival at once if the way back is open then. Only if
-//! it is not, or if something got lost, does a clock of retransmission tick.
+//! Without faults, a pipe has at most one queued event: the arrival of its first in-flight segment. ACKs are
+//! not events; the sender learns of an arrival immediately if the reverse link is open. The retransmission
+//! timer runs only after a segment or an ACK is lost.
 //!
-//! Not modelled: bytes (a message is one segment, whole or not at all), the congestion window but for its
-//! strongest effect: that nothing new is sent while the oldest segment is unacknowledged for longer than its
-//! time-out; the half round trip that an acknowledgement takes.
+//! Not modelled: byte streams (a message is one indivisible segment), ACK latency, and the congestion window,
+//! apart from its strongest effect: no new data is sent while the oldest segment is unacknowledged past its
+//! timeout.
 
 use std::collections::VecDeque;
 
 use super::NEVER;
 use super::backoff::SENDING;
 
-/// Something on its way to one end of a connection, or there and not read yet.
+/// A segment that is in flight, or delivered but unread.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Segment {
     pub(super) kind: SegmentKind,
     pub(super) size: u32,
-    /// The operation that it carries, for whoever traces the run.
+    /// The message's operation ID, for traces.
     pub(super) operation: Option<u64>,
-    /// When it was sent, and when it arrives unless it is lost.
+    /// Send time. The segment arrives at `at` unless it is lost.
     pub(super) sent_at: u64,
     pub(super) at: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SegmentKind {
-    /// The client has heard that it is connected.
+    /// The client's final ACK of the handshake.
     Opening,
-    /// A message.
     Message,
-    /// A message that the fault of this number held.
+    /// A message held by the fault with this schedule index.
     Held(u32),
-    /// The sender sends nothing more.
+    /// FIN: the sender has no more data.
     Finish,
-    /// The sender's kernel knows of no such connection, or none any more.
+    /// RST: the sender's kernel has no such connection.
     Reset,
 }
 
 pub(super) struct Pipe {
-    /// Messages that arrived come first.
+    /// The `arrived` unread messages, followed by the in-flight segments.
     segments: VecDeque<Segment>,
     arrived: usize,
     arrived_bytes: u64,
-    /// What the sender's kernel keeps until it is acknowledged, and how much of it arrived without that.
+    /// Bytes in the send buffer, including `delivered_unacked_bytes`.
     unacknowledged_bytes: u64,
     delivered_unacked_bytes: u64,
     last_at: u64,
-    /// When the event of the next arrival fires; later than all times if there is none.
+    /// Time of the next arrival event, or `NEVER`.
     pub(super) due: u64,
-    /// When the oldest segment was sent whose acknowledgement is missing, as far as it is known to be.
+    /// Send time of the oldest segment known to lack an ACK, or `NEVER`.
     pub(super) missing_since: u64,
-    /// Whether that segment arrived, and only its acknowledgement did not.
+    /// Whether that segment was delivered and only its ACK was lost.
     pub(super) is_ack_lost: bool,
-    /// When the sender's kernel tries again.
+    /// Time of the next retransmission, or `NEVER`.
     pub(super) retransmit_at: u64,
-    /// The reader's buffer is full, and the next message waits for room.
+    /// Whether the next message is blocked on a full receive buffer.
     pub(super) is_window_closed: bool,
-    /// Nobody sends again what gets lost: the sender's kernel has forgotten the connection.
+    /// Whether the sender's kernel has discarded the connection, so that lost segments are not retransmitted.
     pub(super) is_abandoned: bool,
 }
 
@@ -83,14 +81,15 @@ impl Default for Pipe {
 }
 
 impl Pipe {
-    /// Makes it as new, and keeps its memory.
+    /// Resets the pipe, keeping its allocation.
     pub(super) fn clear(&mut self) {
         let mut segments = std::mem::take(&mut self.segments);
         segments.clear();
         *self = Pipe { segments, ..Pipe::default() };
     }
 
-    /// Puts something behind everything that was sent before; tells when it arrives if its arrival is the next.
+    /// Appends a segment. Returns its arrival time if it is next to arrive, in which case the caller
+    /// schedules the event.
     #[inline(always)]
     pub(super) fn push(&mut self, mut segment: Segment) -> Option<u64> {
         self.last_at = self.last_at.max(segment.at);
@@ -101,14 +100,15 @@ impl Pipe {
         (is_first && !self.is_stalled(segment.sent_at)).then_some(segment.at)
     }
 
-    /// What arrives next.
+    /// Returns the first in-flight segment.
     #[inline(always)]
     pub(super) fn next(&self) -> Option<&Segment> {
         self.segments.get(self.arrived)
     }
 
-    /// One message arrives and is acknowledged, if it is alone, nothing is wrong with the way, and the reader's kernel has
-    /// room. Tells when what follows it arrives.
+    /// Delivers and acknowledges one message, provided that no other segment is due, the pipe is healthy and
+    /// the receive buffer has space. Returns the next arrival time (possibly `NEVER`), or `None` if nothing
+    /// was delivered.
     #[inline(always)]
     pub(super) fn arrive_alone(&mut self, now: u64, buffer: u64) -> Option<u64> {
         let is_healthy = self.due == now && !self.is_abandoned && !self.is_ack_lost && !self.is_full(buffer);
@@ -122,29 +122,28 @@ impl Pipe {
         Some(follows)
     }
 
-    /// Whether something waits to be read.
     pub(super) fn is_readable(&self) -> bool {
         self.arrived > 0
     }
 
-    /// Whether the reader's kernel has no room for more.
+    /// Returns `true` if a receive buffer of `buffer` bytes is full.
     #[inline]
     pub(super) fn is_full(&self, buffer: u64) -> bool {
         self.arrived_bytes >= buffer
     }
 
-    /// Whether the sender's kernel has room for more.
+    /// Returns `true` if a send buffer of `buffer` bytes has space.
     pub(super) fn has_room(&self, buffer: u64) -> bool {
         self.unacknowledged_bytes < buffer
     }
 
-    /// Whether there is so much room that it is worth waking a process: a third, as Linux has it.
+    /// Returns `true` if a third of the send buffer is free, the threshold at which Linux wakes a writer.
     #[inline]
     pub(super) fn is_writable(&self, buffer: u64) -> bool {
         3 * self.unacknowledged_bytes <= 2 * buffer
     }
 
-    /// The next message arrives, and waits to be read.
+    /// Moves the next in-flight message to the receive buffer.
     #[inline(always)]
     pub(super) fn arrive(&mut self) {
         let segment = self.segments[self.arrived];
@@ -157,13 +156,13 @@ impl Pipe {
         self.delivered_unacked_bytes += u64::from(segment.size);
     }
 
-    /// What is next is gone: it was no message, or nobody takes it.
+    /// Discards the next in-flight segment: a control segment or an undeliverable message.
     pub(super) fn drop_next(&mut self) {
         let segment = self.segments.remove(self.arrived).expect("there is a next one");
         self.delivered_unacked_bytes += u64::from(segment.size);
     }
 
-    /// Takes out the first message that arrived.
+    /// Removes the oldest message from the receive buffer.
     #[inline(always)]
     pub(super) fn read(&mut self) -> Segment {
         assert!(self.arrived > 0, "only what arrived is read");
@@ -173,26 +172,26 @@ impl Pipe {
         segment
     }
 
-    /// The sender's kernel hears that everything which arrived did so.
+    /// Acknowledges all delivered segments and cancels retransmission.
     #[inline(always)]
     pub(super) fn acknowledge(&mut self) {
         self.unacknowledged_bytes -= std::mem::take(&mut self.delivered_unacked_bytes);
         (self.missing_since, self.retransmit_at, self.is_ack_lost) = (NEVER, NEVER, false);
     }
 
-    /// Whether an acknowledgement is missing for so long that nothing new is sent.
+    /// Returns `true` if an ACK has been missing for so long that the sender transmits no new data.
     pub(super) fn is_stalled(&self, now: u64) -> bool {
         now >= SENDING.stall(self.missing_since)
     }
 
-    /// Whether what arrives now is only what had arrived before: whatever else there is was not sent yet.
+    /// Returns `true` if the arrival at `now` only repeats a delivered segment and carries no new data.
     pub(super) fn is_duplicate(&self, now: u64) -> bool {
         self.is_ack_lost && (self.is_stalled(now) || self.next().is_none_or(|next| next.at > now))
     }
 
-    /// The sender's kernel forgets the connection: what is under way may arrive, nothing is sent again.
+    /// Discards the sender's state. In-flight segments may still arrive, but none is retransmitted.
     pub(super) fn forget(&mut self) {
-        // What is held for ever is not lost, and holds up whatever follows.
+        // A segment that is held forever is not lost, and keeps blocking those behind it.
         if self.due >= NEVER && self.next().is_some_and(|segment| segment.at < NEVER) {
             self.drop_rest();
         }
@@ -200,7 +199,7 @@ impl Pipe {
         (self.is_abandoned, self.is_window_closed) = (true, false);
     }
 
-    /// Drops what did not arrive, but for a last word that is sent without the connection.
+    /// Drops all undelivered segments except a trailing reset, which needs no connection state.
     pub(super) fn drop_rest(&mut self) {
         let last = self.segments.back().copied().filter(|segment| segment.kind == SegmentKind::Reset);
         self.segments.truncate(self.arrived);
@@ -208,7 +207,6 @@ impl Pipe {
         self.due = NEVER;
     }
 
-    /// Whether a reset is on its way.
     pub(super) fn ends_in_reset(&self) -> bool {
         self.segments.back().is_some_and(|segment| segment.kind == SegmentKind::Reset)
     }

@@ -1,6 +1,6 @@
-//! What a process does with its end of a connection but for sending: reading, and waiting.
+//! Reading from a connection and polling its state.
 //!
-//! What arrived is read before the end of the connection, even if that was a reset.
+//! Messages that have arrived are read before a disconnect is reported, even after a reset.
 
 use std::task::Poll;
 
@@ -11,7 +11,7 @@ use crate::ids::NodeId;
 use crate::waiting::Caller;
 
 impl Network {
-    /// Waits for the next message, which then lies first in the queue of its direction.
+    /// Polls for the next message. On `Ok`, the caller pops the payload from its incoming queue.
     #[inline(always)]
     pub(crate) fn poll_read(
         &mut self,
@@ -26,7 +26,8 @@ impl Network {
         Poll::Pending
     }
 
-    /// What is there to be read at an end: a message, its end, or nothing yet. Whoever closed it reads nothing more.
+    /// Reads a message or a disconnect, or returns `None` if neither is ready. A released end reads as
+    /// `Closed`.
     #[inline(always)]
     pub(super) fn take(&mut self, agenda: &Agenda, at: Endpoint) -> Option<Result<(), Disconnected>> {
         let end = self.end_mut(at.end_index);
@@ -43,7 +44,7 @@ impl Network {
         Some(Ok(()))
     }
 
-    /// Waits until the kernel has room again, or the connection is over.
+    /// Polls until the send buffer has space or the connection has ended.
     pub(crate) fn poll_writable(&mut self, at: Endpoint, caller: Caller<'_>) -> Poll<()> {
         let Some(end_index) = self.held(at) else { return Poll::Ready(()) };
         let has_room = self.end(peer(end_index)).incoming.is_writable(self.buffers.send);
@@ -55,7 +56,7 @@ impl Network {
         Poll::Pending
     }
 
-    /// Waits until nothing more can come, without reading what did.
+    /// Polls for a disconnect without consuming messages.
     pub(crate) fn poll_closed(&mut self, at: Endpoint, caller: Caller<'_>) -> Poll<Disconnected> {
         let Some(end_index) = self.held(at) else { return Poll::Ready(Disconnected::Closed) };
         let end = self.end_mut(end_index);
@@ -68,17 +69,17 @@ impl Network {
         }
     }
 
-    /// What is known of the end of a connection.
+    /// Returns the reason for the disconnect, or `None` if this end has not seen one.
     pub(crate) fn ending(&self, at: Endpoint) -> Option<Disconnected> {
         self.held(at).map_or(Some(Disconnected::Closed), |end_index| self.end(end_index).ending)
     }
 
-    /// Who is at the other end.
+    /// Returns the node at the other end, or `None` if this end was released.
     pub(crate) fn peer_of(&self, at: Endpoint) -> Option<NodeId> {
         self.held(at).map(|end_index| self.end(peer(end_index)).node)
     }
 
-    /// There is something to read at an end: its reader goes on.
+    /// Wakes the task or inbox that reads this end.
     pub(super) fn notify_readable(&mut self, agenda: &Agenda, end_index: u32) {
         let endpoint = self.endpoint(end_index);
         let end = self.end_mut(end_index);

@@ -1,4 +1,4 @@
-//! What is sent: on its way, arriving, lost, and sent again.
+//! Segment transmission, delivery, loss and retransmission.
 
 use super::backoff::{ORPHAN_LIMIT_NS, SENDING};
 use super::end::{End, Socket, both, peer};
@@ -9,32 +9,33 @@ use crate::agenda::Agenda;
 use crate::engine::Activity;
 use crate::trace::{PacketStep, Trace};
 
-/// How long a kernel waits for an answer that an acknowledgement can go with.
+/// Maximum time for which a kernel delays an ACK to piggyback it on a reply.
 const DELAYED_ACK_NS: u64 = 40_000_000;
 
-/// What the network needs to know of a message.
+/// The metadata of an outgoing message.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct MessageInfo {
     pub(crate) size: u32,
-    /// The operation that it carries.
+    /// The message's operation ID, for traces.
     pub(crate) operation: Option<u64>,
-    /// The fault that holds it, and for how long.
+    /// The index of the fault that holds the message, if any, and the delay in nanoseconds.
     pub(crate) held: Option<(u32, u64)>,
-    /// Whether the process keeps what the kernel has no room for, and gives it to the kernel later.
+    /// Whether the process queues the message in its own memory when the send buffer is full.
     pub(crate) may_buffer: bool,
 }
 
-/// Why the kernel did not take a message. It certainly goes nowhere.
+/// The reason the kernel rejected a message. The message was definitely not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotSent {
-    /// There is no room for more until the peer has taken some: it may be tried again.
+    /// The send buffer is full. The caller may retry once the peer has drained it.
     Full,
-    /// The connection is over, at least this way.
+    /// The connection is closed, at least in this direction.
     Disconnected(Disconnected),
 }
 
 impl End {
-    /// Lets the next arrival here be at `due`. What is held for ever is no event that anybody need wait for.
+    /// Schedules the next arrival at this end. A segment that is held forever gets no event, so it does not
+    /// keep the run alive.
     #[inline]
     fn expect(&mut self, agenda: &Agenda, end_index: u32, due: u64) {
         self.incoming.due = due;
@@ -46,7 +47,7 @@ impl End {
 }
 
 impl Network {
-    /// Gives a message to the kernel. What becomes of it, nobody knows.
+    /// Passes a message to the kernel. Success does not imply delivery.
     #[inline(always)]
     pub(crate) fn send(&mut self, agenda: &Agenda, from: Endpoint, info: MessageInfo) -> Result<(), NotSent> {
         self.check_send(from, info.may_buffer)?;
@@ -55,7 +56,7 @@ impl Network {
         Ok(())
     }
 
-    /// Whether the kernel would take a message now.
+    /// Checks whether the kernel would accept a message now.
     #[inline(always)]
     pub(crate) fn check_send(&self, from: Endpoint, may_buffer: bool) -> Result<(), NotSent> {
         let end_index = self.held(from).ok_or(NotSent::Disconnected(Disconnected::Closed))?;
@@ -69,7 +70,7 @@ impl Network {
         Err(NotSent::Full)
     }
 
-    /// Puts something on its way to the peer.
+    /// Sends a segment to the peer of `from`.
     #[inline(always)]
     pub(super) fn transmit(&mut self, agenda: &Agenda, from: u32, kind: SegmentKind, info: MessageInfo) {
         self.trace_packet(agenda, peer(from), PacketStep::Sent, info.operation);
@@ -89,9 +90,9 @@ impl Network {
         self.end_mut(to).expect(agenda, to, due);
     }
 
-    /// What is due arrives where nothing is wrong, if it is one message and there is room for it. That is what almost
-    /// always happens, and the same as in [`arrive`](Network::arrive) without a look at what else might be. Tells whether it
-    /// was so.
+    /// Handles the common case of [`arrive`](Network::arrive): a single message on a healthy, untraced
+    /// network, with buffer space available. Returns `false`, having changed nothing, if the general path is
+    /// needed.
     #[inline(always)]
     pub(crate) fn try_fast_arrival(&mut self, agenda: &Agenda, to: Endpoint) -> bool {
         let (now, buffers) = (agenda.now_ns(), self.buffers);
@@ -113,7 +114,8 @@ impl Network {
         true
     }
 
-    /// Everything that is due at an end arrives, up to the first that does not get through.
+    /// Delivers the segments due at `to`, stopping at the first that is lost or blocked. Returns the held
+    /// message among them, if any.
     pub(super) fn arrive(&mut self, agenda: &Agenda, to: u32) -> Option<Delivered> {
         let (now, link) = (agenda.now_ns(), self.end(peer(to)).link);
         let pipe = &mut self.end_mut(to).incoming;
@@ -126,7 +128,7 @@ impl Network {
         }
         let mut delivered = None;
         while let Some(next) = self.end(to).incoming.next().copied() {
-            // Observers are told of each held message by itself.
+            // Deliver at most one held message per event, so that each is reported.
             if next.at > now || delivered.is_some() {
                 self.expect(agenda, to, next.at.max(now));
                 break;
@@ -147,7 +149,8 @@ impl Network {
         delivered
     }
 
-    /// Something arrives once more, because its acknowledgement did not; tells whether this one's does.
+    /// Handles a segment that was retransmitted because its ACK was lost. Returns `true` if the new ACK gets
+    /// through.
     fn on_duplicate(&mut self, agenda: &Agenda, to: u32) -> bool {
         if !self.links.lets_through(self.end(peer(to)).link) {
             self.record_missing_ack(agenda, to, agenda.now_ns(), true);
@@ -159,7 +162,7 @@ impl Network {
         self.acknowledge(agenda, to, agenda.now_ns())
     }
 
-    /// One thing arrives.
+    /// Delivers one segment. Returns `Some` if a fault had held it.
     fn deliver(&mut self, agenda: &Agenda, to: u32, segment: Segment) -> Option<Delivered> {
         self.end_mut(to).last_received_at = agenda.now_ns();
         let socket = self.end(to).socket;
@@ -189,7 +192,8 @@ impl Network {
         Some(Delivered { fault, from: self.end(peer(to)).node, to: self.end(to).node })
     }
 
-    /// Lets the sender's kernel know that something arrived, if the way back is open.
+    /// Acknowledges delivered segments. Returns `false` if the sender needs the ACK but the reverse link is
+    /// down.
     fn acknowledge(&mut self, agenda: &Agenda, to: u32, sent_at: u64) -> bool {
         let (from, buffer) = (peer(to), self.buffers.send);
         if self.end(to).incoming.is_abandoned {
@@ -210,8 +214,7 @@ impl Network {
         false
     }
 
-    /// Nothing gets from an end to its peer any more. If its kernel was waiting with an acknowledgement, the peer's
-    /// misses it.
+    /// Drops this end's delayed ACK, if any, when it can no longer reach its peer.
     pub(super) fn lose_delayed_ack(&mut self, agenda: &Agenda, end_index: u32) {
         let End { has_replied, ack_pending_since, .. } = *self.end(end_index);
         if has_replied
@@ -222,7 +225,7 @@ impl Network {
         }
     }
 
-    /// What was next for an end is lost.
+    /// Handles the loss of the next segment bound for `to`.
     fn lose(&mut self, agenda: &Agenda, to: u32, segment: Segment) {
         self.trace_packet(agenda, to, PacketStep::Lost, segment.operation);
         if !self.end(to).incoming.is_abandoned {
@@ -233,13 +236,13 @@ impl Network {
         pipe.drop_rest();
         match pipe.next().copied() {
             Some(reset) => self.expect(agenda, to, reset.at.max(agenda.now_ns())),
-            // Nobody will tell this end any more. It may ask.
+            // Nothing more will arrive, so leave it to keepalive to detect that the peer is gone.
             None => self.arm_keepalive(agenda, to),
         }
         self.abandon(to);
     }
 
-    /// The sender's kernel misses an acknowledgement, and tries again later.
+    /// Records that the sender lacks an ACK, and schedules a retransmission unless one is pending.
     fn record_missing_ack(&mut self, agenda: &Agenda, to: u32, sent_at: u64, is_ack_lost: bool) {
         let pipe = &mut self.end_mut(to).incoming;
         if pipe.missing_since >= NEVER {
@@ -258,7 +261,8 @@ impl Network {
         agenda.schedule(at, self.retry_activity(to), Event::Connection(self.endpoint(to), Step::Retransmit));
     }
 
-    /// Nobody need wait for retries that get nowhere, if the process does not want to know how they end.
+    /// Returns `Idle` for a retry that cannot succeed and whose timeout the sender would ignore, and
+    /// otherwise the connection's activity.
     fn retry_activity(&mut self, to: u32) -> Activity {
         let links = [self.end(to).link, self.end(peer(to)).link];
         let is_unreachable = !links.iter().all(|link| self.links.is_open(*link));
@@ -270,7 +274,7 @@ impl Network {
         if is_unreachable && !observes_disconnect { Activity::Idle } else { self.end(to).activity }
     }
 
-    /// A link is open again: what is sent again through it matters, whoever wants to know.
+    /// Reschedules retries over a reopened link with their connection's activity, since they can now succeed.
     pub(super) fn resume_retries(&mut self, agenda: &Agenda, link: LinkId) {
         for index in 0..self.links.ends(link).len() {
             let to = peer(self.links.ends(link)[index]);
@@ -281,7 +285,7 @@ impl Network {
         }
     }
 
-    /// When the sender's kernel gives up what it sends to an end.
+    /// Returns the time at which the sender's kernel stops retransmitting to `to`.
     fn retransmit_deadline(&self, to: u32) -> u64 {
         let sender = self.end(peer(to));
         let limit = match sender.socket {
@@ -291,7 +295,8 @@ impl Network {
         self.end(to).incoming.missing_since.saturating_add(limit)
     }
 
-    /// The oldest unacknowledged segment is sent again, unless it is still on its way or it is too late.
+    /// Retransmits the oldest unacknowledged segment unless it is still in flight. Past the deadline, times
+    /// the connection out instead.
     pub(super) fn retransmit(&mut self, agenda: &Agenda, to: u32) {
         let now = agenda.now_ns();
         if self.end(to).incoming.retransmit_at != now {
@@ -310,7 +315,8 @@ impl Network {
         }
     }
 
-    /// The reader's buffer is full, and its kernel says so. A sender with a user time-out does not wait for ever.
+    /// Advertises a zero window because the receive buffer is full, and arms the sender's user timeout, if
+    /// any.
     fn close_window(&mut self, agenda: &Agenda, to: u32, sent_at: u64) {
         self.end_mut(to).incoming.is_window_closed = true;
         let is_acknowledged = self.acknowledge(agenda, to, sent_at);
@@ -321,7 +327,7 @@ impl Network {
         }
     }
 
-    /// The reader has made room: its kernel asks for what waits.
+    /// Sends a window update if the reader has freed buffer space.
     pub(super) fn reopen_window(&mut self, agenda: &Agenda, to: u32) {
         if self.end(to).incoming.is_full(self.buffers.receive) {
             return;
@@ -343,7 +349,7 @@ impl Network {
         }
     }
 
-    /// Out of the way of runs that nobody traces.
+    /// Kept out of line so that untraced runs do not pay for it.
     #[cold]
     #[inline(never)]
     fn trace_packet_slow(&self, agenda: &Agenda, to: u32, step: PacketStep, operation: Option<u64>) {

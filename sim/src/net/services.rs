@@ -1,8 +1,8 @@
-//! What processes offer: who accepts a connection, and who reads it.
+//! Named services that accept connections.
 //!
-//! A service is either an inbox, which reads all its connections itself, one message at a time, or a listener,
-//! which gives each connection away to whoever asks for the next. Both are the kernel's: connections come to be, and
-//! messages arrive, while the process is stopped.
+//! An inbox reads all its connections itself, one message at a time. A listener hands each connection to the
+//! caller of `accept`. Both are kernel state, so handshakes complete and messages arrive while the process is
+//! paused.
 
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,7 +14,7 @@ use crate::ids::NodeId;
 use crate::rng::Stream;
 use crate::waiting::{Caller, Waiter};
 
-/// A service, for whoever offers it.
+/// A handle to a bound service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ServiceId {
     place: u32,
@@ -22,7 +22,7 @@ pub(crate) struct ServiceId {
 }
 
 impl ServiceId {
-    /// What a dead process offers.
+    /// The inert handle given to a dead process.
     pub(crate) const NONE: ServiceId = ServiceId { place: NO_INDEX, serial: NO_INDEX };
 }
 
@@ -39,9 +39,9 @@ struct Service {
     node: NodeId,
     name: &'static str,
     is_inbox: bool,
-    /// Whether its process keeps nothing for a connection that would end with it.
+    /// Whether the process keeps no per-connection state, and so need not observe disconnects.
     ignores_endings: bool,
-    /// Of an inbox, an entry for everything that can be read: where. Of a listener, whom nobody accepted yet.
+    /// For an inbox, one entry per unread message or disconnect. For a listener, the accept queue.
     ready: VecDeque<Endpoint>,
     waiter: Option<Waiter>,
 }
@@ -63,7 +63,7 @@ impl Services {
         self.names.get(&(node, name)).copied()
     }
 
-    /// All that a process offers.
+    /// Returns the indices of the services bound by `node`.
     pub(super) fn of(&self, node: NodeId) -> Vec<u32> {
         self.names
             .range((node, "")..)
@@ -72,13 +72,13 @@ impl Services {
             .collect()
     }
 
-    /// The place of a service and its process, if it is still offered.
+    /// Returns the service's index and owner, or `None` if it is no longer bound.
     pub(super) fn held(&self, id: ServiceId) -> Option<(u32, NodeId)> {
         let service = self.services.get(id.place as usize)?;
         (service.serial == id.serial).then_some((id.place, service.node))
     }
 
-    /// Ends a service; says whose and which it was, and what was ready.
+    /// Removes a service and returns its owner, name and ready queue.
     pub(super) fn remove(&mut self, place: u32) -> (NodeId, &'static str, VecDeque<Endpoint>) {
         let service = &mut self.services[place as usize];
         let name = (service.node, service.name);
@@ -89,7 +89,7 @@ impl Services {
         (name.0, name.1, ready)
     }
 
-    /// Takes a new connection; tells whether an inbox reads it.
+    /// Admits a new connection. Returns `true` if the service is an inbox.
     pub(super) fn accept(&mut self, agenda: &Agenda, place: u32, connection: Endpoint) -> bool {
         let service = &mut self.services[place as usize];
         if !service.is_inbox {
@@ -121,12 +121,10 @@ impl Services {
 }
 
 impl Network {
-    /// Offers a service whose connections are all read in one place.
     pub(crate) fn bind_inbox(&mut self, node: NodeId, name: &'static str) -> ServiceId {
         self.offer(node, name, true)
     }
 
-    /// Offers a service whose connections are given away one by one.
     pub(crate) fn bind_listener(&mut self, node: NodeId, name: &'static str) -> ServiceId {
         self.offer(node, name, false)
     }
@@ -146,14 +144,13 @@ impl Network {
         ServiceId { place: self.services.add(service), serial }
     }
 
-    /// The process does not care how connections of an inbox end.
+    /// Records that the process does not need to observe disconnects on this inbox.
     pub(crate) fn ignore_endings(&mut self, service: ServiceId) {
         if let Some((place, _)) = self.services.held(service) {
             self.services.services[place as usize].ignores_endings = true;
         }
     }
 
-    /// Waits for the next connection of a listener.
     pub(crate) fn poll_accept(&mut self, service: ServiceId, caller: Caller<'_>) -> Poll<Endpoint> {
         let Some((place, _)) = self.services.held(service) else { return Poll::Pending };
         let service = &mut self.services.services[place as usize];
@@ -166,7 +163,8 @@ impl Network {
         }
     }
 
-    /// Waits for something to read at any connection of an inbox: where it is, and whether it is a message.
+    /// Polls all connections of an inbox. Yields the endpoint with `Ok` for a message or `Err` for a
+    /// disconnect.
     #[inline(always)]
     pub(crate) fn poll_inbox(
         &mut self,
@@ -186,7 +184,8 @@ impl Network {
         Poll::Pending
     }
 
-    /// What the client sent along for whoever serves a connection. It is there once.
+    /// Takes the payload queues that the client supplied. Returns `None` if they were already taken or the
+    /// end was released.
     pub(crate) fn take_offer(&mut self, connection: Endpoint) -> Option<Box<dyn Any>> {
         self.held(connection).and_then(|place| self.handshake_of(place).offer.take())
     }

@@ -1,4 +1,4 @@
-//! A small heap that feeds the network's events back to it: for its own tests, without a world.
+//! A minimal event loop for testing the network without a world.
 
 mod connecting;
 mod datagrams;
@@ -25,12 +25,11 @@ use crate::rng::SeedSource;
 use crate::trace::{PacketStep, Trace};
 use crate::waiting::Waiter;
 
-/// The network between some hosts with one process each, links of 1 ms, and time.
+/// A network with one process per host and 1 ms links.
 pub(super) struct Rig {
     pub(super) net: Network,
     pub(super) delivered: Vec<Delivered>,
     pub(super) trace: Vec<Trace>,
-    /// How many events fired.
     pub(super) fired: u64,
     agenda: Agenda,
     wakes: Arc<Wakes>,
@@ -60,12 +59,12 @@ impl Rig {
         }
         let agenda = Agenda::new(EngineKind::Native, 1);
         agenda.enable_tracing();
-        // It goes on for heartbeats, too.
+        // Prevent quiescence, so that idle events fire too.
         agenda.queue.pending().add(1);
         Rig { net, delivered: Vec::new(), trace: Vec::new(), fired: 0, agenda, wakes: Arc::default() }
     }
 
-    /// Asks the network for something now.
+    /// Calls `act` on the network, then runs any deferred work.
     pub(super) fn with_net<R>(&mut self, act: impl FnOnce(&mut Network, &Agenda) -> R) -> R {
         let result = act(&mut self.net, &self.agenda);
         let (traces, waiters) = self.agenda.take_deferred();
@@ -81,12 +80,12 @@ impl Rig {
         self.agenda.now_ns()
     }
 
-    /// When the next event happens, if there is any.
+    /// Returns the time of the next event, or `None` if the queue is empty.
     fn next_event(&self) -> Option<Duration> {
         self.agenda.queue.next_at().map(Duration::from_nanos)
     }
 
-    /// Lets everything happen up to a time, and lets it be that time.
+    /// Advances to `time`, firing events in order.
     pub(super) fn until(&mut self, time: Duration) {
         while let Ok(event) = self.agenda.queue.next(nanos(time)) {
             let Event::Net(event) = event else { unreachable!("there is nothing but a network") };
@@ -97,7 +96,7 @@ impl Rig {
         assert_eq!(self.now(), nanos(time), "time does not go back");
     }
 
-    /// Lets everything happen that can; tells when the last of it did.
+    /// Fires events until none remain, and returns the final time.
     pub(super) fn run_until_idle(&mut self) -> Duration {
         while let Some(at) = self.next_event() {
             self.until(at);
@@ -105,12 +104,11 @@ impl Rig {
         Duration::from_nanos(self.now())
     }
 
-    /// Whether nothing is left that could happen.
     pub(super) fn is_quiet(&self) -> bool {
         self.next_event().is_none()
     }
 
-    /// How often anybody who waited was woken.
+    /// Returns the number of wake-ups so far.
     pub(super) fn wakes(&self) -> u32 {
         self.wakes.0.load(Ordering::Relaxed)
     }
@@ -130,7 +128,7 @@ impl Rig {
         ready(self.with_net(|net, _| net.poll_connected(client, (&waker).into())))
     }
 
-    /// A connection, at 10 ms: the client's end and the server's.
+    /// Connects, advances to 10 ms, and returns the client and server ends.
     pub(super) fn pair(&mut self) -> [Endpoint; 2] {
         self.pair_at(ms(10))
     }
@@ -153,7 +151,7 @@ impl Rig {
         self.with_net(|net, agenda| net.send(agenda, from, MessageInfo { size, ..MessageInfo::default() }))
     }
 
-    /// What there is to read at an end, if anything.
+    /// Reads a message or a disconnect, or returns `None` if neither is ready.
     pub(super) fn read(&mut self, at: Endpoint) -> Option<Result<(), Disconnected>> {
         let waker = self.waker();
         ready(self.with_net(|net, agenda| net.poll_read(agenda, at, (&waker).into())))
@@ -163,7 +161,7 @@ impl Rig {
         self.with_net(|net, agenda| net.release(agenda, at));
     }
 
-    /// When the next thing is there to be read at an end, and what.
+    /// Runs until `at` is readable or no events remain. Returns the time and the result of the read.
     pub(super) fn next_at(&mut self, at: Endpoint) -> (Duration, Option<Result<(), Disconnected>>) {
         loop {
             let read = self.read(at);

@@ -1,4 +1,4 @@
-//! A connection, as the code at one of its ends sees it.
+//! The connection API for node code.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -14,23 +14,23 @@ use crate::ids::NodeId;
 use crate::net::{ConnectError, Disconnected, Keepalive, Message};
 use crate::timers::Basis;
 
-/// Why no message came in time.
+/// The error returned by [`Connection::recv_within`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoMessage {
-    /// None came while anybody waited; it may still come.
+    /// The timeout expired. A message may still arrive later.
     TimedOut,
-    /// None will come.
+    /// The connection has ended, so no message will arrive.
     Disconnected(Disconnected),
 }
 
 /// One end of a connection, which sends `Out` and receives `In`.
 ///
-/// Dropping it closes it. What was sent still arrives, unless something lies here unread: then the peer gets a
-/// reset, and what it has not received by then is lost.
+/// Dropping it closes the connection. Sent messages are still delivered, unless this end has unread data:
+/// then the peer gets a reset and loses whatever it has not received by that time.
 pub struct Connection<Out: Message, In> {
     sender: Sender<Out>,
     incoming: Queue<In>,
-    /// Limits how long it waits; set anew for each message.
+    /// The timer for `recv_within`, reused across calls.
     timeout: RefCell<Option<Timer>>,
 }
 
@@ -41,11 +41,10 @@ impl<Out: Message, In> fmt::Debug for Connection<Out, In> {
 }
 
 impl Node {
-    /// Connects to a service of another node.
+    /// Connects to a service on another node. Drop the future to cancel the attempt.
     ///
     /// # Errors
-    /// [`ConnectError`] if no process offers the service there, or nobody answers for 127 s. To give up sooner,
-    /// drop this.
+    /// Returns [`ConnectError`] if the node is not listening on the service or does not respond within 127 s.
     pub async fn connect<Out: Message, In: Message>(
         &self,
         to: NodeId,
@@ -54,11 +53,11 @@ impl Node {
         self.connect_with(to, service, Activity::Foreground).await
     }
 
-    /// Connects like [`connect`](Node::connect), for heartbeats and other housekeeping: if nothing is left to happen
-    /// but on such connections and after such [waits](Node::idle), a run is over.
+    /// Connects like [`connect`](Node::connect), but traffic on the connection does not keep the run alive.
+    /// Use it with [`idle`](Node::idle) for heartbeats and other housekeeping.
     ///
     /// # Errors
-    /// As for [`connect`](Node::connect).
+    /// See [`connect`](Node::connect).
     pub async fn connect_idly<Out: Message, In: Message>(
         &self,
         to: NodeId,
@@ -93,38 +92,39 @@ impl<Out: Message, In> Connection<Out, In> {
         Connection { sender, incoming, timeout: RefCell::new(None) }
     }
 
-    /// Sends. Whether it arrives, nobody knows. What the kernel has no room for waits in the memory of the
-    /// process, which has no limit here.
+    /// Sends a message, with no guarantee of delivery. If the send buffer is full, the message waits in an
+    /// unbounded queue in the process.
     pub fn send(&self, message: Out) {
         self.sender.send(message);
     }
 
-    /// Sends, if the kernel takes it now. Whether it arrives, nobody knows.
+    /// Sends a message if the kernel can accept it now. Success does not imply delivery.
     ///
     /// # Errors
-    /// [`SendError`]: it certainly does not.
+    /// Returns [`SendError`] if the buffer is full or the connection has ended. The message was definitely
+    /// not sent.
     pub fn try_send(&self, message: Out) -> Result<(), SendError<Out>> {
         self.sender.try_send(message)
     }
 
-    /// Waits until the kernel has room for another message, or the connection is over.
+    /// Waits until the send buffer has space or the connection has ended.
     pub async fn writable(&self) {
         self.sender.writable().await;
     }
 
-    /// Says that nothing more will be sent. The peer reads that the connection is closed, and may still send.
+    /// Shuts down the sending half. The peer reads end-of-file and can still send.
     pub fn finish(&self) {
         self.sender.finish();
     }
 
-    /// Whether the kernel knows that the peer has closed the connection, or that it is broken: what a read that does not
-    /// wait would tell.
+    /// Returns `true` if the kernel knows that the connection is broken or closed by the peer, as a
+    /// non-blocking read would reveal.
     pub fn has_ended(&self) -> bool {
         self.sender.ending().is_some()
     }
 
-    /// Whether the kernel knows that the connection is broken: what is sent from now on certainly goes nowhere.
-    /// After an orderly end it does not: whether its reader is gone too, the sender cannot know.
+    /// Returns `true` if the connection was reset or timed out, so that further sends definitely fail.
+    /// Returns `false` after an orderly close, because the peer may still be reading.
     pub fn is_reset(&self) -> bool {
         matches!(self.sender.ending(), Some(Disconnected::Reset | Disconnected::TimedOut))
     }
@@ -132,19 +132,20 @@ impl<Out: Message, In> Connection<Out, In> {
 
 /// Receiving.
 impl<Out: Message, In: Message> Connection<Out, In> {
-    /// Waits for what the peer sends. One task at a time: a second one takes the place of the first.
+    /// Receives the next message. Only one task can wait at a time; a second replaces the first.
     ///
     /// # Errors
-    /// [`Disconnected`] when everything that arrived was read and nothing more will.
+    /// Returns [`Disconnected`] once the connection has ended and all delivered messages have been read.
     pub async fn recv(&self) -> Result<In, Disconnected> {
         poll_fn(|cx| self.poll_recv(cx)).await
     }
 
-    /// Waits for what the peer sends, but no longer than `patience` by the monotonic clock. If both are due when the
-    /// process gets to run, the message wins. One task at a time, as for [`recv`](Connection::recv).
+    /// Receives the next message, waiting at most `timeout` on the monotonic clock. If both are ready when
+    /// the process runs, the message wins. As with [`recv`](Connection::recv), only one task can wait at a
+    /// time.
     ///
     /// # Errors
-    /// [`NoMessage`].
+    /// Returns [`NoMessage`] on timeout or disconnect.
     pub async fn recv_within(&self, timeout: Duration) -> Result<In, NoMessage> {
         let node = &self.sender.node;
         let target = node.monotonic_deadline(timeout);
@@ -173,20 +174,20 @@ impl<Out: Message, In: Message> Connection<Out, In> {
     }
 }
 
-/// Whether the peer is still there.
+/// Failure detection.
 impl<Out: Message, In> Connection<Out, In> {
-    /// Waits until nothing more can come, without reading what did.
+    /// Waits for a disconnect without consuming messages.
     pub async fn closed(&self) -> Disconnected {
         self.sender.closed().await
     }
 
-    /// Lets the kernel ask whether a silent peer is still there, or not. At first it does not.
+    /// Configures TCP keepalive. `None`, the default, disables it.
     pub fn set_keepalive(&self, keepalive: Option<Keepalive>) {
         self.sender.set_keepalive(keepalive);
     }
 
-    /// Limits how long the kernel waits for the peer's to acknowledge what was sent. At first it does for about a
-    /// quarter of an hour.
+    /// Limits how long sent data may stay unacknowledged (`TCP_USER_TIMEOUT`). With `None`, the default, the
+    /// kernel gives up after about 15 minutes.
     pub fn set_user_timeout(&self, timeout: Option<Duration>) {
         self.sender.set_user_timeout(timeout);
     }

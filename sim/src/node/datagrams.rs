@@ -1,4 +1,4 @@
-//! Datagrams, as the code of a node sees them.
+//! The datagram API for node code.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -9,9 +9,9 @@ use super::Node;
 use crate::ids::NodeId;
 use crate::net::{Message, SocketId};
 
-/// A port at which datagrams are received, and from which they are sent to the same port of others.
+/// A datagram socket that exchanges messages with the same port on other nodes.
 ///
-/// A datagram arrives once, twice or never, and may be overtaken by later ones. Nobody is told.
+/// A datagram may be lost, duplicated or reordered, and neither side is notified.
 pub struct Datagrams<T> {
     node: Node,
     port: &'static str,
@@ -26,10 +26,10 @@ impl<T> fmt::Debug for Datagrams<T> {
 }
 
 impl Node {
-    /// Opens a port for datagrams.
+    /// Opens a datagram socket on `port`.
     ///
     /// # Panics
-    /// If it is open already.
+    /// Panics if this node already has the port open.
     pub fn datagrams<T: Message + Clone>(&self, port: &'static str) -> Datagrams<T> {
         let socket = if self.is_alive() {
             self.core.net(|net, _| net.open_port(self.id, port))
@@ -41,7 +41,7 @@ impl Node {
 }
 
 impl<T: Message + Clone> Datagrams<T> {
-    /// Sends to the same port of another node.
+    /// Sends a datagram to the same port on node `to`.
     pub fn send(&self, to: NodeId, message: T) {
         let (core, from) = (&self.node.core, self.node.id);
         if self.node.is_alive() {
@@ -51,16 +51,16 @@ impl<T: Message + Clone> Datagrams<T> {
         }
     }
 
-    /// Waits for the next datagram; tells who sent it.
+    /// Receives the next datagram and returns it with its sender.
     ///
     /// # Panics
-    /// If somebody speaks another protocol: messages of another type.
+    /// Panics if the sender used a different message type.
     pub async fn recv(&self) -> (NodeId, T) {
         let core = &self.node.core;
         let payload = poll_fn(|cx| core.net(|net, _| net.poll_datagram(self.socket, core.caller(cx)))).await;
         let message = payload.message.downcast::<T>();
         let message = message.unwrap_or_else(|_| panic!("{:?} speaks another protocol", payload.from));
-        // It may arrive once more.
+        // A duplicate may still share the message.
         (payload.from, Rc::unwrap_or_clone(message))
     }
 }

@@ -1,4 +1,4 @@
-//! The disk of a node's host, as the node's code sees it.
+//! The disk API for node code.
 
 use std::future::{Future, pending};
 
@@ -6,94 +6,94 @@ use super::Node;
 use crate::agenda::Agenda;
 use crate::disk::{DiskError, Drive, Fsync};
 
-/// The disk of a node's host. All nodes of the host see the same files.
+/// A handle to a host's disk. All nodes on the host see the same files.
 ///
-/// What is written lies in the page cache: it survives a kill, and of a power loss only what was synced before is
-/// sure to survive. What a process keeps back to write it later is its own memory, and survives neither.
+/// Writes go to the page cache, which survives a kill. Only synced data is guaranteed to survive a power
+/// loss. Data that a process buffers in its own memory survives neither.
 #[derive(Clone, Debug)]
 pub struct Disk {
     node: Node,
 }
 
 impl Node {
-    /// The disk of this node's host.
+    /// Returns a handle to the disk of this node's host.
     pub fn disk(&self) -> Disk {
         Disk { node: self.clone() }
     }
 }
 
-/// Files. What fails with [`DiskError::Full`] has changed nothing.
+/// File operations. One that fails with [`DiskError::Full`] has no effect.
 impl Disk {
-    /// Replaces the content of a file in place: it is emptied, then filled, and a power loss can come between.
-    /// [`replace`](Disk::replace) is the safe way.
+    /// Creates or truncates a file, then writes `content`. A power loss can separate the two steps; use
+    /// [`replace`](Disk::replace) for an atomic update.
     pub fn write(&self, file: &str, content: Vec<u8>) -> Result<(), DiskError> {
         self.change(|drive, agenda| drive.write(agenda, file, content))
     }
 
-    /// Adds to the end of a file.
+    /// Appends to a file, creating it if necessary.
     pub fn append(&self, file: &str, content: &[u8]) -> Result<(), DiskError> {
         self.change(|drive, agenda| drive.append(agenda, file, content))
     }
 
-    /// Writes into a file from a place on. If it ends before that, zeros lie between.
+    /// Writes at byte offset `at`, zero-filling any gap after the end of the file.
     pub fn write_at(&self, file: &str, at: usize, content: &[u8]) -> Result<(), DiskError> {
         self.change(|drive, agenda| drive.write_at(agenda, file, at, content))
     }
 
-    /// Cuts a file off, or lets it grow with zeros.
+    /// Sets the file's length in bytes, truncating it or extending it with zeros.
     pub fn truncate(&self, file: &str, length: usize) -> Result<(), DiskError> {
         self.change(|drive, agenda| drive.truncate(agenda, file, length))
     }
 
-    /// Gives a file another name, and removes the one that had it.
+    /// Renames a file, replacing any existing file named `to`.
     pub fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
         self.change(|drive, agenda| drive.rename(agenda, from, to))
     }
 
-    /// Removes a file, with all that was written to it.
+    /// Removes a file.
     pub fn remove(&self, file: &str) -> Result<(), DiskError> {
         self.change(|drive, agenda| drive.remove(agenda, file))
     }
 
-    /// What a file holds; nothing if there is none.
+    /// Returns a file's content, or an empty vector if the file does not exist.
     pub fn read(&self, file: &str) -> Vec<u8> {
         self.with_drive(|drive, _| drive.read(file).map(<[u8]>::to_vec)).unwrap_or_default()
     }
 
-    /// How many bytes a file holds, if there is one.
+    /// Returns a file's length in bytes, or `None` if the file does not exist.
     pub fn length(&self, file: &str) -> Option<usize> {
         self.with_drive(|drive, _| drive.read(file).map(<[u8]>::len))
     }
 
-    /// The names of all files, in their order.
+    /// Returns all file names in sorted order.
     pub fn list(&self) -> Vec<String> {
         self.with_drive(|drive, _| drive.list().map(str::to_owned).collect())
     }
 }
 
-/// What a power loss cannot take.
+/// Durability.
 impl Disk {
-    /// Makes durable what a file holds at this call; what is written while it lasts is not covered. It need not be
-    /// awaited at once: a server that syncs in the background spawns it as a task.
+    /// Persists the file's content as of this call. Later writes are not covered. The fsync starts
+    /// immediately, so a server can await it later or in a background task.
     ///
-    /// It says nothing of the file's name: see [`sync_directory`](Disk::sync_directory).
+    /// This does not persist the file's name: see [`sync_directory`](Disk::sync_directory).
     pub fn fsync(&self, file: &str) -> impl Future<Output = Result<(), DiskError>> + use<> {
         await_fsync(self.begin(|drive, agenda| drive.fsync(agenda, file)))
     }
 
-    /// Makes durable which files there are at this call, and what they are called.
+    /// Persists the directory entries as of this call.
     pub fn sync_directory(&self) -> impl Future<Output = Result<(), DiskError>> + use<> {
         await_fsync(self.begin(|drive, agenda| Ok(drive.fsync_directory(agenda))))
     }
 
-    /// Whether an fsync of this file is under way. It may be one that an earlier process began: the kernel
-    /// finishes it.
+    /// Returns `true` if an fsync of the file is in progress, including one that the kernel is finishing for
+    /// a dead process.
     pub fn is_syncing(&self, file: &str) -> bool {
         self.with_drive(|drive, _| drive.is_syncing(file))
     }
 
-    /// Replaces the content of a file as a careful program does: a new file is written and synced, takes the
-    /// name of the old one, and the directory is synced. A power loss leaves the old content or the new.
+    /// Replaces a file atomically: writes and syncs a temporary file, renames it, and syncs the directory. A
+    /// power loss leaves either the old or the new content.
     pub async fn replace(&self, file: &str, content: Vec<u8>) -> Result<(), DiskError> {
         let new = format!("{file}.new");
         self.write(&new, content)?;
@@ -104,7 +104,7 @@ impl Disk {
 }
 
 impl Disk {
-    /// A dead process changes nothing.
+    /// Applies `change`, or does nothing if the process is dead.
     fn change(
         &self,
         change: impl FnOnce(&mut Drive, &Agenda) -> Result<(), DiskError>,
@@ -112,7 +112,7 @@ impl Disk {
         if self.node.is_alive() { self.with_drive(change) } else { Ok(()) }
     }
 
-    /// A dead process begins nothing.
+    /// Starts an fsync, or returns `None` if the process is dead.
     fn begin(
         &self,
         begin: impl FnOnce(&mut Drive, &Agenda) -> Result<Fsync, DiskError>,
@@ -126,7 +126,7 @@ impl Disk {
     }
 }
 
-/// What is awaited by a dead process never ends.
+/// Awaits an fsync. Never completes for `None`, which stands for a dead process.
 async fn await_fsync(begun: Option<Result<Fsync, DiskError>>) -> Result<(), DiskError> {
     match begun {
         Some(fsync) => fsync?.await,

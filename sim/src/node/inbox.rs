@@ -1,4 +1,4 @@
-//! A service that reads all its connections in one place, as a single-threaded server does.
+//! A service that multiplexes all its connections, like a single-threaded server.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -11,28 +11,28 @@ use super::Node;
 use super::sender::{Offer, Queue, SendError, Sender};
 use crate::net::{Disconnected, Endpoint, Keepalive, Message, ServiceId};
 
-/// What a service reads.
+/// An item received from an [`Inbox`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Incoming<T> {
     /// A message.
     Message(T),
-    /// Nothing more comes on the connection; everything that arrived on it was read.
+    /// The connection has ended, and all its delivered messages have been read.
     Ended(Disconnected),
 }
 
-/// Where a service reads what its clients send: one at a time, in the order in which the connections became
-/// readable. Dropping it ends the service and closes its connections.
+/// A queue of the messages from all clients of a service, in the order their connections became readable.
+/// Dropping it unbinds the service and closes its connections.
 pub struct Inbox<In, Out> {
     node: Node,
     service: ServiceId,
-    /// Connections that it has read something of, by their places.
+    /// Connections that have been read from, indexed by connection slot.
     connections: RefCell<Vec<Option<Accepted<In, Out>>>>,
 }
 
 type Accepted<In, Out> = (Queue<In>, Peer<Out>);
 
-/// The client at the other end of a connection. When the last handle is dropped after its end was read, this end
-/// is closed too.
+/// A handle for replying to a client. The server's end closes once the inbox has yielded [`Incoming::Ended`]
+/// and the last handle is dropped.
 pub struct Peer<Out> {
     sender: Rc<Sender<Out>>,
 }
@@ -56,10 +56,10 @@ impl<In, Out> fmt::Debug for Inbox<In, Out> {
 }
 
 impl Node {
-    /// Offers a service: what clients send to it arrives in the inbox, also while the process is stopped.
+    /// Binds a service and returns its inbox. Messages keep arriving while the process is paused.
     ///
     /// # Panics
-    /// If the node offers it already.
+    /// Panics if this node has already bound the service.
     pub fn bind<In: Message, Out: Message>(&self, service: &'static str) -> Inbox<In, Out> {
         let service = if self.is_alive() {
             self.core.net(|net, _| net.bind_inbox(self.id, service))
@@ -71,47 +71,49 @@ impl Node {
 }
 
 impl<Out: Message> Peer<Out> {
-    /// Sends. Whether it arrives, nobody knows. What the kernel has no room for waits in the memory of the
-    /// process, which has no limit here.
+    /// Sends a message, with no guarantee of delivery. If the send buffer is full, the message waits in an
+    /// unbounded queue in the process.
     pub fn send(&self, message: Out) {
         self.sender.send(message);
     }
 
-    /// Sends, if the kernel takes it now. Whether it arrives, nobody knows.
+    /// Sends a message if the kernel can accept it now. Success does not imply delivery.
     ///
     /// # Errors
-    /// [`SendError`]: it certainly does not.
+    /// Returns [`SendError`] if the buffer is full or the connection has ended. The message was definitely
+    /// not sent.
     pub fn try_send(&self, message: Out) -> Result<(), SendError<Out>> {
         self.sender.try_send(message)
     }
 
-    /// A number that tells the connections of a world apart.
+    /// Returns the connection's serial number, which is unique within a world.
     pub fn connection(&self) -> u32 {
         self.sender.end.serial
     }
 
-    /// Lets the kernel ask whether a silent client is still there, or not. At first it does not.
+    /// Configures TCP keepalive. `None`, the default, disables it.
     pub fn set_keepalive(&self, keepalive: Option<Keepalive>) {
         self.sender.set_keepalive(keepalive);
     }
 
-    /// Limits how long the kernel waits for the client's to acknowledge what was sent.
+    /// Limits how long sent data may stay unacknowledged (`TCP_USER_TIMEOUT`). With `None`, the default, the
+    /// kernel gives up after about 15 minutes.
     pub fn set_user_timeout(&self, timeout: Option<Duration>) {
         self.sender.set_user_timeout(timeout);
     }
 }
 
 impl<In: Message, Out: Message> Inbox<In, Out> {
-    /// For a server that keeps nothing for a connection: no run goes on just to see how the kernel gives up on a
-    /// client that is gone for good.
+    /// Stops retransmissions to unreachable clients from keeping the run alive. Use it for a server that has
+    /// no per-connection state to clean up when they time out.
     #[must_use]
     pub fn ignoring_endings(self) -> Self {
         self.node.core.net(|net, _| net.ignore_endings(self.service));
         self
     }
 
-    /// Closes all its connections; whoever connects from now on is served as before. What has arrived and was not read
-    /// is lost, and its senders get a reset.
+    /// Closes all current connections and keeps accepting new ones. Unread messages are lost, and their
+    /// senders get a reset.
     pub fn disconnect_all(&self) {
         if self.node.is_alive() {
             self.node.core.net(|net, agenda| net.close_connections(agenda, self.service));
@@ -120,11 +122,11 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
         drop(closed);
     }
 
-    /// Waits for the next message of any client, or for the end of a connection. One task at a time: a second
-    /// one takes the place of the first.
+    /// Receives the next message or disconnect from any client. Only one task can wait at a time; a second
+    /// replaces the first.
     ///
     /// # Panics
-    /// If a client speaks another protocol: messages of other types.
+    /// Panics if a client connected with different message types.
     pub async fn recv(&self) -> (Peer<Out>, Incoming<In>) {
         let core = &self.node.core;
         let (end, read) =
@@ -132,11 +134,11 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
         self.take(end, read)
     }
 
-    /// The next message or end that is there already, if any: for a server that reads all that has arrived before it
-    /// does anything else.
+    /// Returns the next message or disconnect without waiting, or `None` if there is none. This lets a server
+    /// drain its inbox before it does other work.
     ///
     /// # Panics
-    /// As [`recv`](Inbox::recv).
+    /// See [`recv`](Inbox::recv).
     pub fn try_recv(&self) -> Option<(Peer<Out>, Incoming<In>)> {
         let core = &self.node.core;
         match core.net(|net, agenda| net.poll_inbox(agenda, self.service, Waker::noop().into())) {
@@ -171,7 +173,7 @@ fn accept<In: Message, Out: Message>(node: &Node, end: Endpoint) -> Accepted<In,
     (incoming, Peer { sender: Rc::new(sender) })
 }
 
-/// The server's half of a new connection.
+/// Builds the server's half of a new connection from the queues that the client supplied.
 pub(super) fn take_offer<In: Message, Out: Message>(node: &Node, end: Endpoint) -> (Sender<Out>, Queue<In>) {
     let (peer, offer) = node.core.net(|net, _| (net.peer_of(end), net.take_offer(end)));
     let offer = offer.expect("a connection is accepted once").downcast::<Offer<In, Out>>();

@@ -1,5 +1,4 @@
-//! A service that gives each connection to whoever accepts it, as a server with a process or thread for each
-//! session does.
+//! A service that accepts connections individually, like a server with a process or thread per session.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -9,7 +8,7 @@ use super::inbox::take_offer;
 use super::{Connection, Node};
 use crate::net::{Message, ServiceId};
 
-/// Where clients wait to be accepted. Dropping it refuses those who wait; connections that it gave away go on.
+/// A queue of incoming connections. Dropping it resets the queued connections; accepted ones stay open.
 pub struct Listener<In, Out> {
     node: Node,
     service: ServiceId,
@@ -23,11 +22,11 @@ impl<In, Out> fmt::Debug for Listener<In, Out> {
 }
 
 impl Node {
-    /// Offers a service whose clients are accepted one by one. They are connected before that, and what they send
-    /// waits, also while the process is stopped.
+    /// Binds a service and returns its listener. Clients can connect and send before they are accepted, even
+    /// while the process is paused.
     ///
     /// # Panics
-    /// If the node offers it already.
+    /// Panics if this node has already bound the service.
     pub fn listen<In: Message, Out: Message>(&self, service: &'static str) -> Listener<In, Out> {
         let service = if self.is_alive() {
             self.core.net(|net, _| net.bind_listener(self.id, service))
@@ -39,10 +38,10 @@ impl Node {
 }
 
 impl<In: Message, Out: Message> Listener<In, Out> {
-    /// Waits for the next client. One task at a time: a second one takes the place of the first.
+    /// Accepts the next connection. Only one task can wait at a time; a second replaces the first.
     ///
     /// # Panics
-    /// If a client speaks another protocol: messages of other types.
+    /// Panics if a client connected with different message types.
     pub async fn accept(&self) -> Connection<Out, In> {
         let core = &self.node.core;
         let end = poll_fn(|cx| core.net(|net, _| net.poll_accept(self.service, core.caller(cx)))).await;

@@ -1,5 +1,4 @@
-//! The sending half of one end of a connection, which a [`Connection`](super::Connection) and a
-//! [`Peer`](super::Peer) have in common.
+//! The sending half shared by [`Connection`](super::Connection) and [`Peer`](super::Peer).
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -12,26 +11,27 @@ use super::Node;
 use crate::ids::NodeId;
 use crate::net::{Disconnected, Endpoint, Keepalive, Message, MessageInfo, NotSent};
 
-/// Payloads of one direction: pushed at the sending, readable once the network says that they arrived.
+/// The payloads of one direction. The sender pushes on send; the receiver pops once the network reports an
+/// arrival.
 pub(super) type Queue<T> = Rc<RefCell<VecDeque<T>>>;
 
-/// What a client sends along when it connects: the server's half.
+/// The server's payload queues, which the client supplies when it connects.
 pub(super) struct Offer<In, Out> {
     pub(super) incoming: Queue<In>,
     pub(super) outgoing: Queue<Out>,
 }
 
-/// Why a message was not sent. It certainly goes nowhere.
+/// An error from `try_send`. The message was definitely not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendError<T> {
-    /// The kernels have no room for more until the peer has read some. Here is the message.
+    /// The kernel buffers are full until the peer reads. Contains the unsent message.
     Full(T),
-    /// The connection is over, or this end has said that it sends nothing more.
+    /// The connection has ended, or this end has shut down its sending half.
     Disconnected(Disconnected),
 }
 
 pub(super) struct Sender<Out> {
-    /// Whose end it is: once that process is dead, nothing is sent.
+    /// The owning process. Nothing is sent after it dies.
     pub(super) node: Node,
     pub(super) end: Endpoint,
     pub(super) peer: NodeId,
@@ -46,7 +46,7 @@ impl<Out> fmt::Debug for Sender<Out> {
 
 impl<Out: Message> Sender<Out> {
     pub(super) fn send(&self, message: Out) {
-        // Whoever wants to know whether the connection is over asks.
+        // Callers that care about a disconnect check for it separately.
         let _ = self.submit(message, true);
     }
 
@@ -54,7 +54,7 @@ impl<Out: Message> Sender<Out> {
         self.submit(message, false)
     }
 
-    /// `is_kept`: whether the process keeps what the kernel has no room for.
+    /// Passes a message to the kernel. With `may_buffer`, a full send buffer queues it instead of failing.
     fn submit(&self, message: Out, may_buffer: bool) -> Result<(), SendError<Out>> {
         let Sender { node: Node { core, id, .. }, end, peer, .. } = self;
         if !self.node.is_alive() {
@@ -107,7 +107,7 @@ impl<Out> Sender<Out> {
 }
 
 impl<Out> Drop for Sender<Out> {
-    /// A dead process closes nothing: its kernel does.
+    /// Closes this end, unless the process is dead and its kernel has taken over.
     fn drop(&mut self) {
         if self.node.is_alive() {
             self.node.core.net(|net, agenda| net.release(agenda, self.end));

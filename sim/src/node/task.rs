@@ -1,14 +1,14 @@
-//! A task of a node, as whoever started it sees it.
+//! Task handles.
 
 use std::fmt;
 
 use super::Node;
 use crate::engine::TaskId;
 
-/// A task that was started by [`Node::spawn`]. Dropping this lets it run on.
+/// A handle to a task started by [`Node::spawn`]. Dropping the handle detaches the task.
 pub struct Task {
     node: Node,
-    /// Its place among the tasks of its process, and which it is; a dead process began none.
+    /// The task's slot in its process and its ID, or `None` if the process was already dead.
     task: Option<(u32, TaskId)>,
 }
 
@@ -23,7 +23,8 @@ impl Task {
         Task { node: node.clone(), task }
     }
 
-    /// Ends the task where it waits, unless it has ended. Its destructors run now, and have their effects.
+    /// Cancels the task at its current await, unless it has finished. Its destructors run immediately and,
+    /// unlike after a kill, take effect.
     pub fn abort(self) {
         if let Some((slot, task)) = self.task {
             self.node.core.abort(self.node.id, self.node.incarnation, slot, task);

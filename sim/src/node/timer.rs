@@ -1,4 +1,4 @@
-//! A timer, as a future.
+//! The timer future.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -10,29 +10,29 @@ use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::timers::Basis;
 
-/// A future that ends when the timer is due. It can be set anew, and keeps its slot meanwhile.
+/// A future that completes when its timer fires. It keeps its slot when reset.
 pub(crate) struct Timer {
     core: Rc<Core>,
     slot: u32,
 }
 
 impl Timer {
-    /// A timer that is due once its clock shows `target`.
+    /// Creates a timer that fires when its clock reads `target` nanoseconds.
     pub(crate) fn at_reading(core: &Rc<Core>, basis: Basis, activity: Activity, target: i64) -> Timer {
         Timer { core: core.clone(), slot: core.begin_timer(basis, activity, target) }
     }
 
-    /// A timer that is due after `ns` of running time.
+    /// Creates a timer that fires after the process has run for `ns`.
     pub(crate) fn running(core: &Rc<Core>, node: NodeId, ns: u64) -> Timer {
         Timer { core: core.clone(), slot: core.begin_work(node, ns) }
     }
 
-    /// Lets it be due once its clock shows `target`, whatever it was set to before.
+    /// Resets the timer to fire when its clock reads `target`.
     pub(crate) fn set(&self, target: i64) {
         self.core.set_timer(self.slot, target);
     }
 
-    /// Lets it never be due, until it is set again.
+    /// Disarms the timer until it is set again.
     pub(crate) fn stop(&self) {
         self.core.timers(|timers| timers.stop(self.slot));
     }

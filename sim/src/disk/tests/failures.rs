@@ -1,4 +1,4 @@
-//! Disks that are slow, full, lie or fail.
+//! Slow, full, lying and failing disks.
 
 use super::*;
 

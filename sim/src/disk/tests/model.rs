@@ -1,4 +1,4 @@
-//! Random use of a disk, compared with a slow and simple one: it keeps each version of everything as a whole.
+//! Property test against a reference model that stores every version of the disk in full.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -25,7 +25,7 @@ enum Step {
 
 type Name = &'static str;
 
-/// All that a thing has been since it was last durable, torn versions included, with the time of each.
+/// Timestamped versions of a value since it was last durable, including torn ones.
 #[derive(Clone, Debug)]
 struct Versions<T> {
     forgotten: usize,
@@ -57,20 +57,20 @@ impl<T: Clone> Versions<T> {
     }
 }
 
-/// What an honest fsync covers: the file, or nothing for the directory, and up to which version.
+/// The scope of an fsync: a file (`None` for the directory) and the last version covered.
 type Covered = (Option<usize>, usize);
 
-/// The simple disk.
+/// The reference disk.
 struct Model {
     names: Versions<BTreeMap<Name, usize>>,
     files: Vec<Versions<Vec<u8>>>,
-    /// Who waits, for what, and up to which version; for nothing if the disk lied.
+    /// Pending fsyncs and their scopes. The scope is `None` if the disk lied.
     syncs: Vec<(Fsync, Option<Covered>)>,
     lies: bool,
 }
 
 impl Model {
-    /// A disk on which everything is durable.
+    /// Creates a disk on which the given files are durable.
     fn holding(found: Vec<(Name, Vec<u8>)>) -> Self {
         let names = found.iter().enumerate().map(|(file, (name, _))| (*name, file)).collect();
         let files = found.into_iter().map(|(_, bytes)| Versions::new(bytes)).collect();
@@ -87,7 +87,7 @@ impl Model {
         self.names.kept.push((now_ns, names));
     }
 
-    /// Writes byte after byte; each version is one that a power loss can leave.
+    /// Writes one byte at a time, recording every version that a power loss could leave.
     fn write(&mut self, now_ns: u64, name: Name, at: impl FnOnce(usize) -> usize, bytes: &[u8]) {
         let file = self.file(name).unwrap_or_else(|| {
             self.files.push(Versions::new(Vec::new()));
@@ -114,7 +114,7 @@ impl Model {
         }
     }
 
-    /// Takes note of what has become durable.
+    /// Applies writeback and completed fsyncs.
     fn update_durability(&mut self, now_ns: u64) {
         if !self.lies {
             self.names.write_back(now_ns);
@@ -132,7 +132,7 @@ impl Model {
         });
     }
 
-    /// Whether a power loss can leave this.
+    /// Returns `true` if a power loss could leave the files in `found`.
     fn allows(&self, found: &[(Name, Vec<u8>)]) -> bool {
         self.names.kept.iter().any(|(_, names)| {
             names.len() == found.len()
@@ -152,7 +152,7 @@ fn found(fixture: &mut Fixture) -> Vec<(Name, Vec<u8>)> {
     NAMES.iter().filter_map(|name| fixture.with_drive(|disk, _| read(disk, *name))).collect()
 }
 
-/// Does the same to both.
+/// Applies `step` to both the disk and the model.
 fn step(fixture: &mut Fixture, model: &mut Model, step: Step) {
     let now_ns = fixture.now_ns();
     let done = match step {

@@ -1,4 +1,4 @@
-//! What a power loss leaves.
+//! Durability across power loss.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! How connections come to be, and whom their places belong to.
+//! The handshake and the reuse of connection slots.
 
 use super::*;
 

@@ -1,10 +1,10 @@
-//! Datagrams arrive once, twice or never.
+//! Datagram loss, duplication and reordering.
 
 use std::rc::Rc;
 
 use super::*;
 
-/// Sends numbers, 1 ms apart, and tells which arrive, in their order.
+/// Sends 100 numbers 1 ms apart, and returns those received in arrival order.
 fn received(fault: impl FnOnce(&mut Rig)) -> Vec<u32> {
     let mut rig = Rig::new(2);
     let waker = rig.waker();

@@ -1,4 +1,4 @@
-//! Ends of connections, of processes and of hosts.
+//! Teardown of connections, processes and hosts.
 
 use super::*;
 
@@ -87,7 +87,7 @@ fn an_end_of_file_crosses_a_cut_link_later_and_a_reset_never() {
         rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
         rig.run_until_idle();
         assert_eq!(rig.read(client), learns);
-        // Whoever writes learns of it at once.
+        // A write provokes a new reset.
         assert_eq!(rig.send(client), Ok(()));
         rig.run_until_idle();
         assert_eq!(rig.net.ending(client), Some(Disconnected::Reset));

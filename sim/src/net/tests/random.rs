@@ -1,4 +1,4 @@
-//! Random deeds and faults: connections keep their promises, and nothing is left over.
+//! Property test: under random actions and faults, connections keep their guarantees and leak nothing.
 
 use std::collections::VecDeque;
 
@@ -42,7 +42,7 @@ fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// An end that a process holds, and what its peer sent so far and it has not read.
+/// An end held by a process, with the numbers of messages sent and read through it.
 struct Held {
     end: Endpoint,
     owner: u32,
@@ -155,7 +155,7 @@ impl Driver {
         }
     }
 
-    /// Takes the oldest faults back, but for some.
+    /// Reverts the oldest faults, leaving at most `keep` cuts, `keep` lossy hosts and `keep / 3` outages.
     fn revert_faults(&mut self, keep: usize) {
         while self.cuts.len() > keep {
             let (from, to) = self.cuts.pop_front().unwrap();
@@ -182,7 +182,7 @@ impl Driver {
         }
     }
 
-    /// Reads everything that ever arrives.
+    /// Reverts all faults and reads until nothing more arrives.
     fn drain(&mut self) {
         self.revert_faults(0);
         loop {

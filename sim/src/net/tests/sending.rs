@@ -1,8 +1,8 @@
-//! What is sent arrives in order and at most once, sooner or later or never.
+//! Ordered, at-most-once delivery under delay and loss.
 
 use super::*;
 
-/// When the next messages are there to be read.
+/// Returns the arrival times of up to `number` further messages.
 fn arrivals(rig: &mut Rig, at: Endpoint, number: usize) -> Vec<Duration> {
     (0..number).map(|_| rig.next_at(at)).filter(|(_, read)| *read == Some(Ok(()))).map(|(at, _)| at).collect()
 }

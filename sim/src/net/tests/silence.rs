@@ -1,4 +1,4 @@
-//! When a silent peer is given up: the times that were measured with PostgreSQL on Linux.
+//! Dead-peer detection, checked against timings measured with PostgreSQL on Linux.
 
 use super::*;
 
@@ -6,7 +6,8 @@ fn keepalive(idle: u64, interval: u64, count: u32) -> Option<Keepalive> {
     Some(Keepalive { idle: secs(idle), interval: secs(interval), count })
 }
 
-/// When a server with these settings knows that its client is gone for good, seconds after the last activity.
+/// Returns the seconds from the last activity until the server detects a powered-off client, or `None` if it
+/// never does.
 fn noticed(keepalive: Option<Keepalive>, user_timeout: Option<u64>, sends: bool) -> Option<u64> {
     let mut rig = Rig::new(2);
     let [_, server] = rig.pair();

@@ -1,8 +1,8 @@
-//! Joins the parts of a world: the only place that knows them all.
+//! Coordination of the subsystems: hosts, timers, network, disks and nemesis.
 //!
-//! Hosts, timers, network, disks and nemesis know time and their own state, and nothing of each other. The core
-//! asks them one at a time, and carries out what they put on their agendas once nothing is borrowed: so a
-//! waker or an observer may do whatever it wants.
+//! The subsystems are independent, and only the core knows them all. It borrows one at a time and runs the
+//! work deferred on the agenda after releasing the borrow, so wakers and observers may safely re-enter the
+//! world.
 
 mod faults;
 mod messages;
@@ -22,39 +22,37 @@ use crate::hosts::Hosts;
 use crate::ids::{HostId, NodeId};
 use crate::nemesis::{Nemesis, Notice};
 use crate::net::Network;
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 use crate::timers::Timers;
 use crate::trace::Trace;
 use crate::waiting::{Caller, Waiter};
 
 use faults::Active;
 
-/// Spawns what a node runs when it starts, and again when it restarts: told the number of the incarnation.
+/// A callback that spawns a node's main task on every start. It receives the incarnation number.
 pub(crate) type Boot = Rc<dyn Fn(&Rc<Core>, u32)>;
 
 pub(crate) struct Core {
-    pub(crate) luck: Luck,
+    pub(crate) seeds: SeedSource,
     pub(crate) agenda: Agenda,
     pub(crate) hosts: RefCell<Hosts>,
     timers: RefCell<Timers>,
     net: RefCell<Network>,
     disks: RefCell<Disks>,
     nemesis: RefCell<Nemesis>,
-    /// Faults that are in force, by their numbers.
+    /// Active faults, keyed by schedule index.
     active: RefCell<BTreeMap<u32, Active>>,
-    /// What each node runs.
+    /// Boot callbacks, indexed by node.
     boots: RefCell<Vec<Boot>>,
-    /// Orders what is due at once when a process resumes.
+    /// Random stream that orders the backlog of a resuming process.
     schedule: RefCell<Stream>,
     observers: Observers,
     pub(crate) stop: Cell<bool>,
     digest: Cell<u64>,
 }
 
-/// Is told of something that happens.
 type Observer<T> = RefCell<Option<Rc<dyn Fn(&T)>>>;
 
-/// Who is told what happens.
 #[derive(Default)]
 struct Observers {
     faults: Observer<Notice>,
@@ -65,63 +63,63 @@ struct Observers {
 impl Core {
     pub(crate) fn new(engine: EngineKind, seed: u64) -> Self {
         let agenda = Agenda::new(engine, seed);
-        let luck = Luck::new(seed);
+        let seeds = SeedSource::new(seed);
         Core {
             hosts: RefCell::default(),
-            timers: RefCell::new(Timers::new(agenda.calendar.mattering())),
+            timers: RefCell::new(Timers::new(agenda.queue.pending())),
             agenda,
-            net: RefCell::new(Network::new(luck.clone())),
-            disks: RefCell::new(Disks::new(luck.clone())),
-            nemesis: RefCell::new(Nemesis::new(luck.clone())),
+            net: RefCell::new(Network::new(seeds.clone())),
+            disks: RefCell::new(Disks::new(seeds.clone())),
+            nemesis: RefCell::new(Nemesis::new(seeds.clone())),
             active: RefCell::default(),
             boots: RefCell::default(),
-            schedule: RefCell::new(luck.stream(Concern::Schedule, 0)),
+            schedule: RefCell::new(seeds.stream(Concern::Schedule, 0)),
             observers: Observers::default(),
             stop: Cell::new(false),
             digest: Cell::new(0),
-            luck,
+            seeds,
         }
     }
 
-    /// Asks the network for something.
+    /// Calls `act` on the network, then runs any deferred work.
     #[inline(always)]
     pub(crate) fn net<R>(&self, act: impl FnOnce(&mut Network, &Agenda) -> R) -> R {
-        self.ask(&self.net, act)
+        self.with_subsystem(&self.net, act)
     }
 
-    /// Asks the disks for something.
+    /// Calls `act` on the disks, then runs any deferred work.
     pub(crate) fn disks<R>(&self, act: impl FnOnce(&mut Disks, &Agenda) -> R) -> R {
-        self.ask(&self.disks, act)
+        self.with_subsystem(&self.disks, act)
     }
 
-    /// Asks the nemesis for something.
+    /// Calls `act` on the nemesis, then runs any deferred work.
     pub(crate) fn nemesis<R>(&self, act: impl FnOnce(&mut Nemesis, &Agenda) -> R) -> R {
-        self.ask(&self.nemesis, act)
+        self.with_subsystem(&self.nemesis, act)
     }
 
     #[inline(always)]
-    fn ask<P, R>(&self, part: &RefCell<P>, act: impl FnOnce(&mut P, &Agenda) -> R) -> R {
+    fn with_subsystem<P, R>(&self, part: &RefCell<P>, act: impl FnOnce(&mut P, &Agenda) -> R) -> R {
         let result = act(&mut part.borrow_mut(), &self.agenda);
-        if self.agenda.has_rest() {
-            self.carry_out();
+        if self.agenda.has_deferred() {
+            self.run_deferred();
         }
         result
     }
 
-    /// Does what had to wait until nothing was borrowed.
+    /// Emits deferred traces and wake-ups. No subsystem may be borrowed.
     #[inline(never)]
-    fn carry_out(&self) {
-        let (traces, waiters) = self.agenda.take_rest();
-        traces.iter().for_each(|trace| self.note(trace));
+    fn run_deferred(&self) {
+        let (traces, waiters) = self.agenda.take_deferred();
+        traces.iter().for_each(|trace| self.emit_trace(trace));
         waiters.into_iter().for_each(|waiter| self.wake(waiter));
     }
 
-    /// Who asks from within a task.
+    /// Identifies the task or sub-future that is polling with `context`.
     pub(crate) fn caller<'a>(&self, context: &Context<'a>) -> Caller<'a> {
         Caller::new(context.waker(), self.agenda.engine.task_of(context.waker()))
     }
 
-    /// Lets somebody go on, with nothing borrowed: a waker may do whatever it wants.
+    /// Wakes `waiter`. No subsystem may be borrowed, because a waker can run arbitrary code.
     pub(crate) fn wake(&self, waiter: Waiter) {
         match waiter {
             Waiter::Task(task) => self.agenda.engine.wake(task),
@@ -129,48 +127,48 @@ impl Core {
         }
     }
 
-    /// Does what is due now, and lets follow what follows from it.
+    /// Mixes `event` into the digest and dispatches it to its subsystem.
     #[inline]
     pub(crate) fn fire(self: &Rc<Self>, event: Event) {
         self.digest.set(mix(mix(self.digest.get(), self.agenda.now_ns()), event.fingerprint()));
         match event {
             Event::Net(Net::Connection(to, Step::Arrive))
-                if self.net(|net, agenda| net.arrives_well(agenda, to)) => {}
-            _ => self.fire_any(event),
+                if self.net(|net, agenda| net.try_fast_arrival(agenda, to)) => {}
+            _ => self.fire_slow(event),
         }
     }
 
-    /// Out of the way of messages that arrive.
+    /// Dispatches any event. Kept out of line to keep the message arrival path small.
     #[inline(never)]
-    fn fire_any(self: &Rc<Self>, event: Event) {
+    fn fire_slow(self: &Rc<Self>, event: Event) {
         match event {
-            Event::Timer(event) => self.timer_comes_up(event),
+            Event::Timer(event) => self.fire_timer(event),
             Event::Net(event) => {
                 if let Some(delivered) = self.net(|net, agenda| net.fire(agenda, event)) {
                     let operation = self.nemesis(|nemesis, _| nemesis.held_operation(delivered.fault));
-                    self.tell(Notice::DeliverMessage { from: delivered.from, to: delivered.to, operation });
+                    self.notify(Notice::DeliverMessage { from: delivered.from, to: delivered.to, operation });
                 }
             }
             Event::Disk(event) => {
                 if let Some(host) = self.disks(|disks, agenda| disks.fire(agenda, event)) {
-                    self.tell_of_host(host, |node| Notice::FsyncFailed { node });
+                    self.notify_host(host, |node| Notice::FsyncFailed { node });
                 }
             }
             Event::Fault(event) => self.fault(event),
         }
     }
 
-    /// A number that differs when any event of the run differs.
+    /// Returns a hash of all events fired so far.
     pub(crate) fn digest(&self) -> u64 {
         self.digest.get()
     }
 
-    /// Whether this incarnation of a node's process still lives.
-    pub(crate) fn lives(&self, node: NodeId, incarnation: u32) -> bool {
-        self.hosts.borrow().lives(node, incarnation)
+    /// Returns `true` if the given incarnation of the process is alive.
+    pub(crate) fn is_live(&self, node: NodeId, incarnation: u32) -> bool {
+        self.hosts.borrow().is_live(node, incarnation)
     }
 
-    /// After each event and all that it made ready: tells whether to stop.
+    /// Calls the step observer once an event and the tasks it woke have run. Returns `true` to stop the run.
     pub(crate) fn after_step(&self) -> bool {
         if let Some(observer) = &*self.observers.steps.borrow() {
             observer();
@@ -190,36 +188,36 @@ impl Core {
     }
 
     pub(crate) fn observe_trace(&self, observer: Rc<dyn Fn(&Trace)>) {
-        self.agenda.keep_trace();
+        self.agenda.enable_tracing();
         self.observers.trace.replace(Some(observer));
     }
 
-    /// Tells of a fault, with nothing borrowed.
-    fn tell(&self, notice: Notice) {
+    /// Reports `notice` to the fault and trace observers. No subsystem may be borrowed.
+    fn notify(&self, notice: Notice) {
         let observer = self.observers.faults.borrow().clone();
         if let Some(observer) = observer {
             observer(&notice);
         }
         if self.agenda.is_traced() {
-            self.note(&Trace::Fault(notice));
+            self.emit_trace(&Trace::Fault(notice));
         }
     }
 
-    fn note(&self, trace: &Trace) {
+    fn emit_trace(&self, trace: &Trace) {
         let observer = self.observers.trace.borrow().clone();
         if let Some(observer) = observer {
             observer(trace);
         }
     }
 
-    /// Tells something of each node of a host.
-    fn tell_of_host(&self, host: HostId, notice: impl Fn(NodeId) -> Notice) {
+    /// Reports one notice for each node on `host`.
+    fn notify_host(&self, host: HostId, notice: impl Fn(NodeId) -> Notice) {
         let nodes = self.hosts.borrow().nodes_of(host);
-        nodes.into_iter().for_each(|node| self.tell(notice(node)));
+        nodes.into_iter().for_each(|node| self.notify(notice(node)));
     }
 
-    /// Frees what points back to the world: tasks, what nodes run, observers. Handles may outlive the world, and
-    /// their destructors look for themselves.
+    /// Breaks reference cycles by dropping tasks, boot callbacks and observers. Handles may outlive the
+    /// world, so their destructors do their own liveness checks.
     pub(crate) fn clear(&self) {
         let nodes: Vec<_> = self.hosts.borrow().nodes().collect();
         for node in nodes {

@@ -1,9 +1,8 @@
-//! What can happen later in a world. Events are small and `Copy`: whatever one of them carries lies with the part that
-//! handles it.
+//! Scheduled events. They are small and `Copy`; payloads stay in the subsystem that handles them.
 
 use crate::ids::{Endpoint, HostId};
 
-/// An event, by the part that handles it.
+/// An event, tagged by subsystem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
     Timer(Timer),
@@ -12,69 +11,65 @@ pub(crate) enum Event {
     Fault(Fault),
 }
 
-/// An entry of a timer comes up.
+/// The expiry of a timer's queue entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timer {
     pub(crate) slot: u32,
     pub(crate) generation: u32,
 }
 
-/// Something happens in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Net {
-    /// A connection goes on, at one of its ends.
+    /// A protocol step at one end of a connection.
     Connection(Endpoint, Step),
-    /// A datagram arrives.
+    /// The arrival of the in-flight datagram with this index.
     Datagram(u32),
 }
 
-/// How a connection goes on at one of its ends. It is as wide as what stands beside it, so that events are copied in one
-/// piece: that saves 3 % of the instructions of a message.
+/// A protocol step. It is as wide as the adjacent fields so that events are copied in one piece, which saves
+/// 3 % of the instructions per message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Step {
-    /// The request to connect reaches the server.
-    Call,
-    /// The answer reaches the client.
-    Answer,
-    /// The client's kernel asks again.
-    CallAgain,
-    /// What is next on its way gets here.
+    /// The SYN reaches the server.
+    Syn,
+    /// The SYN-ACK or refusal reaches the client.
+    SynReply,
+    /// The client's kernel retransmits the SYN.
+    RetransmitSyn,
+    /// The next in-flight segment reaches this end.
     Arrive,
-    /// The peer's kernel sends again what is on its way.
-    SendAgain,
-    /// The kernel asks whether the silent peer is still there.
-    Ask,
+    /// The peer's kernel retransmits to this end.
+    Retransmit,
+    /// This end's keepalive timer fires.
+    KeepaliveProbe,
 }
 
-/// Something happens to a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disk {
-    /// An fsync ends: whose, and which.
+    /// Fsync number `sync` completes on `host`.
     Synced { host: HostId, sync: u32 },
 }
 
-/// Something happens to the fault of this number.
+/// A lifecycle event of the fault with the given schedule index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// It begins.
     Begin(u32),
-    /// It does its next step.
-    Beat(u32),
-    /// It ends.
+    /// The next step of a strobe, flap or ramp.
+    Tick(u32),
     End(u32),
 }
 
 impl Event {
-    /// All of it in one number, for the digest of a run.
+    /// Packs the event into one word for the run's digest.
     pub(crate) fn fingerprint(self) -> u64 {
         let (kind, high, low) = match self {
             Event::Timer(timer) => (1, timer.slot, timer.generation),
-            Event::Net(Net::Connection(end, step)) => (2 + step as u64, end.serial, end.place),
+            Event::Net(Net::Connection(end, step)) => (2 + step as u64, end.serial, end.end_index),
             Event::Net(Net::Datagram(number)) => (8, 0, number),
             Event::Disk(Disk::Synced { host, sync }) => (9, host.0, sync),
             Event::Fault(Fault::Begin(number)) => (10, 0, number),
-            Event::Fault(Fault::Beat(number)) => (11, 0, number),
+            Event::Fault(Fault::Tick(number)) => (11, 0, number),
             Event::Fault(Fault::End(number)) => (12, 0, number),
         };
         (u64::from(high) << 32 | u64::from(low)) ^ (kind << 60 | kind << 28)

@@ -1,32 +1,32 @@
-//! Timers: by true time, by a clock of a node, or by the running time of a process.
+//! Timers on true time, a host clock or the running time of a process.
 //!
-//! They are lazy. A time-out that is dropped because its reply came leaves its entry in the engine's heap, and
-//! the next timer that is due no earlier takes the slot over with that entry: when it comes up, it is put
-//! back to where the timer belongs. So a call with a time-out costs the heap nothing. The place among the
-//! events of one instant is the one that was reserved when the timer was armed.
+//! Cancellation is lazy. A dropped timeout leaves its entry in the event queue, and the next timer with the
+//! same or a later deadline inherits the slot and the entry. If the entry fires early, it is requeued for the
+//! real deadline. A request that completes within its timeout therefore needs no heap operation. A requeued
+//! entry uses the sequence number that was reserved when the timer was armed.
 
 use std::task::Poll;
 
-use crate::engine::{Mattering, Place, Weight};
+use crate::engine::{Activity, PendingCount, Sequence};
 use crate::event::Timer as Event;
 use crate::ids::NodeId;
 use crate::waiting::{Caller, Waiter};
 
-/// What a timer runs by.
+/// The time source of a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Basis {
-    /// True time: for observers only.
+    /// True time, which is not available to node code.
     True,
-    /// The node's monotonic clock: `sleep` and time-outs.
+    /// The node's monotonic clock, used for sleeps and timeouts.
     Monotonic(NodeId),
-    /// The node's wall clock: a step may bring it forward or put it off.
+    /// The node's wall clock. A clock step can make the timer fire earlier or later.
     Wall(NodeId),
-    /// The time during which the process runs: a pause stops it, and the rest follows after the resume.
+    /// The running time of the process, which does not advance during a halt.
     Running(NodeId),
 }
 
 impl Basis {
-    /// Whose timer it is; nobody's if it goes by true time.
+    /// Returns the node that provides the time, or `None` for true time.
     pub(crate) fn node(self) -> Option<NodeId> {
         match self {
             Basis::True => None,
@@ -35,53 +35,53 @@ impl Basis {
     }
 }
 
-/// When a timer that is set now will be due.
+/// The deadline of a new timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Due {
-    /// At this true time, in this place among the events of that instant.
-    At { ns: u64, place: Place },
-    /// The process is stopped, with this much left to run.
+    /// Due at this true time, with this sequence number.
+    At { ns: u64, sequence: Sequence },
+    /// The process is halted with this much running time left.
     Left { ns: u64 },
 }
 
-/// What the engine's heap shall hold.
+/// An entry that the caller must add to the event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) at_ns: u64,
-    pub(crate) place: Place,
+    pub(crate) sequence: Sequence,
     pub(crate) event: Event,
 }
 
-/// What follows from an entry that came up.
+/// The result of firing a queue entry.
 #[derive(Debug)]
 pub(crate) enum Outcome {
-    /// Nobody waits for it any more.
-    Nothing,
-    /// The timer was put off.
-    Later(Entry),
-    /// The timer is due: who waits for it, and by what it ran.
+    /// The entry no longer belongs to an armed timer.
+    Stale,
+    /// The deadline is later, so the caller must queue this entry.
+    Rescheduled(Entry),
+    /// The timer expired. Contains its waiter, if any, and its time source.
     Due(Option<Waiter>, Basis),
 }
 
 pub(crate) struct Timers {
-    /// Of the timers that somebody waits for, those that a run goes on for are counted here. The heap's entries are not:
-    /// most time-outs are dropped long before they come up.
-    mattering: Mattering,
+    /// Armed foreground timers are counted here instead of their queue entries, because most timeouts are
+    /// dropped long before they fire.
+    pending: PendingCount,
     slots: Vec<Slot>,
-    /// Slots that nobody uses and that had no entry in the heap when they became free.
+    /// Free slots that had no queue entry when they were freed.
     clean: Vec<u32>,
-    /// Slots that nobody uses and that had one, the last freed one last, by the weight of their last timer.
+    /// Stacks of free slots that still had a queue entry, indexed by the activity of their last timer.
     trailing: [Vec<u32>; 2],
 }
 
 struct Slot {
-    /// Counts entries of the slot in the heap: only the last one means anything.
+    /// Generation of the slot's latest queue entry. Older entries are stale.
     generation: u32,
-    /// When that one comes up; absent if it did.
+    /// True time of that entry, or `None` if it has fired.
     entry_at: Option<u64>,
     basis: Basis,
-    weight: Weight,
-    /// What the clock must show; unused for running time.
+    activity: Activity,
+    /// The deadline as a clock reading, in nanoseconds. Unused for running time.
     target: i64,
     state: State,
     waiter: Option<Waiter>,
@@ -89,37 +89,41 @@ struct Slot {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// Nobody uses the slot.
     Free,
-    /// Somebody uses it, and waits for nothing now.
+    /// Allocated but not armed.
     Idle,
-    /// Due at this true time, in this place among the events of that instant.
-    Armed { at_ns: u64, place: Place },
-    /// The process is stopped, with this much left to run.
-    Frozen { left_ns: u64 },
-    /// It came up.
+    /// Due at this true time, with this sequence number.
+    Armed {
+        at_ns: u64,
+        sequence: Sequence,
+    },
+    /// The process is halted with this much running time left.
+    Frozen {
+        left_ns: u64,
+    },
+    /// Expired.
     Due,
 }
 
 impl Timers {
-    pub(crate) fn new(mattering: Mattering) -> Self {
-        Timers { mattering, slots: Vec::new(), clean: Vec::new(), trailing: Default::default() }
+    pub(crate) fn new(pending: PendingCount) -> Self {
+        Timers { pending, slots: Vec::new(), clean: Vec::new(), trailing: Default::default() }
     }
 
-    /// Begins a timer; tells its slot, and what the heap shall hold if it holds nothing that comes up in time.
+    /// Starts a timer. Returns its slot and, if one is needed, a new entry to queue.
     pub(crate) fn begin(
         &mut self,
         basis: Basis,
-        weight: Weight,
+        activity: Activity,
         target: i64,
         due: Due,
     ) -> (u32, Option<Entry>) {
-        let index = self.take_slot(weight, due);
+        let index = self.take_slot(activity, due);
         let slot = &mut self.slots[index as usize];
         assert!(slot.state == State::Free && slot.waiter.is_none(), "a timer slot is used twice");
-        (slot.basis, slot.weight, slot.target) = (basis, weight, target);
+        (slot.basis, slot.activity, slot.target) = (basis, activity, target);
         match due {
-            Due::At { ns, place } => (index, self.arm(index, ns, place)),
+            Due::At { ns, sequence } => (index, self.arm(index, ns, sequence)),
             Due::Left { ns } => {
                 slot.state = State::Frozen { left_ns: ns };
                 (index, None)
@@ -127,23 +131,23 @@ impl Timers {
         }
     }
 
-    fn arm(&mut self, index: u32, at_ns: u64, place: Place) -> Option<Entry> {
+    fn arm(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         let slot = &mut self.slots[index as usize];
-        let was_counted = slot.matters();
-        let entry = slot.arm(index, at_ns, place);
-        self.mattering.add(usize::from(slot.matters() && !was_counted));
+        let was_counted = slot.is_pending();
+        let entry = slot.arm(index, at_ns, sequence);
+        self.pending.add(usize::from(slot.is_pending() && !was_counted));
         entry
     }
 
     fn disarm(&mut self, index: u32, state: State) {
         let slot = &mut self.slots[index as usize];
-        self.mattering.remove(usize::from(slot.matters()));
+        self.pending.remove(usize::from(slot.is_pending()));
         slot.state = state;
     }
 
-    /// A slot that nobody uses: if possible one whose entry comes up no later than the timer is due.
-    fn take_slot(&mut self, weight: Weight, due: Due) -> u32 {
-        let trailing = &mut self.trailing[weight as usize];
+    /// Allocates a slot, preferring one whose leftover entry fires no later than `due`.
+    fn take_slot(&mut self, activity: Activity, due: Due) -> u32 {
+        let trailing = &mut self.trailing[activity as usize];
         let in_time = |entry_at: u64| matches!(due, Due::At { ns, .. } if entry_at <= ns);
         if let Some(&slot) = trailing.last()
             && self.slots[slot as usize].entry_at.is_none_or(in_time)
@@ -156,7 +160,7 @@ impl Timers {
                 generation: 0,
                 entry_at: None,
                 basis: Basis::True,
-                weight,
+                activity,
                 target: 0,
                 state: State::Free,
                 waiter: None,
@@ -169,13 +173,13 @@ impl Timers {
         self.slots[slot as usize].basis
     }
 
-    /// Lets a timer be due at another time, whatever it was set to before.
-    pub(crate) fn set(&mut self, slot: u32, target: i64, at_ns: u64, place: Place) -> Option<Entry> {
+    /// Resets a timer's deadline. Returns a new entry to queue if one is needed.
+    pub(crate) fn set(&mut self, slot: u32, target: i64, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         self.slots[slot as usize].target = target;
-        self.arm(slot, at_ns, place)
+        self.arm(slot, at_ns, sequence)
     }
 
-    /// Lets a timer never be due, until it is set again.
+    /// Disarms the timer until it is set again.
     pub(crate) fn stop(&mut self, slot: u32) {
         self.disarm(slot, State::Idle);
     }
@@ -186,7 +190,7 @@ impl Timers {
         slot.waiter = None;
         match slot.entry_at {
             None => self.clean.push(index),
-            Some(_) => self.trailing[slot.weight as usize].push(index),
+            Some(_) => self.trailing[slot.activity as usize].push(index),
         }
     }
 
@@ -195,31 +199,31 @@ impl Timers {
         if slot.state == State::Due {
             return Poll::Ready(());
         }
-        slot.waiter = Some(caller.waits());
+        slot.waiter = Some(caller.waiter());
         Poll::Pending
     }
 
-    /// An entry comes up: the timer is due, or its deadline was put off, or nobody waits for it any more.
+    /// Handles a queue entry that has fired.
     pub(crate) fn fire(&mut self, now_ns: u64, event: Event) -> Outcome {
         let slot = &mut self.slots[event.slot as usize];
         if slot.generation != event.generation {
-            return Outcome::Nothing;
+            return Outcome::Stale;
         }
         slot.entry_at = None;
         match slot.state {
-            State::Armed { at_ns, place } if at_ns > now_ns => {
-                Outcome::Later(slot.entry(event.slot, at_ns, place))
+            State::Armed { at_ns, sequence } if at_ns > now_ns => {
+                Outcome::Rescheduled(slot.entry(event.slot, at_ns, sequence))
             }
             State::Armed { .. } => {
                 let outcome = Outcome::Due(slot.waiter.take(), slot.basis);
                 self.disarm(event.slot, State::Due);
                 outcome
             }
-            State::Free | State::Idle | State::Frozen { .. } | State::Due => Outcome::Nothing,
+            State::Free | State::Idle | State::Frozen { .. } | State::Due => Outcome::Stale,
         }
     }
 
-    /// A process stops: what it still has to run waits.
+    /// Suspends the running-time timers of a halted process.
     pub(crate) fn freeze(&mut self, now_ns: u64, node: NodeId) {
         for index in 0..self.slots.len() {
             let slot = &self.slots[index];
@@ -229,12 +233,12 @@ impl Timers {
         }
     }
 
-    /// A process runs again, and what it still has to run goes on. Who had nothing left to run may go on now.
+    /// Resumes the running-time timers of a process. Returns the waiters of those with no time left.
     pub(crate) fn thaw(
         &mut self,
         now_ns: u64,
         node: NodeId,
-        reserve: impl FnMut() -> Place,
+        reserve: impl FnMut() -> Sequence,
         entries: &mut Vec<Entry>,
     ) -> Vec<Waiter> {
         let mut due = Vec::new();
@@ -244,22 +248,22 @@ impl Timers {
                 due.extend(slot.waiter.take());
             }
         }
-        let goes_on = |slot: &Slot| match slot.state {
+        let resumed_deadline = |slot: &Slot| match slot.state {
             State::Frozen { left_ns } if slot.basis == Basis::Running(node) => {
                 Some(now_ns.saturating_add(left_ns))
             }
             _ => None,
         };
-        self.rearm(goes_on, reserve, entries);
+        self.rearm(resumed_deadline, reserve, entries);
         due
     }
 
-    /// Clocks were stepped or run at another rate. `when` tells, of a timer's basis and target, when it is due
-    /// now; nothing if no clock of its own changed.
+    /// Rearms timers after a clock step or rate change. `when` maps a timer's basis and target to its new
+    /// deadline in true time, or to `None` if its clock is unaffected.
     pub(crate) fn clocks_changed(
         &mut self,
         when: impl Fn(Basis, i64) -> Option<u64>,
-        reserve: impl FnMut() -> Place,
+        reserve: impl FnMut() -> Sequence,
         entries: &mut Vec<Entry>,
     ) {
         let moves = |slot: &Slot| match slot.state {
@@ -269,11 +273,12 @@ impl Timers {
         self.rearm(moves, reserve, entries);
     }
 
-    /// Arms timers anew. Those that are overdue at once fire in the order in which they would have fired.
+    /// Rearms the timers that `when` selects. Timers that become overdue together fire in their original
+    /// deadline order.
     fn rearm(
         &mut self,
         when: impl Fn(&Slot) -> Option<u64>,
-        mut reserve: impl FnMut() -> Place,
+        mut reserve: impl FnMut() -> Sequence,
         entries: &mut Vec<Entry>,
     ) {
         let moved = |(index, slot): (usize, &Slot)| when(slot).map(|at_ns| (at_ns, slot.target, index));
@@ -286,24 +291,24 @@ impl Timers {
 }
 
 impl Slot {
-    /// Whether a run goes on until it is due.
-    fn matters(&self) -> bool {
-        self.weight == Weight::Matters && matches!(self.state, State::Armed { .. })
+    /// Returns `true` if this timer keeps the run alive.
+    fn is_pending(&self) -> bool {
+        self.activity == Activity::Foreground && matches!(self.state, State::Armed { .. })
     }
 
-    /// Lets the timer be due; tells what the heap shall hold unless something is there that comes up in time.
-    fn arm(&mut self, index: u32, at_ns: u64, place: Place) -> Option<Entry> {
-        self.state = State::Armed { at_ns, place };
+    /// Arms the timer. Returns an entry to queue, or `None` if the existing entry fires early enough.
+    fn arm(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Option<Entry> {
+        self.state = State::Armed { at_ns, sequence };
         if self.entry_at.is_some_and(|entry_at| entry_at <= at_ns) {
             return None;
         }
         self.generation += 1;
-        Some(self.entry(index, at_ns, place))
+        Some(self.entry(index, at_ns, sequence))
     }
 
-    fn entry(&mut self, index: u32, at_ns: u64, place: Place) -> Entry {
+    fn entry(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Entry {
         self.entry_at = Some(at_ns);
-        Entry { at_ns, place, event: Event { slot: index, generation: self.generation } }
+        Entry { at_ns, sequence, event: Event { slot: index, generation: self.generation } }
     }
 }
 
@@ -312,95 +317,95 @@ mod tests {
     use super::*;
     use std::task::Waker;
 
-    use crate::engine::Calendar;
+    use crate::engine::EventQueue;
 
     const NODE: NodeId = NodeId(0);
 
-    /// Timers, and what the heap was asked to hold.
-    struct Desk {
+    /// Timers with a stand-in for the event heap.
+    struct Fixture {
         timers: Timers,
-        calendar: Calendar<Event>,
+        queue: EventQueue<Event>,
         heap: Vec<Entry>,
     }
 
-    impl Desk {
+    impl Fixture {
         fn new() -> Self {
-            let calendar = Calendar::new();
-            Desk { timers: Timers::new(calendar.mattering()), calendar, heap: Vec::new() }
+            let queue = EventQueue::new();
+            Fixture { timers: Timers::new(queue.pending()), queue, heap: Vec::new() }
         }
 
         fn begin(&mut self, basis: Basis, at_ns: u64) -> u32 {
-            let due = Due::At { ns: at_ns, place: self.calendar.reserve() };
-            let (slot, entry) = self.timers.begin(basis, Weight::Matters, at_ns as i64, due);
+            let due = Due::At { ns: at_ns, sequence: self.queue.reserve() };
+            let (slot, entry) = self.timers.begin(basis, Activity::Foreground, at_ns as i64, due);
             self.heap.extend(entry);
             slot
         }
 
-        /// Lets the earliest entry come up; tells when, and what follows.
+        /// Fires the earliest entry and returns its time and outcome.
         fn next(&mut self) -> (u64, Outcome) {
             let first =
                 self.heap.iter().enumerate().min_by_key(|(_, entry)| entry.at_ns).expect("an entry").0;
             let entry = self.heap.remove(first);
             let outcome = self.timers.fire(entry.at_ns, entry.event);
-            if let Outcome::Later(entry) = outcome {
+            if let Outcome::Rescheduled(entry) = outcome {
                 self.heap.push(entry);
             }
             (entry.at_ns, outcome)
         }
 
-        fn is_due(&mut self, slot: u32) -> bool {
+        fn poll_due(&mut self, slot: u32) -> bool {
             self.timers.poll(slot, Waker::noop().into()).is_ready()
         }
     }
 
     #[test]
     fn a_time_out_that_is_dropped_leaves_its_entry_to_the_next_one() {
-        let mut desk = Desk::new();
+        let mut fixture = Fixture::new();
         for sent_ns in 0..1_000 {
-            let slot = desk.begin(Basis::Monotonic(NODE), sent_ns + 5_000);
-            desk.timers.free(slot);
+            let slot = fixture.begin(Basis::Monotonic(NODE), sent_ns + 5_000);
+            fixture.timers.free(slot);
         }
-        let last = desk.begin(Basis::Monotonic(NODE), 9_000);
-        assert_eq!(desk.heap.len(), 1);
-        assert!(matches!(desk.next(), (5_000, Outcome::Later(_))) && !desk.is_due(last));
-        assert!(matches!(desk.next(), (9_000, Outcome::Due(..))) && desk.is_due(last));
+        let last = fixture.begin(Basis::Monotonic(NODE), 9_000);
+        assert_eq!(fixture.heap.len(), 1);
+        assert!(matches!(fixture.next(), (5_000, Outcome::Rescheduled(_))) && !fixture.poll_due(last));
+        assert!(matches!(fixture.next(), (9_000, Outcome::Due(..))) && fixture.poll_due(last));
     }
 
     #[test]
     fn an_earlier_timer_needs_an_entry_of_its_own() {
-        let mut desk = Desk::new();
-        let slot = desk.begin(Basis::True, 5_000);
-        desk.timers.free(slot);
-        let early = desk.begin(Basis::True, 100);
-        assert!(matches!(desk.next(), (100, Outcome::Due(..))) && desk.is_due(early));
-        assert!(matches!(desk.next(), (5_000, Outcome::Nothing)));
+        let mut fixture = Fixture::new();
+        let slot = fixture.begin(Basis::True, 5_000);
+        fixture.timers.free(slot);
+        let early = fixture.begin(Basis::True, 100);
+        assert!(matches!(fixture.next(), (100, Outcome::Due(..))) && fixture.poll_due(early));
+        assert!(matches!(fixture.next(), (5_000, Outcome::Stale)));
     }
 
     #[test]
-    fn a_stopped_process_keeps_what_it_has_to_run() {
-        let mut desk = Desk::new();
-        let work = desk.begin(Basis::Running(NODE), 1_000);
-        let other = desk.begin(Basis::Running(NodeId(1)), 1_500);
-        desk.timers.freeze(400, NODE);
-        assert!(matches!(desk.next(), (1_000, Outcome::Nothing)));
-        let (calendar, mut entries) = (&desk.calendar, Vec::new());
-        let due = desk.timers.thaw(2_000, NODE, || calendar.reserve(), &mut entries);
+    fn a_pause_preserves_remaining_work() {
+        let mut fixture = Fixture::new();
+        let work = fixture.begin(Basis::Running(NODE), 1_000);
+        let other = fixture.begin(Basis::Running(NodeId(1)), 1_500);
+        fixture.timers.freeze(400, NODE);
+        assert!(matches!(fixture.next(), (1_000, Outcome::Stale)));
+        let (queue, mut entries) = (&fixture.queue, Vec::new());
+        let due = fixture.timers.thaw(2_000, NODE, || queue.reserve(), &mut entries);
         assert!(due.is_empty());
-        desk.heap.extend(entries);
-        assert!(matches!(desk.next(), (1_500, Outcome::Due(..))) && desk.is_due(other));
-        assert!(matches!(desk.next(), (2_600, Outcome::Due(..))) && desk.is_due(work));
+        fixture.heap.extend(entries);
+        assert!(matches!(fixture.next(), (1_500, Outcome::Due(..))) && fixture.poll_due(other));
+        assert!(matches!(fixture.next(), (2_600, Outcome::Due(..))) && fixture.poll_due(work));
     }
 
     #[test]
     fn a_step_of_a_clock_moves_only_its_own_timers() {
-        let mut desk = Desk::new();
+        let mut fixture = Fixture::new();
         let (wall, monotonic) =
-            (desk.begin(Basis::Wall(NODE), 1_000), desk.begin(Basis::Monotonic(NODE), 1_000));
-        let (calendar, mut entries) = (&desk.calendar, Vec::new());
+            (fixture.begin(Basis::Wall(NODE), 1_000), fixture.begin(Basis::Monotonic(NODE), 1_000));
+        let (queue, mut entries) = (&fixture.queue, Vec::new());
         let when = |basis, target: i64| (basis == Basis::Wall(NODE)).then_some(target as u64 - 600);
-        desk.timers.clocks_changed(when, || calendar.reserve(), &mut entries);
-        desk.heap.extend(entries);
-        assert!(matches!(desk.next(), (400, Outcome::Due(..))));
-        assert!(desk.is_due(wall) && !desk.is_due(monotonic));
+        fixture.timers.clocks_changed(when, || queue.reserve(), &mut entries);
+        fixture.heap.extend(entries);
+        assert!(matches!(fixture.next(), (400, Outcome::Due(..))));
+        assert!(fixture.poll_due(wall) && !fixture.poll_due(monotonic));
     }
 }

@@ -1,7 +1,7 @@
-//! The names of a disk's files.
+//! The mapping from names to files.
 //!
-//! A name and what it stands for become durable each by itself: a file that was synced can be without its name
-//! after a power loss, and a name without what was written.
+//! Names and contents become durable independently. After a power loss, a synced file may have lost its name,
+//! and a name may point to a file that has lost its data.
 
 use std::collections::BTreeMap;
 
@@ -10,22 +10,22 @@ use super::journal::Journal;
 use super::{DiskError, Result};
 use crate::rng::Stream;
 
-/// A file, whatever it is called. Never used again.
+/// A file's identity, stable across renames and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileId(u32);
 
-/// All files of a disk, those included that only a power loss could bring back.
+/// All files on a disk, including unlinked ones that a power loss could bring back.
 #[derive(Default)]
 pub(super) struct Directory {
     names: BTreeMap<String, FileId>,
     files: BTreeMap<FileId, Content>,
-    /// How many files there have ever been.
+    /// Number of files ever created.
     created: u32,
-    journal: Journal<Naming>,
+    journal: Journal<NameChange>,
 }
 
-/// What happened to a name, with what it takes to take it back.
-enum Naming {
+/// The undo record of a directory change.
+enum NameChange {
     Created { name: String },
     Renamed { from: String, to: String, over: Option<FileId> },
     Removed { name: String, file: FileId },
@@ -40,7 +40,7 @@ impl Directory {
         self.names.keys().map(String::as_str)
     }
 
-    /// What a file is called; nothing if it was removed.
+    /// Returns the name of `file`, or `None` if it was unlinked.
     pub(super) fn name_of(&self, file: FileId) -> Option<&str> {
         self.names.iter().find(|(_, named)| **named == file).map(|(name, _)| name.as_str())
     }
@@ -49,7 +49,7 @@ impl Directory {
         self.find(name).map(|file| &self.files[&file])
     }
 
-    /// A file that may be gone for good.
+    /// Returns the content of `file`, or `None` if it is permanently gone.
     pub(super) fn file_mut(&mut self, file: FileId) -> Option<&mut Content> {
         self.files.get_mut(&file)
     }
@@ -58,17 +58,17 @@ impl Directory {
         self.files.values_mut()
     }
 
-    /// The length of all files that have a name.
+    /// Returns the total size of all named files, in bytes.
     pub(super) fn used(&self) -> u64 {
         self.names.values().map(|file| self.files[file].len() as u64).sum()
     }
 
-    /// The file of a name, created if there is none.
+    /// Opens the named file, creating it if necessary.
     pub(super) fn open(&mut self, now_ns: u64, name: &str) -> &mut Content {
         let file = self.find(name).unwrap_or_else(|| {
             self.created += 1;
             self.names.insert(name.to_owned(), FileId(self.created));
-            self.journal.push(now_ns, Naming::Created { name: name.to_owned() });
+            self.journal.push(now_ns, NameChange::Created { name: name.to_owned() });
             FileId(self.created)
         });
         self.files.entry(file).or_default()
@@ -79,71 +79,71 @@ impl Directory {
         if from != to {
             self.names.remove(from);
             let over = self.names.insert(to.to_owned(), file);
-            self.journal.push(now_ns, Naming::Renamed { from: from.to_owned(), to: to.to_owned(), over });
+            self.journal.push(now_ns, NameChange::Renamed { from: from.to_owned(), to: to.to_owned(), over });
         }
         Ok(())
     }
 
     pub(super) fn remove(&mut self, now_ns: u64, name: &str) -> Result {
         let (name, file) = self.names.remove_entry(name).ok_or(DiskError::Missing)?;
-        self.journal.push(now_ns, Naming::Removed { name, file });
+        self.journal.push(now_ns, NameChange::Removed { name, file });
         Ok(())
     }
 
-    /// The place of the latest change, for [`sync`](Directory::sync).
+    /// Returns the journal position after the latest change, for [`sync`](Directory::sync).
     pub(super) fn latest(&self) -> u64 {
         self.journal.end()
     }
 
-    /// What happened to names before the place `end` is durable.
+    /// Persists the changes before journal position `end`.
     pub(super) fn sync(&mut self, end: u64) {
-        while let Some(naming) = self.journal.pop_before(end) {
-            self.settle(naming);
+        while let Some(change) = self.journal.pop_before(end) {
+            self.settle(change);
         }
     }
 
-    /// What is old enough is durable.
+    /// Persists the changes that are old enough for kernel writeback.
     pub(super) fn write_back(&mut self, now_ns: u64) {
-        while let Some(naming) = self.journal.pop_written_back(now_ns) {
-            self.settle(naming);
+        while let Some(change) = self.journal.pop_written_back(now_ns) {
+            self.settle(change);
         }
     }
 
-    /// Nothing can bring back a file any more whose last name is gone from the disk.
-    fn settle(&mut self, naming: Naming) {
-        if let Naming::Renamed { over: Some(file), .. } | Naming::Removed { file, .. } = naming {
+    /// Frees the file, if any, that a now durable change unlinked.
+    fn settle(&mut self, change: NameChange) {
+        if let NameChange::Renamed { over: Some(file), .. } | NameChange::Removed { file, .. } = change {
             self.files.remove(&file);
         }
     }
 
-    /// The host lost power: chance says how many changes of names have got to the disk. Then each file loses
-    /// its own.
-    pub(super) fn lose_power(&mut self, chance: &mut Stream) {
-        let kept = chance.between(0, self.journal.len() as u64) as usize;
+    /// Simulates a power loss: keeps a random prefix of the unsynced directory changes, then does likewise
+    /// within each file.
+    pub(super) fn lose_power(&mut self, rng: &mut Stream) {
+        let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
-            && let Some(naming) = self.journal.pop_latest()
+            && let Some(change) = self.journal.pop_latest()
         {
-            self.take_back(naming);
+            self.undo(change);
         }
         self.sync(self.journal.end());
         for content in self.files.values_mut() {
-            content.lose_power(chance);
+            content.lose_power(rng);
         }
     }
 
-    /// Takes back the latest change.
-    fn take_back(&mut self, naming: Naming) {
-        match naming {
-            Naming::Created { name } => {
+    /// Undoes `change`, which must be the latest.
+    fn undo(&mut self, change: NameChange) {
+        match change {
+            NameChange::Created { name } => {
                 let file = self.names.remove(&name).expect("what happened to it later was taken back before");
                 self.files.remove(&file);
             }
-            Naming::Renamed { from, to, over } => {
+            NameChange::Renamed { from, to, over } => {
                 let file = self.names.remove(&to).expect("what happened to it later was taken back before");
                 self.names.insert(from, file);
                 self.names.extend(over.map(|over| (to, over)));
             }
-            Naming::Removed { name, file } => {
+            NameChange::Removed { name, file } => {
                 self.names.insert(name, file);
             }
         }

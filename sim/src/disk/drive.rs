@@ -5,88 +5,86 @@ use std::ops::RangeInclusive;
 
 use super::content::Content;
 use super::directory::Directory;
-use super::fsync::{Fate, Fsync, Fsyncs, Subject};
-use super::trouble::{Trouble, Troubles};
+use super::fault::{DiskFault, DiskFaults};
+use super::fsync::{Fsync, FsyncOutcome, FsyncScope, Fsyncs};
 use super::{DiskError, Result};
 use crate::agenda::Agenda;
 use crate::ids::HostId;
-use crate::rng::{Concern, Luck, Stream};
+use crate::rng::{Concern, SeedSource, Stream};
 use crate::trace::{DiskStep, Trace};
 
-/// What traces call the directory.
+/// The directory's name in traces.
 const DIRECTORY: &str = ".";
 
-/// The disk of one host.
 pub(crate) struct Drive {
     host: HostId,
     directory: Directory,
-    /// The length of all files, and the most that it can be.
+    /// Total size of all files, in bytes. Writes cannot grow it beyond `capacity`.
     used: u64,
     capacity: u64,
     fsyncs: Fsyncs,
-    troubles: Troubles,
-    /// What is kept elsewhere, by the fault that will bring it back.
+    faults: DiskFaults,
+    /// Backups, keyed by the index of the fault that will restore them.
     backups: BTreeMap<u32, Backup>,
-    /// What survives a power loss: with a stream of its own, so that a fault changes no latency after it.
+    /// Random stream that decides what survives a power loss. It is separate so that a fault does not shift
+    /// later fsync latencies.
     survival: Stream,
 }
 
 /// A copy of all files.
 #[derive(Debug)]
 struct Backup {
-    made_ns: u64,
+    created_ns: u64,
     files: Vec<(String, Vec<u8>)>,
 }
 
 impl Drive {
-    pub(super) fn new(luck: &Luck, host: HostId) -> Self {
+    pub(super) fn new(seeds: &SeedSource, host: HostId) -> Self {
         Drive {
             host,
             directory: Directory::default(),
             used: 0,
             capacity: u64::MAX,
-            fsyncs: Fsyncs::new(host, luck.stream(Concern::Disks, 2 * host.0)),
-            troubles: Troubles::default(),
+            fsyncs: Fsyncs::new(host, seeds.stream(Concern::Disks, 2 * host.0)),
+            faults: DiskFaults::default(),
             backups: BTreeMap::new(),
-            survival: luck.stream(Concern::Disks, 2 * host.0 + 1),
+            survival: seeds.stream(Concern::Disks, 2 * host.0 + 1),
         }
     }
 
-    /// How long an fsync takes, without trouble.
+    /// Sets the fault-free fsync latency.
     pub(crate) fn set_fsync(&mut self, latency_ns: RangeInclusive<u64>) {
         self.fsyncs.set_latency(latency_ns);
     }
 
-    /// How many bytes all files may have together.
     pub(crate) fn set_capacity(&mut self, bytes: u64) {
         self.capacity = bytes;
     }
 
-    /// Replaces the content of a file: empties it, then fills it.
+    /// Truncates a file, then writes `bytes` to it.
     pub(crate) fn write(&mut self, agenda: &Agenda, name: &str, bytes: Vec<u8>) -> Result {
         let length = bytes.len();
         self.change(agenda, name, |_| length, |file, now_ns| file.replace(now_ns, bytes))
     }
 
-    /// Adds to the end of a file.
     pub(crate) fn append(&mut self, agenda: &Agenda, name: &str, bytes: &[u8]) -> Result {
         let longer = |length| length + bytes.len();
         self.change(agenda, name, longer, |file, now_ns| file.write_at(now_ns, file.len(), bytes))
     }
 
-    /// Writes into a file; what lies between its end and `at` becomes zeros.
+    /// Writes at byte offset `at`, zero-filling any gap after the end of the file.
     pub(crate) fn write_at(&mut self, agenda: &Agenda, name: &str, at: usize, bytes: &[u8]) -> Result {
         let longer = |length: usize| if bytes.is_empty() { length } else { length.max(at + bytes.len()) };
         self.change(agenda, name, longer, |file, now_ns| file.write_at(now_ns, at, bytes))
     }
 
-    /// Cuts a file off, or lets it grow with zeros.
+    /// Sets the file's length in bytes, truncating it or extending it with zeros.
     pub(crate) fn truncate(&mut self, agenda: &Agenda, name: &str, length: usize) -> Result {
         self.directory.find(name).ok_or(DiskError::Missing)?;
         self.change(agenda, name, |_| length, |file, now_ns| file.truncate(now_ns, length))
     }
 
-    /// Changes a file, created if need be, if there is room for its new length.
+    /// Applies `change` to a file, creating it if necessary. Fails if the new length does not fit.
     fn change(
         &mut self,
         agenda: &Agenda,
@@ -97,107 +95,106 @@ impl Drive {
         let old = self.directory.content(name).map_or(0, Content::len);
         let new = new_length(old);
         let others = self.used - old as u64;
-        if new > old && (self.troubles.is_full() || others + new as u64 > self.capacity) {
-            agenda.trace(|| self.noted(DiskStep::Failed, name));
+        if new > old && (self.faults.is_full() || others + new as u64 > self.capacity) {
+            agenda.trace(|| self.trace_event(DiskStep::Failed, name));
             return Err(DiskError::Full);
         }
         self.used = others + new as u64;
         let now_ns = agenda.now_ns();
         let file = self.directory.open(now_ns, name);
-        if !self.troubles.lies() {
+        if !self.faults.lies() {
             file.write_back(now_ns);
         }
         change(file, now_ns);
         assert_eq!(file.len(), new, "{name} has the length that there was room for");
-        agenda.trace(|| self.noted(DiskStep::Written, name));
+        agenda.trace(|| self.trace_event(DiskStep::Written, name));
         Ok(())
     }
 
-    /// Gives a file another name; whoever had that name is gone.
+    /// Renames a file, replacing any existing file named `to`.
     pub(crate) fn rename(&mut self, agenda: &Agenda, from: &str, to: &str) -> Result {
         let replaced = if from == to { 0 } else { self.directory.content(to).map_or(0, Content::len) };
         self.directory.rename(agenda.now_ns(), from, to)?;
-        self.named(agenda, replaced);
+        self.finish_name_change(agenda, replaced);
         Ok(())
     }
 
     pub(crate) fn remove(&mut self, agenda: &Agenda, name: &str) -> Result {
         let removed = self.directory.content(name).map_or(0, Content::len);
         self.directory.remove(agenda.now_ns(), name)?;
-        self.named(agenda, removed);
+        self.finish_name_change(agenda, removed);
         Ok(())
     }
 
-    /// A name changed, and with it `freed` bytes went.
-    fn named(&mut self, agenda: &Agenda, freed: usize) {
+    /// Accounts for a rename or removal that released `freed` bytes.
+    fn finish_name_change(&mut self, agenda: &Agenda, freed: usize) {
         self.used -= freed as u64;
-        if !self.troubles.lies() {
+        if !self.faults.lies() {
             self.directory.write_back(agenda.now_ns());
         }
-        agenda.trace(|| self.noted(DiskStep::Written, DIRECTORY));
+        agenda.trace(|| self.trace_event(DiskStep::Written, DIRECTORY));
     }
 
-    /// What a file holds, if there is one.
     pub(crate) fn read(&self, name: &str) -> Option<&[u8]> {
         self.directory.content(name).map(Content::bytes)
     }
 
-    /// The names of all files, in their order.
+    /// Returns all file names in sorted order.
     pub(crate) fn list(&self) -> impl Iterator<Item = &str> {
         self.directory.names()
     }
 }
 
-/// What becomes durable.
+/// Durability.
 impl Drive {
-    /// Begins to make durable what a file holds now.
+    /// Starts an fsync that covers the file's current content.
     pub(crate) fn fsync(&mut self, agenda: &Agenda, name: &str) -> Result<Fsync> {
         let file = self.directory.find(name).ok_or(DiskError::Missing)?;
         let end = self.directory.content(name).map_or(0, Content::latest);
-        let fate = if self.troubles.fails_now() { Fate::Failure } else { self.honesty() };
-        Ok(self.begin_fsync(agenda, Subject::File { file, end }, fate))
+        let outcome = if self.faults.take_failure() { FsyncOutcome::Failure } else { self.default_outcome() };
+        Ok(self.begin_fsync(agenda, FsyncScope::File { file, end }, outcome))
     }
 
-    /// Begins to make durable which files there are now, and what they are called.
+    /// Starts an fsync that covers the current directory entries.
     pub(crate) fn fsync_directory(&mut self, agenda: &Agenda) -> Fsync {
-        let subject = Subject::Directory { end: self.directory.latest() };
-        self.begin_fsync(agenda, subject, self.honesty())
+        let scope = FsyncScope::Directory { end: self.directory.latest() };
+        self.begin_fsync(agenda, scope, self.default_outcome())
     }
 
-    fn honesty(&self) -> Fate {
-        if self.troubles.lies() { Fate::Lie } else { Fate::Success }
+    fn default_outcome(&self) -> FsyncOutcome {
+        if self.faults.lies() { FsyncOutcome::Lie } else { FsyncOutcome::Success }
     }
 
-    fn begin_fsync(&mut self, agenda: &Agenda, subject: Subject, fate: Fate) -> Fsync {
-        agenda.trace(|| self.noted(DiskStep::Syncing, self.name_of(subject)));
-        self.fsyncs.begin(agenda, subject, fate, self.troubles.slower_by_ns())
+    fn begin_fsync(&mut self, agenda: &Agenda, scope: FsyncScope, outcome: FsyncOutcome) -> Fsync {
+        agenda.trace(|| self.trace_event(DiskStep::Syncing, self.name_of(scope)));
+        self.fsyncs.begin(agenda, scope, outcome, self.faults.slower_by_ns())
     }
 
-    /// Ends an fsync; tells whether it failed.
+    /// Completes an fsync. Returns `true` if it failed.
     pub(super) fn end_fsync(&mut self, agenda: &Agenda, number: u32) -> bool {
-        // After a power loss the request is gone.
-        let Some((subject, fate)) = self.fsyncs.end(agenda, number) else { return false };
-        match (subject, fate) {
-            (_, Fate::Lie) => {}
-            (Subject::Directory { end }, _) => self.directory.sync(end),
-            (Subject::File { file, end }, _) => {
+        // A power loss may have cancelled the request.
+        let Some((scope, outcome)) = self.fsyncs.end(agenda, number) else { return false };
+        match (scope, outcome) {
+            (_, FsyncOutcome::Lie) => {}
+            (FsyncScope::Directory { end }, _) => self.directory.sync(end),
+            (FsyncScope::File { file, end }, _) => {
                 if let Some(content) = self.directory.file_mut(file) {
-                    if fate == Fate::Failure { content.forget(end) } else { content.sync(end) }
+                    if outcome == FsyncOutcome::Failure { content.fail_sync(end) } else { content.sync(end) }
                 }
             }
         }
-        let failed = fate == Fate::Failure;
+        let failed = outcome == FsyncOutcome::Failure;
         let step = if failed { DiskStep::Failed } else { DiskStep::Synced };
-        agenda.trace(|| self.noted(step, self.name_of(subject)));
+        agenda.trace(|| self.trace_event(step, self.name_of(scope)));
         failed
     }
 
-    /// Whether an fsync of this file is under way, whoever began it.
+    /// Returns `true` if an fsync of the file is in progress, whichever process started it.
     pub(crate) fn is_syncing(&self, name: &str) -> bool {
-        self.directory.find(name).is_some_and(|file| self.fsyncs.concern(file))
+        self.directory.find(name).is_some_and(|file| self.fsyncs.covers(file))
     }
 
-    /// The host lost power: what is durable is left, and the part of the rest that chance picks.
+    /// Simulates a power loss: keeps durable data and a random part of the rest.
     pub(crate) fn lose_power(&mut self, now_ns: u64) {
         self.write_back(now_ns);
         self.fsyncs.clear();
@@ -205,37 +202,37 @@ impl Drive {
         self.used = self.directory.used();
     }
 
-    /// Makes durable what is old enough, unless the disk lies about that.
+    /// Performs kernel writeback, unless the disk is lying.
     fn write_back(&mut self, now_ns: u64) {
-        if !self.troubles.lies() {
+        if !self.faults.lies() {
             self.directory.write_back(now_ns);
             self.directory.files_mut().for_each(|file| file.write_back(now_ns));
         }
     }
 
-    /// Makes everything durable, as if it had always been there.
+    /// Makes everything durable immediately.
     pub(crate) fn settle(&mut self) {
         self.directory.sync(self.directory.latest());
         self.directory.files_mut().for_each(|file| file.sync(file.latest()));
     }
 
-    /// Somebody put in an empty disk while the host was off.
+    /// Replaces the disk with an empty one, as if swapped while the host was off.
     pub(crate) fn wipe(&mut self) {
         self.fsyncs.clear();
         self.directory = Directory::default();
         self.used = 0;
     }
 
-    /// Copies all files, as a process reads them.
+    /// Copies all files, including their unsynced changes.
     pub(crate) fn back_up(&mut self, now_ns: u64, fault: u32) {
         let copy = |name: &str| (name.to_owned(), self.read(name).unwrap_or_default().to_vec());
         let files = self.list().map(copy).collect();
-        self.backups.insert(fault, Backup { made_ns: now_ns, files });
+        self.backups.insert(fault, Backup { created_ns: now_ns, files });
     }
 
-    /// Has the files of that copy, and no others, all of them durable. Tells how old it is.
+    /// Durably replaces all files with the backup taken by `fault`. Returns its age in nanoseconds.
     pub(crate) fn restore(&mut self, now_ns: u64, fault: u32) -> u64 {
-        let Backup { made_ns, files } =
+        let Backup { created_ns, files } =
             self.backups.remove(&fault).expect("a copy was made when the fault began");
         self.wipe();
         for (name, bytes) in files {
@@ -243,33 +240,32 @@ impl Drive {
         }
         self.used = self.directory.used();
         self.settle();
-        now_ns - made_ns
+        now_ns - created_ns
     }
 
-    pub(crate) fn begin_trouble(&mut self, now_ns: u64, trouble: Trouble) {
-        // What is old enough got to the disk while it was honest.
+    pub(crate) fn add_fault(&mut self, now_ns: u64, fault: DiskFault) {
+        // Writeback is lazy, so catch up before the disk can start lying.
         self.write_back(now_ns);
-        self.troubles.begin(trouble);
+        self.faults.begin(fault);
     }
 
-    /// Takes back what [`begin_trouble`](Drive::begin_trouble) did.
-    pub(crate) fn end_trouble(&mut self, trouble: Trouble) {
-        self.troubles.end(trouble);
+    pub(crate) fn remove_fault(&mut self, fault: DiskFault) {
+        self.faults.end(fault);
     }
 
-    /// How much longer an fsync takes, whether there is no room, and whether fsync lies.
-    pub(crate) fn troubles(&self) -> (u64, bool, bool) {
-        (self.troubles.slower_by_ns(), self.troubles.is_full(), self.troubles.lies())
+    /// Returns the extra fsync latency in nanoseconds, whether the disk is full, and whether it lies.
+    pub(crate) fn faults(&self) -> (u64, bool, bool) {
+        (self.faults.slower_by_ns(), self.faults.is_full(), self.faults.lies())
     }
 
-    fn noted(&self, step: DiskStep, file: &str) -> Trace {
+    fn trace_event(&self, step: DiskStep, file: &str) -> Trace {
         Trace::Disk { host: self.host, file: file.to_owned(), step }
     }
 
-    fn name_of(&self, subject: Subject) -> &str {
-        match subject {
-            Subject::File { file, .. } => self.directory.name_of(file).unwrap_or("a removed file"),
-            Subject::Directory { .. } => DIRECTORY,
+    fn name_of(&self, scope: FsyncScope) -> &str {
+        match scope {
+            FsyncScope::File { file, .. } => self.directory.name_of(file).unwrap_or("a removed file"),
+            FsyncScope::Directory { .. } => DIRECTORY,
         }
     }
 }

@@ -1,7 +1,8 @@
-//! The native engine: tasks are futures that it polls by hand, in the order in which they were woken.
+//! The native engine, which polls tasks in wake-up order.
 //!
-//! No threads, no OS time, no hashing, no floats. What waits as a whole task is woken by its number. Whatever else
-//! waits – combinators rely on that – has a real waker, which is safe: it leaves the number with its own engine.
+//! It uses no threads, OS time, hashing or floating point. A task that waits with its own waker is woken
+//! directly by ID. Combinators need a real `Waker`; these are safe because each one only queues the task's ID
+//! with the engine that created it.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
@@ -10,13 +11,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Wake, Waker};
 
-use super::{Calendar, RunEnd, TaskFuture, TaskId};
+use super::{EventQueue, RunEnd, TaskFuture, TaskId};
 
 pub(crate) struct Native {
     tasks: RefCell<Tasks>,
-    /// Set for good when the world ends: nothing is spawned any more.
+    /// Set permanently when the world is dropped, to reject further spawns.
     cleared: Cell<bool>,
-    /// The task that was polled last, and what its waker points to.
+    /// The most recently polled task and the data pointer of its waker.
     polled: Cell<(TaskId, *const ())>,
     woken: Arc<Woken>,
 }
@@ -25,16 +26,16 @@ pub(crate) struct Native {
 struct Tasks {
     slots: Vec<Slot>,
     free: Vec<u32>,
-    /// Those that want to be polled, in the order in which they were woken. Each is in here at most once.
+    /// The run queue, in wake-up order. A task is pending in it at most once.
     ready: Vec<TaskId>,
-    /// How many of them have had their turn.
+    /// Number of entries of `ready` already consumed.
     polled: usize,
 }
 
 struct Slot {
     generation: u32,
     is_ready: bool,
-    /// Absent while the task is being polled.
+    /// `None` while the task is being polled and after it has ended.
     task: Option<Box<Task>>,
 }
 
@@ -67,7 +68,7 @@ impl Native {
 
     pub(crate) fn abort(&self, id: TaskId) {
         let task = self.tasks.borrow_mut().end(id);
-        // Destructors may call into the world: nothing is borrowed now.
+        // Drop outside the borrow, because destructors may re-enter the world.
         drop(task);
     }
 
@@ -89,38 +90,38 @@ impl Native {
     #[inline(always)]
     pub(crate) fn wake(&self, id: TaskId) {
         let mut tasks = self.tasks.borrow_mut();
-        self.woken.join(&mut tasks);
+        self.woken.drain_into(&mut tasks);
         tasks.wake(id);
     }
 
     pub(crate) fn run<E: Copy + Debug>(
         &self,
-        calendar: &Calendar<E>,
+        queue: &EventQueue<E>,
         until_ns: u64,
         after_step: impl Fn() -> bool,
         fire: impl Fn(E),
     ) -> RunEnd {
         loop {
-            self.poll_all(calendar);
+            self.poll_all(queue);
             if after_step() {
                 return RunEnd::Stopped;
             }
-            match calendar.next(until_ns) {
+            match queue.next(until_ns) {
                 Ok(event) => fire(event),
                 Err(end) => return end,
             }
         }
     }
 
-    /// Polls whatever is ready, and what that makes ready.
+    /// Polls tasks until none is ready.
     #[inline]
-    fn poll_all<E: Copy + Debug>(&self, calendar: &Calendar<E>) {
+    fn poll_all<E: Copy + Debug>(&self, queue: &EventQueue<E>) {
         let mut tasks = self.tasks.borrow_mut();
         loop {
-            self.woken.join(&mut tasks);
+            self.woken.drain_into(&mut tasks);
             let Some((id, mut task)) = tasks.next() else { return };
             drop(tasks);
-            calendar.count_step();
+            queue.count_step();
             self.polled.set((id, task.waker.data()));
             let poll = task.future.as_mut().poll(&mut Context::from_waker(&task.waker));
             tasks = self.tasks.borrow_mut();
@@ -143,14 +144,14 @@ impl Tasks {
             self.slots.push(Slot { generation: 0, is_ready: false, task: None });
             self.slots.len() as u32 - 1
         });
-        let place = &mut self.slots[slot as usize];
-        assert!(place.task.is_none(), "a slot for a task is used twice");
-        let id = TaskId { slot, generation: place.generation };
-        place.task = Some(task(id));
+        let entry = &mut self.slots[slot as usize];
+        assert!(entry.task.is_none(), "a slot for a task is used twice");
+        let id = TaskId { slot, generation: entry.generation };
+        entry.task = Some(task(id));
         id
     }
 
-    /// Ends a task's use of its slot, unless it has ended; gives it back if it is not being polled.
+    /// Frees a task's slot and returns the task. Returns `None` if it has already ended or is being polled.
     fn end(&mut self, id: TaskId) -> Option<Box<Task>> {
         let slot = &mut self.slots[id.slot as usize];
         if slot.generation != id.generation {
@@ -170,7 +171,7 @@ impl Tasks {
         }
     }
 
-    /// Takes out the next task that wants to be polled.
+    /// Takes the next ready task out of its slot.
     #[inline]
     fn next(&mut self) -> Option<(TaskId, Box<Task>)> {
         while let Some(&id) = self.ready.get(self.polled) {
@@ -187,25 +188,25 @@ impl Tasks {
     }
 }
 
-/// Tasks that were woken by their wakers.
+/// Tasks woken through a `Waker`.
 #[derive(Default)]
 struct Woken {
     tasks: Mutex<Vec<TaskId>>,
-    /// Spares a look into an empty list.
+    /// Whether `tasks` is non-empty. Avoids locking an empty list.
     any: AtomicBool,
 }
 
 impl Woken {
-    /// Lets them stand in line with those that are woken by their numbers.
+    /// Moves the woken tasks to the run queue, behind those already woken by ID.
     #[inline]
-    fn join(&self, tasks: &mut Tasks) {
+    fn drain_into(&self, tasks: &mut Tasks) {
         if self.any.load(Ordering::Acquire) {
-            self.join_now(tasks);
+            self.drain_slow(tasks);
         }
     }
 
     #[inline(never)]
-    fn join_now(&self, tasks: &mut Tasks) {
+    fn drain_slow(&self, tasks: &mut Tasks) {
         self.any.store(false, Ordering::Release);
         let mut woken = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         woken.drain(..).for_each(|id| tasks.wake(id));

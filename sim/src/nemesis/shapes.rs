@@ -1,13 +1,12 @@
-//! Who is cut off from whom when a group is partitioned.
+//! Partition topologies.
 //!
-//! The shapes are those of Jepsen's nemesis (`jepsen.nemesis`: `split-one`, `bisect`, `bridge`,
-//! `majorities-ring`).
+//! The shapes follow `jepsen.nemesis`: `split-one`, `bisect`, `bridge` and `majorities-ring`.
 
 use crate::fault::Shape;
 use crate::ids::NodeId;
 use crate::rng::Stream;
 
-/// The links that a partition cuts, each one way.
+/// Returns the directed links that a partition cuts.
 pub(super) fn cuts(shape: Shape, group: &[NodeId], stream: &mut Stream) -> Vec<(NodeId, NodeId)> {
     let mut order = group.to_vec();
     stream.shuffle(&mut order);
@@ -29,18 +28,15 @@ fn between(some: &[NodeId], others: &[NodeId]) -> Vec<(NodeId, NodeId)> {
     some.iter().flat_map(|one| others.iter().flat_map(|other| [(*one, *other), (*other, *one)])).collect()
 }
 
-/// Each hears the majority of which it is the middle, and nobody else.
+/// Returns cuts such that each node receives only from the majority centred on it.
 fn ring(order: &[NodeId]) -> Vec<(NodeId, NodeId)> {
     let (all, majority) = (order.len(), order.len() / 2 + 1);
-    let hears = |listener: usize, speaker: usize| {
-        let first = (listener + all - majority / 2) % all;
-        (speaker + all - first) % all < majority
+    let hears = |receiver: usize, sender: usize| {
+        let first = (receiver + all - majority / 2) % all;
+        (sender + all - first) % all < majority
     };
-    let pairs = (0..all).flat_map(|listener| (0..all).map(move |speaker| (speaker, listener)));
-    pairs
-        .filter(|&(speaker, listener)| !hears(listener, speaker))
-        .map(|(a, b)| (order[a], order[b]))
-        .collect()
+    let pairs = (0..all).flat_map(|receiver| (0..all).map(move |sender| (sender, receiver)));
+    pairs.filter(|&(sender, receiver)| !hears(receiver, sender)).map(|(a, b)| (order[a], order[b])).collect()
 }
 
 #[cfg(test)]
@@ -54,7 +50,7 @@ mod tests {
 
     const SHAPES: [Shape; 4] = [Shape::One, Shape::Halves, Shape::Bridge, Shape::Ring];
 
-    /// Whom each node of a group of `size` still hears, itself included.
+    /// Returns, for each node, the nodes it can still receive from, including itself.
     fn heard(shape: Shape, size: u32, seed: u64) -> Vec<BTreeSet<u32>> {
         let group: Vec<NodeId> = (0..size).map(NodeId).collect();
         let cuts = &cuts(shape, &group, &mut Stream::new(seed, Concern::Victims, 0));
@@ -64,7 +60,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn everybody_hears_as_many_as_the_shape_says(size in 3u32..10, seed in 0u64..1_000) {
+        fn reachability_matches_the_shape(size in 3u32..10, seed in 0u64..1_000) {
             let counts = |shape| {
                 let mut counts: Vec<usize> = heard(shape, size, seed).iter().map(BTreeSet::len).collect();
                 counts.sort_unstable();
@@ -80,7 +76,7 @@ mod tests {
         }
 
         #[test]
-        fn small_groups_have_little_to_lose(seed in 0u64..100) {
+        fn shapes_handle_groups_of_up_to_two(seed in 0u64..100) {
             for shape in SHAPES {
                 prop_assert_eq!(heard(shape, 0, seed).len(), 0);
                 prop_assert_eq!(heard(shape, 1, seed), [BTreeSet::from([0])]);

@@ -4,15 +4,16 @@ use std::sync::LazyLock;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 
-use crate::lock::{Family, LockInfo};
-use crate::workload::WorkloadInfo;
-use crate::{chubby, consul, etcd, kubernetes, none, postgres, redis, zookeeper};
+use crate::client::lock::{self, Family};
+use crate::systems::{chubby, consul, etcd, kubernetes, none, postgres, redis, zookeeper};
+use crate::workload;
 
-pub use crate::fence::FENCES;
+pub use crate::compat::catalogue::*;
+pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 
 /// All locks, family by family, in the order in which tables show them.
-pub static LOCKS: LazyLock<Vec<LockInfo>> = LazyLock::new(|| {
+pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
     [
         redis::LOCKS,
         redis::SENTINEL_LOCKS,
@@ -36,12 +37,12 @@ pub fn families() -> impl Iterator<Item = &'static Family> {
 }
 
 /// The lock of this name.
-pub fn lock(name: &str) -> Option<&'static LockInfo> {
+pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     LOCKS.iter().find(|lock| lock.name == name)
 }
 
 /// The workload of this name.
-pub fn workload(name: &str) -> Option<&'static WorkloadInfo> {
+pub fn workload(name: &str) -> Option<&'static workload::WorkloadInfo> {
     WORKLOADS.iter().find(|workload| workload.name == name)
 }
 

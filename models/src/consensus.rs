@@ -5,28 +5,28 @@
 //! - `member.rs` is what a server's process does around it: it keeps the time, writes to the disk, sends, and applies
 //!   what is committed to a [`Machine`].
 //! - `server.rs` is how it serves clients, and `lessor.rs` how leases run out.
-//! - `referee.rs` sees all members of a group at once, in every run, and knows at once when one of the algorithm's
+//! - `invariants.rs` sees all members of a group at once, in every run, and knows at once when one of the algorithm's
 //!   invariants breaks.
 
 mod flaw;
 mod group;
 mod ids;
+mod invariants;
 mod lessor;
 mod member;
 pub mod raft;
-mod referee;
 pub(crate) mod server;
 mod sessions;
 mod storage;
 
-use crate::aims::{Named, Role};
+use crate::base::aims::{Named, Role};
 
 pub use flaw::Flaw;
 pub use group::{Applied, Group, Machine};
 pub use ids::Ids;
+pub use invariants::{Breach, Invariant};
 pub use lessor::{LeaseId, Leased, Lessor, NotLeader, Terms};
 pub use member::{Member, Standing};
-pub use referee::{Breach, Invariant};
 
 /// The role of the server that leads the others.
 pub const LEADER: Role = Role {

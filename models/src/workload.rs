@@ -12,11 +12,11 @@ use std::fmt::Debug;
 
 use fencepost_checker::history::{Debit, FenceMode, FencePromise, Value};
 
-use crate::aims::Aims;
-use crate::downstream;
-use crate::fence::FENCES;
-use crate::journal::Journal;
-use crate::ledger::Question;
+use crate::base::aims::Aims;
+use crate::client::journal::Journal;
+use crate::client::ledger::Question;
+use crate::resources::downstream;
+use crate::resources::fence::FENCES;
 
 /// All workloads, in the order in which tables show them.
 pub const WORKLOADS: &[WorkloadInfo] = &[ledger::LEDGER, invoice::INVOICE, tick::TICK, batch::BATCH];

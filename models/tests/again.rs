@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::{DebitId, Event, FenceMode, Record, RefuseReason, RetryPolicy, Value};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, Target, What, When};
 
 /// One client, whose first write or charge is on its way for two seconds. It waits for one.

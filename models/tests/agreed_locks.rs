@@ -7,8 +7,8 @@ use fencepost_checker::finding::Blame;
 use fencepost_checker::history::{End, EndCause, Entry, Event, F, FenceMode, Nemesis};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use fencepost_checker::history::{Event, FenceMode};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::run;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{Fault, Target, What, When};
 

@@ -5,10 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{Event, F, FenceMode, OpId, WorkerId};
+use fencepost_models::base::rpc::{NoReply, Rpc, Traced};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::rpc::{NoReply, Rpc, Traced};
-use fencepost_models::run::run;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run;
 use fencepost_sim::fault::{Fault, Target, What, When};
 use fencepost_sim::{Incoming, Message, World};
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Event, F, FenceMode, OpId};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run, run_watched};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run, run_watched};
 use fencepost_sim::fault::{Fault, Target, What, When};
 use fencepost_sim::{DiskStep, HostId, PacketStep, Trace};
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Event, F, FenceMode, GiveUpReason, JobId, WorkerId};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{Fault, Target, What, When};
 

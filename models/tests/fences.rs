@@ -3,10 +3,10 @@
 use fencepost_checker::history::{
     Charge, Debit, DebitId, Event, FenceMode, Hold, JobId, OpId, RefuseReason, WorkerId, Write,
 };
+use fencepost_models::base::rpc::Traced;
 use fencepost_models::catalogue::FENCES;
-use fencepost_models::fence::fence;
-use fencepost_models::ledger::{Ledger, Request, Response};
-use fencepost_models::rpc::Traced;
+use fencepost_models::resources::fence::fence;
+use fencepost_models::resources::ledger::{Ledger, Request, Response};
 use proptest::prelude::*;
 
 fn ask(ledger: &mut Ledger, request: Request) -> (Event, Response) {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::support::{Witness, cases};
 use fencepost_checker::history::{Event, FenceMode, Nemesis, Recover};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, Target, What, When};
 use proptest::prelude::*;
 

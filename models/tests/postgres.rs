@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{OpId, WorkerId};
-use fencepost_models::postgres::{Command, Reply, Rows, SERVICE, add_pair, add_server};
-use fencepost_models::rpc::Traced;
+use fencepost_models::base::rpc::Traced;
+use fencepost_models::systems::postgres::{Command, Reply, Rows, SERVICE, add_pair, add_server};
 use fencepost_sim::fault::{Fault, Target, What, When};
 use fencepost_sim::{Connection, NodeId, World};
 

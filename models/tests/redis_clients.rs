@@ -5,8 +5,8 @@ use std::time::Duration;
 use fencepost_checker::analyse;
 use fencepost_checker::history::{Event, F, FenceMode};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;

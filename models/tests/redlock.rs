@@ -6,10 +6,10 @@ use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, ClientBug, ServiceFault};
 use fencepost_checker::history::{EndCause, Entry, Event, F, FenceMode, Op};
 use fencepost_checker::{Analysis, analyse};
+use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{RunOutput, run};
-use fencepost_models::setting::Setting;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use fencepost_checker::history::{EndCause, Event, FenceMode, Hold, NodeId, Tenure};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::redis::{Change, Keyspace};
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
+use fencepost_models::systems::redis::{Change, Keyspace};
 use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;

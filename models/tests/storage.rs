@@ -7,9 +7,9 @@
 use fencepost_checker::history::{
     Debit, DebitId, FenceMode, Hold, JobId, OpId, RefuseReason, WorkerId, Write,
 };
-use fencepost_models::fence::fence;
-use fencepost_models::ledger::{Ledger, Request, Response};
-use fencepost_models::rpc::Traced;
+use fencepost_models::base::rpc::Traced;
+use fencepost_models::resources::fence::fence;
+use fencepost_models::resources::ledger::{Ledger, Request, Response};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

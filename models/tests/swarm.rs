@@ -9,11 +9,11 @@ use fencepost_checker::analysis::Line;
 use fencepost_checker::history::{
     CheckDepth, Event, F, FenceMode, JobId, Nemesis, NodeId, OpId, RestartPolicy, RetryPolicy, WorkerId,
 };
+use fencepost_models::base::setting::Settings;
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::lock::LockInfo;
-use fencepost_models::run::{RunOutput, run};
-use fencepost_models::setting::Settings;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
 use proptest::prelude::*;

@@ -6,8 +6,8 @@ use fencepost_checker::finding::{Blame, ClientBug, FindingKind};
 use fencepost_checker::history::{Event, F, FenceMode};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::run;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run;
 use fencepost_sim::fault::{Fault, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Entry, Event, FenceMode, Nemesis};
 use fencepost_models::catalogue;
-use fencepost_models::config::{RunConfig, Turn};
-use fencepost_models::run::run;
+use fencepost_models::harness::config::{RunConfig, Turn};
+use fencepost_models::harness::run::run;
 use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;

@@ -8,8 +8,8 @@ use fencepost_sim::{Message, Node, NodeId, Probe, World};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::invariants::{Breach, InvariantChecker};
 use super::raft::{self, Place, Rules};
-use super::referee::{Breach, Referee};
 use super::storage::Storage;
 
 /// The state that every member has, and how a command changes it: by nothing else than the command and itself.
@@ -45,7 +45,7 @@ type Observer<M> = Box<dyn Fn(&Applied<'_, M>)>;
 pub struct Group<M: Machine> {
     names: Vec<String>,
     pub(super) rules: Rules,
-    pub(super) referee: RefCell<Referee>,
+    pub(super) invariants: RefCell<InvariantChecker>,
     observer: RefCell<Option<Observer<M>>>,
 }
 
@@ -61,8 +61,8 @@ impl<M: Machine> Group<M> {
     /// A group of the nodes with these names. If all disks can be trusted, an invariant that breaks is a mistake of ours, and
     /// the run ends with a panic; if not, it is a [`Breach`].
     pub fn new(probe: &Probe, names: Vec<String>, rules: Rules, trusts_disks: bool) -> Rc<Self> {
-        let referee = RefCell::new(Referee::new(probe, names.len(), trusts_disks));
-        Rc::new(Group { names, rules, referee, observer: RefCell::default() })
+        let invariants = RefCell::new(InvariantChecker::new(probe, names.len(), trusts_disks));
+        Rc::new(Group { names, rules, invariants, observer: RefCell::default() })
     }
 
     /// Prepares the disk of a member that has not run yet.
@@ -77,7 +77,7 @@ impl<M: Machine> Group<M> {
 
     /// What has gone wrong, in its order; each invariant once.
     pub fn breaches(&self) -> Vec<Breach> {
-        self.referee.borrow().breaches().to_vec()
+        self.invariants.borrow().breaches().to_vec()
     }
 
     pub(super) fn nodes(&self, node: &Node) -> Vec<NodeId> {

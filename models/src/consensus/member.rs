@@ -19,7 +19,7 @@ use super::raft::{Entry, HardState, MemberId, Message, Proposal, Raft, Ready, Sn
 use super::sessions::Sessions;
 use super::storage::Storage;
 use super::{Applied, ELECTED, Group, LEADER, Machine};
-use crate::signal::Signal;
+use crate::base::signal::Signal;
 
 const PORT: &str = "raft";
 const LINK: &str = "raft-link";
@@ -88,7 +88,7 @@ impl<M: Machine> Member<M> {
         let me = MemberId(u8::try_from(me).expect("groups are small"));
         let storage = Storage::of(node, group.rules.flaw);
         let saved = storage.load().await?;
-        group.referee.borrow_mut().started(me, saved.hard_state, &saved.log);
+        group.invariants.borrow_mut().started(me, saved.hard_state, &saved.log);
         let state = saved.snapshot.as_ref().map(restore).unwrap_or_default();
         let applied = Cell::new(saved.log.start().index);
         let dice = node.clone();
@@ -233,7 +233,7 @@ impl<M: Machine> Member<M> {
     }
 
     fn apply(&self, entry: &Entry<M::Command>) {
-        let is_first = self.group.referee.borrow_mut().applies(self.me, entry);
+        let is_first = self.group.invariants.borrow_mut().applies(self.me, entry);
         let output = self.state.borrow_mut().apply(entry);
         self.tell(entry, is_first, output.as_ref());
         if let (Some(proposal), Some(output)) = (entry.proposal, output)
@@ -247,7 +247,7 @@ impl<M: Machine> Member<M> {
     }
 
     fn tell(&self, entry: &Entry<M::Command>, is_first: bool, output: Option<&M::Output>) {
-        let leader = self.group.referee.borrow().leader_of(entry.place.term).unwrap_or(self.me);
+        let leader = self.group.invariants.borrow().leader_of(entry.place.term).unwrap_or(self.me);
         self.group.tell(&Applied {
             member: self.node.id(),
             leader: self.nodes[usize::from(leader.0)],
@@ -262,7 +262,7 @@ impl<M: Machine> Member<M> {
         let hard_state = self.raft.borrow().hard_state();
         self.storage.compact::<M::Command>(snapshot, hard_state, &[]).await?;
         self.tell_referee(Some(hard_state), Some(snapshot.last.index));
-        self.group.referee.borrow_mut().installed(self.me, snapshot.last.index);
+        self.group.invariants.borrow_mut().installed(self.me, snapshot.last.index);
         self.state.replace(restore(snapshot));
         self.applied.set(snapshot.last.index);
         self.changed.ring();
@@ -285,14 +285,14 @@ impl<M: Machine> Member<M> {
     }
 
     fn tell_referee(&self, hard_state: Option<HardState>, last_index: Option<u64>) {
-        self.group.referee.borrow_mut().written(self.me, hard_state, last_index);
+        self.group.invariants.borrow_mut().written(self.me, hard_state, last_index);
     }
 
     /// Lets the algorithm do a step.
     fn step<R>(&self, step: impl FnOnce(&mut Raft<M::Command>) -> R) -> R {
         let mut raft = self.raft.borrow_mut();
         let result = step(&mut raft);
-        self.group.referee.borrow_mut().watch(self.me, &mut raft);
+        self.group.invariants.borrow_mut().watch(self.me, &mut raft);
         self.stepped.ring();
         result
     }

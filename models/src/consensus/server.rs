@@ -7,7 +7,7 @@ use std::time::Duration;
 use fencepost_sim::{Inbox, Incoming, Message, Node, Peer};
 
 use super::{Group, Machine, Member};
-use crate::rpc::{Rpc, Traced};
+use crate::base::rpc::{Rpc, Traced};
 
 /// What a server offers. Each request has a task of its own.
 pub(crate) trait Serves: 'static {

@@ -4,8 +4,8 @@
 use fencepost_checker::history::{Charge, Debit, Value};
 
 use super::{Harm, Pace, Steps, Words, WorkloadInfo};
-use crate::journal::Journal;
-use crate::ledger::Question;
+use crate::client::journal::Journal;
+use crate::client::ledger::Question;
 
 pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
     name: "invoice",

@@ -9,9 +9,9 @@ mod stage;
 use std::time::Duration;
 
 use fencepost_checker::analyse;
-use fencepost_models::redis::{Command, Copies, RedisError, Reply, Script};
-use fencepost_models::rpc::NoReply;
-use fencepost_models::run::run;
+use fencepost_models::base::rpc::NoReply;
+use fencepost_models::harness::run::run;
+use fencepost_models::systems::redis::{Command, Copies, RedisError, Reply, Script};
 use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 use stage::{Client, Stage, config, set_nx};
 

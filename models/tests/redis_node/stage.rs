@@ -5,12 +5,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{FenceMode, OpId, WorkerId};
+use fencepost_models::base::rpc::{NoReply, Rpc, Traced};
 use fencepost_models::catalogue;
-use fencepost_models::config::RunConfig;
-use fencepost_models::lock::Service;
-use fencepost_models::recorder::Recorder;
-use fencepost_models::redis::{Command, Redis, Reply};
-use fencepost_models::rpc::{NoReply, Rpc, Traced};
+use fencepost_models::client::lock::Service;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::recording::recorder::Recorder;
+use fencepost_models::systems::redis::{Command, Redis, Reply};
 use fencepost_sim::fault::{Fault, Target, What, When};
 use fencepost_sim::{DiskStep, Latency, Node, Trace, World};
 

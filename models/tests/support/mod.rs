@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use fencepost_checker::history::{Event, F, Nemesis, NodeId, OpId, Record, Recover, Value};
-use fencepost_models::run::RunOutput;
+use fencepost_models::harness::run::RunOutput;
 use proptest::prelude::ProptestConfig;
 
 /// How many random cases: thousands now and then, with `FENCEPOST_CASES`.

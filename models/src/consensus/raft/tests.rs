@@ -6,11 +6,11 @@ use fencepost_sim::World;
 
 use super::*;
 use crate::consensus::Invariant;
-use crate::consensus::referee::Referee;
+use crate::consensus::invariants::InvariantChecker;
 
 /// Members who only hear each other when they are told to.
 struct Table {
-    referee: Referee,
+    invariants: InvariantChecker,
     members: Vec<Raft<&'static str>>,
     on_their_way: Vec<(MemberId, MemberId, Message<&'static str>)>,
 }
@@ -31,21 +31,21 @@ impl Table {
             flaw,
         };
         let member = |me| start(MemberId(me as u8), members, rules, HardState::default(), Vec::new());
-        let referee = Referee::new(&World::new(0).probe(), members, false);
-        Table { referee, members: (0..members).map(member).collect(), on_their_way: Vec::new() }
+        let invariants = InvariantChecker::new(&World::new(0).probe(), members, false);
+        Table { invariants, members: (0..members).map(member).collect(), on_their_way: Vec::new() }
     }
 
     /// Everybody writes, and sends.
     fn settle(&mut self) {
         for (from, member) in self.members.iter_mut().enumerate() {
             let from = MemberId(from as u8);
-            self.referee.watch(from, member);
+            self.invariants.watch(from, member);
             while let Some(ready) = member.ready() {
                 self.on_their_way.extend(ready.messages.into_iter().map(|(to, message)| (from, to, message)));
                 if let Some(last) = ready.entries.last() {
-                    self.referee.written(from, ready.hard_state, Some(last.place.index));
+                    self.invariants.written(from, ready.hard_state, Some(last.place.index));
                     member.saved(last.place);
-                    self.referee.watch(from, member);
+                    self.invariants.watch(from, member);
                 }
             }
         }
@@ -145,7 +145,7 @@ fn whoever_counts_them_commits_what_is_overwritten() {
     assert_eq!(table.committed(0), ["two"]);
     // (d) S1 crashes. S5 can be elected without it.
     table.elect(4, &[1, 2, 3]);
-    let first = table.referee.breaches()[0];
+    let first = table.invariants.breaches()[0];
     assert_eq!((first.invariant, first.member), (Invariant::LeaderCompleteness, MemberId(4)));
     for _ in 0..6 {
         table.members[4].tick();
@@ -167,13 +167,13 @@ fn a_vote_that_is_stored_apart_from_its_term_can_elect_an_old_log() {
         let torn = HardState { current_term: 3, voted_for: Some(MemberId(0)) };
         let (rules, entries) = (table.members[1].rules, table.members[1].log().after(0).to_vec());
         table.members[1] = start(MemberId(1), 3, rules, torn, entries);
-        table.referee.started(MemberId(1), torn, table.members[1].log());
+        table.invariants.started(MemberId(1), torn, table.members[1].log());
         // S1 stands, too, without that entry: in term 2, in which nobody hears it, and in term 3.
         for hearers in [&[0][..], &[0, 1]] {
             table.members[0].stand();
             table.talk(hearers, |_, message| !matches!(message.rpc, Rpc::AppendEntries { .. }));
         }
-        table.referee.breaches().first().map(|breach| breach.invariant)
+        table.invariants.breaches().first().map(|breach| breach.invariant)
     };
     assert_eq!(elects(Some(Flaw::StoresVoteApart)), Some(Invariant::LeaderCompleteness));
     assert_eq!(elects(None), None);

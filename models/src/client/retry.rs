@@ -1,0 +1,122 @@
+//! How long a client goes on with a service that does not answer, and how often it asks meanwhile.
+
+use std::cell::Cell;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use fencepost_sim::Node;
+
+use crate::base::rpc::NoReply;
+use crate::client::lock::{Ask, Grant, Lock, NotGranted};
+
+/// A delay is doubled so often at most: a service that is back is found within some seconds.
+const DOUBLINGS_MAX: u32 = 5;
+
+/// The patience of a client with one service.
+#[derive(Debug)]
+pub(crate) struct RetryBudget {
+    node: Node,
+    limit: Duration,
+    /// What the monotonic clock showed when the first of the present row of requests was given up.
+    since_ns: Cell<Option<u64>>,
+    in_a_row: Cell<u32>,
+}
+
+impl RetryBudget {
+    /// It ends once nothing was answered for `limit`.
+    pub(crate) fn new(node: &Node, limit: Duration) -> Self {
+        RetryBudget { node: node.clone(), limit, since_ns: Cell::new(None), in_a_row: Cell::new(0) }
+    }
+
+    /// A request was answered.
+    pub(crate) fn record_response(&self) {
+        self.since_ns.set(None);
+        self.in_a_row.set(0);
+    }
+
+    /// A request was not answered; tells whether the patience is at its end.
+    pub(crate) fn record_no_response(&self) -> bool {
+        let now_ns = self.node.monotonic_ns();
+        let since_ns = self.since_ns.get().unwrap_or(now_ns);
+        self.since_ns.set(Some(since_ns));
+        self.in_a_row.set(self.in_a_row.get().saturating_add(1));
+        Duration::from_nanos(now_ns - since_ns) >= self.limit
+    }
+
+    /// How long to wait before the next request: the longer, the more of them were not answered.
+    pub(crate) fn backoff(&self, delay: Duration) -> Duration {
+        delay.saturating_mul(1 << self.in_a_row.get().min(DOUBLINGS_MAX))
+    }
+}
+
+/// The attempts of a client that asks for a lock again and again until it is granted.
+#[derive(Debug)]
+pub(crate) struct Attempts {
+    budget: RetryBudget,
+    delay: RangeInclusive<Duration>,
+    /// Which one it is, counted from 1.
+    number: u32,
+    /// What is known of all requests that were not answered: the worst.
+    unanswered: NoReply,
+}
+
+impl Attempts {
+    /// The first one, of a client that waits for `delay` between them.
+    pub(crate) fn new(node: &Node, delay: RangeInclusive<Duration>, budget: Duration) -> Self {
+        Attempts { budget: RetryBudget::new(node, budget), delay, number: 1, unanswered: NoReply::NotSent }
+    }
+
+    /// Tries until the lock is granted. After a request without an answer it asks under another name: what was
+    /// asked for under the last one may still be granted.
+    ///
+    /// # Errors
+    /// [`NotGranted`].
+    pub(crate) async fn until_granted<L: Lock>(
+        self,
+        lock: &L,
+        ask: &mut Ask,
+    ) -> Result<Grant<L::Way>, NotGranted> {
+        self.until(ask, async |ask| lock.try_acquire(ask).await).await
+    }
+
+    /// The same for another way to ask.
+    ///
+    /// # Errors
+    /// [`NotGranted`].
+    pub(crate) async fn until<W>(
+        mut self,
+        ask: &mut Ask,
+        attempt: impl AsyncFn(&mut Ask) -> Result<Option<Grant<W>>, NotGranted>,
+    ) -> Result<Grant<W>, NotGranted> {
+        loop {
+            match attempt(ask).await {
+                Ok(Some(grant)) => {
+                    let attempts = self.number - 1 + grant.attempts;
+                    return Ok(Grant { attempts, ..grant });
+                }
+                Ok(None) => self.budget.record_response(),
+                Err(NotGranted::NoReply(no_reply)) => {
+                    self.record_no_response(no_reply)?;
+                    if no_reply.is_silence() {
+                        ask.use_another_hold();
+                    }
+                }
+                Err(refused) => return Err(refused),
+            }
+            self.random_delay().await;
+        }
+    }
+
+    fn record_no_response(&mut self, no_reply: NoReply) -> Result<(), NoReply> {
+        if self.unanswered.is_certain() || !no_reply.is_certain() {
+            self.unanswered = no_reply;
+        }
+        if self.budget.record_no_response() { Err(self.unanswered) } else { Ok(()) }
+    }
+
+    async fn random_delay(&mut self) {
+        let delay = self.budget.node.draw_duration(self.delay.clone());
+        self.budget.node.sleep(self.budget.backoff(delay)).await;
+        self.number += 1;
+    }
+}

@@ -1,0 +1,5 @@
+//! Builds a simulated world from a [`config::RunConfig`] and runs its workers.
+
+pub mod config;
+pub mod run;
+mod worker;

@@ -1,0 +1,177 @@
+//! One run: a world, a lock, a resource, a workload and a fault schedule, from one seed.
+
+use std::rc::Rc;
+
+use fencepost_checker::history::{self, Entry, Header, LockId, NodeId, Resource, SCHEMA, WorkerId};
+use fencepost_sim::fault::{Fault, Target};
+use fencepost_sim::{Concern, Latency, Probe, RunEnd, Stream, Trace, World};
+
+use crate::base::aims::{Aims, CLIENTS, EVERYBODY};
+use crate::client::journal::Journal;
+use crate::client::lock::{Data, Service, Slip};
+use crate::client::session::Session;
+use crate::harness::config::{RunConfig, Turn};
+use crate::harness::worker::{Backlog, Worker};
+use crate::recording::recorder::{Recorder, Scribe};
+use crate::resources::{downstream, ledger};
+use crate::workload::WorkloadInfo;
+
+/// The lock that guards the ledger, or the first of them.
+const LOCK: LockId = LockId(0);
+
+/// What a fault can aim at in every run.
+pub const IN_EVERY_RUN: [&Aims; 2] = [&CLIENTS, &ledger::AIMS];
+
+/// What a run left.
+#[derive(Clone, Debug)]
+pub struct RunOutput {
+    /// What its workers did.
+    pub workload: &'static WorkloadInfo,
+    /// The header of its history.
+    pub header: Header,
+    /// Its history, in the order in which it happened.
+    pub entries: Vec<Entry>,
+    /// Why it ended: nothing was left to do, or its time was over.
+    pub end: RunEnd,
+    /// Of each fault of the schedule, in its order, whether it struck.
+    pub struck: Vec<bool>,
+    /// A number made from every event of the engine.
+    pub engine_digest: u64,
+}
+
+/// Is shown every packet, timer, fault and operation of a disk, with a probe that tells when.
+pub type Watcher = Rc<dyn Fn(&Probe, &Trace)>;
+
+/// Runs the lock, the workload and the faults of `config` to their end.
+pub fn run(config: &RunConfig) -> RunOutput {
+    (config.lock.family.run)(config, None)
+}
+
+/// The same run, for whoever wants to see its every step.
+pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
+    (config.lock.family.run)(config, Some(watcher))
+}
+
+/// The same, for whoever knows the service behind the lock.
+pub fn run_with<S: Service>(config: &RunConfig, watcher: Option<Watcher>) -> RunOutput {
+    let mut world = World::on(config.engine, config.seed);
+    if let Some(watcher) = watcher {
+        let probe = world.probe();
+        world.trace(move |step| watcher(&probe, step));
+    }
+    world.set_latency(Latency::Uniform(config.latency.clone()));
+    let recorder = Recorder::new(world.probe());
+    let config = Rc::new(config.clone());
+    let service = Rc::new(S::start(&mut world, &recorder, &config));
+    match config.lock.data {
+        Data::Elsewhere => ledger::start(&mut world, &recorder, &config),
+        Data::Beside | Data::WithLock => ledger::stand_empty(&mut world),
+    }
+    downstream::start(&mut world);
+    let backlog = Rc::new(Backlog::new(config.jobs_of(0)));
+    let mut workers = Vec::new();
+    for client in 0..config.clients {
+        let node = add_client(&mut world, &recorder, &service, &config, &backlog, client);
+        workers.push(history::Worker {
+            name: format!("client-{}", client + 1),
+            node: NodeId(node.0),
+            check: config.lock.check,
+            renew_every_ns: config.renew_every().map(|every| every.as_nanos() as u64),
+            retry: config.retry_writes,
+            restart: config.restart,
+        });
+    }
+    set_clocks(&mut world, &config);
+    let is_possible = add_faults(&mut world, &config);
+    let (observed, told) = (recorder.clone(), service.clone());
+    world.observe_faults(move |notice| {
+        observed.nemesis(notice);
+        told.on_fault(notice);
+    });
+    if let Some(Turn { at, luck }) = config.turn {
+        world.run(at.min(config.limit));
+        world.turn_luck(luck);
+    }
+    let end = world.run(config.limit);
+    let header = Header {
+        schema: SCHEMA.to_owned(),
+        nodes: world.node_names(),
+        workers,
+        locks: (0..locks(&config)).map(|lock| service.declaration(LockId(lock), &config)).collect(),
+        resources: vec![Resource {
+            name: "ledger".to_owned(),
+            fence: config.fence,
+            with_lock: config.lock.data == Data::WithLock,
+            balance: config.balance,
+        }],
+    };
+    let mut struck = world.struck().into_iter();
+    let struck = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false)).collect();
+    let (workload, engine_digest) = (config.workload, world.digest());
+    RunOutput { workload, header, entries: recorder.take(), end, struck, engine_digest }
+}
+
+/// Adds the faults that can hit somebody, and says of each whether it is one of them.
+fn add_faults(world: &mut World, config: &RunConfig) -> Vec<bool> {
+    let names = world.node_names();
+    let is_possible: Vec<bool> =
+        config.faults.iter().map(|fault| names_only(fault, &names, config)).collect();
+    let possible = config.faults.iter().zip(&is_possible).filter(|(_, is_possible)| **is_possible);
+    world.add_faults(&possible.map(|(fault, _)| fault.clone()).collect::<Vec<_>>());
+    is_possible
+}
+
+/// Whether all that a fault names is there: without a lock service there is no server to hit.
+fn names_only(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
+    let groups = IN_EVERY_RUN.into_iter().chain([config.lock.family.aims, config.workload.aims()]);
+    let roles: Vec<&str> = groups.flat_map(|it| it.every_role()).map(|role| role.name).collect();
+    let is_there = |target: &Target| match target {
+        Target::Node(name) => names.contains(name),
+        Target::Role(role) | Target::Some { role, .. } => {
+            role == EVERYBODY.name || roles.contains(&role.as_str())
+        }
+    };
+    is_there(&fault.target) && fault.what.other().is_none_or(is_there)
+}
+
+/// How many locks there are. If the first client has the name wrong, the last one is what it takes.
+pub(crate) fn locks(config: &RunConfig) -> u32 {
+    config.workload.locks(config.jobs) + u32::from(has_name_wrong(config))
+}
+
+fn has_name_wrong(config: &RunConfig) -> bool {
+    config.lock.slip == Some(Slip::AnotherName)
+}
+
+fn add_client<S: Service>(
+    world: &mut World,
+    recorder: &Rc<Recorder>,
+    service: &Rc<S>,
+    config: &Rc<RunConfig>,
+    backlog: &Rc<Backlog>,
+    client: u32,
+) -> fencepost_sim::NodeId {
+    let (recorder, service, config) = (recorder.clone(), service.clone(), config.clone());
+    let (journal, backlog) = (Rc::new(Journal::new(config.jobs_of(client))), backlog.clone());
+    world.add_node(&format!("client-{}", client + 1), move |node| {
+        CLIENTS.join(&node);
+        let worker = WorkerId(client);
+        let scribe = Scribe::new(&recorder, &node, worker);
+        let id = if client == 0 && has_name_wrong(&config) { LockId(locks(&config) - 1) } else { LOCK };
+        let lock = service.client(&node, id, &config);
+        let session = Session::new(&node, &scribe, id, lock, &config);
+        Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone())).run()
+    })
+}
+
+/// Each node's clocks gain a little, drawn for it; both of a node by the same. Its wall clock is off from the start.
+fn set_clocks(world: &mut World, config: &RunConfig) {
+    let mut stream = Stream::new(config.seed, Concern::Clocks, 0);
+    let mut offsets = Stream::new(config.seed, Concern::Clocks, 1);
+    for node in 0..world.node_names().len() as u32 {
+        let gain_ppm = stream.between_signed(*config.drift_ppm.start(), *config.drift_ppm.end());
+        let offset_ns =
+            offsets.between_signed(*config.clock_offset_ns.start(), *config.clock_offset_ns.end());
+        world.set_clock(fencepost_sim::NodeId(node), offset_ns, gain_ppm, gain_ppm);
+    }
+}

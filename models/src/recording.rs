@@ -1,0 +1,9 @@
+//! Records a run as a history for the checker.
+//!
+//! Code in this module sees true time and survives crashes. Simulated code reports to it, but must never base
+//! a decision on it.
+
+pub(crate) mod authority;
+pub(crate) mod availability;
+pub mod recorder;
+pub mod tenures;

@@ -1,0 +1,314 @@
+//! The protected resource: a prepaid balance and the debits that were taken from it.
+//!
+//! One record, one version counter, one copy, on a disk. What a request changes – the record, or what the
+//! fence remembers – is durable before it is answered, unless the fence has a bug. A crash may take back what was
+//! not; each restart records what is left, and first makes it durable.
+
+mod log;
+mod recorder;
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use fencepost_checker::history::{
+    Apply, Charge, Charged, DebitId, Event, F, JobId, Record, Recover, Refuse, RefuseReason, ResourceId,
+    Value, Write,
+};
+use fencepost_sim::{Incoming, Message, Node, World};
+use serde::{Deserialize, Serialize};
+
+use log::{Change, Log};
+pub(crate) use recorder::LedgerRecorder;
+
+use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::rpc::Traced;
+use crate::harness::config::RunConfig;
+use crate::recording::recorder::Recorder;
+use crate::resources::fence::{Fence, Memory, Proof};
+
+/// The name under which clients find it.
+pub(crate) const SERVICE: &str = "ledger";
+const LEDGER: ResourceId = ResourceId(0);
+
+/// What can be asked of the ledger.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Request {
+    /// The whole record.
+    Read {
+        /// The fencing token, where reads show it.
+        token: Option<u64>,
+        /// See [`Proof::serial`].
+        serial: u64,
+    },
+    /// Whether an invoice was charged.
+    Charged {
+        /// The fencing token, where reads show it.
+        token: Option<u64>,
+        /// See [`Proof::serial`].
+        serial: u64,
+        /// Which one.
+        invoice: JobId,
+    },
+    /// Replace the record whole.
+    Write {
+        /// The fencing token, if the lock has given one.
+        token: Option<u64>,
+        /// See [`Proof::serial`].
+        serial: u64,
+        /// What takes the place of the record.
+        write: Write,
+        /// Only if the version is still the one that `write` was computed from, whatever the fence.
+        only_if_unchanged: bool,
+    },
+    /// Book a debit on what is there.
+    Charge {
+        /// The fencing token, if the lock has given one.
+        token: Option<u64>,
+        /// See [`Proof::serial`].
+        serial: u64,
+        /// For which invoice, and how much.
+        charge: Charge,
+        /// By which the ledger recognises the same charge, where its fence looks at that.
+        key: Option<u64>,
+    },
+}
+
+/// What the ledger answers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Response {
+    /// The record, as it was when the read was admitted.
+    Record(Arc<Record>),
+    /// Whether an invoice was charged.
+    Charged(Charged),
+    /// Done, and durable.
+    Done,
+    /// Not done, and never will be.
+    Refused(RefuseReason),
+}
+
+impl Message for Response {}
+
+/// The ledger itself, apart from disk and network.
+pub struct Ledger {
+    fence: Box<dyn Fence>,
+    state: State,
+    /// Counts requests.
+    seq: u64,
+}
+
+/// What is on the disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct State {
+    record: Arc<Record>,
+    charges: BTreeMap<JobId, Vec<DebitId>>,
+    memory: Memory,
+}
+
+impl State {
+    /// The entry that says with what the ledger goes on.
+    pub(crate) fn recovered(&self) -> Event {
+        let (bar, record) = (self.memory.bar, self.record.clone());
+        Event::Recover(Recover { resource: LEDGER, bar, record })
+    }
+
+    fn write(&mut self, write: &Write) {
+        let version = self.record.version + 1;
+        let (balance, debits) = (write.balance, write.debits.clone());
+        self.record = Arc::new(Record { version, balance, debits });
+        self.charges.entry(write.debit.invoice).or_default().push(write.debit.id);
+    }
+
+    fn charge(&mut self, charge: &Charge) {
+        let record = Arc::make_mut(&mut self.record);
+        record.version += 1;
+        record.balance -= charge.debit.amount;
+        record.debits.push(charge.debit.id);
+        self.charges.entry(charge.debit.invoice).or_default().push(charge.debit.id);
+    }
+}
+
+impl Ledger {
+    /// A new ledger behind a fence.
+    pub fn new(fence: Box<dyn Fence>, balance: i64) -> Self {
+        let record = Arc::new(Record { version: 0, balance, debits: Vec::new() });
+        Ledger { fence, state: State { record, charges: BTreeMap::new(), memory: Memory::default() }, seq: 0 }
+    }
+
+    pub(crate) fn state(&self) -> &State {
+        &self.state
+    }
+
+    pub(crate) fn set_state(&mut self, state: State) {
+        self.state = state;
+    }
+
+    /// Carries a request out or refuses it: the entry for the history, and the answer.
+    pub fn handle(&mut self, traced: &Traced<Request>) -> (Event, Response) {
+        let bar_before = self.state.memory.bar;
+        let version_before = self.state.record.version;
+        self.seq += 1;
+        let admitted = self.admit(&traced.request);
+        assert!(self.state.memory.bar >= bar_before, "the bar of the fence falls");
+        match admitted {
+            Ok(()) => {
+                let (value, response) = self.carry_out(&traced.request);
+                let is_new = self.state.record.version > version_before;
+                assert_eq!(is_new, value.is_some(), "a change has a version of its own, and a read has none");
+                let event = self.applied(traced, bar_before, value);
+                (event, response)
+            }
+            Err(reason) => (self.refused(traced, reason), Response::Refused(reason)),
+        }
+    }
+
+    fn admit(&mut self, request: &Request) -> Result<(), RefuseReason> {
+        let version = self.state.record.version;
+        let proof = proof(request);
+        match request {
+            Request::Read { .. } | Request::Charged { .. } => {
+                self.fence.admit_read(&mut self.state.memory, proof)
+            }
+            Request::Write { only_if_unchanged: true, write, .. } if write.base_version != Some(version) => {
+                // The fence has the first word: a stale token is refused as such.
+                self.fence.admit_write(&mut self.state.memory, proof, version)?;
+                Err(RefuseReason::VersionMismatch)
+            }
+            Request::Write { .. } | Request::Charge { .. } => {
+                self.fence.admit_write(&mut self.state.memory, proof, version)
+            }
+        }
+    }
+
+    fn carry_out(&mut self, request: &Request) -> (Option<Value>, Response) {
+        let state = &mut self.state;
+        match request {
+            Request::Read { .. } => (None, Response::Record(state.record.clone())),
+            Request::Charged { invoice, .. } => {
+                let debits = state.charges.get(invoice).cloned().unwrap_or_default();
+                let version = state.record.version;
+                (None, Response::Charged(Charged { version, invoice: *invoice, debits }))
+            }
+            Request::Write { write, .. } => {
+                state.write(write);
+                (Some(Value::Write(write.clone())), Response::Done)
+            }
+            Request::Charge { charge, .. } => {
+                state.charge(charge);
+                (Some(Value::Charge(charge.clone())), Response::Done)
+            }
+        }
+    }
+
+    fn applied(&self, traced: &Traced<Request>, bar_before: Option<u64>, value: Option<Value>) -> Event {
+        let proof = proof(&traced.request);
+        Event::Apply(Apply {
+            resource: LEDGER,
+            seq: self.seq,
+            op: traced.op,
+            worker: traced.worker,
+            f: function(&traced.request),
+            hold: traced.hold,
+            token: proof.token,
+            bar_before,
+            bar_after: self.state.memory.bar,
+            version_read: proof.base_version,
+            version: self.state.record.version,
+            durable: true,
+            value,
+            idempotency_key: proof.key,
+        })
+    }
+
+    fn refused(&self, traced: &Traced<Request>, reason: RefuseReason) -> Event {
+        let proof = proof(&traced.request);
+        Event::Refuse(Refuse {
+            resource: LEDGER,
+            seq: self.seq,
+            op: traced.op,
+            worker: traced.worker,
+            f: function(&traced.request),
+            hold: traced.hold,
+            token: proof.token,
+            bar: self.state.memory.bar,
+            version_read: proof.base_version,
+            version: self.state.record.version,
+            reason,
+        })
+    }
+}
+
+/// What the fence sees of a request.
+fn proof(request: &Request) -> Proof {
+    match request {
+        Request::Read { token, serial } | Request::Charged { token, serial, .. } => {
+            Proof { token: *token, serial: *serial, base_version: None, key: None }
+        }
+        Request::Write { token, serial, write, .. } => {
+            Proof { token: *token, serial: *serial, base_version: write.base_version, key: None }
+        }
+        Request::Charge { token, serial, charge, key } => {
+            Proof { token: *token, serial: *serial, base_version: charge.base_version, key: *key }
+        }
+    }
+}
+
+fn function(request: &Request) -> F {
+    match request {
+        Request::Read { .. } | Request::Charged { .. } => F::Read,
+        Request::Write { .. } => F::Write,
+        Request::Charge { .. } => F::Charge,
+    }
+}
+
+/// What a fault can aim at.
+pub const AIMS: Aims = Aims::server(&[NodeInfo {
+    name: "ledger",
+    count: NodeCount::One,
+    meaning: "the resource that the lock protects",
+    has_disk: true,
+}]);
+
+/// Adds the ledger's node to the world.
+pub fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) {
+    let (ledger_recorder, balance) = (Rc::new(LedgerRecorder::new(recorder)), config.balance);
+    let (mode, make_fence) = (config.fence, config.make_fence);
+    let node = world.add_node("ledger", move |node| {
+        serve(node, ledger_recorder.clone(), Ledger::new(make_fence(mode), balance))
+    });
+    world.set_fsync(node, config.fsync.clone());
+    Log::set_up(world, node, &Ledger::new(make_fence(mode), balance).state);
+}
+
+/// Adds a node that keeps nothing, where the ledger would be if it were not in the lock's own database.
+pub fn stand_empty(world: &mut World) {
+    world.add_node("ledger", |node| async move {
+        AIMS.join(&node);
+        std::future::pending::<()>().await;
+    });
+}
+
+/// The ledger's process: one request at a time.
+async fn serve(node: Node, ledger_recorder: Rc<LedgerRecorder>, mut ledger: Ledger) {
+    AIMS.join(&node);
+    let log = Log::of(&node);
+    if ledger_recorder.has_begun() {
+        ledger.state = log.recover().await;
+        ledger.state.memory = ledger.fence.recovers(std::mem::take(&mut ledger.state.memory));
+    }
+    ledger_recorder.begin(ledger.state.recovered());
+    let inbox = node.bind::<Traced<Request>, Response>(SERVICE).ignoring_endings();
+    loop {
+        let (client, incoming) = inbox.recv().await;
+        let Incoming::Message(traced) = incoming else { continue };
+        let (version, bar) = (ledger.state.record.version, ledger.state.memory.bar());
+        let (event, response) = ledger.handle(&traced);
+        let change = Change::by(&event, &ledger.state.memory);
+        ledger_recorder.record(event);
+        let has_new_bar = ledger.state.memory.bar() != bar;
+        if ledger.state.record.version != version || (has_new_bar && ledger.fence.keeps_reads()) {
+            log.store(&change, &ledger.state).await;
+        }
+        client.send(response);
+    }
+}

@@ -1,0 +1,11 @@
+//! The modelled lock services, each with its servers and client libraries.
+
+pub mod chubby;
+mod cluster;
+pub mod consul;
+pub mod etcd;
+pub mod kubernetes;
+pub mod none;
+pub mod postgres;
+pub mod redis;
+pub mod zookeeper;

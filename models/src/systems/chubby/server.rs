@@ -1,0 +1,141 @@
+//! The process of a replica of a Chubby cell.
+//!
+//! The paper, §2.8 and §2.9: the master holds a *KeepAlive* back until the lease of its session is almost over, and answers it
+//! with a new one, so that nearly always one is waiting. A new master lets all leases run anew: no time passes for them while
+//! there is no master.
+
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::Node;
+use futures_util::future::select;
+
+use super::api::{Request, Response};
+use super::cell::{Cell, Command, SessionId, Text};
+use super::names::lock_of;
+use crate::base::rpc::Traced;
+use crate::client::endpoints::PROGRESS;
+use crate::consensus::server::Serves;
+use crate::consensus::{Ids, Leased, Lessor, Member, Terms};
+use crate::systems::cluster::lock_delay::LockDelay;
+use crate::systems::cluster::registry::Registry;
+
+/// How long a client waits at most for what has to be written.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The process of a replica. What is in here lives and dies with it.
+#[derive(Debug)]
+pub(super) struct Server {
+    node: Node,
+    member: Rc<Member<Cell>>,
+    lessor: Rc<Lessor<Cell>>,
+    lock_delay: LockDelay,
+    ids: Ids,
+    registry: Rc<Registry>,
+}
+
+impl Server {
+    pub(super) fn new(node: &Node, member: &Rc<Member<Cell>>, registry: &Rc<Registry>) -> Rc<Self> {
+        let terms = Terms {
+            look_every: Duration::from_millis(500),
+            extend: Duration::ZERO,
+            round_up_to: Duration::ZERO,
+            is_careful: true,
+            passes_on: false,
+        };
+        Rc::new(Server {
+            node: node.clone(),
+            member: member.clone(),
+            lessor: Lessor::new(node, member, terms),
+            lock_delay: LockDelay::new(node, member.applied()),
+            ids: Ids::of(node),
+            registry: registry.clone(),
+        })
+    }
+}
+
+impl Serves for Server {
+    type State = Cell;
+    type Request = Request;
+    type Response = Response;
+
+    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        if !self.member.standing().leads {
+            return Response::NotMaster;
+        }
+        let by = header.by();
+        match request {
+            Request::KeepAlive(id) => self.keep_alive(&header, id).await,
+            Request::Acquire(file, id, delay) => {
+                let acquired = self.acquire(&header, &file, id, delay);
+                self.node.timeout(PROGRESS, acquired).await.unwrap_or(Response::NotYet)
+            }
+            Request::OpenSession(lease) => {
+                let id = self.ids.next();
+                self.write(Command::OpenSession(id, lease), |_| Response::Lease(id, Duration::ZERO)).await
+            }
+            Request::TryAcquire(file, id, _) if !self.is_available(&file, id) => Response::NotYet,
+            Request::TryAcquire(file, id, delay) => {
+                self.write(Command::Acquire(file, id, delay, by), sequencer).await
+            }
+            Request::Release(file, id) => {
+                self.write(Command::Release(file, id, by), |done| Response::Released(done.is_some())).await
+            }
+        }
+    }
+
+    async fn look_after(self: Rc<Self>) {
+        self.node.spawn(self.lessor.clone().run());
+        self.lock_delay.run(&self.member, &self.registry).await;
+    }
+}
+
+fn sequencer(generation: Option<u64>) -> Response {
+    generation.map_or(Response::NotYet, Response::Sequencer)
+}
+
+impl Server {
+    async fn write(&self, command: Command, answer: impl FnOnce(Option<u64>) -> Response) -> Response {
+        self.node.timeout(WRITE_TIMEOUT, self.member.propose(command)).await.map_or(Response::Unknown, answer)
+    }
+
+    /// Answers when no more than a third of the lease is left.
+    async fn keep_alive(&self, header: &Traced<()>, id: SessionId) -> Response {
+        let Some(lease) = self.member.state().ttl(id) else { return Response::Expired };
+        let held = self.lessor.left(id).unwrap_or(lease).saturating_sub(lease / 3);
+        self.node.idle(held).await;
+        match self.lessor.renew(id).await {
+            Ok(Some(lease)) => {
+                self.registry.renewed(id, lease, header);
+                Response::Lease(id, held)
+            }
+            Ok(None) => Response::Expired,
+            Err(_) => Response::NotMaster,
+        }
+    }
+
+    fn is_available(&self, file: &Text, id: SessionId) -> bool {
+        self.lock_delay.follow(&*self.member.state());
+        let is_kept_back = lock_of(file).is_some_and(|lock| self.lock_delay.holds_back(lock));
+        !is_kept_back && self.member.state().is_free_for(file, id)
+    }
+
+    async fn acquire(&self, header: &Traced<()>, file: &Text, id: SessionId, delay: Duration) -> Response {
+        loop {
+            let change = self.member.change();
+            if self.member.state().ttl(id).is_none() {
+                return Response::Expired;
+            }
+            if self.is_available(file, id) {
+                let acquire = Command::Acquire(file.clone(), id, delay, header.by());
+                let generation = self.member.propose(acquire).await;
+                if generation.is_some() {
+                    return sequencer(generation);
+                }
+            } else {
+                select(pin!(change), pin!(self.lock_delay.next_end())).await;
+            }
+        }
+    }
+}

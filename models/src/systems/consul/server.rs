@@ -1,0 +1,147 @@
+//! The process of a Consul server.
+//!
+//! Sources: `agent/consul/session_ttl.go`, `kvs_endpoint.go` and `session_endpoint.go` of hashicorp/consul. Whoever leads
+//! answers; the others pass on what they are asked. Only the one who leads knows when a session is over, and it looks at its
+//! own lock-delay before it lets anybody take a key.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::Node;
+
+use super::SERVICE;
+use super::api::{Request, Response};
+use super::catalog::{Catalog, Command, Reason, SessionId, Text};
+use super::health::Checks;
+use super::names::lock_of;
+use crate::base::rpc::Traced;
+use crate::consensus::server::{Serves, ask_leader};
+use crate::consensus::{Ids, Leased, Lessor, Member, Terms};
+use crate::systems::cluster::lock_delay::LockDelay;
+use crate::systems::cluster::registry::Registry;
+
+/// `RPCHoldTimeout`: how long a request waits for somebody to lead.
+const HOLD_TIMEOUT: Duration = Duration::from_secs(7);
+
+/// The process of a server. What is in here lives and dies with it.
+#[derive(Debug)]
+pub(super) struct Server {
+    node: Node,
+    member: Rc<Member<Catalog>>,
+    lessor: Rc<Lessor<Catalog>>,
+    lock_delay: LockDelay,
+    ids: Ids,
+    registry: Rc<Registry>,
+    /// After how long without an answer a client's health check fails, if there are any.
+    check_fails_after: Option<Duration>,
+}
+
+impl Server {
+    pub(super) fn new(
+        node: &Node,
+        member: &Rc<Member<Catalog>>,
+        registry: &Rc<Registry>,
+        check_fails_after: Option<Duration>,
+    ) -> Rc<Self> {
+        let terms = Terms {
+            look_every: Duration::from_millis(100),
+            extend: Duration::ZERO,
+            round_up_to: Duration::ZERO,
+            is_careful: false,
+            passes_on: false,
+        };
+        Rc::new(Server {
+            node: node.clone(),
+            member: member.clone(),
+            lessor: Lessor::new(node, member, terms),
+            lock_delay: LockDelay::new(node, member.applied()),
+            ids: Ids::of(node),
+            registry: registry.clone(),
+            check_fails_after,
+        })
+    }
+}
+
+impl Serves for Server {
+    type State = Catalog;
+    type Request = Request;
+    type Response = Response;
+
+    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        let (begun_ns, timeout) = (self.node.monotonic_ns(), request.waits() + HOLD_TIMEOUT);
+        let answer = async {
+            while !self.member.standing().leads {
+                let (change, passed_on) = (self.member.change(), header.before(request.clone()));
+                match ask_leader::<Server>(&self.node, &self.member, SERVICE, timeout, passed_on).await {
+                    Some(response) => return response,
+                    // `canRetry`: whoever has waited for so long already is told that something went wrong.
+                    None if self.node.monotonic_ns() - begun_ns > HOLD_TIMEOUT.as_nanos() as u64 => break,
+                    None => change.await,
+                }
+            }
+            if !self.member.standing().leads {
+                return Response::Unknown;
+            }
+            self.answer_as_leader(&header, request.clone()).await
+        };
+        self.node.timeout(timeout, answer).await.unwrap_or(Response::Unknown)
+    }
+
+    async fn look_after(self: Rc<Self>) {
+        self.node.spawn(self.lessor.clone().run());
+        if let Some(fails_after) = self.check_fails_after {
+            let checks = Checks::new(&self.node, &self.member, fails_after);
+            self.node.spawn(checks.clone().listen());
+            self.node.spawn(checks.ask());
+        }
+        self.lock_delay.run(&self.member, &self.registry).await;
+    }
+}
+
+impl Server {
+    async fn answer_as_leader(&self, header: &Traced<()>, request: Request) -> Response {
+        let by = header.by();
+        match request {
+            Request::CreateSession(session) => {
+                let id = self.ids.next();
+                self.member.propose(Command::CreateSession(id, session)).await;
+                Response::Session(id)
+            }
+            Request::RenewSession(id) => self.renew(header, id),
+            Request::DestroySession(id) => {
+                let end = Command::Invalidate(id, Reason::Destroyed(by));
+                Response::Done(self.member.propose(end).await)
+            }
+            Request::Get { key, index, wait } => {
+                self.member.catch_up().await;
+                let _ = self.node.timeout(wait, self.has_changed(&key, index)).await;
+                Response::Pair(self.member.state().get(&key).cloned())
+            }
+            Request::Acquire(key, _) if self.is_kept_back(&key) => Response::Done(false),
+            Request::Acquire(_, session) if self.member.state().ttl(session).is_none() => Response::NoSession,
+            Request::Acquire(key, session) => {
+                Response::Done(self.member.propose(Command::Acquire(key, session, by)).await)
+            }
+            Request::Release(key, session) => {
+                Response::Done(self.member.propose(Command::Release(key, session, by)).await)
+            }
+        }
+    }
+
+    fn is_kept_back(&self, key: &Text) -> bool {
+        self.lock_delay.follow(&*self.member.state());
+        lock_of(key).is_some_and(|lock| self.lock_delay.holds_back(lock))
+    }
+
+    fn renew(&self, header: &Traced<()>, id: SessionId) -> Response {
+        let Some(twice) = self.member.state().ttl(id) else { return Response::NoSession };
+        self.lessor.touch(id);
+        self.registry.renewed(id, twice / 2, header);
+        Response::Session(id)
+    }
+
+    async fn has_changed(&self, key: &Text, index: u64) {
+        let modify_index = |catalog: &Catalog| catalog.get(key).map_or(0, |pair| pair.modify_index);
+        self.member.until(|catalog| index == 0 || modify_index(catalog) != index).await;
+    }
+}

@@ -1,0 +1,184 @@
+//! The process of an etcd server.
+//!
+//! Sources: `server/etcdserver/v3_server.go` and `api/v3rpc` of etcd-io/etcd. Every server takes requests. What changes
+//! something goes into the log, and is answered when this server has applied it. A keepalive goes to whoever leads.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::Node;
+
+use super::api::{LEASE_NOT_FOUND, NOT_OWNER, Request, Response};
+use super::client::mutex::{Mutex, NotLocked};
+use super::store::{Command, Output, Store, Text};
+use super::{ELECTION, SERVICE, Version};
+use crate::base::rpc::{NoReply, Traced};
+use crate::client::endpoints::{Endpoints, PROGRESS};
+use crate::consensus::server::{Serves, ask_leader};
+use crate::consensus::{Ids, LeaseId, Lessor, Member, NotLeader, Terms};
+use crate::systems::cluster::registry::Registry;
+
+/// `ReqTimeout`: 5 s and two election timeouts.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
+/// How long a server waits before it asks the leader for a keepalive again.
+const ASK_LEADER_AGAIN: Duration = Duration::from_millis(50);
+/// A lease lasts one and a half election timeouts at least: two whole seconds.
+const MIN_TTL_S: u64 = 2;
+
+/// The process of a server. What is in here lives and dies with it.
+#[derive(Debug)]
+pub(super) struct Server {
+    node: Node,
+    version: Version,
+    member: Rc<Member<Store>>,
+    lessor: Rc<Lessor<Store>>,
+    lease_ids: Ids,
+    registry: Rc<Registry>,
+}
+
+impl Server {
+    pub(super) fn new(
+        node: &Node,
+        member: &Rc<Member<Store>>,
+        version: Version,
+        registry: &Rc<Registry>,
+    ) -> Rc<Self> {
+        let terms = Terms {
+            look_every: Duration::from_millis(500),
+            extend: ELECTION,
+            round_up_to: Duration::ZERO,
+            // Since 3.5.13 (etcd-io/etcd#15247).
+            is_careful: version != Version::V3_4_3,
+            // In reality a moment is left in which one that was just woken up still does it.
+            passes_on: version == Version::V3_4_3,
+        };
+        Rc::new(Server {
+            node: node.clone(),
+            version,
+            member: member.clone(),
+            lessor: Lessor::new(node, member, terms),
+            lease_ids: Ids::of(node),
+            registry: registry.clone(),
+        })
+    }
+}
+
+impl Serves for Server {
+    type State = Store;
+    type Request = Request;
+    type Response = Response;
+
+    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        match request {
+            // These wait for other clients.
+            Request::WatchDelete { key, revision } => {
+                match self.node.timeout(PROGRESS, self.is_deleted(&key, revision)).await {
+                    Ok(()) => Response::Deleted,
+                    Err(_) if self.member.standing().leader.is_none() => Response::NoLeader,
+                    Err(_) => Response::Progress,
+                }
+            }
+            Request::Lock { name, lease, within } => self.lock(&header, name, lease, within).await,
+            request => {
+                let answer = self.node.timeout(REQUEST_TIMEOUT, self.answer_soon(&header, request)).await;
+                answer.unwrap_or(Response::TimedOut)
+            }
+        }
+    }
+
+    async fn look_after(self: Rc<Self>) {
+        self.lessor.clone().run().await;
+    }
+}
+
+impl Server {
+    async fn answer_soon(&self, header: &Traced<()>, request: Request) -> Response {
+        match request {
+            Request::LeaseGrant { ttl_s } => {
+                let (id, ttl_s) = (self.lease_ids.next(), ttl_s.max(MIN_TTL_S));
+                self.member.propose(Command::LeaseGrant { id, ttl_s }).await;
+                Response::Lease { id, ttl_s }
+            }
+            Request::LeaseKeepAlive { id } => self.keep_alive(header, id).await,
+            Request::LeaseRevoke { id } => {
+                let revoke = Command::LeaseRevoke { id, by: header.by() };
+                Response::Output(self.member.propose(revoke).await)
+            }
+            Request::Txn(txn) => match self.member.propose(Command::Txn(txn)).await {
+                Output::LeaseNotFound => Response::Refused(LEASE_NOT_FOUND),
+                output => Response::Output(output),
+            },
+            Request::IfOwner(guarded) => match self.member.propose(Command::IfOwner(guarded)).await {
+                Output::Ledger(done) => Response::Ledger(done.response),
+                _ => Response::Refused(NOT_OWNER),
+            },
+            Request::Get(key) => {
+                self.member.catch_up().await;
+                let store = self.member.state();
+                Response::Found(store.get(&key).cloned(), store.revision())
+            }
+            Request::GetLastCreate { prefix, max_create_revision } => {
+                self.member.catch_up().await;
+                let store = self.member.state();
+                Response::Found(store.last_created(&prefix, max_create_revision).cloned(), store.revision())
+            }
+            Request::WatchDelete { .. } | Request::Lock { .. } => unreachable!("these take their time"),
+        }
+    }
+
+    /// Waits until a key that existed at a revision is gone, or was created anew.
+    async fn is_deleted(&self, key: &str, revision: u64) {
+        let is_there = |store: &Store| store.get(key).is_some_and(|it| it.create_revision <= revision);
+        // A server that is behind does not know of the key yet.
+        self.member.until(|store| store.revision() >= revision && !is_there(store)).await;
+    }
+
+    /// The server is the client of a lock itself: the code is that of the client library. It takes its key back when the
+    /// client waits no longer, which is after a few seconds.
+    async fn lock(
+        &self,
+        header: &Traced<()>,
+        name: Text,
+        lease: LeaseId,
+        within: Option<Duration>,
+    ) -> Response {
+        let itself = Rc::new(Endpoints::new(&self.node, &[self.node.id()], SERVICE, REQUEST_TIMEOUT));
+        let mutex = Mutex::new(&itself, name, self.version.waits());
+        let lock = mutex.lock(header, lease);
+        let locked = match within {
+            Some(within) => self.node.timeout(within, lock).await,
+            None => Ok(lock.await),
+        };
+        match locked {
+            Ok(Ok(key_value)) => Response::Locked(key_value),
+            Ok(Err(NotLocked::SessionExpired)) => Response::Refused(LEASE_NOT_FOUND),
+            Ok(Err(NotLocked::NoReply(NoReply::Error(why)))) => Response::Refused(why),
+            Ok(Err(_)) => Response::TimedOut,
+            Err(_) => match mutex.unlock(header, lease).await {
+                Ok(_) => Response::Progress,
+                Err(_) => Response::TimedOut,
+            },
+        }
+    }
+
+    async fn keep_alive(&self, header: &Traced<()>, id: LeaseId) -> Response {
+        while !self.lessor.decides() {
+            let request = header.before(Request::LeaseKeepAlive { id });
+            let answer =
+                ask_leader::<Server>(&self.node, &self.member, SERVICE, REQUEST_TIMEOUT, request).await;
+            if let Some(response @ Response::Lease { .. }) = answer {
+                return response;
+            }
+            self.node.sleep(ASK_LEADER_AGAIN).await;
+        }
+        match self.lessor.renew(id).await {
+            Ok(Some(ttl)) => {
+                self.registry.renewed(id, ttl, header);
+                Response::Lease { id, ttl_s: ttl.as_secs() }
+            }
+            Ok(None) => Response::Lease { id, ttl_s: 0 },
+            // The client shall ask another server.
+            Err(NotLeader) => Response::NoLeader,
+        }
+    }
+}

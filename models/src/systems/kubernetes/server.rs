@@ -1,0 +1,59 @@
+//! The process of an API server, with the etcd beside it.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::Node;
+
+use super::api::{Request, Response};
+use super::names::lock_of;
+use super::objects::Objects;
+use crate::base::rpc::Traced;
+use crate::consensus::Member;
+use crate::consensus::server::Serves;
+use crate::systems::cluster::registry::Registry;
+
+/// `--request-timeout` is a minute: so long a call can hang.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The process of a server. What is in here lives and dies with it.
+#[derive(Debug)]
+pub(super) struct Server {
+    node: Node,
+    member: Rc<Member<Objects>>,
+    registry: Rc<Registry>,
+}
+
+impl Server {
+    pub(super) fn new(node: &Node, member: &Rc<Member<Objects>>, registry: &Rc<Registry>) -> Rc<Self> {
+        Rc::new(Server { node: node.clone(), member: member.clone(), registry: registry.clone() })
+    }
+}
+
+impl Serves for Server {
+    type State = Objects;
+    type Request = Request;
+    type Response = Response;
+
+    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        let answer = async {
+            match request {
+                Request::Get(name) => {
+                    self.member.catch_up().await;
+                    Response::Found(self.member.state().get(&name).cloned())
+                }
+                Request::Update(update) => {
+                    let (lock, duration) = (lock_of(&update.name), update.spec.duration);
+                    let updated = self.member.propose(update).await;
+                    if let (Some(lock), true) = (lock, updated.is_some()) {
+                        self.registry.renewed(lock.0.into(), duration, &header);
+                    }
+                    Response::Updated(updated)
+                }
+            }
+        };
+        self.node.timeout(REQUEST_TIMEOUT, answer).await.unwrap_or(Response::Timeout)
+    }
+
+    async fn look_after(self: Rc<Self>) {}
+}

@@ -1,0 +1,97 @@
+//! No lock at all: the baseline. Everybody may always enter.
+
+use std::rc::Rc;
+
+use fencepost_checker::history::{self, CheckDepth, Decider, LockId, TokenOrigin};
+use fencepost_sim::{Node, Notice, World};
+
+use crate::base::aims::Aims;
+use crate::base::rpc::NoReply;
+use crate::client::lock::{Ask, Data, Family, Grant, Lock, LockInfo, NotGranted, Renewed, Service};
+use crate::harness::config::RunConfig;
+use crate::harness::run::run_with;
+use crate::recording::recorder::Recorder;
+use crate::resources::access::OwnConnection;
+
+/// Nobody, who lets everybody in.
+const FAMILY: Family =
+    Family { name: "none", aims: &Aims::NOTHING, settings: &[], run: run_with::<NoService> };
+
+/// The baseline.
+pub const LOCKS: &[LockInfo] = &[LockInfo {
+    name: "none",
+    family: &FAMILY,
+    summary: "no lock at all: the baseline",
+    tokens: false,
+    check: CheckDepth::None,
+    renews: false,
+    slip: None,
+    data: Data::Elsewhere,
+}];
+
+/// The service that is not there.
+#[derive(Debug)]
+pub struct NoService;
+
+/// A client that does not lock.
+#[derive(Clone, Debug)]
+pub struct NoLock {
+    node: Node,
+}
+
+impl Service for NoService {
+    type Client = NoLock;
+
+    fn start(_: &mut World, _: &Rc<Recorder>, _: &RunConfig) -> Self {
+        NoService
+    }
+
+    fn client(&self, node: &Node, _: LockId, _: &RunConfig) -> NoLock {
+        NoLock { node: node.clone() }
+    }
+
+    fn declaration(&self, _: LockId, config: &RunConfig) -> history::Lock {
+        history::Lock {
+            name: config.lock.name.to_owned(),
+            service: false,
+            ttl_ns: 0,
+            clock_rate_bound_ppm: 0,
+            granularity_ns: 0,
+            lock_delay_ns: 0,
+            by_session: false,
+            tokens: TokenOrigin::None,
+        }
+    }
+
+    fn on_fault(&self, _: &Notice) {}
+}
+
+impl Lock for NoLock {
+    type Way = OwnConnection;
+
+    fn for_lock(&self, _: LockId) -> Self {
+        self.clone()
+    }
+
+    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+        self.acquire(ask).await.map(Some)
+    }
+
+    async fn acquire(&self, _: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+        Ok(Grant {
+            token: None,
+            sent_ns: self.node.monotonic_ns(),
+            attempts: 0,
+            decided_by: Decider::Client,
+            way: OwnConnection,
+        })
+    }
+
+    async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
+        Ok(Renewed::Extended { sent_ns: self.node.monotonic_ns() })
+    }
+
+    async fn release(&self, _: &Ask) -> Result<bool, NoReply> {
+        Ok(true)
+    }
+}

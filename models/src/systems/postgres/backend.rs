@@ -1,0 +1,250 @@
+//! The process that serves one session (`src/backend/tcop/postgres.c`).
+//!
+//! It reads a command, carries it out, and answers. While it waits for a lock it does not read, and so it does not notice that
+//! its client is gone: the command goes on, and may still be committed.
+
+mod evaluate;
+mod query;
+mod transaction;
+
+use std::cell::{Cell, RefCell};
+use std::future::Future;
+use std::pin::pin;
+use std::rc::Rc;
+
+use fencepost_checker::history::EndCause;
+use fencepost_sim::{Connection, Disconnected, Keepalive, Node};
+use futures_util::future::{Either, select};
+
+use super::alarms::{Alarm, Alarms};
+use super::database::Database;
+use super::error::{
+    CANCELED, CONNECTION_LOST, DEADLOCK, FAILED_TRANSACTION, IDLE_IN_TRANSACTION, IDLE_SESSION,
+    LOCK_NOT_AVAILABLE, LOCK_TIMEOUT, READ_ONLY, STATEMENT_TIMEOUT, SYNTAX, SqlError, TERMINATED, UNDEFINED,
+};
+use super::locks::{BackendId, LockRequest, Lockable, Scope, Strength};
+use super::settings::Settings;
+use super::sql::{Isolation, Statement, WaitPolicy};
+use super::{Command, Reply, Rows, Value};
+use crate::base::rpc::Traced;
+use crate::resources::ledger;
+use transaction::Transaction;
+
+pub(super) struct Backend {
+    node: Node,
+    pub(super) database: Rc<Database>,
+    pub(super) id: BackendId,
+    connection: Connection<Reply, Traced<Command>>,
+    alarms: Rc<Alarms>,
+    settings: RefCell<Settings>,
+    transaction: RefCell<Option<Transaction>>,
+    /// What has asked for the present command.
+    header: RefCell<Option<Traced<()>>>,
+    /// When it came, on the wall clock.
+    arrived_ns: Cell<i64>,
+}
+
+impl Backend {
+    pub(super) fn new(
+        node: &Node,
+        database: &Rc<Database>,
+        id: BackendId,
+        connection: Connection<Reply, Traced<Command>>,
+        settings: Settings,
+    ) -> Self {
+        let idle = settings.keepalives_idle;
+        connection.set_keepalive(Some(Keepalive { idle, ..Keepalive::default() }));
+        connection.set_user_timeout(Some(settings.user_timeout).filter(|it| !it.is_zero()));
+        let alarms = Rc::new(Alarms::new(node));
+        database.sessions.borrow_mut().insert(id, alarms.clone());
+        Backend {
+            node: node.clone(),
+            database: database.clone(),
+            id,
+            connection,
+            alarms,
+            settings: RefCell::new(settings),
+            transaction: RefCell::default(),
+            header: RefCell::default(),
+            arrived_ns: Cell::new(0),
+        }
+    }
+
+    /// Serves the session until its client is gone, or has been idle for too long.
+    pub(super) async fn run(self) {
+        let why = loop {
+            let (idle, error) = match &*self.transaction.borrow() {
+                Some(_) => (self.settings.borrow().idle_in_transaction_session_timeout, IDLE_IN_TRANSACTION),
+                None => (self.settings.borrow().idle_session_timeout, IDLE_SESSION),
+            };
+            self.alarms.set(Alarm::Idle, idle);
+            let traced = match select(pin!(self.connection.recv()), pin!(self.alarms.next())).await {
+                Either::Left((Ok(traced), _)) => traced,
+                // Only a kernel that has given up decides in the client's place.
+                Either::Left((Err(Disconnected::TimedOut), _)) => break EndCause::Expired,
+                Either::Left((Err(_), _)) => break EndCause::Released,
+                Either::Right((Alarm::Idle, _)) => {
+                    self.connection.send(Reply::Error(error));
+                    break EndCause::Expired;
+                }
+                Either::Right((Alarm::Terminate, _)) => {
+                    self.connection.send(Reply::Error(TERMINATED));
+                    break EndCause::Deleted;
+                }
+                // There is nothing to cancel.
+                Either::Right(_) => continue,
+            };
+            self.alarms.stop(Alarm::Idle);
+            let reply = self.serve(&traced).await.unwrap_or_else(Reply::Error);
+            let end = match &reply {
+                Reply::Error(error) if *error == TERMINATED => Some(EndCause::Deleted),
+                Reply::Error(error) if error.is_fatal() => Some(EndCause::Released),
+                _ => None,
+            };
+            self.connection.send(reply);
+            if let Some(why) = end {
+                break why;
+            }
+        };
+        self.database.sessions.borrow_mut().remove(&self.id);
+        self.header.replace(None);
+        self.abort(why);
+        self.give_back(|_| true, why);
+    }
+
+    async fn serve(&self, traced: &Traced<Command>) -> Result<Reply, SqlError> {
+        self.header.replace(Some(traced.header()));
+        self.arrived_ns.set(self.node.wall_ns());
+        let Settings { statement_timeout, client_connection_check_interval, .. } = *self.settings.borrow();
+        self.alarms.set(Alarm::Statement, statement_timeout);
+        self.alarms.set(Alarm::Connection, client_connection_check_interval);
+        let result = match &traced.request {
+            Command::Sql { sql, parameters } => self.execute(sql, parameters).await.map(Reply::Rows),
+            Command::Ledger(request) => {
+                self.call_ledger(traced.header().before(request.clone())).await.map(Reply::Ledger)
+            }
+        };
+        self.alarms.stop(Alarm::Statement);
+        self.alarms.stop(Alarm::Connection);
+        result
+    }
+
+    async fn execute(&self, sql: &'static str, parameters: &[Value]) -> Result<Rows, SqlError> {
+        let statement = self.database.plan(sql).ok_or(SYNTAX)?;
+        match &*statement {
+            Statement::Begin(isolation) => self.begin(*isolation, true),
+            Statement::Commit => {
+                return Ok(Rows { count: u64::from(self.commit().await?), ..Rows::default() });
+            }
+            Statement::Rollback => self.roll_back(),
+            Statement::Savepoint(name) => self.set_savepoint(name),
+            Statement::RollbackTo(name) => self.roll_back_to(name)?,
+            Statement::Prepare(name) => self.prepare(name).await?,
+            Statement::EndPrepared { name, is_committed } => self.end_prepared(name, *is_committed).await?,
+            Statement::Release(name) => self.release_savepoint(name)?,
+            Statement::Set { name, value } => self.settings.borrow_mut().set(name, value).ok_or(UNDEFINED)?,
+            Statement::Discard => self.give_back(|scope| scope == Scope::Session, EndCause::Released),
+            Statement::CreateTable { .. } | Statement::CreateSequence(_) => return Err(UNDEFINED),
+            Statement::Query(query) => return self.run_query(query, parameters).await,
+        }
+        Ok(Rows::default())
+    }
+}
+
+/// The ledger.
+impl Backend {
+    /// Calls one of its functions. Who changes it locks it, until his transaction ends.
+    async fn call_ledger(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, SqlError> {
+        self.begin(Isolation::ReadCommitted, false);
+        if self.with(|it| it.has_failed) {
+            return Err(FAILED_TRANSACTION);
+        }
+        let is_change =
+            matches!(request.request, ledger::Request::Write { .. } | ledger::Request::Charge { .. });
+        if is_change && self.database.is_standby.get() {
+            return Err(READ_ONLY);
+        }
+        if is_change {
+            self.lock(Lockable::Ledger, self.scope(), Strength::NoKeyUpdate, WaitPolicy::Waits).await?;
+        }
+        let ledger_store = self.database.ledger_store.as_ref().ok_or(UNDEFINED)?;
+        let response = self.with(|it| ledger_store.call(&mut it.draft, &request));
+        if !self.is_in_block() {
+            self.commit().await?;
+        }
+        Ok(response)
+    }
+}
+
+/// Locks.
+impl Backend {
+    /// Takes a lock; tells whether it has it.
+    async fn lock(
+        &self,
+        what: Lockable,
+        scope: Scope,
+        strength: Strength,
+        patience: WaitPolicy,
+    ) -> Result<bool, SqlError> {
+        let request = LockRequest { what, by: self.id, scope, strength };
+        let (locks, had_it) = (&self.database.locks, self.database.locks.holds(what, self.id));
+        if !locks.try_lock(request) {
+            match patience {
+                WaitPolicy::Skips => return Ok(false),
+                WaitPolicy::Fails => return Err(LOCK_NOT_AVAILABLE),
+                WaitPolicy::Waits => {}
+            }
+            let (ticket, told) = locks.wait(request);
+            let Settings { deadlock_timeout, lock_timeout, .. } = *self.settings.borrow();
+            self.alarms.set(Alarm::Deadlock, deadlock_timeout);
+            self.alarms.set(Alarm::Lock, lock_timeout);
+            let outcome = self.wait(told).await;
+            self.alarms.stop(Alarm::Deadlock);
+            self.alarms.stop(Alarm::Lock);
+            if let Err(error) = outcome {
+                locks.leave(what, ticket);
+                return Err(error);
+            }
+        }
+        if let Some(header) = self.header.borrow().as_ref().filter(|_| !had_it) {
+            self.database.witness.locked(what, header);
+        }
+        Ok(true)
+    }
+
+    /// Waits for something, as long as nothing speaks against it.
+    async fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, SqlError> {
+        let mut future = pin!(future);
+        loop {
+            match select(future.as_mut(), pin!(self.alarms.next())).await {
+                Either::Left((output, _)) => return Ok(output),
+                Either::Right((Alarm::Lock, _)) => return Err(LOCK_TIMEOUT),
+                Either::Right((Alarm::Statement, _)) => return Err(STATEMENT_TIMEOUT),
+                Either::Right((Alarm::Deadlock, _)) if self.database.locks.is_deadlocked(self.id) => {
+                    return Err(DEADLOCK);
+                }
+                Either::Right((Alarm::Connection, _)) if self.connection.has_ended() => {
+                    return Err(CONNECTION_LOST);
+                }
+                Either::Right((Alarm::Connection, _)) => {
+                    let every = self.settings.borrow().client_connection_check_interval;
+                    self.alarms.set(Alarm::Connection, every);
+                }
+                Either::Right((Alarm::Cancel, _)) => return Err(CANCELED),
+                Either::Right((Alarm::Terminate, _)) => return Err(TERMINATED),
+                Either::Right((Alarm::Deadlock | Alarm::Idle, _)) => {}
+            }
+        }
+    }
+
+    /// Gives back what it holds in these scopes.
+    fn give_back(&self, is_over: impl Fn(Scope) -> bool, why: EndCause) {
+        for what in self.database.locks.release(self.id, is_over) {
+            self.tell_freed(what, why);
+        }
+    }
+
+    pub(super) fn tell_freed(&self, what: Lockable, why: EndCause) {
+        self.database.witness.freed(what, why, self.header.borrow().as_ref());
+    }
+}

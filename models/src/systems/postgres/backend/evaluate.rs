@@ -1,0 +1,213 @@
+//! Expressions: what they are worth, and what they do.
+
+use std::cell::RefCell;
+use std::future::Future;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::EndCause;
+
+use super::Backend;
+use crate::systems::postgres::alarms::Alarm;
+use crate::systems::postgres::error::{READ_ONLY, SqlError, UNDEFINED};
+use crate::systems::postgres::locks::{BackendId, Lockable, Scope, Strength};
+use crate::systems::postgres::sql::{Expr, Name, Select, WaitPolicy};
+use crate::systems::postgres::table::View;
+use crate::systems::postgres::value::Value;
+
+/// What a subquery has found.
+type Found = Rc<Vec<Vec<Value>>>;
+
+/// One command's look at the database: what was committed when it began.
+#[derive(Debug)]
+pub(super) struct Look<'q> {
+    pub(super) parameters: &'q [Value],
+    pub(super) view: View,
+    /// What its `WITH` has found.
+    pub(super) with: RefCell<Vec<(Name, Rc<Relation>)>>,
+    /// Its subqueries, each of which is done once, when somebody first wants to know.
+    done: RefCell<Vec<(*const Select, Found)>>,
+}
+
+impl<'q> Look<'q> {
+    pub(super) fn new(parameters: &'q [Value], view: View) -> Self {
+        Look { parameters, view, with: RefCell::default(), done: RefCell::default() }
+    }
+}
+
+/// Rows that are nobody's.
+#[derive(Debug, Default)]
+pub(super) struct Relation {
+    pub(super) columns: Vec<Name>,
+    pub(super) rows: Vec<Vec<Value>>,
+}
+
+/// A row to which the names of an expression refer.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Bound<'r> {
+    pub(super) table: &'r str,
+    pub(super) columns: &'r [Name],
+    pub(super) row: &'r [Value],
+}
+
+type Evaluation<'e> = Pin<Box<dyn Future<Output = Result<Value, SqlError>> + 'e>>;
+
+impl Backend {
+    /// Whether a row passes a condition.
+    pub(super) async fn passes(
+        &self,
+        look: &Look<'_>,
+        filter: Option<&Expr>,
+        row: &[Bound<'_>],
+    ) -> Result<bool, SqlError> {
+        match filter {
+            Some(filter) => Ok(self.eval(look, filter, row).await?.is_true()),
+            None => Ok(true),
+        }
+    }
+
+    pub(super) fn eval<'e>(
+        &'e self,
+        look: &'e Look<'_>,
+        expr: &'e Expr,
+        row: &'e [Bound<'e>],
+    ) -> Evaluation<'e> {
+        Box::pin(async move {
+            Ok(match expr {
+                Expr::Value(value) => value.clone(),
+                Expr::Parameter(number) => look.parameters.get(*number).cloned().ok_or(UNDEFINED)?,
+                Expr::Column { table, column } => column_of(table.as_deref(), column, row)?,
+                Expr::Not(inside) => match self.eval(look, inside, row).await? {
+                    Value::Bool(is_true) => Value::Bool(!is_true),
+                    _ => Value::Null,
+                },
+                Expr::IsNull(inside) => Value::Bool(self.eval(look, inside, row).await? == Value::Null),
+                Expr::Binary(left, operator, right) => {
+                    let left = self.eval(look, left, row).await?;
+                    left.combine(*operator, &self.eval(look, right, row).await?).ok_or(UNDEFINED)?
+                }
+                Expr::Call(function, arguments) => {
+                    let mut values = Vec::new();
+                    for argument in arguments {
+                        values.push(self.eval(look, argument, row).await?);
+                    }
+                    self.call(function, &values).await?
+                }
+                Expr::Subquery(select) => {
+                    let rows = self.subquery(look, select).await?;
+                    rows.first().and_then(|row| row.first()).cloned().unwrap_or_default()
+                }
+                Expr::Exists(select) => Value::Bool(!self.subquery(look, select).await?.is_empty()),
+                Expr::In(value, select) => {
+                    let value = self.eval(look, value, row).await?;
+                    let rows = self.subquery(look, select).await?;
+                    Value::Bool(rows.iter().any(|row| row.first() == Some(&value)))
+                }
+            })
+        })
+    }
+
+    async fn subquery(&self, look: &Look<'_>, select: &Select) -> Result<Found, SqlError> {
+        let known =
+            look.done.borrow().iter().find(|(it, _)| std::ptr::eq(*it, select)).map(|it| it.1.clone());
+        if let Some(rows) = known {
+            return Ok(rows);
+        }
+        let rows = Rc::new(self.select(look, select).await?.rows);
+        look.done.borrow_mut().push((select, rows.clone()));
+        Ok(rows)
+    }
+
+    async fn call(&self, function: &str, arguments: &[Value]) -> Result<Value, SqlError> {
+        if let Some(rest) = function.strip_prefix("pg_").and_then(|it| it.strip_prefix("try_").or(Some(it))) {
+            let patience = if function.contains("_try_") { WaitPolicy::Skips } else { WaitPolicy::Waits };
+            if let Some(value) = self.advisory(rest, patience, arguments).await? {
+                return Ok(value);
+            }
+        }
+        Ok(match (function, arguments) {
+            ("now", []) => Value::Time(self.with(|it| it.began_ns)),
+            ("statement_timestamp", []) => Value::Time(self.arrived_ns.get()),
+            ("clock_timestamp", []) => Value::Time(self.node.wall_ns()),
+            ("coalesce", values) => {
+                values.iter().find(|value| **value != Value::Null).cloned().unwrap_or_default()
+            }
+            ("pg_backend_pid", []) => Value::Int(self.id.0.into()),
+            ("pg_cancel_backend", [Value::Int(pid)]) => self.interrupt(*pid, Alarm::Cancel),
+            ("pg_terminate_backend", [Value::Int(pid)]) => self.interrupt(*pid, Alarm::Terminate),
+            ("pg_promote", []) => Value::Bool(self.database.promote().await.is_ok()),
+            ("pg_is_in_recovery", []) => Value::Bool(self.database.is_standby.get()),
+            // A function that the users have made: `greatest($1, 1000000 * (SELECT timeline_id FROM pg_control_checkpoint())) + 1`.
+            ("next_token", [last]) => {
+                let first = i64::from(self.database.wal.timeline()) * 1_000_000;
+                Value::Int(if let Value::Int(last) = last { first.max(*last) } else { first } + 1)
+            }
+            ("nextval", [_]) if self.database.is_standby.get() => return Err(READ_ONLY),
+            ("nextval", [Value::Text(sequence)]) => {
+                let (next, is_logged) = self.database.next_value(sequence).ok_or(UNDEFINED)?;
+                self.with(|it| it.has_logged |= is_logged);
+                Value::Int(next)
+            }
+            ("pg_sleep", [Value::Int(seconds)]) => {
+                self.wait(self.node.sleep(Duration::from_secs(seconds.unsigned_abs()))).await?;
+                Value::Null
+            }
+            _ => return Err(UNDEFINED),
+        })
+    }
+
+    /// Whether there is such a session.
+    fn interrupt(&self, pid: i64, alarm: Alarm) -> Value {
+        let sessions = self.database.sessions.borrow();
+        let session = u32::try_from(pid).ok().and_then(|pid| sessions.get(&BackendId(pid)));
+        session.inspect(|session| session.go_off(alarm));
+        Value::Bool(session.is_some())
+    }
+
+    /// Advisory locks. Nothing comes out if it is no function of theirs.
+    async fn advisory(
+        &self,
+        function: &str,
+        patience: WaitPolicy,
+        arguments: &[Value],
+    ) -> Result<Option<Value>, SqlError> {
+        let (function, strength) = match function.strip_suffix("_shared") {
+            Some(function) => (function, Strength::Share),
+            None => (function, Strength::Update),
+        };
+        let what = match arguments {
+            [Value::Int(key)] => Lockable::Advisory(*key, None),
+            [Value::Int(one), Value::Int(two)] => Lockable::Advisory(*one, Some(*two)),
+            _ => Lockable::Advisory(0, None),
+        };
+        let scope = match function {
+            "advisory_lock" => Scope::Session,
+            "advisory_xact_lock" => self.scope(),
+            "advisory_unlock" => {
+                let had_it = self.database.locks.unlock(what, self.id, strength);
+                if had_it && !self.database.locks.holds(what, self.id) {
+                    let header = self.header.borrow();
+                    self.database.witness.freed(what, EndCause::Released, header.as_ref());
+                }
+                return Ok(Some(Value::Bool(had_it)));
+            }
+            "advisory_unlock_all" => {
+                self.give_back(|scope| scope == Scope::Session, EndCause::Released);
+                return Ok(Some(Value::Null));
+            }
+            _ => return Ok(None),
+        };
+        let has_it = self.lock(what, scope, strength, patience).await?;
+        Ok(Some(if patience == WaitPolicy::Skips { Value::Bool(has_it) } else { Value::Null }))
+    }
+}
+
+fn column_of(table: Option<&str>, column: &str, row: &[Bound<'_>]) -> Result<Value, SqlError> {
+    let mut tables = row.iter().filter(|bound| table.is_none_or(|table| bound.table == table));
+    let value = tables.find_map(|bound| {
+        let place = bound.columns.iter().position(|it| &**it == column)?;
+        Some(bound.row[place].clone())
+    });
+    value.ok_or(UNDEFINED)
+}

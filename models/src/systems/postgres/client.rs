@@ -1,0 +1,121 @@
+//! What people do with PostgreSQL to keep others out.
+//!
+//! The server can keep a lock for its client (`client/kept.rs`): as long as a transaction lasts, or a session. Or a row says whose
+//! the lock is, and until when (`client/lease.rs`).
+
+mod kept;
+mod lease;
+mod variants;
+mod way;
+
+use std::time::Duration;
+
+use fencepost_checker::history::{self, LockId, TokenOrigin};
+use fencepost_sim::{Node, NodeId};
+
+pub use kept::KeptLock;
+pub use lease::LeaseLock;
+use variants::{Algorithm, algorithm, is_lease};
+pub(super) use variants::{has_pooler, infos};
+pub use way::PostgresWay;
+
+use super::{Value, session_lasts};
+use crate::base::rpc::NoReply;
+use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::harness::config::RunConfig;
+
+/// A client's lock, whatever the client.
+#[derive(Clone, Debug)]
+pub enum PostgresLock {
+    /// The server keeps it.
+    Kept(KeptLock),
+    /// It is a row.
+    Lease(LeaseLock),
+}
+
+impl PostgresLock {
+    pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
+        match algorithm(config.lock) {
+            Algorithm::Kept(what) | Algorithm::Pooled(what) => {
+                PostgresLock::Kept(KeptLock::new(node, servers, lock, what, config))
+            }
+            Algorithm::Lease(habit) => {
+                PostgresLock::Lease(LeaseLock::new(node, servers, lock, habit, config))
+            }
+        }
+    }
+}
+
+/// What a lock is, for the history.
+pub(super) fn declaration(lock: LockId, config: &RunConfig) -> history::Lock {
+    let is_lease = is_lease(config.lock);
+    history::Lock {
+        name: format!("account {}", lock.0 + 1),
+        service: true,
+        ttl_ns: if is_lease { config.lease } else { session_lasts(config) }.as_nanos() as u64,
+        // What an NTP daemon slews at most.
+        clock_rate_bound_ppm: 500,
+        granularity_ns: 1_000_000,
+        lock_delay_ns: 0,
+        by_session: !is_lease,
+        tokens: if is_lease { TokenOrigin::WithGrant } else { TokenOrigin::None },
+    }
+}
+
+/// The number by which everybody knows a lock: of a row, or of an advisory lock.
+fn key(lock: LockId) -> Value {
+    Value::Int(i64::from(lock.0) + 1)
+}
+
+/// Does the same with whatever lock it is.
+macro_rules! with {
+    ($any:expr, $lock:ident => $do:expr) => {
+        match $any {
+            PostgresLock::Kept($lock) => $do,
+            PostgresLock::Lease($lock) => $do,
+        }
+    };
+}
+
+impl Lock for PostgresLock {
+    type Way = PostgresWay;
+
+    fn for_lock(&self, lock: LockId) -> Self {
+        match self {
+            PostgresLock::Kept(it) => PostgresLock::Kept(it.for_lock(lock)),
+            PostgresLock::Lease(it) => PostgresLock::Lease(it.for_lock(lock)),
+        }
+    }
+
+    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+        with!(self, lock => lock.try_acquire(ask).await)
+    }
+
+    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<PostgresWay>, NotGranted> {
+        with!(self, lock => lock.acquire(ask).await)
+    }
+
+    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+        with!(self, lock => lock.renew(ask).await)
+    }
+
+    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+        with!(self, lock => lock.release(ask).await)
+    }
+
+    fn abandon(&self) {
+        with!(self, lock => lock.abandon());
+    }
+
+    fn is_lost(&self) -> bool {
+        with!(self, lock => lock.is_lost())
+    }
+
+    fn lease(&self, asked: Duration) -> Duration {
+        with!(self, lock => lock.lease(asked))
+    }
+
+    fn margin(&self, lease: Duration) -> Option<Duration> {
+        with!(self, lock => lock.margin(lease))
+    }
+}

@@ -1,0 +1,121 @@
+//! A client's connection: its session at the server lives as long.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::{Connection, NoMessage, Node, NodeId};
+
+use super::{Command, Reply, Rows, SERVICE, Value};
+use crate::base::rpc::{NoReply, Traced};
+use crate::resources::ledger;
+
+/// A driver's connection. It is opened by whoever wants a lock, and never again behind his back.
+#[derive(Debug)]
+pub(super) struct Link {
+    node: Node,
+    /// Of several, one that takes writes: `target_session_attrs=read-write load_balance_hosts=random`.
+    servers: Rc<[NodeId]>,
+    timeout: Duration,
+    connection: RefCell<Option<Connection<Traced<Command>, Reply>>>,
+}
+
+impl Link {
+    pub(super) fn new(node: &Node, servers: &[NodeId], timeout: Duration) -> Self {
+        Link { node: node.clone(), servers: servers.into(), timeout, connection: RefCell::default() }
+    }
+
+    /// Whether there is a connection, as far as the kernel knows.
+    pub(super) fn is_open(&self) -> bool {
+        self.connection.borrow().as_ref().is_some_and(|connection| !connection.has_ended())
+    }
+
+    /// Connects, unless it is connected.
+    pub(super) async fn open(&self, header: &Traced<()>) -> Result<(), NoReply> {
+        if self.is_open() {
+            return Ok(());
+        }
+        self.close();
+        if let [server] = *self.servers {
+            return self.connect(server).await;
+        }
+        let first = self.node.draw(0..=self.servers.len() as u64 - 1) as usize;
+        for server in self.servers.iter().cycle().skip(first).take(self.servers.len()) {
+            if self.connect(*server).await.is_ok() && self.takes_writes(header).await {
+                return Ok(());
+            }
+            self.close();
+        }
+        Err(NoReply::NotSent)
+    }
+
+    async fn connect(&self, server: NodeId) -> Result<(), NoReply> {
+        let opening = self.node.connect(server, SERVICE);
+        let opened = self.node.timeout(self.timeout, opening).await.map_err(|_| NoReply::NotSent)?;
+        self.connection.replace(Some(opened.map_err(|_| NoReply::NotSent)?));
+        Ok(())
+    }
+
+    async fn takes_writes(&self, header: &Traced<()>) -> bool {
+        let told = self.execute(header, "SELECT pg_is_in_recovery()", &[]).await;
+        told.is_ok_and(|told| told.rows == [[Value::Bool(false)]])
+    }
+
+    /// Ends the session, and with it all that it holds.
+    pub(super) fn close(&self) {
+        drop(self.connection.take());
+    }
+
+    /// Carries out a command that waits for nobody.
+    pub(super) async fn execute(
+        &self,
+        header: &Traced<()>,
+        sql: &'static str,
+        parameters: &[Value],
+    ) -> Result<Rows, NoReply> {
+        self.wait_for(header, sql, parameters, self.timeout).await
+    }
+
+    /// Carries out a command, and waits so long for the answer.
+    pub(super) async fn wait_for(
+        &self,
+        header: &Traced<()>,
+        sql: &'static str,
+        parameters: &[Value],
+        patience: Duration,
+    ) -> Result<Rows, NoReply> {
+        let command = Command::Sql { sql, parameters: parameters.to_vec() };
+        match self.ask(header.before(command), patience).await? {
+            Reply::Rows(rows) => Ok(rows),
+            other => unreachable!("SQL was answered with {other:?}"),
+        }
+    }
+
+    /// Calls a function of the ledger.
+    pub(super) async fn call(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, NoReply> {
+        let header = request.header();
+        match self.ask(header.before(Command::Ledger(request.request)), self.timeout).await? {
+            Reply::Ledger(response) => Ok(response),
+            other => unreachable!("the ledger has answered with {other:?}"),
+        }
+    }
+
+    /// Without an answer the connection is of no use any more: the next one would be taken for it.
+    async fn ask(&self, command: Traced<Command>, patience: Duration) -> Result<Reply, NoReply> {
+        let connection = self.connection.take().filter(|connection| !connection.is_reset());
+        let connection = connection.ok_or(NoReply::NotSent)?;
+        connection.send(command);
+        let reply = connection.recv_within(patience).await.map_err(|error| match error {
+            NoMessage::TimedOut => NoReply::TimedOut,
+            NoMessage::Disconnected(_) => NoReply::Disconnected,
+        })?;
+        if let Reply::Error(error) = reply {
+            if !error.is_fatal() {
+                self.connection.replace(Some(connection));
+            }
+            return Err(NoReply::Error(error.message));
+        }
+        self.connection.replace(Some(connection));
+        Ok(reply)
+    }
+}

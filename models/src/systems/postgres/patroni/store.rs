@@ -1,0 +1,110 @@
+//! What the store knows: who leads, for how long, and who has every commit. It is etcd or the like; here it is one server.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::{Connection, Message, Node, NodeId};
+
+use crate::base::aims::EVERYBODY;
+use crate::base::signal::Signal;
+
+pub(super) const STORE: &str = "store";
+
+/// What a Patroni asks of it. Each is answered with what it knows then.
+#[derive(Clone, Debug)]
+pub(super) enum Request {
+    Look,
+    /// This server leads, for so long from now, unless another one does.
+    Lead {
+        server: NodeId,
+        ttl: Duration,
+    },
+    /// It leads no more.
+    Resign(NodeId),
+    /// These have every commit.
+    Complete(Vec<NodeId>),
+    /// Answered once somebody else leads than this one.
+    Watch(Option<NodeId>),
+}
+
+/// What it knows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::systems::postgres) struct State {
+    pub(super) leader: Option<NodeId>,
+    /// Who has every commit; nobody is named if that is not kept.
+    pub(super) complete: Vec<NodeId>,
+}
+
+impl Message for Request {}
+impl Message for State {}
+
+/// The keys, with when the leader's runs out.
+#[derive(Debug, Default)]
+pub(in crate::systems::postgres) struct Keys {
+    state: RefCell<State>,
+    until_ns: Cell<u64>,
+    change: Signal,
+}
+
+impl Keys {
+    /// This server has led since the cluster was set up.
+    pub(in crate::systems::postgres) fn led_by(server: NodeId, ttl: Duration) -> Self {
+        let state = RefCell::new(State { leader: Some(server), complete: Vec::new() });
+        Keys { state, until_ns: Cell::new(ttl.as_nanos() as u64), change: Signal::default() }
+    }
+
+    fn set_leader(&self, leader: Option<NodeId>) {
+        if std::mem::replace(&mut self.state.borrow_mut().leader, leader) != leader {
+            self.change.ring();
+        }
+    }
+
+    async fn expire(&self, node: &Node) {
+        loop {
+            let left_ns = self.until_ns.get().saturating_sub(node.monotonic_ns());
+            if left_ns == 0 {
+                return self.set_leader(None);
+            }
+            node.idle(Duration::from_nanos(left_ns)).await;
+        }
+    }
+}
+
+/// The process of the store.
+pub(in crate::systems::postgres) async fn serve(node: Node, keys: Rc<Keys>) {
+    node.enter_role(EVERYBODY.name);
+    let listener = node.listen::<Request, State>(STORE);
+    let (of_timer, expiring) = (node.clone(), keys.clone());
+    node.spawn(async move { expiring.expire(&of_timer).await });
+    loop {
+        let connection = listener.accept().await;
+        node.spawn(answer(node.clone(), keys.clone(), connection));
+    }
+}
+
+async fn answer(node: Node, keys: Rc<Keys>, connection: Connection<State, Request>) {
+    while let Ok(request) = connection.recv().await {
+        let leader = keys.state.borrow().leader;
+        match request {
+            Request::Look => {}
+            Request::Lead { server, ttl } if leader.is_none_or(|leader| leader == server) => {
+                keys.until_ns.set(node.monotonic_ns() + ttl.as_nanos() as u64);
+                keys.set_leader(Some(server));
+                if leader.is_none() {
+                    let (of_timer, expiring) = (node.clone(), keys.clone());
+                    node.spawn(async move { expiring.expire(&of_timer).await });
+                }
+            }
+            Request::Lead { .. } => {}
+            Request::Resign(server) => keys.set_leader(leader.filter(|leader| *leader != server)),
+            Request::Complete(complete) => keys.state.borrow_mut().complete = complete,
+            Request::Watch(known) => {
+                while keys.state.borrow().leader == known {
+                    keys.change.next().await;
+                }
+            }
+        }
+        connection.send(keys.state.borrow().clone());
+    }
+}

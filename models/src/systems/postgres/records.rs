@@ -1,0 +1,183 @@
+//! Tells the history who has which lock.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure};
+use fencepost_sim::{NodeId, Notice};
+
+use super::locks::{Lockable, RowId};
+use super::table::Row;
+use super::value::Value;
+use super::witness::Witness;
+use crate::base::rpc::Traced;
+use crate::recording::authority::Grants;
+use crate::recording::tenures::Tenures;
+
+/// The place of the table `account` in the schema, whose rows are locked.
+const ACCOUNT: usize = 0;
+
+/// The place of the table `lease`, whose rows say who has a lock.
+const LEASE: usize = 1;
+
+/// An owner that names no grant: it is that of whoever writes it.
+pub(super) const ONE_HOST: i64 = 0;
+
+/// The locks of one server. Those that it keeps last as long as a session, or its transaction; those that are rows outlast it.
+#[derive(Debug)]
+pub(super) struct Records {
+    tenures: Rc<Tenures>,
+    server: NodeId,
+    /// How long a session lasts of whose client nothing is heard, in nanoseconds.
+    ttl_ns: u64,
+    leases: RefCell<BTreeMap<LockId, Lease>>,
+}
+
+/// What a row says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Lease {
+    owner: Hold,
+    /// In nanoseconds of the server's wall clock; never, if it is absent.
+    until_ns: Option<i64>,
+    token: Option<u64>,
+}
+
+impl Lease {
+    fn of(row: &Row) -> Option<Self> {
+        let &[_, Value::Int(owner), ref expires, ref token] = &**row else { return None };
+        let until_ns = if let Value::Time(until_ns) = expires { Some(*until_ns) } else { None };
+        let token = if let Value::Int(token) = token { Some(token.unsigned_abs()) } else { None };
+        Some(Lease { owner: Hold(owner.unsigned_abs()), until_ns, token })
+    }
+
+    fn until_ms(self) -> Option<i64> {
+        self.until_ns.map(|until_ns| until_ns.div_euclid(1_000_000))
+    }
+}
+
+impl Records {
+    pub(super) fn new(tenures: Rc<Tenures>, server: NodeId, ttl_ns: u64) -> Self {
+        Records { tenures, server, ttl_ns, leases: RefCell::default() }
+    }
+
+    fn server(&self) -> history::NodeId {
+        history::NodeId(self.server.0)
+    }
+
+    pub(super) fn on_fault(&self, notice: &Notice) {
+        match *notice {
+            Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node }
+                if node == self.server =>
+            {
+                self.has_only_leases();
+            }
+            Notice::ClockStep { node, .. } if node == self.server => {
+                let in_row = |lock| self.leases.borrow().get(&lock).map(|lease| lease.owner);
+                self.tenures.clock_stepped(self.server(), in_row);
+            }
+            _ => {}
+        }
+    }
+
+    /// Nothing else is left: all sessions are gone.
+    fn has_only_leases(&self) {
+        let now_ms = self.tenures.wall_ms(self.server());
+        let leases = self.leases.borrow();
+        let living =
+            leases.iter().filter(|(_, lease)| lease.until_ms().is_none_or(|until_ms| now_ms <= until_ms));
+        let held: Vec<_> = living.map(|(&lock, &lease)| (lock, lease.owner, lease.until_ms())).collect();
+        self.tenures.has_only(self.server(), &held);
+    }
+
+    /// A row says something else of a lock now.
+    fn lease_changes(&self, lock: LockId, new: Option<Lease>, by: By) {
+        let (server, wall_ms) = (self.server(), self.tenures.wall_ms(self.server()));
+        let old = match new {
+            Some(new) => self.leases.borrow_mut().insert(lock, new),
+            None => self.leases.borrow_mut().remove(&lock),
+        };
+        let owner = self.tenures.owner(server, lock);
+        if let Some(owner) = owner.filter(|owner| new.is_none_or(|new| new.owner != *owner)) {
+            let is_over = old.and_then(Lease::until_ms).is_some_and(|until_ms| until_ms <= wall_ms);
+            let cause = match new {
+                _ if by.hold == Some(owner) => EndCause::Released,
+                Some(_) if is_over => EndCause::Expired,
+                Some(_) => EndCause::Extended,
+                None => EndCause::Deleted,
+            };
+            let by = if cause == EndCause::Expired { By::default() } else { by };
+            self.tenures.end(server, lock, owner, cause, by);
+        }
+        let Some(new) = new else { return };
+        // The lease runs from when the command looked at the clock, and the commit comes later.
+        let left_ns = new.until_ns.map(|until_ns| until_ns - self.tenures.wall_ns(server));
+        if left_ns.is_some_and(|left_ns| left_ns <= 0) {
+            return;
+        }
+        let (hold, ttl_ns) = (new.owner, left_ns.map(i64::unsigned_abs));
+        let tenure = Tenure { server, lock, hold, token: new.token, ttl_ns, by };
+        if owner == Some(hold) {
+            self.tenures.renew(Tenure { token: None, ..tenure }, new.until_ms());
+        } else {
+            self.tenures.grant(tenure, new.until_ms());
+        }
+    }
+}
+
+/// The lock that goes by this advisory number, or by this row.
+fn lock_of(what: Lockable) -> Option<LockId> {
+    match what {
+        Lockable::Advisory(key, None) => u32::try_from(key - 1).ok().map(LockId),
+        Lockable::Row(RowId { table: ACCOUNT, row }) => u32::try_from(row - 1).ok().map(LockId),
+        _ => None,
+    }
+}
+
+impl Grants for Records {
+    fn count(&self) {
+        self.has_only_leases();
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        Records::on_fault(self, notice);
+    }
+}
+
+impl Witness for Records {
+    fn locked(&self, what: Lockable, traced: &Traced<()>) {
+        if let (Some(lock), Some(hold)) = (lock_of(what), traced.hold) {
+            let (server, ttl_ns) = (self.server(), Some(self.ttl_ns));
+            self.tenures.grant(Tenure { server, lock, hold, token: None, ttl_ns, by: traced.by() }, None);
+        }
+    }
+
+    fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>) {
+        let Some(lock) = lock_of(what) else { return };
+        if let Some(hold) = self.tenures.owner(self.server(), lock) {
+            // Whose connection is gone has given it back himself.
+            let by = by.map_or(By { op: None, hold: Some(hold) }, Traced::by);
+            self.tenures.end(self.server(), lock, hold, why, by);
+        }
+    }
+
+    fn written(&self, at: RowId, new: Option<&Row>, by: Option<&Traced<()>>) {
+        if let (LEASE, Ok(lock)) = (at.table, u32::try_from(at.row - 1)) {
+            let by = by.map_or(By::default(), Traced::by);
+            let names = |lease: Lease| match by.hold {
+                Some(writer) if lease.owner == Hold(ONE_HOST as u64) => Lease { owner: writer, ..lease },
+                _ => lease,
+            };
+            self.lease_changes(LockId(lock), new.and_then(Lease::of).map(names), by);
+        }
+    }
+
+    fn found(&self, rows: &BTreeMap<RowId, Row>) {
+        let leases = rows.iter().filter(|(at, _)| at.table == LEASE);
+        let lease = |(at, row): (&RowId, &Row)| Some((LockId(at.row as u32 - 1), Lease::of(row)?));
+        let found: BTreeMap<LockId, Lease> = leases.filter_map(lease).collect();
+        if self.leases.replace(found.clone()) != found {
+            self.has_only_leases();
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! The lock family `postgres-patroni`: two servers, of which one takes writes and the other copies them, and Patroni, which lets the
+//! other one take its place.
+//!
+//! The servers are those of `postgres.rs`, with `member.rs` around them; how the log gets from one to the other is in
+//! `replication.rs`. A client knows both, and takes the one that takes writes.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::{self, LockId};
+use fencepost_sim::{HostId, Node, NodeId, Notice, World};
+
+use super::client::{self, PostgresLock};
+use super::ledger_store::DurableLedger;
+use super::member::{Member, Order};
+use super::patroni::{self, Config, Deployment, Keys, Patroni, Synchronous};
+use super::records::Records;
+use super::wal::Wal;
+use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, Site, USER_TIMEOUT, session_lasts};
+use crate::base::aims::{Aims, EVERYBODY, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::setting::Setting;
+use crate::client::lock::{Data, Family, Service};
+use crate::harness::config::RunConfig;
+use crate::harness::run::run_with;
+use crate::recording::authority::Authority;
+use crate::recording::recorder::Recorder;
+use crate::recording::tenures::Tenures;
+
+const SERVER_COUNT: u32 = 2;
+
+const TTL: Setting = Setting::duration(
+    "patroni_ttl",
+    Duration::from_secs(30),
+    "after how long without a word from its Patroni a primary of PostgreSQL is replaced",
+)
+.with_detail("`ttl`. `loop_wait` and `retry_timeout` are a third of it, as they are by default.");
+const SYNCHRONOUS: Setting = Setting::choice(
+    "patroni_synchronous_mode",
+    &["off", "on", "strict"],
+    "whether a commit waits until the standby has it, too",
+)
+.with_detail("`on`: as long as there is a standby. `strict`: without one nothing is committed.");
+const WATCHDOG: Setting = Setting::choice(
+    "patroni_watchdog",
+    &["off", "on"],
+    "whether a host is switched off whose Patroni does not refresh the leader key in time",
+);
+
+pub(super) const FAMILY: Family = Family {
+    name: "postgres-patroni",
+    aims: &AIMS,
+    settings: &[IDLE, KEEPALIVE, USER_TIMEOUT, FSYNC, COMMIT, TTL, SYNCHRONOUS, WATCHDOG],
+    run: run_with::<PostgresPatroni>,
+};
+
+/// What a fault can aim at.
+pub(super) const AIMS: Aims = Aims {
+    nodes: &[
+        NodeInfo {
+            name: "postgres",
+            count: NodeCount::These(SERVER_COUNT),
+            meaning: "a database server; postgres-1 is the first primary",
+            has_disk: true,
+        },
+        NodeInfo {
+            name: "patroni",
+            count: NodeCount::These(SERVER_COUNT),
+            meaning: "the controller of a database server, a process on the same host",
+            has_disk: false,
+        },
+        NodeInfo {
+            name: "watchdog",
+            count: NodeCount::These(SERVER_COUNT),
+            meaning: "the watchdog of such a host, if `patroni_watchdog` is on",
+            has_disk: false,
+        },
+        NodeInfo {
+            name: "store",
+            count: NodeCount::One,
+            meaning: "where Patroni keeps the leader key",
+            has_disk: false,
+        },
+    ],
+    all: Some(SERVERS),
+    roles: &[PRIMARY],
+    points: &[ROW_LOCKED],
+    events: &[],
+};
+
+/// PostgreSQL servers and their Patronis.
+#[derive(Debug)]
+pub struct PostgresPatroni {
+    authority: Rc<Authority>,
+    servers: Vec<NodeId>,
+}
+
+impl Service for PostgresPatroni {
+    type Client = PostgresLock;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let tenures = Tenures::new(recorder);
+        let authority = Rc::new(Authority::new(recorder, &tenures));
+        let durable_ledger =
+            (config.lock.data != Data::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)));
+        let hosts: Vec<HostId> = (0..SERVER_COUNT).map(|_| world.add_host()).collect();
+        let mut servers = Vec::new();
+        for (&host, number) in hosts.iter().zip(1..) {
+            let site = Rc::new(Site::new(config, durable_ledger.clone()));
+            let first = if number == 1 {
+                Order::Lead { waits_for_standby: false }
+            } else {
+                Order::Follow(servers.first().copied())
+            };
+            let (of_process, of_service, first) = (site.clone(), authority.clone(), Cell::new(Some(first)));
+            let server = world.add_node_on(host, &format!("postgres-{number}"), move |node| {
+                Member::serve(node, of_process.clone(), of_service.clone(), first.take())
+            });
+            Wal::set_up(world, server);
+            world.set_fsync(server, config.settings.durations(&FSYNC));
+            let lasts_ns = session_lasts(config).as_nanos() as u64;
+            let records = Rc::new(Records::new(tenures.clone(), server, lasts_ns));
+            site.is_watched_by(records.clone());
+            authority.add_server(server, &records);
+            servers.push(server);
+        }
+        add_controllers(world, &hosts, &servers, config);
+        PostgresPatroni { authority, servers }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
+        self.authority.add_client(node.id());
+        PostgresLock::new(node, &self.servers, lock, config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        client::declaration(lock, config)
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        self.authority.on_fault(notice);
+    }
+}
+
+/// Adds a Patroni beside each server, its watchdog, and the store.
+fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], config: &RunConfig) {
+    let synchronous = match config.settings.choice(&SYNCHRONOUS) {
+        "on" => Synchronous::On,
+        "strict" => Synchronous::Strict,
+        _ => Synchronous::Off,
+    };
+    let terms = Config { ttl: config.settings.duration(&TTL), synchronous };
+    let keys = Rc::new(Keys::led_by(servers[0], terms.ttl));
+    let store = world.add_node("store", move |node| patroni::serve_store(node, keys.clone()));
+    for ((&host, &server), number) in hosts.iter().zip(servers).zip(1..) {
+        let watchdog = (config.settings.choice(&WATCHDOG) == "on")
+            .then(|| world.add_node_on(host, &format!("watchdog-{number}"), patroni::guard));
+        world.add_node_on(host, &format!("patroni-{number}"), move |node| {
+            node.enter_role(EVERYBODY.name);
+            let names = (1..=SERVER_COUNT).map(|other| format!("patroni-{other}"));
+            let others = names.filter(|name| *name != node.name()).map(|name| node.lookup(&name)).collect();
+            Patroni::run(node, terms, Deployment { server, others, store, watchdog })
+        });
+    }
+}

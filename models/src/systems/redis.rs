@@ -1,0 +1,138 @@
+//! Redis, one primary, and its lock client.
+//!
+//! The documentation's client is in `redis/client.rs`, and the others of the field are below it. The server's event loop is
+//! in `redis/server.rs`; `redis/command.rs` is what it can be asked, `redis/keyspace.rs` what that does,
+//! `redis/persistence.rs` what its disk keeps of it, `redis/copies.rs` how a client waits for that, and `redis/memory.rs` what
+//! other data do to it. `redis/records.rs` tells the history whom it grants a lock.
+
+mod client;
+mod command;
+mod copies;
+mod cron;
+mod keyspace;
+mod memory;
+mod names;
+mod persistence;
+mod primary;
+mod records;
+pub mod redlock;
+mod reentrance;
+mod replica;
+mod replicated;
+mod replication;
+mod sentinel;
+mod server;
+
+use std::rc::Rc;
+
+use fencepost_checker::history::{self, LockId, TokenOrigin};
+use fencepost_sim::{Node, Notice, World};
+
+pub use client::RedisLock;
+pub use client::any::AnyRedisLock;
+pub use command::{Command, Copies, RedisError, Reentrance, Reply, Script, Text};
+pub use keyspace::{Change, Deletion, Keyspace};
+pub use replicated::{LOCKS as SENTINEL_LOCKS, RedisSentinel};
+
+use crate::base::aims::{AFTER_ACQUIRE, Aims, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
+use crate::base::setting::Setting;
+use crate::client::lock::{Family, LockInfo, Service};
+use crate::harness::config::RunConfig;
+use crate::harness::run::run_with;
+use crate::recording::availability::Access;
+use crate::recording::recorder::Recorder;
+use crate::recording::tenures::Tenures;
+use client::variants;
+use names::lock_key;
+use primary::PrimaryLocator;
+use records::Records;
+use server::Server;
+
+/// The name under which clients find the server.
+const SERVICE: &str = "redis";
+
+const FAMILY: Family = Family { name: "redis", aims: &AIMS, settings: SETTINGS, run: run_with::<Redis> };
+
+/// What a Redis server can be set to.
+const SETTINGS: &[Setting] = &[
+    persistence::PERSISTENCE,
+    persistence::VERSION,
+    persistence::FSYNC,
+    persistence::LOADING,
+    memory::POLICY,
+    memory::TURNOVER,
+];
+
+/// One server, and the clients of the field.
+pub const LOCKS: &[LockInfo] = &variants::infos();
+
+/// What a fault can aim at.
+pub const AIMS: Aims = Aims {
+    nodes: &[NodeInfo { name: "redis", count: NodeCount::One, meaning: "the lock server", has_disk: true }],
+    all: Some(SERVERS),
+    roles: &[PRIMARY],
+    points: &[
+        COMMAND,
+        Point {
+            name: "before-acquire",
+            meaning: "before the client asks the server for the lock",
+            by: "waiter",
+        },
+        AFTER_ACQUIRE,
+        Point {
+            name: "before-renew",
+            meaning: "before the client asks the server for more time",
+            by: "holder",
+        },
+    ],
+    events: &[],
+};
+const COMMAND: Point =
+    Point { name: "command", meaning: "in a server of the lock, before it executes a command", by: "server" };
+
+/// A Redis server.
+#[derive(Debug)]
+pub struct Redis {
+    records: Rc<Records>,
+    access: Access,
+}
+
+impl Service for Redis {
+    type Client = AnyRedisLock;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let records = Server::add(world, "redis", &Tenures::new(recorder), &config.settings);
+        let access = Access::new(recorder, LockId(0), records.server());
+        Redis { records, access }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyRedisLock {
+        self.access.add_client(node.id());
+        AnyRedisLock::new(node, &PrimaryLocator::At(self.records.server()), lock, config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        declaration(lock, config, variants::token_origin(config.lock))
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        self.records.on_fault(notice);
+        self.access.on_fault(notice);
+    }
+}
+
+/// What any Redis server promises.
+fn declaration(lock: LockId, config: &RunConfig, tokens: TokenOrigin) -> history::Lock {
+    history::Lock {
+        name: lock_key(lock).to_string(),
+        service: true,
+        ttl_ns: config.lease.as_nanos() as u64,
+        // What an NTP daemon slews at most.
+        clock_rate_bound_ppm: 500,
+        // A deadline is a whole millisecond of the wall clock.
+        granularity_ns: 1_000_000,
+        lock_delay_ns: 0,
+        by_session: false,
+        tokens,
+    }
+}

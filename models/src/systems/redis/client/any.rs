@@ -1,0 +1,96 @@
+//! The client of a variant, whichever it is.
+
+use fencepost_checker::history::LockId;
+use fencepost_sim::Node;
+
+use super::RedisLock;
+use super::departures::DepartingLock;
+use super::getset::GetsetLock;
+use super::reentrant::ReentrantLock;
+use super::setnx::SetnxLock;
+use super::variants::{Algorithm, algorithm};
+use crate::base::rpc::NoReply;
+use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::harness::config::RunConfig;
+use crate::resources::access::OwnConnection;
+use crate::systems::redis::command::Copies;
+use crate::systems::redis::primary::PrimaryLocator;
+
+/// A client's lock, whatever the client.
+#[derive(Debug)]
+pub enum AnyRedisLock {
+    /// The documentation's.
+    Documented(RedisLock),
+    /// One that departs from it.
+    Departing(DepartingLock),
+    /// `SETNX`, then `EXPIRE`.
+    Setnx(SetnxLock),
+    /// The value is the deadline.
+    Getset(GetsetLock),
+    /// The lock counts how often it was entered.
+    Reentrant(ReentrantLock),
+}
+
+impl AnyRedisLock {
+    pub(in crate::systems::redis) fn new(
+        node: &Node,
+        primary: &PrimaryLocator,
+        lock: LockId,
+        config: &RunConfig,
+    ) -> Self {
+        let documented = RedisLock::new(node, primary, lock, config);
+        match algorithm(config.lock) {
+            Algorithm::Documented => AnyRedisLock::Documented(documented),
+            Algorithm::Synced => AnyRedisLock::Documented(documented.waiting_for(Copies::on_disk(1, 0))),
+            Algorithm::Departs(departure) => {
+                AnyRedisLock::Departing(DepartingLock::new(documented, departure, config.timeout))
+            }
+            Algorithm::Setnx { repairs } => AnyRedisLock::Setnx(SetnxLock::new(documented, repairs)),
+            Algorithm::Getset { recognises } => AnyRedisLock::Getset(GetsetLock::new(documented, recognises)),
+            Algorithm::Reentrant => AnyRedisLock::Reentrant(ReentrantLock::new(documented)),
+        }
+    }
+}
+
+/// Does the same with whatever lock it is.
+macro_rules! with {
+    ($any:expr, $lock:ident => $do:expr) => {
+        match $any {
+            AnyRedisLock::Documented($lock) => $do,
+            AnyRedisLock::Departing($lock) => $do,
+            AnyRedisLock::Setnx($lock) => $do,
+            AnyRedisLock::Getset($lock) => $do,
+            AnyRedisLock::Reentrant($lock) => $do,
+        }
+    };
+}
+
+impl Lock for AnyRedisLock {
+    type Way = OwnConnection;
+
+    fn for_lock(&self, lock: LockId) -> Self {
+        match self {
+            AnyRedisLock::Documented(it) => AnyRedisLock::Documented(it.for_lock(lock)),
+            AnyRedisLock::Departing(it) => AnyRedisLock::Departing(it.for_lock(lock)),
+            AnyRedisLock::Setnx(it) => AnyRedisLock::Setnx(it.for_lock(lock)),
+            AnyRedisLock::Getset(it) => AnyRedisLock::Getset(it.for_lock(lock)),
+            AnyRedisLock::Reentrant(it) => AnyRedisLock::Reentrant(it.for_lock(lock)),
+        }
+    }
+
+    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+        with!(self, lock => lock.try_acquire(ask).await)
+    }
+
+    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+        with!(self, lock => lock.acquire(ask).await)
+    }
+
+    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+        with!(self, lock => lock.renew(ask).await)
+    }
+
+    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+        with!(self, lock => lock.release(ask).await)
+    }
+}

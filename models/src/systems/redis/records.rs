@@ -1,0 +1,197 @@
+//! Records what a Redis server grants, and when that ends there.
+
+use std::cell::{Cell, RefCell};
+use std::rc::{Rc, Weak};
+
+use fencepost_checker::history::{By, EndCause, Hold, LockId, NodeId, Tenure};
+use fencepost_sim::Notice;
+
+use super::command::{Command, Reply, Script};
+use super::keyspace::{Change, Deletion, Keyspace};
+use super::names::{deadline_of, hold_of, lock_key, lock_of};
+use super::persistence::Persistence;
+use crate::base::rpc::Traced;
+use crate::recording::authority::Grants;
+use crate::recording::tenures::Tenures;
+
+/// The records of one server.
+#[derive(Debug)]
+pub(super) struct Records {
+    tenures: Rc<Tenures>,
+    server: Cell<fencepost_sim::NodeId>,
+    /// What the present process keeps; dropped with it.
+    keys: RefCell<Weak<RefCell<Keyspace>>>,
+    /// What the last process knows of the disk.
+    persistence: RefCell<Rc<Persistence>>,
+}
+
+impl Records {
+    pub(super) fn new(tenures: &Rc<Tenures>) -> Self {
+        let server = Cell::new(fencepost_sim::NodeId(0));
+        let persistence = RefCell::new(Rc::new(Persistence::None));
+        Records { tenures: tenures.clone(), server, keys: RefCell::default(), persistence }
+    }
+
+    pub(super) fn set_server(&self, node: fencepost_sim::NodeId) {
+        self.server.set(node);
+    }
+
+    pub(super) fn server(&self) -> fencepost_sim::NodeId {
+        self.server.get()
+    }
+
+    fn server_id(&self) -> NodeId {
+        NodeId(self.server.get().0)
+    }
+
+    pub(super) fn process_started(&self, keys: &Rc<RefCell<Keyspace>>, persistence: &Rc<Persistence>) {
+        self.keys.replace(Rc::downgrade(keys));
+        self.persistence.replace(persistence.clone());
+    }
+
+    /// The server's process has ended. A grant that its disk has goes on: whoever is started next would acknowledge it,
+    /// and until then nobody else can get the lock here. All others are forgotten.
+    fn process_ended(&self) {
+        self.keys.take();
+        let left = self.persistence.borrow().load(self.tenures.wall_ms(self.server_id()));
+        self.has_only(&left);
+    }
+
+    /// The server would acknowledge what lives of these keys now, and nothing else.
+    pub(super) fn has_only(&self, keys: &Keyspace) {
+        let living = keys.living(self.tenures.wall_ms(self.server_id()));
+        let held = living.filter_map(|(key, value, deadline_ms)| {
+            let lock = lock_of(key)?;
+            Some((lock, self.whose(lock, value)?, deadline_ms))
+        });
+        self.tenures.has_only(self.server_id(), &held.collect::<Vec<_>>());
+    }
+
+    /// Records what a command did to locks.
+    pub(super) fn record(&self, traced: &Traced<Command>, reply: &Reply, changes: &[Change]) {
+        let by = By { op: Some(traced.op), hold: traced.hold };
+        let ttl_ns = px(&traced.request).map(|px| px.unsigned_abs() * 1_000_000);
+        let token = match (&traced.request, reply) {
+            (Command::Eval(Script::Acquire { .. }), Reply::Integer(token)) => Some(token.unsigned_abs()),
+            _ => None,
+        };
+        for change in changes {
+            let Some(lock) = lock_of(change.key()) else { continue };
+            let tenure = |hold, token| Tenure { server: self.server_id(), lock, hold, token, ttl_ns, by };
+            match change {
+                Change::Stored { value, deadline_ms, .. } => {
+                    // A value that names no grant is that of whoever writes it.
+                    if let Some(hold) = hold_of(value).or(traced.hold) {
+                        self.record_stored(tenure(hold, token), value, *deadline_ms);
+                    }
+                }
+                Change::Extended { value, deadline_ms, .. } => {
+                    if let Some(hold) = self.whose(lock, value) {
+                        self.tenures.renew(tenure(hold, None), Some(*deadline_ms));
+                    }
+                }
+                Change::Deleted { value, why, .. } => self.record_deleted(lock, value, *why, by),
+            }
+        }
+    }
+
+    /// A key was written. Whose it was before has lost it by that.
+    fn record_stored(&self, tenure: Tenure, value: &str, deadline_ms: Option<i64>) {
+        let Tenure { server, lock, hold, by, .. } = tenure;
+        let owner = self.tenures.owner(server, lock);
+        if owner == Some(hold) {
+            return self.tenures.renew(tenure, deadline_ms);
+        }
+        if let Some(owner) = owner {
+            self.tenures.end(server, lock, owner, EndCause::Extended, by);
+        }
+        // What is over when it is written gives nobody the lock.
+        let now_s = self.tenures.wall_ms(server).div_euclid(1000);
+        if deadline_of(value).is_none_or(|deadline_s| now_s <= deadline_s) {
+            self.tenures.grant(tenure, deadline_ms);
+        }
+    }
+
+    /// Whose lock a key with this value is: if the value names no grant, the last one's who got it.
+    fn whose(&self, lock: LockId, value: &str) -> Option<Hold> {
+        hold_of(value).or_else(|| self.tenures.owner(self.server_id(), lock))
+    }
+
+    /// Records what the active expire cycle did to locks.
+    pub(super) fn record_expired(&self, changes: &[Change]) {
+        for change in changes {
+            if let (Some(lock), Change::Deleted { value, why, .. }) = (lock_of(change.key()), change) {
+                self.record_deleted(lock, value, *why, By::default());
+            }
+        }
+    }
+
+    fn record_deleted(&self, lock: LockId, value: &str, why: Deletion, by: By) {
+        let (cause, by) = match why {
+            Deletion::Expired => (EndCause::Expired, By::default()),
+            Deletion::Evicted => (EndCause::Evicted, By::default()),
+            Deletion::Compared => (EndCause::Released, by),
+            Deletion::Unconditional => (EndCause::Deleted, by),
+        };
+        if let Some(hold) = self.whose(lock, value) {
+            self.tenures.end(self.server_id(), lock, hold, cause, by);
+        }
+    }
+
+    pub(super) fn on_fault(&self, notice: &Notice) {
+        match *notice {
+            Notice::ClockStep { node, .. } if node == self.server.get() => {
+                self.tenures.clock_stepped(self.server_id(), |lock| self.in_memory(lock));
+            }
+            Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node }
+                if node == self.server.get() =>
+            {
+                self.process_ended();
+            }
+            _ => {}
+        }
+    }
+
+    /// Whose lock it is as far as the server's memory tells, expired or not; or its disk, if it does not run.
+    fn in_memory(&self, lock: LockId) -> Option<Hold> {
+        let hold = |keys: &Keyspace| keys.peek(&lock_key(lock)).and_then(|(value, _)| hold_of(value));
+        match self.keys.borrow().upgrade() {
+            Some(keys) => hold(&keys.borrow()),
+            None => hold(&self.persistence.borrow().load(self.tenures.wall_ms(self.server_id()))),
+        }
+    }
+}
+
+impl Grants for Records {
+    fn count(&self) {
+        let keys = self.keys.borrow().upgrade().expect("the server runs");
+        self.has_only(&keys.borrow());
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        Records::on_fault(self, notice);
+    }
+}
+
+/// The TTL that a command asks for, in milliseconds.
+fn px(command: &Command) -> Option<i64> {
+    match command {
+        Command::SetNxPx { px, .. } | Command::Pexpire { px, .. } => Some(*px),
+        Command::Set { px, .. } => *px,
+        Command::Eval(script) | Command::EvalSha(script) => match script {
+            Script::Acquire { px, .. }
+            | Script::CompareAndExtend { px, .. }
+            | Script::ExtendOrCreate { px, .. }
+            | Script::Reentrant { px, .. } => Some(*px),
+            Script::CompareAndDelete { .. } => None,
+        },
+        Command::SetNx { .. }
+        | Command::GetSet { .. }
+        | Command::Pttl { .. }
+        | Command::Get { .. }
+        | Command::Del { .. }
+        | Command::DelexIfeq { .. }
+        | Command::Incr { .. }
+        | Command::Wait { .. } => None,
+    }
+}

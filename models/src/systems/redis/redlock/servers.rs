@@ -1,0 +1,97 @@
+//! The servers of Redlock: as many Redis servers as one likes, none of which knows of the others.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::{self, LockId, TokenOrigin};
+use fencepost_sim::{Node, Notice, World};
+
+use super::Redlock;
+use crate::base::aims::PRIMARY;
+use crate::base::aims::{Aims, NodeCount, NodeInfo, Point, SERVERS};
+use crate::base::setting::Setting;
+use crate::client::lock::{Family, Service};
+use crate::harness::config::RunConfig;
+use crate::harness::run::run_with;
+use crate::recording::availability::Access;
+use crate::recording::recorder::Recorder;
+use crate::recording::tenures::Tenures;
+use crate::systems::redis::memory::{POLICY, TURNOVER};
+use crate::systems::redis::persistence::{FSYNC, LOADING, PERSISTENCE};
+use crate::systems::redis::records::Records;
+use crate::systems::redis::server::Server;
+use crate::systems::redis::{COMMAND, declaration};
+
+pub(super) const FAMILY: Family = Family {
+    name: "redlock",
+    aims: &Aims {
+        nodes: &[NodeInfo {
+            name: "redis",
+            count: NodeCount::These(5),
+            meaning: "a lock server of its own",
+            has_disk: true,
+        }],
+        all: Some(SERVERS),
+        roles: &[PRIMARY],
+        points: &[
+            COMMAND,
+            Point {
+                name: "second-look",
+                meaning: "when the answers of a Redlock's servers are there, before the client looks at its clock again",
+                by: "waiter",
+            },
+        ],
+        events: &[],
+    },
+    settings: &[COUNT, NODE_TIMEOUT, PERSISTENCE, FSYNC, LOADING, POLICY, TURNOVER],
+    run: run_with::<Servers>,
+};
+
+const COUNT: Setting =
+    Setting::count("redlock_servers", 5, (1, 5), "how many Redis servers there are for a Redlock");
+
+pub(super) const NODE_TIMEOUT: Setting = Setting::duration(
+    "redlock_timeout",
+    Duration::from_millis(50),
+    "how long a Redlock client waits for one of its servers",
+)
+.with_detail(
+    "It should be small against the lease. Libraries that have no such time-out wait for `timeout`: redlock-rb, \
+     redlock-py, redlock-node.",
+);
+
+/// N independent Redis servers.
+#[derive(Debug)]
+pub struct Servers {
+    servers: Vec<Rc<Records>>,
+    access: Access,
+}
+
+impl Service for Servers {
+    type Client = Redlock;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let count = config.settings.count(&COUNT) as usize;
+        let tenures = Tenures::of_majority(count, recorder);
+        let servers: Vec<_> = (1..=count)
+            .map(|n| Server::add(world, &format!("redis-{n}"), &tenures, &config.settings))
+            .collect();
+        let access = Access::to_majority(recorder, LockId(0), servers.iter().map(|server| server.server()));
+        Servers { servers, access }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> Redlock {
+        self.access.add_client(node.id());
+        let servers: Vec<_> = self.servers.iter().map(|server| server.server()).collect();
+        Redlock::new(node, &servers, lock, config)
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        declaration(lock, config, TokenOrigin::None)
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        self.servers.iter().for_each(|server| server.on_fault(notice));
+        self.access.on_fault(notice);
+    }
+}

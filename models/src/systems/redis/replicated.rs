@@ -1,0 +1,248 @@
+//! The lock family `redis-sentinel`: a primary, two replicas, and three Sentinels that replace the primary when it fails.
+//!
+//! The servers are those of `redis.rs`, with `replication.rs` around them; the Sentinels are in `sentinel.rs`. The lock's
+//! client is the same, too: only how it finds its server differs (`primary.rs`).
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
+use fencepost_sim::{Node, NodeId, Notice, World};
+
+use super::client::RedisLock;
+use super::command::Copies;
+use super::persistence::{FSYNC, LOADING, PERSISTENCE, Persistence, VERSION};
+use super::primary::{PrimaryLocator, Sentinels};
+use super::records::Records;
+use super::replication::{self, Member, REPLICA};
+use super::sentinel::{self, Deployment};
+use super::server::Server;
+use super::{COMMAND, declaration};
+use crate::base::aims::{Aims, EVERYBODY, NodeCount, NodeInfo, PRIMARY, Point, Role, SERVERS};
+use crate::base::setting::Setting;
+use crate::client::lock::{Data, Family, LockInfo, Service};
+use crate::harness::config::RunConfig;
+use crate::harness::run::run_with;
+use crate::recording::authority::Authority;
+use crate::recording::recorder::Recorder;
+use crate::recording::tenures::Tenures;
+
+const WAIT: &str = "redis-sentinel-wait";
+const WAITAOF: &str = "redis-sentinel-waitaof";
+const STALE: &str = "redis-sentinel-stale";
+
+const SERVER_COUNT: u32 = 3;
+const SENTINEL_COUNT: u32 = 3;
+
+const DOWN_AFTER: Setting = Setting::duration(
+    "sentinel_down_after",
+    Duration::from_secs(30),
+    "after how long without an answer a Sentinel takes a server for dead (down-after-milliseconds)",
+)
+.with_detail(
+    "A new primary is there about 0.9 s after that, and clients can find it a second later. With less than the lease, \
+     it may be there while somebody still holds a lock that it does not know.",
+);
+const FAILOVER_TIMEOUT: Setting = Setting::duration(
+    "sentinel_failover_timeout",
+    Duration::from_secs(180),
+    "how long a step of a failover may take; twice as long passes between two attempts (failover-timeout)",
+);
+const MIN_REPLICAS: Setting = Setting::count(
+    "redis_min_replicas",
+    0,
+    (0, SERVER_COUNT as i64 - 1),
+    "how many replicas a primary must hear of to take writes (min-replicas-to-write)",
+);
+const REPLICA_LAG: Setting = Setting::duration(
+    "redis_replica_lag",
+    Duration::from_secs(10),
+    "how long ago a replica may have been heard of at most to count, in whole seconds (min-replicas-max-lag)",
+);
+
+const FAMILY: Family = Family {
+    name: "redis-sentinel",
+    aims: &AIMS,
+    settings: &[
+        DOWN_AFTER,
+        FAILOVER_TIMEOUT,
+        MIN_REPLICAS,
+        REPLICA_LAG,
+        PERSISTENCE,
+        VERSION,
+        FSYNC,
+        LOADING,
+    ],
+    run: run_with::<RedisSentinel>,
+};
+
+/// Clients that find the primary in different ways.
+pub const LOCKS: &[LockInfo] = &[
+    LockInfo {
+        name: "redis-sentinel",
+        family: &FAMILY,
+        summary: "SET NX PX at the primary that Sentinel names; renews, and checks its deadline before each write",
+        tokens: true,
+        check: CheckDepth::BeforeWrite,
+        renews: true,
+        slip: None,
+        data: Data::Elsewhere,
+    },
+    LockInfo {
+        name: WAIT,
+        family: &FAMILY,
+        summary: "the same, but holds the lock only if a replica has it, too (WAIT 1)",
+        tokens: true,
+        check: CheckDepth::BeforeWrite,
+        renews: true,
+        slip: None,
+        data: Data::Elsewhere,
+    },
+    LockInfo {
+        name: WAITAOF,
+        family: &FAMILY,
+        summary: "the same, but only if the logs of the primary and of a replica are synced (WAITAOF 1 1)",
+        tokens: true,
+        check: CheckDepth::BeforeWrite,
+        renews: true,
+        slip: None,
+        data: Data::Elsewhere,
+    },
+    LockInfo {
+        name: STALE,
+        family: &FAMILY,
+        summary: "the same as redis-sentinel, but client-1 has the address of the first primary in its configuration",
+        tokens: true,
+        check: CheckDepth::BeforeWrite,
+        renews: true,
+        slip: None,
+        data: Data::Elsewhere,
+    },
+];
+
+/// What a fault can aim at.
+pub const AIMS: Aims = Aims {
+    nodes: &[
+        NodeInfo {
+            name: "redis",
+            count: NodeCount::These(SERVER_COUNT),
+            meaning: "a server of the lock; redis-1 is the first primary",
+            has_disk: true,
+        },
+        NodeInfo {
+            name: "sentinel",
+            count: NodeCount::These(SENTINEL_COUNT),
+            meaning: "a Sentinel, which watches the servers and replaces the primary",
+            has_disk: true,
+        },
+    ],
+    all: Some(SERVERS),
+    roles: &[PRIMARY, REPLICA, SENTINEL],
+    points: &[
+        COMMAND,
+        Point {
+            name: "stream",
+            meaning: "in the primary, after it has answered its clients, before its replicas hear of what was changed",
+            by: "primary",
+        },
+    ],
+    events: &[],
+};
+const SENTINEL: Role =
+    Role { name: "sentinel", plural: "sentinels", meaning: "a process that watches the servers of the lock" };
+
+/// Redis servers and their Sentinels.
+#[derive(Debug)]
+pub struct RedisSentinel {
+    authority: Rc<Authority>,
+    first_primary: NodeId,
+    sentinels: Vec<NodeId>,
+}
+
+impl Service for RedisSentinel {
+    type Client = RedisLock;
+
+    fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        let tenures = Tenures::new(recorder);
+        let authority = Rc::new(Authority::new(recorder, &tenures));
+        let servers = add_servers(world, &tenures, &authority, config);
+        let sentinels = add_sentinels(world, &servers, config);
+        RedisSentinel { authority, first_primary: servers[0], sentinels }
+    }
+
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> RedisLock {
+        self.authority.add_client(node.id());
+        let primary = if config.lock.name == STALE && node.name() == "client-1" {
+            PrimaryLocator::At(self.first_primary)
+        } else {
+            PrimaryLocator::Named(Sentinels::new(node, &self.sentinels))
+        };
+        let client = RedisLock::new(node, &primary, lock, config);
+        match config.lock.name {
+            WAIT => client.waiting_for(Copies::in_memory(1)),
+            WAITAOF => client.waiting_for(Copies::on_disk(1, 1)),
+            _ => client,
+        }
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        declaration(lock, config, TokenOrigin::WithGrant)
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        self.authority.on_fault(notice);
+    }
+}
+
+/// Adds the servers, of which the first one is the primary.
+fn add_servers(
+    world: &mut World,
+    tenures: &Rc<Tenures>,
+    authority: &Rc<Authority>,
+    config: &RunConfig,
+) -> Vec<NodeId> {
+    let terms = replication::Config {
+        min_replicas: config.settings.count(&MIN_REPLICAS),
+        replica_lag_max_s: config.settings.duration(&REPLICA_LAG).as_secs() as i64,
+    };
+    let mut servers = Vec::new();
+    for number in 1..=SERVER_COUNT {
+        let records = Rc::new(Records::new(tenures));
+        let (of_process, of_service) = (records.clone(), authority.clone());
+        let (settings, is_first) = (config.settings.clone(), Cell::new(true));
+        let server = world.add_node(&format!("redis-{number}"), move |node| {
+            let server = Server::new(&node, &of_process, &settings);
+            Member::serve(node, server, of_service.clone(), terms, is_first.replace(false))
+        });
+        records.set_server(server);
+        Persistence::set_up(world, server, &config.settings);
+        authority.add_server(server, &records);
+        servers.push(server);
+        replication::configure(world, server, servers[0]);
+    }
+    servers
+}
+
+/// Adds the Sentinels, each on a host of its own.
+fn add_sentinels(world: &mut World, servers: &[NodeId], config: &RunConfig) -> Vec<NodeId> {
+    let milliseconds = |setting| config.settings.duration(setting).as_millis() as i64;
+    let terms = sentinel::Config {
+        down_after_ms: milliseconds(&DOWN_AFTER),
+        failover_timeout_ms: milliseconds(&FAILOVER_TIMEOUT),
+        quorum: SENTINEL_COUNT as usize / 2 + 1,
+    };
+    let names: Vec<String> = (1..=SENTINEL_COUNT).map(|number| format!("sentinel-{number}")).collect();
+    let add = |name: &String| {
+        let (of_process, all) = (servers.to_vec(), names.clone());
+        let sentinel = world.add_node(name, move |node| {
+            node.enter_role(EVERYBODY.name);
+            node.enter_role(SENTINEL.name);
+            let sentinels = all.iter().map(|name| node.lookup(name)).collect();
+            sentinel::serve(node, terms, Deployment { servers: of_process.clone(), sentinels })
+        });
+        sentinel::configure(world, sentinel, servers[0]);
+        sentinel
+    };
+    names.iter().map(add).collect()
+}

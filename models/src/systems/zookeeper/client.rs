@@ -1,0 +1,115 @@
+//! A client of ZooKeeper: the Java client, and Curator's lock on top of it.
+//!
+//! Departure: a connection that breaks and is made anew at once is no reason to stop. Curator says SUSPENDED then, too.
+
+mod lock;
+mod session;
+
+use std::future::Future;
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::{Decider, LockId};
+use fencepost_sim::{Node, NodeId};
+
+use super::names::lock_path;
+use super::server::negotiated;
+use super::variants::departure;
+use crate::base::rpc::NoReply;
+use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::retry::Attempts;
+use crate::harness::config::RunConfig;
+use crate::resources::access::OwnConnection;
+use lock::{Acquired, InterProcessMutex, NotLocked};
+use session::Session;
+
+/// A client's lock.
+#[derive(Clone, Debug)]
+pub struct ZooKeeperLock {
+    node: Node,
+    session: Rc<Session>,
+    mutex: Rc<InterProcessMutex>,
+    retry_delay: RangeInclusive<Duration>,
+    patience: Duration,
+}
+
+impl ZooKeeperLock {
+    pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
+        let session = Session::new(node, servers, config);
+        let mutex = InterProcessMutex::new(&session, lock_path(lock), departure(config.lock));
+        ZooKeeperLock {
+            node: node.clone(),
+            session,
+            mutex: Rc::new(mutex),
+            retry_delay: config.retry.clone(),
+            patience: config.give_up_after,
+        }
+    }
+
+    async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+        match self.mutex.acquire(&ask.header(), waits).await {
+            Ok(Some(Acquired { protection, node, looks })) => {
+                // After a request without an answer it may be the node of the last try.
+                ask.hold = protection;
+                self.session.hold(true);
+                let (token, sent_ns) = (Some(node.fencing_token()), self.session.heard_ns());
+                let (decided_by, way) = (Decider::Client, OwnConnection);
+                Ok(Some(Grant { token, sent_ns, attempts: looks, decided_by, way }))
+            }
+            Ok(None) | Err(NotLocked::SessionExpired) => Ok(None),
+            Err(NotLocked::NoReply(no_reply)) => Err(no_reply.into()),
+        }
+    }
+}
+
+impl Lock for ZooKeeperLock {
+    type Way = OwnConnection;
+
+    fn for_lock(&self, lock: LockId) -> Self {
+        ZooKeeperLock { mutex: Rc::new(self.mutex.for_path(lock_path(lock))), ..self.clone() }
+    }
+
+    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+        let outcome = self.lock(ask, false).await;
+        outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
+    }
+
+    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.patience);
+        let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
+        outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
+    }
+
+    /// Nothing has to be done: the session lasts as long as the client pings. This asks how the connection is.
+    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+        if !self.session.ping(&ask.header()).await? {
+            return Ok(Renewed::NotOwner);
+        }
+        if !self.session.is_held() {
+            // Curator has said LOST meanwhile: this was another session.
+            return Err(NoReply::NotSent);
+        }
+        Ok(Renewed::Extended { sent_ns: self.session.heard_ns() })
+    }
+
+    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+        self.session.hold(false);
+        self.mutex.release(&ask.header()).await
+    }
+
+    /// A listener, that hears of LOST.
+    fn monitor(&self, _ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
+        Some(self.session.is_over())
+    }
+
+    fn abandon(&self) {
+        self.mutex.abandon();
+        self.session.abandon();
+    }
+
+    /// The connection is SUSPENDED after two thirds of the session's time without a sign of life from a server.
+    fn margin(&self, lease: Duration) -> Option<Duration> {
+        Some(lease.saturating_sub(negotiated(lease) * 2 / 3))
+    }
+}

@@ -1,0 +1,210 @@
+//! The process of a ZooKeeper server.
+//!
+//! Sources: `LearnerSessionTracker.java`, `SessionTrackerImpl.java`, `FinalRequestProcessor.java` and `ContainerManager.java`
+//! of apache/zookeeper. A server answers reads from what it has, and passes changes on. It tells the leader twice a tick
+//! which sessions it has heard of: who is cut off from the leader goes on to serve its clients for `syncLimit` ticks, and
+//! their sessions end nevertheless.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_sim::{Datagrams, Message, Node};
+
+use super::api::{Call, Request, Response};
+use super::tree::{Command, Origin, Output, SessionId, Tree};
+use super::{SERVICE, TICK};
+use crate::base::rpc::Traced;
+use crate::client::endpoints::PROGRESS;
+use crate::consensus::server::{Serves, ask_leader};
+use crate::consensus::{Ids, Leased, Lessor, Member, NotLeader, Terms};
+use crate::systems::cluster::registry::Registry;
+
+/// So long servers put up with each other's silence, and clients with theirs.
+const SYNC_LIMIT: Duration = Duration::from_secs(5 * TICK.as_secs());
+/// `znode.container.checkIntervalMs`: how often the leader deletes directories in which nothing is.
+const CONTAINER_CHECK: Duration = Duration::from_secs(60);
+/// The port at which the leader hears of sessions.
+const PORT: &str = "sessions";
+
+/// The sessions that a server has heard of.
+#[derive(Clone, Debug)]
+struct Touched(Vec<SessionId>);
+
+impl Message for Touched {}
+
+/// How long a session lasts that is asked for: between 2 and 20 ticks.
+pub(super) fn negotiated(timeout: Duration) -> Duration {
+    timeout.clamp(2 * TICK, 20 * TICK)
+}
+
+/// The process of a server. What is in here lives and dies with it.
+pub(super) struct Server {
+    node: Node,
+    member: Rc<Member<Tree>>,
+    lessor: Rc<Lessor<Tree>>,
+    sessions: Datagrams<Touched>,
+    ids: Ids,
+    touched: RefCell<BTreeSet<SessionId>>,
+    registry: Rc<Registry>,
+}
+
+impl Server {
+    pub(super) fn new(node: &Node, member: &Rc<Member<Tree>>, registry: &Rc<Registry>) -> Rc<Self> {
+        // `ExpiryQueue`: sessions end together, at the next tick after their time.
+        let terms = Terms {
+            look_every: TICK / 20,
+            extend: Duration::ZERO,
+            round_up_to: TICK,
+            is_careful: false,
+            passes_on: false,
+        };
+        Rc::new(Server {
+            node: node.clone(),
+            member: member.clone(),
+            lessor: Lessor::new(node, member, terms),
+            sessions: node.datagrams(PORT),
+            ids: Ids::of(node),
+            touched: RefCell::default(),
+            registry: registry.clone(),
+        })
+    }
+}
+
+impl Serves for Server {
+    type State = Tree;
+    type Request = Request;
+    type Response = Response;
+
+    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        // A server without a leader speaks to nobody.
+        if self.member.standing().leader.is_none() {
+            return Response::ConnectionLoss;
+        }
+        let answer = async {
+            match request {
+                Request::Connect { session: None, timeout } => {
+                    let (id, timeout) = (self.ids.next(), negotiated(timeout));
+                    let server = self.node.id().0;
+                    self.member.propose(Command::CreateSession { id, timeout, server }).await;
+                    Response::Session(id, timeout)
+                }
+                Request::Connect { session: Some(id), .. } => self.reconnect(&header, id).await,
+                Request::Revalidate(id) => self.revalidate(&header, id).await,
+                Request::In(session, call) if self.touch(&header, session) => {
+                    self.call(&header, session, call).await
+                }
+                Request::In(..) => Response::Expired,
+            }
+        };
+        self.node.timeout(SYNC_LIMIT, answer).await.unwrap_or(Response::ConnectionLoss)
+    }
+
+    async fn look_after(self: Rc<Self>) {
+        self.node.spawn(self.lessor.clone().run());
+        self.node.spawn(self.clone().hear_of_sessions());
+        self.node.spawn(self.clone().delete_containers());
+        loop {
+            self.node.idle(TICK / 2).await;
+            let touched: Vec<SessionId> = self.touched.take().into_iter().collect();
+            if let Some(leader) = self.member.standing().leader.filter(|_| !touched.is_empty()) {
+                self.sessions.send(leader, Touched(touched));
+            }
+        }
+    }
+}
+
+impl Server {
+    /// A client was connected to another server before. What it has asked there and is still on its way counts no more; and
+    /// it is shown nothing older than what it has seen there.
+    async fn reconnect(&self, header: &Traced<()>, id: SessionId) -> Response {
+        let answer = match self.revalidate(header, id).await {
+            Response::ConnectionLoss => {
+                let request = header.before(Request::Revalidate(id));
+                ask_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request).await
+            }
+            answer => Some(answer),
+        };
+        if let Some(Response::Session(..)) = answer {
+            self.member.propose(Command::MoveSession(self.origin(id))).await;
+        }
+        answer.unwrap_or(Response::ConnectionLoss)
+    }
+
+    /// `revalidateSession`: the leader knows whether a session lives, and lets it run anew.
+    async fn revalidate(&self, header: &Traced<()>, id: SessionId) -> Response {
+        match self.lessor.renew(id).await {
+            Ok(Some(timeout)) => {
+                self.registry.renewed(id, timeout, header);
+                Response::Session(id, timeout)
+            }
+            Ok(None) => Response::Expired,
+            Err(NotLeader) => Response::ConnectionLoss,
+        }
+    }
+
+    fn origin(&self, session: SessionId) -> Origin {
+        Origin { session, server: self.node.id().0 }
+    }
+
+    /// The client of a session lives. Tells whether there is such a session, as far as this server knows.
+    fn touch(&self, header: &Traced<()>, session: SessionId) -> bool {
+        let Some(timeout) = self.member.state().ttl(session) else { return false };
+        if self.lessor.decides() {
+            self.lessor.touch(session);
+        } else {
+            self.touched.borrow_mut().insert(session);
+        }
+        self.registry.renewed(session, timeout, header);
+        true
+    }
+
+    async fn hear_of_sessions(self: Rc<Self>) {
+        loop {
+            let (_, Touched(sessions)) = self.sessions.recv().await;
+            sessions.into_iter().for_each(|session| self.lessor.touch(session));
+        }
+    }
+
+    async fn delete_containers(self: Rc<Self>) {
+        loop {
+            self.node.idle(CONTAINER_CHECK).await;
+            let empty = self.member.state().empty_directories();
+            for directory in empty.into_iter().filter(|_| self.lessor.decides()) {
+                let deleted = self.member.propose(Command::DeleteContainer { directory });
+                let _ = self.node.timeout(SYNC_LIMIT, deleted).await;
+            }
+        }
+    }
+
+    async fn call(&self, header: &Traced<()>, session: SessionId, call: Call) -> Response {
+        let (from, by) = (self.origin(session), header.by());
+        let change = match call {
+            Call::Ping => return Response::Alive,
+            Call::Create { directory, protection, token } => {
+                Command::Create { directory, protection, from, token, by }
+            }
+            Call::Delete(path) => Command::Delete { path, from, by },
+            Call::GetChildren(directory) => {
+                return Response::Children(self.member.state().children(&directory));
+            }
+            Call::WatchDelete(path) => return self.watch(|tree| !tree.exists(&path)).await,
+            Call::WatchChildren(directory, seen) => {
+                return self.watch(|tree| tree.children(&directory) != seen).await;
+            }
+        };
+        match self.member.propose(change).await {
+            Output::SessionExpired => Response::Expired,
+            Output::SessionMoved => Response::ConnectionLoss,
+            output => Response::Output(output),
+        }
+    }
+
+    async fn watch(&self, has_happened: impl Fn(&Tree) -> bool) -> Response {
+        self.node
+            .timeout(PROGRESS, self.member.until(has_happened))
+            .await
+            .map_or(Response::Progress, |()| Response::Happened)
+    }
+}

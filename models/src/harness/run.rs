@@ -11,6 +11,7 @@ use crate::client::journal::Journal;
 use crate::client::lock::{Data, Service, Slip};
 use crate::client::session::Session;
 use crate::harness::config::{RunConfig, Turn};
+use crate::harness::erased::DynService;
 use crate::harness::worker::{Backlog, Worker};
 use crate::recording::recorder::{Recorder, Scribe};
 use crate::resources::{downstream, ledger};
@@ -52,8 +53,14 @@ pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
     (config.lock.family.run)(config, Some(watcher))
 }
 
-/// The same, for whoever knows the service behind the lock.
+/// Runs `config` against the service `S`. Use it as the `run` function of a lock family.
 pub fn run_with<S: Service>(config: &RunConfig, watcher: Option<Watcher>) -> RunOutput {
+    run_erased(config, watcher, |world, recorder, config| Rc::new(S::start(world, recorder, config)))
+}
+
+type StartService = fn(&mut World, &Rc<Recorder>, &RunConfig) -> Rc<dyn DynService>;
+
+fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService) -> RunOutput {
     let mut world = World::on(config.engine, config.seed);
     if let Some(watcher) = watcher {
         let probe = world.probe();
@@ -62,7 +69,7 @@ pub fn run_with<S: Service>(config: &RunConfig, watcher: Option<Watcher>) -> Run
     world.set_latency(Latency::Uniform(config.latency.clone()));
     let recorder = Recorder::new(world.probe());
     let config = Rc::new(config.clone());
-    let service = Rc::new(S::start(&mut world, &recorder, &config));
+    let service = start(&mut world, &recorder, &config);
     match config.lock.data {
         Data::Elsewhere => ledger::start(&mut world, &recorder, &config),
         Data::Beside | Data::WithLock => ledger::stand_empty(&mut world),
@@ -143,10 +150,10 @@ fn has_name_wrong(config: &RunConfig) -> bool {
     config.lock.slip == Some(Slip::AnotherName)
 }
 
-fn add_client<S: Service>(
+fn add_client(
     world: &mut World,
     recorder: &Rc<Recorder>,
-    service: &Rc<S>,
+    service: &Rc<dyn DynService>,
     config: &Rc<RunConfig>,
     backlog: &Rc<Backlog>,
     client: u32,

@@ -29,10 +29,11 @@ pub(crate) use batch::Backlog;
 use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::client::journal::Journal;
 use crate::client::ledger::{LedgerClient, Refusal};
-use crate::client::lock::{Lock, NotGranted, Slip};
+use crate::client::lock::{NotGranted, Slip};
 use crate::client::retry::RetryBudget;
 use crate::client::session::{Held, Session};
 use crate::harness::config::RunConfig;
+use crate::harness::erased::AnyLock;
 use crate::recording::recorder::Scribe;
 use crate::resources::downstream::{self, Finished, Task};
 use crate::workload::Pace;
@@ -52,7 +53,7 @@ enum Undone {
 }
 
 /// One start of a worker: what it knows until its process dies, and what outlives that.
-pub(crate) struct Worker<L> {
+pub(crate) struct Worker {
     node: Node,
     scribe: Scribe,
     config: Rc<RunConfig>,
@@ -63,14 +64,14 @@ pub(crate) struct Worker<L> {
     // Connections are closed in this order when the worker is done.
     ledger: LedgerClient,
     downstream: Rpc<Traced<Task>, Finished>,
-    session: Rc<Session<L>>,
+    session: Rc<Session<AnyLock>>,
 }
 
-impl<L: Lock> Worker<L> {
+impl Worker {
     pub(crate) fn new(
         node: Node,
         scribe: Scribe,
-        session: Rc<Session<L>>,
+        session: Rc<Session<AnyLock>>,
         config: Rc<RunConfig>,
         (journal, backlog): (Rc<Journal>, Rc<Backlog>),
     ) -> Self {
@@ -131,7 +132,7 @@ impl<L: Lock> Worker<L> {
     }
 
     /// Gives the lock back, unless the worker has stopped acting on it already.
-    async fn leave(&self, held: &Held<L>, outcome: Result<(), Undone>) {
+    async fn leave(&self, held: &Held<AnyLock>, outcome: Result<(), Undone>) {
         match outcome {
             // The lock must run out: what was sent under it may still arrive.
             Err(Undone::Unknown) => held.cease(CeaseReason::UnknownOutcome),
@@ -150,7 +151,7 @@ impl<L: Lock> Worker<L> {
     }
 
     /// The critical section, with what the worker has read before it. Unless the job is done, the worker may have stopped acting on the lock already.
-    async fn perform(&self, held: &Held<L>, job: JobId, early: Option<Value>) -> Result<(), Undone> {
+    async fn perform(&self, held: &Held<AnyLock>, job: JobId, early: Option<Value>) -> Result<(), Undone> {
         let steps = self.config.workload.steps;
         let repeats = self.repeats();
         let looks_first = repeats.is_none() && (self.config.workload.shares_jobs || self.must_ask());
@@ -201,12 +202,12 @@ impl<L: Lock> Worker<L> {
         self.journal.unanswered().filter(|_| self.config.restart == RestartPolicy::Redo)
     }
 
-    fn begin(&self, held: &Held<L>, job: JobId) {
+    fn begin(&self, held: &Held<AnyLock>, job: JobId) {
         let begin = Begin { worker: self.scribe.worker(), job, hold: Some(held.hold()) };
         self.scribe.record(Event::Begin(begin));
     }
 
-    async fn work(&self, held: &Held<L>, job: JobId) -> Result<(), Undone> {
+    async fn work(&self, held: &Held<AnyLock>, job: JobId) -> Result<(), Undone> {
         let takes = self.node.draw_duration(self.config.work.clone());
         if !self.config.workload.calls_downstream {
             return held.guard(self.node.work("work", takes)).await.ok_or(Undone::Again);
@@ -219,7 +220,12 @@ impl<L: Lock> Worker<L> {
     }
 
     /// Lets the slow service work for a job.
-    async fn call_downstream(&self, held: &Held<L>, job: JobId, takes: Duration) -> Result<(), NoReply> {
+    async fn call_downstream(
+        &self,
+        held: &Held<AnyLock>,
+        job: JobId,
+        takes: Duration,
+    ) -> Result<(), NoReply> {
         let (hold, worker) = (Some(held.hold()), self.scribe.worker());
         let op = Op { hold, job: Some(job), ..self.scribe.operation(F::Call) };
         self.scribe.record(Event::Invoke(op.clone()));
@@ -233,7 +239,7 @@ impl<L: Lock> Worker<L> {
 
     /// Passes the points at which real code could be stopped between its work and its write, with the check
     /// between them. Nothing comes out if the worker must stop.
-    async fn pass_check(&self, held: &Held<L>) -> Option<()> {
+    async fn pass_check(&self, held: &Held<AnyLock>) -> Option<()> {
         held.guard(self.node.work("before-check", A_FEW_LINES)).await?;
         if !held.check().await {
             return None;
@@ -244,7 +250,7 @@ impl<L: Lock> Worker<L> {
 }
 
 /// What a refusal means for the job: a stale token is news about the lock, too.
-fn after_refusal<L: Lock>(held: &Held<L>, refusal: Refusal, is_write: bool) -> Result<(), Undone> {
+fn after_refusal(held: &Held<AnyLock>, refusal: Refusal, is_write: bool) -> Result<(), Undone> {
     Err(match refusal {
         Refusal::Refused(RefuseReason::StaleToken) => {
             held.learn_loss(LossReason::StaleToken);

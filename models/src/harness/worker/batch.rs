@@ -13,7 +13,6 @@ use std::collections::VecDeque;
 use fencepost_checker::history::{Event, GiveUp, GiveUpReason, JobId, LockId};
 
 use super::Worker;
-use crate::client::lock::Lock;
 use crate::client::retry::RetryBudget;
 
 /// The items that are not done, as a query of the database would list them. To ask costs no time here, and never
@@ -45,7 +44,7 @@ impl Backlog {
     }
 }
 
-impl<L: Lock> Worker<L> {
+impl Worker {
     /// Works until the list is empty.
     pub(super) async fn work_off_list(&self) {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);

@@ -11,11 +11,11 @@ use fencepost_checker::history::{JobId, LossReason, RefuseReason, RetryPolicy, V
 
 use super::{Undone, Worker};
 use crate::client::ledger::Refusal;
-use crate::client::lock::Lock;
 use crate::client::retry::RetryBudget;
 use crate::client::session::Held;
+use crate::harness::erased::AnyLock;
 
-impl<L: Lock> Worker<L> {
+impl Worker {
     /// Whether the worker tries once more under the same grant.
     pub(super) fn sends_again(&self, refusal: Refusal) -> bool {
         let is_unknown = matches!(refusal, Refusal::Unknown(no_reply) if !no_reply.is_certain());
@@ -25,7 +25,7 @@ impl<L: Lock> Worker<L> {
     /// Tries again until there is an answer, the lock is over, or the worker has no patience left.
     pub(super) async fn send_again(
         &self,
-        held: &Held<L>,
+        held: &Held<AnyLock>,
         job: JobId,
         mut change: Value,
     ) -> Result<(), Undone> {
@@ -52,7 +52,7 @@ impl<L: Lock> Worker<L> {
     /// Nothing comes out if the worker must stop.
     async fn send_once_more(
         &self,
-        held: &Held<L>,
+        held: &Held<AnyLock>,
         job: JobId,
         change: &mut Value,
     ) -> Option<Result<(), Refusal>> {

@@ -16,9 +16,8 @@ use fencepost_checker::history::JobId;
 use fencepost_sim::EPOCH_NS;
 
 use super::Worker;
-use crate::client::lock::Lock;
 
-impl<L: Lock> Worker<L> {
+impl Worker {
     /// Goes through all ticks.
     pub(super) async fn keep_schedule(&self) {
         while let Some(tick) = self.journal.job() {

@@ -1,0 +1,197 @@
+//! Type erasure for services, locks and resource access.
+//!
+//! The public traits are not dyn-compatible, and the client runtime is generic over them. These adapters let
+//! the compiler instantiate that runtime once instead of once per lock family. They cost one allocation per
+//! operation and add no suspension points, so they do not affect scheduling.
+
+use std::future::Future;
+use std::time::Duration;
+
+use fencepost_checker::history::{self, LockId};
+use fencepost_sim::{Node, Notice};
+use futures_util::future::LocalBoxFuture;
+
+use super::config::RunConfig;
+use crate::base::rpc::{NoReply, Traced};
+use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed, Service};
+use crate::resources::access::{Door, Way};
+use crate::resources::ledger::{Request, Response};
+
+type Call<'a, T, E> = LocalBoxFuture<'a, Result<T, E>>;
+
+/// The dyn-compatible form of a started [`Service`].
+pub(super) trait DynService {
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyLock;
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock;
+    fn on_fault(&self, notice: &Notice);
+}
+
+impl<S: Service> DynService for S {
+    fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyLock {
+        AnyLock(Box::new(Service::client(self, node, lock, config)))
+    }
+
+    fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
+        Service::declaration(self, lock, config)
+    }
+
+    fn on_fault(&self, notice: &Notice) {
+        Service::on_fault(self, notice);
+    }
+}
+
+/// A [`Lock`] of any type.
+pub(super) struct AnyLock(Box<dyn DynLock>);
+
+trait DynLock {
+    fn for_lock(&self, lock: LockId) -> AnyLock;
+    fn try_acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Option<Grant<AnyWay>>, NotGranted>;
+    fn acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Grant<AnyWay>, NotGranted>;
+    fn renew<'a>(&'a self, ask: &'a Ask) -> Call<'a, Renewed, NoReply>;
+    fn release<'a>(&'a self, ask: &'a Ask) -> Call<'a, bool, NoReply>;
+    fn monitor(&self, ask: &Ask) -> Option<LocalBoxFuture<'static, ()>>;
+    fn abandon(&self);
+    fn has_grace(&self) -> bool;
+    fn is_lost(&self) -> bool;
+    fn lease(&self, asked: Duration) -> Duration;
+    fn renew_deadline(&self) -> Option<Duration>;
+    fn margin(&self, lease: Duration) -> Option<Duration>;
+}
+
+impl<L: Lock> DynLock for L {
+    fn for_lock(&self, lock: LockId) -> AnyLock {
+        AnyLock(Box::new(Lock::for_lock(self, lock)))
+    }
+
+    fn try_acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
+        Box::pin(async { Ok(Lock::try_acquire(self, ask).await?.map(erase)) })
+    }
+
+    fn acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Grant<AnyWay>, NotGranted> {
+        Box::pin(async { Lock::acquire(self, ask).await.map(erase) })
+    }
+
+    fn renew<'a>(&'a self, ask: &'a Ask) -> Call<'a, Renewed, NoReply> {
+        Box::pin(Lock::renew(self, ask))
+    }
+
+    fn release<'a>(&'a self, ask: &'a Ask) -> Call<'a, bool, NoReply> {
+        Box::pin(Lock::release(self, ask))
+    }
+
+    fn monitor(&self, ask: &Ask) -> Option<LocalBoxFuture<'static, ()>> {
+        Some(Box::pin(Lock::monitor(self, ask)?))
+    }
+
+    fn abandon(&self) {
+        Lock::abandon(self);
+    }
+
+    fn has_grace(&self) -> bool {
+        Lock::has_grace(self)
+    }
+
+    fn is_lost(&self) -> bool {
+        Lock::is_lost(self)
+    }
+
+    fn lease(&self, asked: Duration) -> Duration {
+        Lock::lease(self, asked)
+    }
+
+    fn renew_deadline(&self) -> Option<Duration> {
+        Lock::renew_deadline(self)
+    }
+
+    fn margin(&self, lease: Duration) -> Option<Duration> {
+        Lock::margin(self, lease)
+    }
+}
+
+// A method left at its default would silently ignore the wrapped lock.
+#[deny(clippy::missing_trait_methods)]
+impl Lock for AnyLock {
+    type Way = AnyWay;
+
+    fn for_lock(&self, lock: LockId) -> AnyLock {
+        self.0.for_lock(lock)
+    }
+
+    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<AnyWay>>, NotGranted> {
+        self.0.try_acquire(ask).await
+    }
+
+    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<AnyWay>, NotGranted> {
+        self.0.acquire(ask).await
+    }
+
+    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+        self.0.renew(ask).await
+    }
+
+    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+        self.0.release(ask).await
+    }
+
+    fn monitor(&self, ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
+        self.0.monitor(ask)
+    }
+
+    fn abandon(&self) {
+        self.0.abandon();
+    }
+
+    fn has_grace(&self) -> bool {
+        self.0.has_grace()
+    }
+
+    fn is_lost(&self) -> bool {
+        self.0.is_lost()
+    }
+
+    fn lease(&self, asked: Duration) -> Duration {
+        self.0.lease(asked)
+    }
+
+    fn renew_deadline(&self) -> Option<Duration> {
+        self.0.renew_deadline()
+    }
+
+    fn margin(&self, lease: Duration) -> Option<Duration> {
+        self.0.margin(lease)
+    }
+}
+
+/// A [`Way`] of any type.
+pub(super) struct AnyWay(Box<dyn DynWay>);
+
+trait DynWay {
+    fn call<'a>(&'a self, own: &'a Door, request: Traced<Request>) -> Call<'a, Response, NoReply>;
+    fn counts_at_release(&self) -> bool;
+}
+
+impl<W: Way> DynWay for W {
+    fn call<'a>(&'a self, own: &'a Door, request: Traced<Request>) -> Call<'a, Response, NoReply> {
+        Box::pin(Way::call(self, own, request))
+    }
+
+    fn counts_at_release(&self) -> bool {
+        Way::counts_at_release(self)
+    }
+}
+
+#[deny(clippy::missing_trait_methods)]
+impl Way for AnyWay {
+    async fn call(&self, own: &Door, request: Traced<Request>) -> Result<Response, NoReply> {
+        self.0.call(own, request).await
+    }
+
+    fn counts_at_release(&self) -> bool {
+        self.0.counts_at_release()
+    }
+}
+
+fn erase(grant: Grant<impl Way>) -> Grant<AnyWay> {
+    let Grant { token, sent_ns, attempts, decided_by, way } = grant;
+    Grant { token, sent_ns, attempts, decided_by, way: AnyWay(Box::new(way)) }
+}

@@ -4,15 +4,16 @@ use std::sync::LazyLock;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 
-use crate::lock::{Family, LockInfo};
-use crate::workload::WorkloadInfo;
-use crate::{chubby, consul, etcd, kubernetes, none, postgres, redis, zookeeper};
+use crate::client::lock::{self, Family};
+use crate::systems::{chubby, consul, etcd, kubernetes, none, postgres, redis, zookeeper};
+use crate::workload;
 
-pub use crate::fence::FENCES;
+pub use crate::compat::catalogue::*;
+pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 
 /// All locks, family by family, in the order in which tables show them.
-pub static LOCKS: LazyLock<Vec<LockInfo>> = LazyLock::new(|| {
+pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
     [
         redis::LOCKS,
         redis::SENTINEL_LOCKS,
@@ -44,13 +45,13 @@ pub fn canonical_name(name: &str) -> &str {
 }
 
 /// Returns the lock with this name or alias.
-pub fn lock(name: &str) -> Option<&'static LockInfo> {
+pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     let name = canonical_name(name);
     LOCKS.iter().find(|lock| lock.name == name)
 }
 
 /// The workload of this name.
-pub fn workload(name: &str) -> Option<&'static WorkloadInfo> {
+pub fn workload(name: &str) -> Option<&'static workload::WorkloadInfo> {
     WORKLOADS.iter().find(|workload| workload.name == name)
 }
 

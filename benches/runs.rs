@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use chart::Growth;
-use fencepost::models::run;
+use fencepost::models::harness::run;
 use fencepost::scenarios::runner::judge;
 use fencepost::scenarios::{Row, Scenario, builtin};
 

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use fencepost::checker::jsonl;
-use fencepost::models::run;
+use fencepost::models::harness::run;
 use fencepost::scenarios::builtin;
 
 /// A small real history, as text.

@@ -3,7 +3,7 @@
 use fencepost::checker::analysis::Line;
 use fencepost::checker::finding::{Blame, Party};
 use fencepost::checker::history::{FenceMode, RefuseReason};
-use fencepost::models::fence::{self, Fence, Memory, Proof};
+use fencepost::models::resources::fence::{self, Fence, Memory, Proof};
 use fencepost::scenarios::expectation::{Count, Party as Blamed};
 use fencepost::scenarios::runner::{Options, run_scenario, run_seed};
 use fencepost::scenarios::selection::{Selection, Wanted};

@@ -4,8 +4,8 @@
 use std::cell::Cell;
 
 use fencepost::checker::history::{FenceMode, RefuseReason};
-use fencepost::models::fence::{self, Fence, Memory, Proof};
-use fencepost::models::run;
+use fencepost::models::harness::run;
+use fencepost::models::resources::fence::{self, Fence, Memory, Proof};
 use fencepost::scenarios::runner::{Options, run_scenario};
 use fencepost::scenarios::selection::Selection;
 use fencepost::scenarios::{Results, Scenario, builtin};

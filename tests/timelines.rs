@@ -10,9 +10,9 @@ use fencepost::checker::history::{
     RestartPolicy, RetryPolicy, SCHEMA, Tenure, TokenOrigin, Value, Worker, WorkerId, Write,
 };
 use fencepost::checker::{Analysis, Checker};
-use fencepost::models::fence::fence;
-use fencepost::models::ledger::{Ledger, Request, Response};
-use fencepost::models::rpc::Traced;
+use fencepost::models::base::rpc::Traced;
+use fencepost::models::resources::fence::fence;
+use fencepost::models::resources::ledger::{Ledger, Request, Response};
 use serde::Deserialize;
 
 #[derive(Deserialize)]

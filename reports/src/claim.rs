@@ -1,7 +1,7 @@
 //! What may be said of a lock with a fence, after what became of the data.
 
 use fencepost_checker::history::{Compared, FenceMode, FencePromise};
-use fencepost_models::lock::Data;
+use fencepost_models::client::lock::Data;
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::{RowResult, Verdict};

@@ -6,7 +6,7 @@
 mod course;
 
 use fencepost_checker::Analysis;
-use fencepost_models::run::{self, RunOutput};
+use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_scenarios::selection::{Selection, Wanted};
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
 

@@ -6,7 +6,7 @@ use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::FenceMode;
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::story::{Flag, Story};
 use fencepost_scenarios::{Row, Scenario, applies, builtin};
 

@@ -1,7 +1,7 @@
 //! A picture shows what it is about.
 
 use fencepost_checker::analyse;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::page::picture;
 use fencepost_scenarios::builtin;
 

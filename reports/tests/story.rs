@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::story::{Emphasis, Story};
 use fencepost_reports::terminal::story::text as printed;
 use fencepost_scenarios::{Row, Scenario, builtin};

@@ -15,7 +15,7 @@ use fencepost_checker::history::{
 };
 use fencepost_checker::{Analysis, Finding, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::story::Story;
 use fencepost_reports::terminal::story::text as printed;

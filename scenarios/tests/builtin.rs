@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::builtin::{self, LoadError};
 use fencepost_scenarios::{Check, fence_name};
 

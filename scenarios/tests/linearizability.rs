@@ -5,7 +5,7 @@ use fencepost_checker::linearizability::Verdict::{Illegal, Ok, Unknown};
 use fencepost_checker::linearizability::{check, disagreement};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
-use fencepost_models::run::{RunOutput, run};
+use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_scenarios::{Row, builtin};
 
 /// Runs seed 0 of `"scenario lock fence workload"`.

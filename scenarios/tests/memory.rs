@@ -5,7 +5,7 @@
 use std::io::{BufReader, Seek};
 
 use fencepost_checker::{analyse, jsonl};
-use fencepost_models::run::run;
+use fencepost_models::harness::run::run;
 use fencepost_scenarios::{Scenario, builtin};
 
 /// How many bytes are in use at once when a history is checked as it is read, and when it is read whole.

@@ -1,7 +1,7 @@
 //! A fault that never struck proves nothing, and one that never can is refused.
 
 use fencepost_checker::history::Event;
-use fencepost_models::run::run;
+use fencepost_models::harness::run::run;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::judge::{self, Requirement};

@@ -1,7 +1,7 @@
 //! `fencepost list`: what can be named.
 
 use clap::{Args, ValueEnum};
-use fencepost_models::aims::CLIENTS;
+use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{FENCES, LOCKS, WORKLOADS};
 use fencepost_reports::terminal::listing::{Item, Listing};
 use fencepost_scenarios::builtin;

@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::{Context, bail};
 use clap::Args;
 use fencepost_checker::digest;
-use fencepost_models::run;
+use fencepost_models::harness::run;
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::Work;

@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{self, RunOutput};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_sim::{HostId, NodeId, Probe, Trace};
 use serde::Serialize;
 use serde_json::Value;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fencepost_checker::finding::FindingKind;
-use fencepost_models::config::{RunConfig, Turn};
+use fencepost_models::harness::config::{RunConfig, Turn};
 use fencepost_scenarios::runner;
 
 use crate::story::wording::instant;

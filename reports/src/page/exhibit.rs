@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use fencepost_checker::history::{Entry, Event, Header, Nemesis};
 use fencepost_checker::{Analysis, analyse};
-use fencepost_models::run::{self, RunOutput};
+use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, Verdict, fence_name, runner};

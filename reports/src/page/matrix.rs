@@ -1,7 +1,7 @@
 //! The matrix as a page: which fault breaks which lock, and for each cell a run that shows it.
 
 use askama::Template;
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cell, FAMILIES, Family, Matrix};
 use fencepost_scenarios::{RowResult, Scenario};

@@ -6,8 +6,8 @@ use std::fmt::Write;
 use std::rc::Rc;
 
 use fencepost_checker::history::{Entry, Event, Header};
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::{self, RunOutput};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_sim::{PacketStep, Trace};
 
 use super::picture::{escaped, seconds};

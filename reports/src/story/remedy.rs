@@ -9,7 +9,7 @@ mod client;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Assumption, Blame, FindingKind, ResourceFault, ServiceFault};
 use fencepost_checker::history::{CeaseReason, Compared, EndCause, Event, FenceMode, FencePromise};
-use fencepost_models::fence;
+use fencepost_models::resources::fence;
 use fencepost_models::workload::{Harm, Words};
 use fencepost_scenarios::fence_name;
 

@@ -1,7 +1,7 @@
 //! Who is in the story, and by which rules they play.
 
 use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, TokenOrigin, WorkerId};
-use fencepost_models::fence;
+use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
 
 use super::Section;

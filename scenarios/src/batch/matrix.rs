@@ -10,7 +10,7 @@ mod fit;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
-use fencepost_models::lock::{Data, LockInfo};
+use fencepost_models::client::lock::{Data, LockInfo};
 use thiserror::Error;
 
 use crate::definition::scenario::{Row, Scenario, applies};

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
-use fencepost_models::config::RunConfig;
+use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::{Concern, Stream};
 
 use crate::definition::fault::{self, Number, Template};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 
 /// One `[[expect]]` of a scenario file: which rows, and what must hold for each of them.

@@ -2,7 +2,7 @@
 
 mod known;
 
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use serde::ser::{Serialize, Serializer};
 
 pub use known::{Drawn, KNOWN, KnownParameter, known};

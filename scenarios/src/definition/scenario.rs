@@ -1,8 +1,8 @@
 //! A scenario: locks and workloads, faults, and what is expected of them.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::fence;
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
 use crate::definition::expectation::{Check, Count, Expectation};

@@ -1,7 +1,7 @@
 //! Which rows of a scenario to run, and over which seeds.
 
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
 

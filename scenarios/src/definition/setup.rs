@@ -1,6 +1,6 @@
 //! Faults and parameters that a scenario gives to particular locks.
 
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 
 use crate::definition::fault::Template;
 use crate::definition::parameters::Parameters;

@@ -5,8 +5,8 @@ use std::fmt;
 use std::time::Duration;
 
 use fencepost_checker::history::{CeaseReason, CheckDepth, Event, GiveUp, GiveUpReason, Nemesis, NodeId};
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::RunOutput;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::RunEnd;
 
 use crate::syntax::quantity::Kind;
@@ -145,7 +145,7 @@ impl fmt::Display for Obstacle {
 mod tests {
     use fencepost_checker::history::FenceMode;
     use fencepost_models::catalogue;
-    use fencepost_models::run::run;
+    use fencepost_models::harness::run::run;
     use fencepost_sim::fault::{Fault, Target, What, When};
 
     use super::*;

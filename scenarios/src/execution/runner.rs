@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_checker::{Contradiction, Digest, analyse, digest, linearizability};
-use fencepost_models::config::RunConfig;
-use fencepost_models::fence::{self, Fence};
-use fencepost_models::run::{self, RunOutput};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{self, RunOutput};
+use fencepost_models::resources::fence::{self, Fence};
 use fencepost_sim::{Concern, EngineKind, Stream};
 
 use crate::definition::scenario::{Row, Scenario, fence_name};

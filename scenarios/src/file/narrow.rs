@@ -4,7 +4,7 @@
 //! goes with them: a name that is not run is an error in a file.
 
 use fencepost_models::catalogue;
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
 use toml_edit::{Array, DocumentMut, Item, TableLike, Value};

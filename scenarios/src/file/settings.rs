@@ -1,6 +1,6 @@
 //! Every value that a run uses, written as in a scenario file, and where it comes from.
 
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use toml::de::{DeTable, DeValue};
 
 use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};

@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use fencepost_models::config::RunConfig;
+use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, What, When};
 
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};

@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 
 use fencepost_checker::{Digest, jsonl};
 use fencepost_models::catalogue::LOCKS;
-use fencepost_models::config::RunConfig;
-use fencepost_models::run::RunOutput;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::fault::Fault;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

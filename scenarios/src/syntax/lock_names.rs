@@ -1,7 +1,7 @@
 //! Resolves the lock names that scenario files and flags use.
 
 use fencepost_models::catalogue::{self, ALIASES, LOCKS};
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 
 use crate::syntax::nearest::closest;
 

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use fencepost_models::aims::{CLIENTS, Named};
+use fencepost_models::base::aims::{CLIENTS, Named};
 use fencepost_models::catalogue::{FENCES, LOCKS, WORKLOADS};
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::expectation::{Contract, Count, Party, Property};
 use fencepost_scenarios::fault::keys::{EVENT_KEYS, FAULT, LASTS, POINT_KEYS, PRESET};
 use fencepost_scenarios::fault::kinds::{self, CAUSES, End, SHAPES};

@@ -3,7 +3,7 @@
 //! It keeps to what JSON Schema draft 4 and all later drafts understand in the same way: editors for TOML know
 //! no more.
 
-use fencepost_models::aims::NodeCount;
+use fencepost_models::base::aims::NodeCount;
 use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS};
 use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::bound::Bound;

@@ -1,7 +1,7 @@
 //! A worker and the lock: it asks, gets, renews and gives back.
 
 use fencepost_checker::history::{Decider, EndCause, Entry, F, Hold, LockId, Op, WorkerId};
-use fencepost_models::rpc::NoReply;
+use fencepost_models::base::rpc::NoReply;
 
 use crate::story::Emphasis;
 use crate::story::plot::{AT_ONCE_NS, Outcome, noun};

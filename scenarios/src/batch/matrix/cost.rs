@@ -1,6 +1,6 @@
 //! What a lock costs: how long it takes to get one that is free, and how long nobody gets it when its holder has died.
 
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 
 use super::{CALM, DEATH, Matrix};
 use crate::definition::selection::{Selection, Wanted};

@@ -1,7 +1,7 @@
 //! What a lock is fit for, after what became of the data.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::lock::{Data, LockInfo};
+use fencepost_models::client::lock::{Data, LockInfo};
 
 use super::{FAMILIES, Family, Matrix};
 use crate::definition::expectation::Party;

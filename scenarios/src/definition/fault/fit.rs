@@ -1,6 +1,6 @@
 //! Whether the parts of a fault fit together: a fault that would change nothing is a mistake.
 
-use fencepost_models::aims::{Aims, CLIENTS, EVERYBODY, NodeCount, NodeInfo, Point};
+use fencepost_models::base::aims::{Aims, CLIENTS, EVERYBODY, NodeCount, NodeInfo, Point};
 use fencepost_sim::fault::{Fault, Share, Target, When};
 
 use super::kinds::{self, Needs};

@@ -1,9 +1,9 @@
 //! Whom and what a fault can name: asked of the locks and workloads that run, each of which declares its own.
 
-use fencepost_models::aims::{Aims, EVERYBODY, Named, NodeCount, NodeInfo, Point, Role};
+use fencepost_models::base::aims::{Aims, EVERYBODY, Named, NodeCount, NodeInfo, Point, Role};
 use fencepost_models::catalogue::{LOCKS, WORKLOADS};
-use fencepost_models::lock::LockInfo;
-use fencepost_models::run::IN_EVERY_RUN;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::harness::run::IN_EVERY_RUN;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::{Share, Target};
 

@@ -3,9 +3,9 @@
 
 use std::sync::LazyLock;
 
+use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, RESTARTS, RETRIES};
-use fencepost_models::lock::Family;
-use fencepost_models::setting::{Setting, SettingKind};
+use fencepost_models::client::lock::Family;
 
 use crate::syntax::bound::Bound;
 use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};

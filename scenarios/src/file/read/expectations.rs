@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use toml::de::DeValue;
 

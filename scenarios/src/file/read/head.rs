@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::{Pace, WorkloadInfo};
 use toml::de::DeValue;
 

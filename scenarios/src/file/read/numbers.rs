@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 use toml::de::{DeInteger, DeValue};
 
 use super::section::{Entry, Piece, Reader, entries, type_name};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencepost_models::catalogue::WORKLOADS;
-use fencepost_models::lock::LockInfo;
+use fencepost_models::client::lock::LockInfo;
 
 use super::head::{self, Head};
 use super::numbers::{self, Scope};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use fencepost_checker::Contradiction;
 use fencepost_checker::jsonl::{self, HistoryError};
-use fencepost_models::run::RunOutput;
+use fencepost_models::harness::run::RunOutput;
 use thiserror::Error;
 
 /// The history that belongs to a `run.json`, or to the folder with it.

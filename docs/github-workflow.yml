@@ -1,0 +1,40 @@
+# Copy to .github/workflows/fencepost.yml and put your scenario files in scenarios/.
+# Set the repository variables FENCEPOST_GIT (the URL of Fencepost's repository) and FENCEPOST_REV (a commit).
+name: Lock scenarios
+
+on: [push, pull_request]
+
+permissions:
+  contents: read
+
+jobs:
+  suite:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+
+      - id: cache
+        uses: actions/cache@v4
+        with:
+          path: ~/.cargo/bin/fencepost
+          key: fencepost-${{ runner.os }}-${{ vars.FENCEPOST_REV }}
+
+      - name: Install Fencepost
+        if: steps.cache.outputs.cache-hit != 'true'
+        env:
+          FENCEPOST_GIT: ${{ vars.FENCEPOST_GIT }}
+          FENCEPOST_REV: ${{ vars.FENCEPOST_REV }}
+        run: cargo install --locked --git "$FENCEPOST_GIT" --rev "$FENCEPOST_REV"
+
+      # Fails on a broken expectation, and also on an inconclusive scenario.
+      - name: Run the scenarios
+        run: fencepost suite scenarios --github --junit fencepost.xml --json fencepost.json
+
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        with:
+          name: fencepost-results
+          path: |
+            fencepost.xml
+            fencepost.json

@@ -38,6 +38,13 @@ pub(crate) fn is_clean(rows: &[&RowResult]) -> bool {
     })
 }
 
+/// Lists locks so that the baseline `none` does not read as "none of them".
+fn listed(locks: &[&str]) -> String {
+    let names: Vec<&str> =
+        locks.iter().map(|&name| if name == "none" { "the unlocked baseline" } else { name }).collect();
+    names.join(", ")
+}
+
 fn of_workload<'r>(rows: &[&'r RowResult], workload: &WorkloadInfo) -> Vec<&'r RowResult> {
     rows.iter().copied().filter(|row| row.row.workload == workload).collect()
 }
@@ -65,7 +72,7 @@ pub(crate) fn takeaways(results: &Results, workload: &WorkloadInfo) -> Vec<Strin
     };
     locks_by(results, outcome)
         .iter()
-        .map(|(outcome, locks)| format!("{outcome}: {}.", locks.join(", ")))
+        .map(|(outcome, locks)| format!("{outcome}: {}.", listed(locks)))
         .collect()
 }
 
@@ -95,7 +102,7 @@ pub(crate) fn workload_in_brief(results: &Results, workload: &WorkloadInfo) -> S
         0 => format!("--workload {name}: no {anomaly} were found."),
         1 => format!(
             "--workload {name}: {anomaly} with {}, {}.",
-            failing[0][0].row.lock.name,
+            listed(&[failing[0][0].row.lock.name]),
             remedy(&failing[0])
         ),
         count => format!("--workload {name}: {anomaly} with {count} locks, {}.", remedy(&failing.concat())),

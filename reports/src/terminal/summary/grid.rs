@@ -176,8 +176,10 @@ pub(super) fn legend(grids: &[Grid<'_>]) -> String {
         |mark: &str| grids.iter().flat_map(Grid::columns).flat_map(|it| &it.cells).any(|it| it == mark);
     let has_fence = |fence| rows.iter().any(|row| row.row.fence == fence);
     let is_mixed = grids.iter().flat_map(|grid| &grid.sections).any(|(title, _)| title.starts_with("wrong"));
+    let has_faults = rows.iter().any(|row| !row.faults.is_empty());
     let entries = [
-        (true, "Totals over runs aimed at the fault, by fence."),
+        (has_faults, "Totals over runs aimed at the fault, by fence."),
+        (!has_faults, "Totals over all runs, by fence."),
         (
             rows.iter().any(|row| row.row.fence.promise().has_bar()),
             "write and read-write check fencing tokens.",

@@ -14,7 +14,7 @@ use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 use crate::claim::Claim;
 use crate::conclusion::linearizability;
 use crate::grouping::{blamed, by_lock};
-use crate::numbers::{grouped, interval, share, wrapped};
+use crate::numbers::{grouped, interval, long_time, share, wrapped};
 use crate::terminal::paint::Paint;
 use crate::terminal::progress;
 
@@ -47,7 +47,25 @@ fn lock_verdict(scenario: &Scenario, rows: &[&RowResult], paint: Paint) -> Vec<S
 
 /// Returns the measure that a scenario about cost, contention or scheduling exists to show.
 pub(super) fn scenario_metric(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
-    cost_line(rows).or_else(|| asking_line(scenario, rows)).or_else(|| progress::ticks_line(rows))
+    cost_line(rows)
+        .or_else(|| asking_line(scenario, rows))
+        .or_else(|| progress::ticks_line(rows))
+        .or_else(|| waiting_line(scenario, rows))
+}
+
+/// Returns the mean time for which the lock was unusable, if the scenario expects some.
+fn waiting_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
+    let row = rows.first()?;
+    let count =
+        scenario.expectations_of(row.row).flat_map(|it| &it.checks).find_map(|check| match check {
+            Check::Count(count @ (Count::StuckMs | Count::BlockedMs), bound) if !bound.holds(0) => {
+                Some(*count)
+            }
+            _ => None,
+        })?;
+    let mean_ms = row.tally(count).total.checked_div(row.seeds).filter(|ms| *ms > 0)?;
+    let what = if count == Count::StuckMs { "an unused lock" } else { "a paused holder" };
+    Some(format!("clients waited {} per run for {what}", long_time(mean_ms.saturating_mul(1_000_000))))
 }
 
 /// How often two workers held the lock at once, in the row in which it happened most: rows share their seeds,

@@ -1,9 +1,7 @@
-//! The command line. Everything it can do is in the library crates.
-
-mod command;
+//! The `fencepost` command, with the built-in locks.
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    command::run()
+    fencepost::cli::run(fencepost::Catalogue::builtin())
 }

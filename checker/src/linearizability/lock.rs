@@ -123,5 +123,5 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
 
 /// Returns the declared TTL less the declared clock tolerance. Without a service, nothing expires.
 fn guaranteed_lease_ns(lock: &Lock) -> u64 {
-    crate::lock::guarantees::promised_until(lock, 0, lock.service.then_some(lock.ttl_ns))
+    crate::lock::guarantees::guaranteed_until(lock, 0, lock.service.then_some(lock.ttl_ns))
 }

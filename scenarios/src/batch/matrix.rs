@@ -185,7 +185,10 @@ fn like(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'static LockI
     let of_family = || typical.iter().copied().filter(|it| it.family == lock.family);
     let itself = of_family().find(|it| *it == lock);
     let same_place = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));
-    itself.or_else(same_place).or_else(|| of_family().next())
+    // A family without a typical lock gets the faults of a consensus cluster or of a single server.
+    let has_leader = lock.family.aims.roles.iter().any(|role| role.name == "leader");
+    let same_shape = || catalogue::lock(if has_leader { "etcd" } else { "redis" });
+    itself.or_else(same_place).or_else(|| of_family().next()).or_else(same_shape)
 }
 
 /// Of each lock the ledger without a fence, with one that compares tokens if it has them, and with one that compares versions;

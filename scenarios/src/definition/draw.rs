@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::{Concern, Stream};
@@ -22,7 +23,7 @@ impl Scenario {
     /// Everything that the run of a row with a seed depends on.
     pub fn run_config(&self, row: Row, seed: u64) -> RunConfig {
         let parameters = self.parameters_of(row.lock);
-        let drawn = drawn_parameters(parameters, seed);
+        let drawn = drawn_parameters(parameters, row.lock.family.settings, seed);
         let once = |name: &str| drawn[name];
         let count = |name: &str| u32::try_from(once(name)).expect("the schema bounds counts");
         let mut config = RunConfig::new(seed, row.lock, row.workload, row.fence);
@@ -47,7 +48,8 @@ impl Scenario {
         config.drift_ppm = parameters.drift_ppm().low..=parameters.drift_ppm().high;
         config.clock_offset_ns = parameters.clock_offset().low..=parameters.clock_offset().high;
         for setting in row.lock.family.settings {
-            let written = parameters.get(setting.name).expect("every known parameter has a value").span;
+            // The settings of a family that is not installed keep their defaults.
+            let Some(written) = parameters.get(setting.name).map(|it| it.span) else { continue };
             let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));
             config.settings.set(setting, span.low, span.high);
         }
@@ -56,11 +58,16 @@ impl Scenario {
     }
 }
 
-fn drawn_parameters(parameters: &Parameters, seed: u64) -> BTreeMap<String, i64> {
+fn drawn_parameters(parameters: &Parameters, settings: &[Setting], seed: u64) -> BTreeMap<String, i64> {
     let mut stream = Stream::new(seed, Concern::Workload, PARAMETERS);
     let once = KNOWN.iter().filter(|known| known.drawn == Drawn::OncePerRun);
     let spans = once.filter_map(|known| parameters.get(known.name));
-    spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect()
+    let mut drawn: BTreeMap<_, _> = spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect();
+    // Custom settings come last and only for their own lock, so installing a lock changes no other run.
+    for parameter in settings.iter().filter(|it| !it.varies).filter_map(|it| parameters.get(it.name)) {
+        drawn.entry(parameter.name.clone()).or_insert_with(|| draw(&mut stream, parameter.span));
+    }
+    drawn
 }
 
 /// The fault schedule. A parameter has one value in one run: two numbers that name it agree.

@@ -5,7 +5,7 @@ mod known;
 use fencepost_models::client::lock::LockInfo;
 use serde::ser::{Serialize, Serializer};
 
-pub use known::{Drawn, KNOWN, KnownParameter, known};
+pub use known::{Drawn, KNOWN, KnownParameter, all_known, known};
 
 use crate::syntax::quantity::{Kind, Span};
 
@@ -68,7 +68,7 @@ impl Parameters {
     /// Completes what a file says by the defaults.
     pub(crate) fn completed(mut entries: Vec<Parameter>, locks: &[&'static LockInfo]) -> Parameters {
         let mut of_others = Vec::new();
-        for known in KNOWN.iter() {
+        for known in all_known() {
             if entries.iter().any(|entry| entry.name == known.name) {
                 continue;
             }

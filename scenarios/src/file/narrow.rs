@@ -56,7 +56,7 @@ impl Scenario {
         let text = file.to_string();
         let read = Scenario::parse(&self.name, &self.label, &text);
         let read = read.map_err(|error| NarrowError::Unfit(Box::new(error)))?;
-        debug_assert_eq!(Selection::all(&read), selection, "{text}");
+        assert_eq!(Selection::all(&read), selection, "{text}");
         Ok(text)
     }
 }

@@ -10,7 +10,7 @@ pub(crate) mod numbers;
 mod per_lock;
 pub(crate) mod section;
 
-use fencepost_models::catalogue::{LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{self, WORKLOADS};
 use toml::de::DeTable;
 
 use crate::definition::fault::scene::Scene;
@@ -76,7 +76,7 @@ fn document<'t>(
 
     // Without the parameters, every reference to one would be reported too.
     let own = numbers::parameters(reader, written.as_ref())?;
-    let locks = head.as_ref().map_or_else(|| LOCKS.iter().collect(), |head| head.locks.clone());
+    let locks = head.as_ref().map_or_else(catalogue::locks, |head| head.locks.clone());
     let parameters = Parameters::completed(own.entries.clone(), &locks);
     for text in head.iter().flat_map(|head| &head.texts) {
         numbers::check_placeholders(reader, text, &parameters);

@@ -1,6 +1,6 @@
 //! Resolves the lock names that scenario files and flags use.
 
-use fencepost_models::catalogue::{self, ALIASES, LOCKS};
+use fencepost_models::catalogue::{self, ALIASES};
 use fencepost_models::client::lock::LockInfo;
 
 use crate::syntax::nearest::closest;
@@ -12,12 +12,16 @@ pub(crate) fn locks_named(name: &str) -> Vec<&'static LockInfo> {
         return vec![lock];
     }
     let family = catalogue::canonical_name(name.strip_suffix('*').unwrap_or(name));
-    LOCKS.iter().filter(|lock| lock.family.name == family).collect()
+    catalogue::locks().into_iter().filter(|lock| lock.family.name == family).collect()
 }
 
 /// Returns every lock name and alias.
 pub(crate) fn all() -> Vec<&'static str> {
-    LOCKS.iter().map(|lock| lock.name).chain(ALIASES.iter().map(|(alias, _)| *alias)).collect()
+    catalogue::locks()
+        .into_iter()
+        .map(|lock| lock.name)
+        .chain(ALIASES.iter().map(|(alias, _)| *alias))
+        .collect()
 }
 
 /// Suggests the three names nearest to an unknown one.

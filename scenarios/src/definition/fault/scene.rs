@@ -1,7 +1,7 @@
 //! Whom and what a fault can name: asked of the locks and workloads that run, each of which declares its own.
 
 use fencepost_models::base::aims::{Aims, EVERYBODY, Named, NodeCount, NodeInfo, Point, Role};
-use fencepost_models::catalogue::{LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run::IN_EVERY_RUN;
 use fencepost_models::workload::WorkloadInfo;
@@ -91,7 +91,7 @@ impl Scene {
 
     /// All that any scenario can name.
     pub fn everything() -> Scene {
-        Scene::of(LOCKS.iter(), WORKLOADS, Span::exactly(3))
+        Scene::of(catalogue::locks(), WORKLOADS, Span::exactly(3))
     }
 
     /// The roles that a target can name.
@@ -203,7 +203,7 @@ fn elsewhere(name: &str) -> Option<Nobody> {
         let is_role = lock.family.aims.every_role().any(|role| role.name == name);
         is_role || scene.node(name).is_some() || scene.parts().iter().any(|(written, _)| written == name)
     };
-    let locks: Vec<&str> = LOCKS.iter().filter(has).map(|lock| lock.name).collect();
+    let locks: Vec<&str> = catalogue::locks().into_iter().filter(has).map(|lock| lock.name).collect();
     (!locks.is_empty()).then(|| Nobody {
         message: format!("no lock of this scenario has `{name}`"),
         label: Some(format!("only these have: {}", locks.join(", "))),

@@ -29,7 +29,7 @@ pub const ALSO_WITH: Key = key(
     "also_with",
     Value::Settings,
     Means("only the numbers of the file"),
-    "other numbers with which the experiment is run besides, to show their shares, too",
+    "other parameter values that `--verbose` also runs, for comparison with `published`",
     "[\"lease=5s\", \"lease=5s work=1s\"]",
 );
 pub const LOCKS: Key = key(

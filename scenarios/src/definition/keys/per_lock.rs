@@ -62,7 +62,7 @@ pub const WITHSTANDS: Key = key(
     "withstands",
     Value::Line,
     Means("`weak_spot` is required"),
-    "why the design withstands this fault at any magnitude, in one clause",
+    "why the design withstands this kind of fault, in one clause",
     "\"its leases use a monotonic clock\"",
 );
 pub const WEAK_SPOT: Key = key(

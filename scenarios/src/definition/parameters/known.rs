@@ -1,7 +1,7 @@
 //! The known parameters: those that every scenario has, or that its locks bring along, whether its file mentions them or
 //! not.
 
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, RESTARTS, RETRIES};
@@ -69,9 +69,10 @@ impl Drawn {
     }
 }
 
-/// All known parameters, in the order in which they are shown: those of every run, then those of each lock family.
+/// The built-in parameters in display order: those of every run, then those of each lock family.
 pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
     let of_families = catalogue::families()
+        .filter(|family| is_builtin(family))
         .flat_map(|family| family.settings.iter().map(move |setting| of_family(family, setting)));
     let mut known = OF_EVERY_RUN.to_vec();
     for parameter in of_families {
@@ -84,7 +85,27 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
 
 /// The known parameter of this name.
 pub fn known(name: &str) -> Option<&'static KnownParameter> {
-    KNOWN.iter().find(|known| known.name == name)
+    let builtin = KNOWN.iter().find(|known| known.name == name);
+    builtin.or_else(|| all_known().into_iter().find(|known| known.name == name))
+}
+
+/// Returns the [`KNOWN`] parameters, followed by the settings of installed lock families.
+pub fn all_known() -> Vec<&'static KnownParameter> {
+    // The catalogue only grows, so each setting is converted and leaked once.
+    static INSTALLED: Mutex<Vec<&KnownParameter>> = Mutex::new(Vec::new());
+    let mut installed = INSTALLED.lock().unwrap_or_else(PoisonError::into_inner);
+    for family in catalogue::families().filter(|family| !is_builtin(family)) {
+        for setting in family.settings {
+            if KNOWN.iter().chain(installed.iter().copied()).all(|known| known.name != setting.name) {
+                installed.push(Box::leak(Box::new(of_family(family, setting))));
+            }
+        }
+    }
+    KNOWN.iter().chain(installed.iter().copied()).collect()
+}
+
+fn is_builtin(family: &Family) -> bool {
+    catalogue::LOCKS.iter().any(|lock| lock.family == family)
 }
 
 fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {

@@ -8,7 +8,7 @@ use toml::de::{DeInteger, DeValue};
 
 use super::section::{Entry, Piece, Reader, entries, type_name};
 use crate::definition::fault::Number;
-use crate::definition::parameters::{self, Drawn, KNOWN, Origin, Parameter, Parameters};
+use crate::definition::parameters::{self, Drawn, Origin, Parameter, Parameters};
 use crate::definition::template;
 use crate::file::diagnostic::Problem;
 use crate::syntax::bound::Bound;
@@ -123,7 +123,7 @@ pub(crate) fn unused(reader: &mut Reader<'_>, used: &BTreeSet<String>, written: 
         if used.contains(name) {
             continue;
         }
-        let names = KNOWN.iter().map(|known| known.name);
+        let names = parameters::all_known().into_iter().map(|known| known.name);
         let all = names.clone().collect::<Vec<_>>().join(", ");
         let help = match did_you_mean(name, names) {
             Some(question) => question,

@@ -191,7 +191,7 @@ impl<'t> Section<'t> {
 
     /// Takes a key that is the name of something.
     pub fn take_named(&mut self, key: &str) -> Option<Entry<'t>> {
-        debug_assert!(self.keys.contains(&key), "{key} is no key of {}", self.what);
+        assert!(self.keys.contains(&key), "{key} is no key of {}", self.what);
         let index = self.left.iter().position(|entry| entry.key == key)?;
         Some(self.left.remove(index))
     }

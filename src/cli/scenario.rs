@@ -45,7 +45,7 @@ pub(super) struct Arguments {
     /// broken, 5 if nobody can tell
     #[arg(long, value_name = "COUNT=N", value_delimiter = ',')]
     require: Vec<String>,
-    /// Also print the scenario's description and every row with its confidence intervals
+    /// Also print the scenario's description, every row with its confidence intervals, and the `also_with` variants
     #[arg(long, short, conflicts_with_all = ["quiet", "vary", "print", "print_config"])]
     verbose: bool,
     /// Run it with several values of one parameter: lease=5s..40s/5s, or lease=5s,10s,30s
@@ -131,7 +131,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     // Each of them is tried, whatever became of the others: whoever reads stdout may be gone.
     let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
     let is_compared = is_text && !screen.is_quiet() && !results.interrupted;
-    let (others, is_whole) = if is_compared {
+    let (others, is_whole) = if is_compared && arguments.verbose {
         vary_as_published(&scenario, &selection, &options, screen)?
     } else {
         (Vec::new(), true)

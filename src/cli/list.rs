@@ -2,13 +2,13 @@
 
 use clap::{Args, ValueEnum};
 use fencepost_models::base::aims::CLIENTS;
-use fencepost_models::catalogue::{FENCES, LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_reports::terminal::listing::{Item, Listing};
 use fencepost_scenarios::builtin;
 use fencepost_scenarios::fault::kinds::{self, FaultKind};
 use fencepost_scenarios::fault::presets::{self, Preset};
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
-use fencepost_scenarios::parameters::{KNOWN, KnownParameter};
+use fencepost_scenarios::parameters::{KnownParameter, all_known};
 
 use super::screen::Screen;
 
@@ -44,7 +44,10 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         listing.add("Scenarios: fencepost scenario NAME", items);
     }
     if wanted(What::Locks) {
-        let items = LOCKS.iter().map(|it| Item::new(it.name, it.summary)).collect();
+        let locks = catalogue::locks().into_iter().map(|it| Item::new(it.name, it.summary));
+        let items = locks
+            .chain(ALIASES.iter().map(|(alias, name)| Item::new(*alias, format!("an alias of {name}"))))
+            .collect();
         listing.add("Locks: --lock NAME, or FAMILY* for all of a family", items);
     }
     if wanted(What::Fences) {
@@ -95,5 +98,5 @@ fn parameters() -> Vec<Item> {
         };
         Item::new(known.name, meaning).with_facts(facts)
     };
-    KNOWN.iter().map(item).collect()
+    all_known().into_iter().map(item).collect()
 }

@@ -1,9 +1,10 @@
-//! The commands of `fencepost`, one file each.
+//! The command line. Call [`run`] from your own `main` to use every command with custom locks.
 
 mod check;
 mod example;
 mod interrupt;
 mod list;
+mod manual;
 mod matrix;
 mod output;
 mod program;
@@ -23,7 +24,8 @@ mod welcome;
 use std::io::ErrorKind;
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, Parser, Subcommand};
+use fencepost_models::catalogue::Catalogue;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::runner::RunError;
 use fencepost_sim::EngineKind;
@@ -91,10 +93,20 @@ enum Command {
     Matrix(matrix::Arguments),
     /// Run all scenarios against their expectations, each one twice: for CI
     Suite(suite::Arguments),
+    /// Print a completion script for a shell
+    Completions {
+        /// The shell to complete for
+        shell: clap_complete::Shell,
+    },
+    /// Print a manual page in roff format
+    Man {
+        /// The command to describe [default: an overview of all commands]
+        command: Option<String>,
+    },
 }
 
-/// Runs the command that was typed.
-pub fn run() -> ExitCode {
+/// Installs the locks of `catalogue`, runs the command in the process arguments and returns its exit code.
+pub fn run(catalogue: Catalogue) -> ExitCode {
     if EngineKind::is_half_built() {
         let screen = Screen::new(When::Auto, false);
         screen.error(
@@ -113,6 +125,10 @@ pub fn run() -> ExitCode {
     };
     let threads = cli.common.threads();
     let mut screen = Screen::new(cli.common.color, cli.common.quiet);
+    if let Err(error) = catalogue.install() {
+        screen.error(&error.to_string());
+        return ExitCode::from(Exit::BadInput.code());
+    }
     let result = match &cli.command {
         None => welcome::run(&mut screen),
         Some(Command::Scenario(arguments)) => scenario::run(arguments, threads, &mut screen),
@@ -122,6 +138,8 @@ pub fn run() -> ExitCode {
         Some(Command::Teach(arguments)) => teach::run(arguments, &mut screen),
         Some(Command::Check(arguments)) => check::run(arguments, threads, &mut screen),
         Some(Command::Matrix(arguments)) => matrix::run(arguments, threads, &mut screen),
+        Some(Command::Completions { shell }) => manual::completions(Cli::command(), *shell, &mut screen),
+        Some(Command::Man { command }) => manual::man(Cli::command(), command.as_deref(), &mut screen),
         Some(Command::Suite(arguments)) => suite::run(arguments, threads, &mut screen),
     };
     match result {

@@ -1,0 +1,56 @@
+//! A one-call safety assertion for `#[test]` functions.
+
+use anyhow::{bail, ensure};
+use fencepost_models::catalogue::{Catalogue, LOCKS};
+use fencepost_models::client::lock::LockInfo;
+use fencepost_reports::terminal::summary::{Judgement, View, overview};
+use fencepost_scenarios::command_line::Program;
+use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::runner::{Options, run_scenario};
+use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::{Exit, Verdict, builtin, judge};
+
+/// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
+///
+/// `scenario` is a built-in name or the path of a scenario file. The file's own expectations are ignored. Double holders
+/// alone do not fail the assertion: tolerating them is what a fence is for. The summary of what was tried goes to the
+/// test's output.
+///
+/// ```
+/// let redis = fencepost::models::catalogue::lock("redis").unwrap();
+/// fencepost::assert_safe(*redis, "lost-fsync", "cas");
+/// ```
+///
+/// # Panics
+/// If a debit is lost, doubled or phantom, if a row is inconclusive, or if an argument is invalid.
+#[track_caller]
+#[allow(clippy::print_stdout, reason = "the test harness captures it")]
+pub fn assert_safe(lock: LockInfo, scenario: &str, fence: &str) {
+    match check(lock, scenario, fence) {
+        Ok(summary) => println!("{summary}"),
+        Err(error) => panic!("lock {}, fence {fence}, scenario {scenario}: {error:#}", lock.name),
+    }
+}
+
+fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> {
+    if !LOCKS.contains(&lock) {
+        Catalogue::builtin().with(lock)?.install()?;
+    }
+    let scenario = builtin::load(scenario)?;
+    let wanted =
+        Wanted { locks: vec![lock.name.to_owned()], fences: vec![fence.to_owned()], ..Wanted::default() };
+    let results = run_scenario(&scenario, &Selection::of(&scenario, &wanted)?, &Options::default(), &|| {})?;
+    let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
+    let summary =
+        overview(&scenario, &results, Judgement { judged: false, required: &[], failures: &[] }, view);
+    for count in [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits] {
+        let total: u64 = results.rows.iter().map(|row| row.tally(count).total).sum();
+        ensure!(total == 0, "{total} {}\n\n{summary}", count.name().replace('_', " "));
+    }
+    if judge::exit(&results, &[]) != Exit::AsExpected
+        || results.rows.iter().any(|row| row.data() != Verdict::Pass)
+    {
+        bail!("the result is inconclusive\n\n{summary}");
+    }
+    Ok(summary)
+}

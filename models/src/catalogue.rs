@@ -1,5 +1,7 @@
 //! What can be named in a scenario or on the command line.
 
+mod custom;
+
 use std::sync::LazyLock;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
@@ -11,8 +13,9 @@ use crate::workload;
 pub use crate::compat::catalogue::*;
 pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
+pub use custom::{Catalogue, CatalogueError};
 
-/// All locks, family by family, in the order in which tables show them.
+/// The built-in locks, grouped by family, in display order. [`locks`] also returns the installed ones.
 pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
     [
         redis::LOCKS,
@@ -30,15 +33,25 @@ pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
     .concat()
 });
 
-/// All lock families, in that order.
-pub fn families() -> impl Iterator<Item = &'static Family> {
-    let is_first = |place: usize| !LOCKS[..place].iter().any(|lock| lock.family == LOCKS[place].family);
-    LOCKS.iter().enumerate().filter(move |(place, _)| is_first(*place)).map(|(_, lock)| lock.family)
+/// Returns the built-in locks, followed by the installed ones in order of installation.
+pub fn locks() -> Vec<&'static lock::LockInfo> {
+    LOCKS.iter().chain(custom::installed().iter().copied()).collect()
 }
 
-/// The lock of this name.
+/// Returns the family of each of the [`locks`], once, in the same order.
+pub fn families() -> impl Iterator<Item = &'static Family> {
+    let mut families = Vec::new();
+    for lock in locks() {
+        if !families.contains(&lock.family) {
+            families.push(lock.family);
+        }
+    }
+    families.into_iter()
+}
+
+/// Returns the built-in or installed lock with this name.
 pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
-    LOCKS.iter().find(|lock| lock.name == name)
+    locks().into_iter().find(|lock| lock.name == name)
 }
 
 /// The workload of this name.

@@ -7,5 +7,5 @@ pub(crate) mod endpoints;
 pub(crate) mod journal;
 pub mod ledger;
 pub mod lock;
-pub(crate) mod retry;
+pub mod retry;
 pub mod session;

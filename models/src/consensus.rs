@@ -26,7 +26,7 @@ pub use group::{Applied, Group, Machine};
 pub use ids::Ids;
 pub use invariants::{Breach, Invariant};
 pub use lessor::{LeaseId, Leased, Lessor, NotLeader, Terms};
-pub use member::{Member, Standing};
+pub use member::{Member, Standing, Standing as LeaderStatus};
 
 /// The role of the server that leads the others.
 pub const LEADER: Role = Role {

@@ -1,9 +1,11 @@
 //! Lock services, their clients, resources and workloads.
 //!
+//! To model your own lock, import the [`prelude`] and start at [`systems::kv`].
+//!
 //! | Module | Contents |
 //! |---|---|
 //! | [`catalogue`] | The locks, workloads and fences that a scenario can name |
-//! | [`systems`] | Redis, etcd, ZooKeeper, Consul, Chubby, Kubernetes and PostgreSQL |
+//! | [`systems`] | Redis, etcd, ZooKeeper, Consul, Chubby, Kubernetes and PostgreSQL; a key-value server for custom locks |
 //! | [`harness`] | The configuration of a run, and the code that executes it |
 //! | [`workload`] | The jobs that workers perform under the lock |
 //! | [`client`] | The lock traits, and the runtime that acquires, renews and releases |
@@ -21,6 +23,7 @@ pub mod client;
 mod compat;
 pub mod consensus;
 pub mod harness;
+pub mod prelude;
 pub mod recording;
 pub mod resources;
 pub mod systems;

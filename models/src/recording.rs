@@ -4,6 +4,6 @@
 //! a decision on it.
 
 pub(crate) mod authority;
-pub(crate) mod availability;
+pub mod availability;
 pub mod recorder;
 pub mod tenures;

@@ -5,6 +5,7 @@ mod cluster;
 pub mod consul;
 pub mod etcd;
 pub mod kubernetes;
+pub mod kv;
 pub mod none;
 pub mod postgres;
 pub mod redis;

@@ -5,12 +5,15 @@
 mod again;
 mod agreed_locks;
 mod batch;
+mod catalogue;
+mod compat;
 mod connections;
 mod consensus_costs;
 mod consensus_family;
 mod endings;
 mod etcd;
 mod fences;
+mod kv;
 mod ledger;
 mod postgres;
 mod raft;

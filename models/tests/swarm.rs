@@ -65,7 +65,7 @@ fn whens() -> impl Strategy<Value = When> {
     ]
 }
 
-fn faults() -> impl Strategy<Value = Vec<Fault>> {
+pub fn faults() -> impl Strategy<Value = Vec<Fault>> {
     let lasts_ns = prop_oneof![1 => Just(None), 4 => (1_i64..40_000).prop_map(|ms| Some(ms * MS))];
     let fault = (whats(), targets(), whens(), lasts_ns).prop_map(|(what, target, when, lasts_ns)| Fault {
         what,

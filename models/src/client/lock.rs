@@ -199,8 +199,8 @@ pub trait Lock: 'static {
         ask: &mut Ask,
     ) -> impl Future<Output = Result<Option<Grant<Self::Way>>, NotGranted>>;
 
-    /// Waits until the lock is granted. Who can only ask again and again leaves that to
-    /// `patience::Attempts::until_granted`.
+    /// Waits until the lock is granted. A client that polls can delegate to
+    /// [`Attempts::until_granted`](super::retry::Attempts::until_granted).
     ///
     /// # Errors
     /// [`NotGranted`].

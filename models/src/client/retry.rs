@@ -1,4 +1,4 @@
-//! How long a client goes on with a service that does not answer, and how often it asks meanwhile.
+//! Retries with exponential backoff, and polling for a lock.
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;
@@ -12,9 +12,9 @@ use crate::client::lock::{Ask, Grant, Lock, NotGranted};
 /// A delay is doubled so often at most: a service that is back is found within some seconds.
 const DOUBLINGS_MAX: u32 = 5;
 
-/// The patience of a client with one service.
+/// Limits how long a client retries an unresponsive service.
 #[derive(Debug)]
-pub(crate) struct RetryBudget {
+pub struct RetryBudget {
     node: Node,
     limit: Duration,
     /// What the monotonic clock showed when the first of the present row of requests was given up.
@@ -23,19 +23,19 @@ pub(crate) struct RetryBudget {
 }
 
 impl RetryBudget {
-    /// It ends once nothing was answered for `limit`.
-    pub(crate) fn new(node: &Node, limit: Duration) -> Self {
+    /// Creates a budget that is exhausted after `limit` without a response.
+    pub fn new(node: &Node, limit: Duration) -> Self {
         RetryBudget { node: node.clone(), limit, since_ns: Cell::new(None), in_a_row: Cell::new(0) }
     }
 
-    /// A request was answered.
-    pub(crate) fn record_response(&self) {
+    /// Records a response, which resets the budget and the backoff.
+    pub fn record_response(&self) {
         self.since_ns.set(None);
         self.in_a_row.set(0);
     }
 
-    /// A request was not answered; tells whether the patience is at its end.
-    pub(crate) fn record_no_response(&self) -> bool {
+    /// Records a missing response. Returns `true` if the budget is exhausted.
+    pub fn record_no_response(&self) -> bool {
         let now_ns = self.node.monotonic_ns();
         let since_ns = self.since_ns.get().unwrap_or(now_ns);
         self.since_ns.set(Some(since_ns));
@@ -43,15 +43,15 @@ impl RetryBudget {
         Duration::from_nanos(now_ns - since_ns) >= self.limit
     }
 
-    /// How long to wait before the next request: the longer, the more of them were not answered.
-    pub(crate) fn backoff(&self, delay: Duration) -> Duration {
+    /// Returns `delay`, doubled for each consecutive missing response, up to a factor of 32.
+    pub fn backoff(&self, delay: Duration) -> Duration {
         delay.saturating_mul(1 << self.in_a_row.get().min(DOUBLINGS_MAX))
     }
 }
 
-/// The attempts of a client that asks for a lock again and again until it is granted.
+/// Polls for a lock until it is granted.
 #[derive(Debug)]
-pub(crate) struct Attempts {
+pub struct Attempts {
     budget: RetryBudget,
     delay: RangeInclusive<Duration>,
     /// Which one it is, counted from 1.
@@ -61,29 +61,25 @@ pub(crate) struct Attempts {
 }
 
 impl Attempts {
-    /// The first one, of a client that waits for `delay` between them.
-    pub(crate) fn new(node: &Node, delay: RangeInclusive<Duration>, budget: Duration) -> Self {
+    /// Creates a poller that waits for `delay` between attempts and gives up after `budget` without a response.
+    pub fn new(node: &Node, delay: RangeInclusive<Duration>, budget: Duration) -> Self {
         Attempts { budget: RetryBudget::new(node, budget), delay, number: 1, unanswered: NoReply::NotSent }
     }
 
-    /// Tries until the lock is granted. After a request without an answer it asks under another name: what was
-    /// asked for under the last one may still be granted.
+    /// Calls [`Lock::try_acquire`] until it succeeds. Switches to a new hold after a missing response, because
+    /// the previous one may still be granted.
     ///
     /// # Errors
-    /// [`NotGranted`].
-    pub(crate) async fn until_granted<L: Lock>(
-        self,
-        lock: &L,
-        ask: &mut Ask,
-    ) -> Result<Grant<L::Way>, NotGranted> {
+    /// Fails if the service refuses or the retry budget is exhausted.
+    pub async fn until_granted<L: Lock>(self, lock: &L, ask: &mut Ask) -> Result<Grant<L::Way>, NotGranted> {
         self.until(ask, async |ask| lock.try_acquire(ask).await).await
     }
 
-    /// The same for another way to ask.
+    /// Calls `attempt` until it returns a grant, like [`until_granted`](Self::until_granted).
     ///
     /// # Errors
-    /// [`NotGranted`].
-    pub(crate) async fn until<W>(
+    /// Fails if the service refuses or the retry budget is exhausted.
+    pub async fn until<W>(
         mut self,
         ask: &mut Ask,
         attempt: impl AsyncFn(&mut Ask) -> Result<Option<Grant<W>>, NotGranted>,

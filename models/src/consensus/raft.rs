@@ -27,7 +27,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use log::{Entry, Log, Place, Proposal};
+pub use self::{Dice as RandomSource, Rules as Config};
+pub use log::{Entry, Log, Place, Place as LogPosition, Proposal};
 pub use message::{MemberId, Message, Rpc, Snapshot};
 
 use super::Flaw;

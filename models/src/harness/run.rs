@@ -54,6 +54,7 @@ pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
 }
 
 /// Runs `config` against the service `S`. Use it as the `run` function of a lock family.
+#[inline(never)] // One address per service and crate: the catalogue compares families by it.
 pub fn run_with<S: Service>(config: &RunConfig, watcher: Option<Watcher>) -> RunOutput {
     run_erased(config, watcher, |world, recorder, config| Rc::new(S::start(world, recorder, config)))
 }

@@ -1,4 +1,4 @@
-//! Whether anybody can acquire the lock at all: enough of its servers must run, and some client must reach them.
+//! Lock availability: a quorum of servers must be running and reachable by at least one client.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -9,9 +9,9 @@ use fencepost_sim::{NodeId, Notice};
 
 use crate::recording::recorder::Recorder;
 
-/// Records from when to when nobody can acquire a lock.
+/// Records the intervals during which no client can acquire a lock.
 #[derive(Debug)]
-pub(crate) struct Access {
+pub struct Availability {
     recorder: Rc<Recorder>,
     lock: LockId,
     reach: RefCell<Reach>,
@@ -19,31 +19,33 @@ pub(crate) struct Access {
     blocked_by: RefCell<Option<NodeId>>,
 }
 
-impl Access {
-    /// To a lock that one server grants.
-    pub(crate) fn new(recorder: &Rc<Recorder>, lock: LockId, server: NodeId) -> Self {
-        Access::to(recorder, lock, Reach::new([server]))
+impl Availability {
+    /// Tracks a lock that one server grants.
+    pub fn new(recorder: &Rc<Recorder>, lock: LockId, server: NodeId) -> Self {
+        Availability::to(recorder, lock, Reach::new([server]))
     }
 
-    /// To a lock that a majority of these servers grants.
-    pub(crate) fn to_majority(
+    /// Tracks a lock that a majority of these servers grants.
+    pub fn to_majority(
         recorder: &Rc<Recorder>,
         lock: LockId,
         servers: impl IntoIterator<Item = NodeId>,
     ) -> Self {
-        Access::to(recorder, lock, Reach::new(servers))
+        Availability::to(recorder, lock, Reach::new(servers))
     }
 
     fn to(recorder: &Rc<Recorder>, lock: LockId, reach: Reach) -> Self {
         let (recorder, reach) = (recorder.clone(), RefCell::new(reach));
-        Access { recorder, lock, reach, blocked_by: RefCell::default() }
+        Availability { recorder, lock, reach, blocked_by: RefCell::default() }
     }
 
-    pub(crate) fn add_client(&self, node: NodeId) {
+    /// Registers a client. Call this from `Service::client`.
+    pub fn add_client(&self, node: NodeId) {
         self.reach.borrow_mut().add_client(node);
     }
 
-    pub(crate) fn on_fault(&self, notice: &Notice) {
+    /// Records any change in availability. Call this from `Service::on_fault`.
+    pub fn on_fault(&self, notice: &Notice) {
         let mut reach = self.reach.borrow_mut();
         reach.suffer(notice);
         let (blocked, mut blocked_by) = (reach.is_blocked(), self.blocked_by.borrow_mut());

@@ -46,7 +46,7 @@ use crate::client::lock::{Data, Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::{locks, run_with};
 use crate::recording::authority::Authority;
-use crate::recording::availability::Access;
+use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 use crate::resources::ledger;
@@ -287,7 +287,7 @@ pub struct Postgres {
     /// What clients connect to.
     entrance: NodeId,
     records: Rc<Records>,
-    access: Access,
+    access: Availability,
 }
 
 impl Service for Postgres {
@@ -308,7 +308,7 @@ impl Service for Postgres {
         } else {
             server
         };
-        Postgres { entrance, records, access: Access::new(recorder, LockId(0), server) }
+        Postgres { entrance, records, access: Availability::new(recorder, LockId(0), server) }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {

@@ -39,7 +39,7 @@ use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
-use crate::recording::availability::Access;
+use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 use client::variants;
@@ -94,7 +94,7 @@ const COMMAND: Point =
 #[derive(Debug)]
 pub struct Redis {
     records: Rc<Records>,
-    access: Access,
+    access: Availability,
 }
 
 impl Service for Redis {
@@ -102,7 +102,7 @@ impl Service for Redis {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let records = Server::add(world, "redis", &Tenures::new(recorder), &config.settings);
-        let access = Access::new(recorder, LockId(0), records.server());
+        let access = Availability::new(recorder, LockId(0), records.server());
         Redis { records, access }
     }
 

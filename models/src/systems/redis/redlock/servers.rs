@@ -13,7 +13,7 @@ use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
-use crate::recording::availability::Access;
+use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 use crate::systems::redis::memory::{POLICY, TURNOVER};
@@ -64,7 +64,7 @@ pub(super) const NODE_TIMEOUT: Setting = Setting::duration(
 #[derive(Debug)]
 pub struct Servers {
     servers: Vec<Rc<Records>>,
-    access: Access,
+    access: Availability,
 }
 
 impl Service for Servers {
@@ -76,7 +76,8 @@ impl Service for Servers {
         let servers: Vec<_> = (1..=count)
             .map(|n| Server::add(world, &format!("redis-{n}"), &tenures, &config.settings))
             .collect();
-        let access = Access::to_majority(recorder, LockId(0), servers.iter().map(|server| server.server()));
+        let access =
+            Availability::to_majority(recorder, LockId(0), servers.iter().map(|server| server.server()));
         Servers { servers, access }
     }
 

@@ -1,0 +1,152 @@
+//! Validation and registration of locks defined outside this crate.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::{error, fmt, ptr};
+
+use super::LOCKS;
+use crate::base::setting::{Setting, SettingKind};
+use crate::client::lock::{Family, LockInfo};
+
+/// `raft` is an alias on the command line, and `default` is a key of the `seeds` table.
+const RESERVED_NAMES: &[&str] = &["raft", "default"];
+
+/// The parameters of every run whose names would otherwise be valid for a setting.
+const RESERVED_SETTINGS: &[&str] =
+    &["clock_offset", "drift_ppm", "give_up_after", "lock_at_least", "retry_writes", "tick_every"];
+
+pub(super) fn installed() -> MutexGuard<'static, Vec<&'static LockInfo>> {
+    static INSTALLED: Mutex<Vec<&LockInfo>> = Mutex::new(Vec::new());
+    // The list is append-only, so a panic cannot leave it inconsistent.
+    INSTALLED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The built-in locks, plus custom locks to be installed.
+#[derive(Clone, Debug)]
+#[must_use = "call `install` to make the locks available"]
+pub struct Catalogue {
+    custom: Vec<LockInfo>,
+}
+
+impl Catalogue {
+    /// Creates a catalogue of the built-in locks only.
+    pub fn builtin() -> Self {
+        Catalogue { custom: Vec::new() }
+    }
+
+    /// Adds a lock. Custom locks may share a family, and families may share an identical setting.
+    ///
+    /// # Errors
+    /// Fails if the name of the lock, its family or a setting is malformed, reserved or already used in this
+    /// catalogue, or if a setting has an invalid range.
+    pub fn with(mut self, lock: LockInfo) -> Result<Self, CatalogueError> {
+        validate(&lock)?;
+        LOCKS.iter().chain(&self.custom).try_for_each(|other| check_conflicts(&lock, other))?;
+        // Built-in services select their client by the name of the lock, so they cannot run other locks.
+        let is_custom = LOCKS.iter().all(|other| other.family != lock.family);
+        ensure(is_custom, "family", lock.family.name, "the name belongs to a built-in family")?;
+        self.custom.push(lock);
+        Ok(self)
+    }
+
+    /// Adds the custom locks to the process-wide registry that [`locks`](super::locks) reads.
+    ///
+    /// Any thread may call this. Installing a lock again has no effect, and locks are never removed. If
+    /// several *crates* install the same lock, define it as a `static`: each crate may get its own copy of
+    /// the code behind a `const`, and the copies count as different locks.
+    ///
+    /// # Errors
+    /// Fails, and installs nothing, if a lock conflicts with a different one that was installed earlier.
+    pub fn install(mut self) -> Result<(), CatalogueError> {
+        let mut installed = installed();
+        self.custom
+            .retain(|lock| !installed.iter().any(|&it| it == lock && is_identical(it.family, lock.family)));
+        for lock in &self.custom {
+            installed.iter().try_for_each(|other| check_conflicts(lock, other))?;
+        }
+        installed.extend(self.custom.into_iter().map(|lock| &*Box::leak(Box::new(lock))));
+        Ok(())
+    }
+}
+
+/// The reason why a lock cannot be registered.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CatalogueError {
+    kind: &'static str,
+    name: &'static str,
+    reason: &'static str,
+}
+
+impl fmt::Display for CatalogueError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "cannot register {} `{}`: {}", self.kind, self.name, self.reason)
+    }
+}
+
+impl error::Error for CatalogueError {}
+
+fn ensure(
+    holds: bool,
+    kind: &'static str,
+    name: &'static str,
+    reason: &'static str,
+) -> Result<(), CatalogueError> {
+    if holds { Ok(()) } else { Err(CatalogueError { kind, name, reason }) }
+}
+
+fn validate(lock: &LockInfo) -> Result<(), CatalogueError> {
+    for (kind, name) in [("lock", lock.name), ("family", lock.family.name)] {
+        let rule = "use lowercase letters and digits joined by `-` or `.`, starting with a letter";
+        ensure(is_well_formed(name, &['-', '.']), kind, name, rule)?;
+        ensure(!RESERVED_NAMES.contains(&name), kind, name, "the name is reserved")?;
+    }
+    let settings = lock.family.settings;
+    for (index, &Setting { name, kind, default, allowed, .. }) in settings.iter().enumerate() {
+        let ensure = |holds, reason| ensure(holds, "setting", name, reason);
+        // The prefix keeps settings apart from the parameters of scenarios, such as `lease` and `pause`.
+        let rule = "use snake_case with the system as a prefix, as in `redis_fsync`";
+        ensure(is_well_formed(name, &['_']) && name.contains('_'), rule)?;
+        ensure(!RESERVED_SETTINGS.contains(&name), "the name is reserved")?;
+        ensure(settings[..index].iter().all(|other| other.name != name), "it is declared twice")?;
+        let max = match kind {
+            SettingKind::Choice(words) => words.len() as i64 - 1,
+            SettingKind::Duration | SettingKind::Count => i64::MAX,
+        };
+        ensure([0, allowed.0, allowed.1, max].is_sorted(), "the allowed range is empty or out of bounds")?;
+        ensure(
+            [allowed.0, default.0, default.1, allowed.1].is_sorted(),
+            "the default is outside the allowed range",
+        )?;
+    }
+    Ok(())
+}
+
+fn is_well_formed(name: &str, separators: &[char]) -> bool {
+    let is_word = |word: &str| !word.is_empty() && word.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9'));
+    name.starts_with(|c: char| c.is_ascii_lowercase()) && name.split(separators).all(is_word)
+}
+
+fn check_conflicts(lock: &LockInfo, other: &LockInfo) -> Result<(), CatalogueError> {
+    let family = lock.family;
+    ensure(lock.name != other.name, "lock", lock.name, "another lock already has this name")?;
+    if family.name == other.family.name {
+        return ensure(
+            is_identical(family, other.family),
+            "family",
+            family.name,
+            "another family already has this name",
+        );
+    }
+    // `--lock` accepts both lock names and family names.
+    ensure(lock.name != other.family.name, "lock", lock.name, "another family already has this name")?;
+    ensure(family.name != other.name, "family", family.name, "another lock already has this name")?;
+    family.settings.iter().try_for_each(|setting| {
+        let agrees = other.family.settings.iter().all(|it| it.name != setting.name || it == setting);
+        ensure(agrees, "setting", setting.name, "a different setting already has this name")
+    })
+}
+
+/// Compares definitions, whereas `==` compares only names. Confusing two implementations would make a test
+/// silently check the wrong lock.
+fn is_identical(a: &Family, b: &Family) -> bool {
+    (a.name, a.aims, a.settings) == (b.name, b.aims, b.settings) && ptr::fn_addr_eq(a.run, b.run)
+}

@@ -166,6 +166,7 @@ pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Prog
         let fired = rows.iter().flat_map(|row| &row.faults).any(|fault| fault.runs > 0);
         is_clean(rows).then(|| (scenario.explanation_of(rows[0].row.lock), fired))
     };
+    let attribution = if scenario.is_builtin() { "" } else { ", according to the file" };
     let mut notes = Vec::new();
     for ((explanation, fired), locks) in locks_by(results, key) {
         let example = explanation.as_ref().and_then(|it| it.counterexample.as_ref());
@@ -183,7 +184,8 @@ pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Prog
             }
             None => "no anomaly, but no fault was injected.".to_owned(),
         };
-        notes.push(CleanNote { text: format!("{}: {verdict}", locks.join(", ")), command });
+        let source = if explanation.is_some() { attribution } else { "" };
+        notes.push(CleanNote { text: format!("{}{source}: {verdict}", locks.join(", ")), command });
     }
     notes
 }

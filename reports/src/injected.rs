@@ -31,19 +31,21 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     let counts = results.rows.iter().filter_map(|row| Some((rarest(row)?, row.seeds)));
     let (fired, runs) = counts.fold((0, 0), |sum, row| (sum.0 + row.0, sum.1 + row.1));
     if fired < runs {
-        lines.push(format!("A fault fired in only {} of {} runs.", grouped(fired), grouped(runs)));
+        lines.push(format!("A fault fired in {} of {} runs.", grouped(fired), grouped(runs)));
     }
     lines
 }
 
-/// Describes the faults of one lock. The file's own sentence is used only if all of them apply.
+/// Describes the faults of one lock. The file's own sentence is used only if all of them apply, and replaces the list
+/// of faults only in a built-in scenario.
 fn describe(scenario: &Scenario, rows: &[&RowResult]) -> String {
     let lock = rows[0].row.lock;
     let faults = scenario.faults_of(lock);
     let applies = |index: &usize| rows.iter().any(|row| row.faults.get(*index).is_some_and(|it| it.applies));
     let applied: Vec<_> = (0..faults.len()).filter(applies).map(|index| &faults[index]).collect();
-    if let Some(sentence) = scenario.injects(lock).filter(|_| applied.len() == faults.len()) {
-        return sentence;
+    let sentence = scenario.injects(lock).filter(|_| applied.len() == faults.len());
+    if let Some(sentence) = sentence.as_ref().filter(|_| scenario.is_builtin()) {
+        return sentence.clone();
     }
     if applied.is_empty() {
         return if scenario.is_control(lock) { "no fault (control)" } else { "no fault" }.to_owned();
@@ -58,5 +60,5 @@ fn describe(scenario: &Scenario, rows: &[&RowResult]) -> String {
     if applied.len() < faults.len() {
         parts.push(format!("only {} of the {} faults can target this lock", applied.len(), faults.len()));
     }
-    parts.join("; ")
+    parts.join("; ") + &sentence.map(|text| format!(". The file says: \"{text}\"")).unwrap_or_default()
 }

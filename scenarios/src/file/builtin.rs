@@ -128,6 +128,14 @@ impl Builtin {
     }
 }
 
+impl Scenario {
+    /// Returns `true` if the text is that of a built-in scenario, whose descriptions and explanations are tested. An
+    /// edited copy may still carry the sentences of its original.
+    pub fn is_builtin(&self) -> bool {
+        ALL.iter().chain(OF_MATRIX).any(|builtin| builtin.source == self.source)
+    }
+}
+
 /// All of them, in order.
 pub fn all() -> &'static [Builtin] {
     ALL

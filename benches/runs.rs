@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use chart::Growth;
+use fencepost::checker::linearizability;
 use fencepost::models::harness::run;
 use fencepost::scenarios::runner::judge;
 use fencepost::scenarios::{Row, Scenario, builtin};
@@ -66,6 +67,27 @@ fn families() -> Result<(), Box<dyn Error>> {
     }
     println!("gc-pause, 1 thread\n\n{table}");
     chart::write_table("families", &table)
+}
+
+/// Measures the time that the linearizability check adds to each headline scenario, as a ratio within one run.
+fn linearizability_overhead() -> Result<(), Box<dyn Error>> {
+    let mut table = "| scenario | added run time |\n|---|--:|\n".to_owned();
+    for builtin in &builtin::all()[..4] {
+        let scenario = builtin.scenario()?;
+        let (mut base, mut added) = (0.0, 0.0);
+        for row in scenario.rows() {
+            for seed in 0..scenario.seeds.of(row.lock) {
+                base += run_one(&scenario, row, seed).iter().sum::<f64>();
+                let output = run::run(&scenario.run_config(row, seed));
+                added += timing::seconds(|| {
+                    std::hint::black_box(linearizability::check(&output.header, &output.entries));
+                });
+            }
+        }
+        table += &format!("| `{}` | {:.1} % |\n", builtin.name, 100.0 * added / base);
+    }
+    println!("linearizability check\n\n{table}");
+    chart::write_table("linearizability", &table)
 }
 
 /// How large a run of a lock on etcd is.
@@ -122,6 +144,7 @@ const GROWTHS: [Growth; 3] = [
 
 fn main() -> Result<(), Box<dyn Error>> {
     families()?;
+    linearizability_overhead()?;
     etcd()?;
     println!("3 servers, 3 clients, 60 simulated seconds, unless it says otherwise\n");
     chart::draw_growths("etcd-growth.svg", ROUNDS, &GROWTHS)

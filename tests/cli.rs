@@ -76,7 +76,7 @@ fn help_is_stable() {
 fn what_cannot_be_understood_gets_the_nearest_name() {
     refused(&["scenario", "gc-puase"], &["gc-puase", "did you mean `gc-pause`?"]);
     refused(&["scenaro", "gc-pause"], &["scenaro", "scenario"]);
-    refused(&["scenario", "gc-pause", "--lock", "reddis"], &["no lock `reddis`", "did you mean `redis`?"]);
+    refused(&["scenario", "gc-pause", "--lock", "reddis"], &["no lock `reddis`", "did you mean `redis`, "]);
     refused(&["scenario", "gc-pause", "--fence", "wirte"], &["did you mean `write`?"]);
     refused(&["scenario", "gc-pause", "--workload", "invoices"], &["did you mean `invoice`?"]);
     refused(&["scenario", "gc-pause", "--set", "pauze=1s"], &["did you mean `pause`?"]);
@@ -201,14 +201,14 @@ fn nothing_that_happened_is_no_success() {
 fn a_lock_under_which_nothing_gets_done_has_not_held() {
     let arguments =
         ["--lock", "redis-no-renewal", "--workload", "invoice", "--set", "lease=1s", "--set", "work=3s"];
-    let arguments = [&["scenario", "gc-pause", "--seeds", "5"][..], &arguments].concat();
+    let arguments = [&["scenario", "gc-pause", "--seeds", "5", "--verbose"][..], &arguments].concat();
     let ran = fencepost(&arguments);
     assert_eq!(ran.code, 5, "{}", ran.stdout);
     let words = ran.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(!words.replace("what held here is no proof", "").contains("held here"), "{}", ran.stdout);
     for expected in [
         "[1] unknown: nothing was done",
-        "INCONCLUSIVE: no write was accepted",
+        "INCONCLUSIVE: the fault never fired",
         "the work takes 3 s, the lease is 1 s, and nothing renews it",
         "none of the 20 jobs was finished",
         "jobs: 0 of 100 finished; ",
@@ -298,7 +298,7 @@ fn without_flags_a_run_is_told_in_which_something_goes_wrong() {
     for told in ["IS PUT BACK to a backup of", "The contract was broken"] {
         assert!(backup.contains(told), "{told}: {backup}");
     }
-    let failover = fencepost(&["replay", "failover"]).stdout;
+    let failover = fencepost(&["replay", "slow-failover"]).stdout;
     assert!(failover.contains("The contract was broken"), "{failover}");
     assert!(fencepost(&["replay", "gc-pause"]).stdout.contains("is LOST"));
 }
@@ -345,7 +345,11 @@ fn a_saved_run_is_replayed_and_its_digest_is_checked() {
         ("foreign.json", "{\"hello\": 1}".to_owned(), "no run file"),
         ("empty.json", String::new(), "no run file"),
         ("schema.json", once("fencepost.run/1", "fencepost.run/9"), "fencepost.run/9"),
-        ("version.json", once("\"version\": \"", "\"version\": \"0.0.9-"), "may not be the same"),
+        (
+            "version.json",
+            once("\"version\": \"", "\"new\": 1, \"version\": \"0.0.9-"),
+            "in a form that version",
+        ),
         ("lock.json", once("\"lock\": \"redis\"", "\"lock\": \"reddis\""), "reddis"),
         ("node.json", once("\"role\": \"holder\"", "\"node\": \"reddis\""), "did you mean `redis`?"),
         ("point.json", once("before-write\"", "before-wirte\""), "did you mean `before-write`?"),
@@ -460,8 +464,9 @@ fn a_fault_of_the_lock_server_is_none_without_a_lock() {
     let text = fencepost(&["scenario", "calm", "--print"]).stdout;
     let fault =
         "[[faults]]\nwhat = \"kill\"\ntarget = \"redis\"\nat = \"first-grant + 250ms\"\nlasts = \"1s\"\n";
-    fs::write(&file, format!("{}\n{fault}", text.split("[[expect]]").next().unwrap())).unwrap();
-    let ran = fencepost(&["scenario", file.to_str().unwrap(), "--seeds", "5"]);
+    fs::write(&file, format!("controls = 'none'\n{}\n{fault}", text.split("[[expect]]").next().unwrap()))
+        .unwrap();
+    let ran = fencepost(&["scenario", file.to_str().unwrap(), "--seeds", "5", "--verbose"]);
     assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
     assert!(ran.stdout.contains("forgot a grant"), "{}", ran.stdout);
 }
@@ -472,4 +477,14 @@ fn colours_appear_only_where_they_are_asked_for() {
     assert!(always.stdout.contains("\u{1b}["));
     let never = fencepost(&one_row(&["--color", "never", "scenario", "gc-pause", "--seeds", "3"]));
     assert!(!never.stdout.contains('\u{1b}'));
+}
+
+#[test]
+fn completions_and_manual_pages_cover_the_flags() {
+    for shell in ["bash", "zsh", "fish"] {
+        assert!(fencepost(&["completions", shell]).stdout.contains("print-config"), "{shell}");
+    }
+    assert!(fencepost(&["man"]).stdout.contains(".TH fencepost 1"));
+    assert!(fencepost(&["man", "scenario"]).stdout.contains("require"));
+    refused(&["man", "scenery"], &["there is no command"]);
 }

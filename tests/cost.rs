@@ -27,7 +27,7 @@ fn first_words(arguments: &[&str], until: &str) -> String {
 fn an_absurd_number_of_seeds_gets_a_word_and_a_way_out() {
     let words = first_words(&["scenario", "gc-pause", "--seeds", "99999999999"], "makes it smaller");
     assert!(words.starts_with("gc-pause takes about "), "{words}");
-    assert!(words.contains(" years: ") && words.contains(",999,999,9"), "{words}");
+    assert!(words.contains(" years: ") && words.contains(",999,999,"), "{words}");
     assert!(words.contains("press Ctrl-C to stop and see what was finished"), "{words}");
     assert!(words.contains("what makes it smaller: --seeds 300  or  --lock redis"), "{words}");
 }

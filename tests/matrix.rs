@@ -79,10 +79,7 @@ fn it_is_the_same_on_any_number_of_threads() {
 
 #[test]
 fn a_lock_that_it_does_not_have_gets_the_nearest_name() {
-    refused(
-        &["matrix", "--lock", "etcdd"],
-        &["no lock `etcdd`: did you mean `etcd`?", "the matrix has: redis, "],
-    );
+    refused(&["matrix", "--lock", "etcdd"], &["no lock `etcdd`: did you mean `etcd`, ", "list locks"]);
     refused(&["matrix", "--seeds", "0"], &["--seeds"]);
 }
 

@@ -131,3 +131,16 @@ fn a_row_without_a_fault_is_inconclusive_in_every_format() {
         assert!(fs::read_to_string(&file).unwrap().contains(expected), "{flag}");
     }
 }
+
+#[test]
+fn an_edited_copy_shows_its_real_faults_and_attributes_its_claims() {
+    let file = scratch("edited-copy").join("copy.toml");
+    let source = builtin::find("gc-pause").unwrap().source;
+    fs::write(&file, source.replace("point = \"before-write\"", "point = \"work\"")).unwrap();
+    let text = one_line(
+        &fencepost(&["scenario", file.to_str().unwrap(), "--lock", "postgres-for-update", "--seeds", "2"])
+            .stdout,
+    );
+    assert!(text.contains("Injected: pause of the holder at work"), "{text}");
+    assert!(text.contains("postgres-for-update, according to the file: withstands"), "{text}");
+}

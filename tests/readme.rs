@@ -7,10 +7,10 @@ use std::process::Command;
 const README: &str = include_str!("../README.md");
 const MARK: &str = "<!-- output of: ";
 
-/// The blocks of README that are outputs: the command, and the text.
-fn blocks() -> Vec<(&'static str, &'static str)> {
+/// Returns the command and the text of each output block in a page.
+fn blocks(page: &str) -> Vec<(&str, &str)> {
     let mut blocks = Vec::new();
-    for part in README.split(MARK).skip(1) {
+    for part in page.split(MARK).skip(1) {
         let (command, rest) = part.split_once(" -->\n```text\n").expect("a mark is followed by a text block");
         let (text, _) = rest.split_once("```").expect("a block ends");
         blocks.push((command, text));
@@ -28,48 +28,21 @@ fn printed(command: &str) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-/// Without what differs from machine to machine, and of a story without what stands around it.
-fn comparable(text: &str) -> String {
-    let story = text.find("What happened").unwrap_or(0);
-    let text = &text[story..];
-    let text = text.split("\ndigest").next().unwrap_or(text);
-    let words: Vec<&str> = text.split_whitespace().collect();
-    // "in 0.9 s on 2 threads": the line may break elsewhere with other numbers.
-    let mut kept = Vec::new();
-    let mut skip = 0;
-    for (place, word) in words.iter().enumerate() {
-        let is_timing =
-            *word == "in" && words.get(place + 2) == Some(&"s") && words.get(place + 3) == Some(&"on");
-        if is_timing {
-            skip = 6;
-        }
-        if skip > 0 {
-            skip -= 1;
-        } else {
-            kept.push(*word);
-        }
-    }
-    kept.join(" ")
-}
-
 #[test]
 fn readme_shows_what_the_program_prints() {
-    let blocks = blocks();
-    assert_eq!(blocks.len(), 2);
-    let mut renewed = README.to_owned();
-    for (command, shown) in blocks {
-        let printed = printed(command);
-        if env::var_os("UPDATE_README").is_some() {
-            let story = printed.find("What happened").unwrap_or(0);
-            let text = printed[story..].split("\ndigest").next().unwrap_or_default();
-            renewed = renewed.replace(shown, &format!("{}\n", text.trim_end()));
-        } else {
-            assert_eq!(comparable(shown), comparable(&printed), "{command}");
+    for (page, count) in [("README.md", 1), ("docs/results.md", 4)] {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
+        let text = std::fs::read_to_string(&path).unwrap();
+        assert_eq!(blocks(&text).len(), count);
+        let mut updated = text.clone();
+        for (command, shown) in blocks(&text) {
+            if env::var_os("UPDATE_README").is_some() {
+                updated = updated.replace(shown, &printed(command));
+                std::fs::write(&path, &updated).unwrap();
+            } else {
+                assert_eq!(shown, printed(command), "{page}: set UPDATE_README=1 to update `{command}`");
+            }
         }
-    }
-    if env::var_os("UPDATE_README").is_some() {
-        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/README.md"), renewed)
-            .expect("README can be written");
     }
 }
 
@@ -95,10 +68,10 @@ fn anchors(page: &str) -> Vec<String> {
 fn links_between_the_documents_lead_somewhere() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut seen = 0;
-    for page in
-        ["README.md", "CONTRIBUTING.md", "docs/contract.md", "docs/scenario-files.md", "docs/which-lock.md"]
-    {
-        let path = root.join(page);
+    let files =
+        [root.to_owned(), root.join("docs")].into_iter().flat_map(|it| std::fs::read_dir(it).unwrap());
+    for path in files.map(|it| it.unwrap().path()).filter(|it| it.extension().is_some_and(|it| it == "md")) {
+        let page = path.display();
         let text = std::fs::read_to_string(&path).expect("the page is there");
         for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
             if link.starts_with("http") {
@@ -106,7 +79,7 @@ fn links_between_the_documents_lead_somewhere() {
             }
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() { path.clone() } else { path.with_file_name("").join(file) };
-            assert!(target.is_file(), "{page}: {link}");
+            assert!(target.exists(), "{page}: {link}");
             if !anchor.is_empty() {
                 let target = std::fs::read_to_string(&target).expect("a page");
                 assert!(anchors(&target).iter().any(|it| it == anchor), "{page}: {link}");

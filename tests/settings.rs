@@ -70,5 +70,5 @@ fn what_it_cannot_heed_is_refused() {
     for flag in ["--json=-", "--save=nowhere", "--require=lost_debits=0", "--vary=lease=1s,2s"] {
         refused(&[&CONFIG[..], &[flag]].concat(), &["cannot be used with", flag.split('=').next().unwrap()]);
     }
-    refused(&[&CONFIG[..], &["--lock", "reddis"]].concat(), &["did you mean `redis`?"]);
+    refused(&[&CONFIG[..], &["--lock", "reddis"]].concat(), &["did you mean `redis`, "]);
 }

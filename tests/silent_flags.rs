@@ -11,7 +11,7 @@ fn a_scenario_is_printed_with_the_rows_and_seeds_that_were_asked_for() {
     for (flags, rows, seeds) in [
         (&["--lock", "redis", "--seeds", "20"][..], 9, 20),
         (&["--lock", "none", "--lock", "redis-unchecked", "--workload", "ledger"], 6, 60),
-        (&["--fence", "write", "--set", "pause=9s", "--seeds", "20"], 18, 20),
+        (&["--fence", "write", "--set", "pause=9s", "--seeds", "20"], 20, 20),
         (&["--lock", "redis", "--fence", "off", "--workload", "ledger", "--seeds", "7"], 1, 7),
     ] {
         let printed = fencepost(&[&["scenario", "gc-pause", "--print"][..], flags].concat());
@@ -37,7 +37,7 @@ fn a_scenario_is_printed_with_the_rows_and_seeds_that_were_asked_for() {
         &["scenario", "gc-pause", "--print", "--seed", "3"],
         &["--seed 3 cannot be printed", "--seeds N"],
     );
-    refused(&["scenario", "gc-pause", "--print", "--lock", "reddis"], &["did you mean `redis`?"]);
+    refused(&["scenario", "gc-pause", "--print", "--lock", "reddis"], &["did you mean `redis`, "]);
 }
 
 #[test]

@@ -191,11 +191,11 @@ fn a_row_of_which_nothing_is_known_is_skipped_with_the_reason() {
     let head = calm.stdout.split("[[expect]]").next().unwrap();
     fs::write(folder.join("idle.toml"), format!("{head}[[expect]]\ntoken_faults = 0\n")).unwrap();
     let report = junit(&[text(&folder)]);
-    assert!(cases(&report).iter().all(|case| is_skipped(case, "inconclusive: nothing was done")));
+    assert!(cases(&report).iter().all(|case| is_skipped(case, "inconclusive: no write was accepted")));
     let ran = fencepost(&["suite", text(&folder)]);
     assert_eq!(ran.code, 5);
     assert!(
-        ran.stdout.contains("redis, fence off, ledger: inconclusive: nothing was done"),
+        ran.stdout.contains("redis, fence off, ledger: inconclusive: no write was accepted"),
         "{}",
         ran.stdout
     );

@@ -55,7 +55,8 @@ fn many_rows_are_one_answer_for_each_lock() {
     let output = fencepost(&["scenario", "gc-pause", "--seeds", "5", "--vary", "lease=5s..40s/5s"]);
     let text = output.stdout;
     insta::assert_snapshot!(text);
-    assert!(text.lines().count() < 130, "{text}");
+    // Each of the 13 locks has a heading and eight values.
+    assert!(text.lines().count() < 13 * 9 + 20, "{text}");
     let command = text.lines().find(|line| line.contains(" scenario gc-pause --vary ")).unwrap();
     let pasted: Vec<&str> = command.split_whitespace().skip_while(|word| *word != "scenario").collect();
     let curve = fencepost(&[&pasted[..], &["--seeds", "5"]].concat());
@@ -98,9 +99,9 @@ fn a_value_with_which_the_fault_never_strikes_is_inconclusive() {
 fn a_run_that_is_cut_off_in_the_midst_of_its_fault_shows_nothing() {
     let row = ["scenario", "gc-pause", "--lock", "redis", "--fence", "off", "--workload", "ledger"];
     let with = |more: &[&str]| fencepost(&[&row[..], more].concat());
-    let output = with(&["--set", "limit=1s", "--require", "lost_debits=0,double_holders=0"]);
+    let output = with(&["--set", "limit=1s", "--verbose", "--require", "lost_debits=0,double_holders=0"]);
     assert_eq!(output.code, 5, "{}", output.stdout);
-    assert!(output.stdout.contains("INCONCLUSIVE: no run that the fault struck was finished"));
+    assert!(output.stdout.contains("INCONCLUSIVE: every run with a fault hit the time limit of 1s"));
     assert!(!output.stdout.contains("  held here"), "{}", output.stdout);
     let output = with(&["--seeds", "100", "--vary", "limit=10s,10min"]);
     assert_eq!(output.code, 5, "{}", output.stdout);

@@ -19,10 +19,10 @@ fn of_lock(scenario: &Scenario, lock: &str, fences: &[FenceMode], seeds: u64) ->
     Results { rows: rows.map(result).collect(), first_seed: 0, interrupted: false }
 }
 
-/// The line of the answer that begins with a lock.
+/// Returns the takeaway about lost debits, which must name `lock`.
 fn answer_of(scenario: &Scenario, results: &Results, lock: &str) -> String {
-    let text = printed(scenario, results, NOTHING);
-    text.lines().find(|line| line.starts_with(&format!("{lock} "))).unwrap().to_owned()
+    let text = in_one_line(&printed(scenario, results, NOTHING));
+    text.split_once("Lost debits, ").unwrap().1.split_once(&format!(": {lock}.")).unwrap().0.to_owned()
 }
 
 #[test]
@@ -30,14 +30,14 @@ fn nothing_helped_only_where_the_strongest_fence_was_tried() {
     let mut scenario = gc_pause();
     scenario.workloads.truncate(1);
     let with = |fences: &[FenceMode]| answer_of(&scenario, &of_lock(&scenario, "redis", fences, 10), "redis");
-    assert!(with(&[FenceMode::Off]).contains("more than tried"));
+    assert!(with(&[FenceMode::Off]).contains("no fence was tried"));
     assert!(with(&[FenceMode::Off, FenceMode::Cas]).contains("cas"));
 
     // What a standby has not heard of is gone, whatever the data compare.
     let scenario = builtin::find("database-failover").unwrap().scenario().unwrap();
     let lock = "postgres-patroni-for-update";
     let results = of_lock(&scenario, lock, &[FenceMode::Off, FenceMode::Cas], 5);
-    assert!(answer_of(&scenario, &results, lock).contains("nothing helped"));
+    assert!(answer_of(&scenario, &results, lock).contains("with every fence tried"));
 }
 
 /// The next holder may have read before the late write came: in few seeds that is not seen.
@@ -49,7 +49,7 @@ fn a_fence_that_does_not_look_at_reads_is_never_enough_for_who_reads_first() {
     let write = results.rows.iter().find(|row| row.row.fence == FenceMode::Write).unwrap();
     assert_eq!(write.data(), Verdict::Pass, "20 seeds show nothing");
     let text = printed(&scenario, &results, NOTHING);
-    assert!(answer_of(&scenario, &results, "zookeeper").contains("read-write"), "{text}");
+    assert!(answer_of(&scenario, &results, "zookeeper").ends_with("prevented by read-write"), "{text}");
     assert!(in_one_line(&text).contains("this fence does not look at reads"), "{text}");
 }
 
@@ -68,6 +68,6 @@ fn work_that_stood_still_is_part_of_the_answer() {
     let results = of_lock(&scenario, "postgres-for-update", &[FenceMode::Off], 5);
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
     let answer = in_one_line(&summary::answer(&scenario, &results, NOTHING, view));
-    assert!(answer.contains("Work stood still, or was not finished,"), "{answer}");
-    assert!(answer.contains("share of the runs: postgres-for-update > "), "{answer}");
+    assert!(answer.contains("Runs that stalled or left jobs unfinished:"), "{answer}");
+    assert!(answer.contains("unfinished: postgres-for-update 5 of 5"), "{answer}");
 }

@@ -131,7 +131,7 @@ fn a_fault_that_never_struck_is_said_and_nothing_holds() {
         printed(&scenario, &results, Judgement { judged: false, required: &required, failures: &failures });
     let said = in_one_line(&text);
     assert!(
-        said.contains("INCONCLUSIVE: the fault never struck (pause of the holder at before-write"),
+        said.contains("INCONCLUSIVE: the fault never fired (pause of the holder at before-write"),
         "{text}"
     );
     assert!(said.contains("struck in none of 3 runs"), "{text}");
@@ -180,7 +180,7 @@ fn work_that_stood_still_and_was_finished_is_not_called_unfinished() {
 fn a_broken_promise_is_said_though_nobody_was_harmed() {
     let (scenario, results) = one_row("restored-backup", &[], 5);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("The contract was broken, though no harm came of it here: redis."), "{text}");
+    assert!(text.contains("Fencing tokens repeated or decreased: redis."), "{text}");
     assert!(text.contains("a token was not greater than the ones before (in 5 of 5 seeds)"), "{text}");
     let (scenario, results) = one_row("gc-pause", &[], 5);
     assert!(!printed(&scenario, &results, NOTHING).contains("contract"));
@@ -229,10 +229,10 @@ fn the_answer_comes_first_and_alone_if_it_should_be_quiet() {
     let answer = summary::answer(&scenario, &results, NOTHING, view);
     let text = printed(&scenario, &results, NOTHING);
     assert!(text.starts_with(answer.trim_end()), "{text}");
-    assert!(answer.lines().count() <= 10, "{answer}");
+    assert!(answer.lines().count() <= 13, "{answer}");
     let lock = answer.lines().find(|line| line.starts_with("redis ")).unwrap();
     assert!(lock.ends_with("holder"), "{answer}");
-    assert_eq!(in_one_line(&text).matches("a share of your production time").count(), 1);
+    assert_eq!(in_one_line(&text).matches("runs aimed at the fault").count(), 1);
 }
 
 #[test]

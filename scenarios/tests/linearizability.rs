@@ -6,7 +6,9 @@ use fencepost_checker::linearizability::{check, disagreement};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_scenarios::{Row, builtin};
+use fencepost_scenarios::{Row, Scenario, builtin};
+use proptest::prelude::*;
+use proptest::sample::Index;
 
 /// Runs seed 0 of `"scenario lock fence workload"`.
 fn simulate(row: &str) -> (RunOutput, Analysis) {
@@ -63,5 +65,19 @@ fn each_implication_rejects_the_analysis_of_another_run() {
         let (output, _) = simulate(history);
         let found = disagreement(check(&output.header, &output.entries), &simulate(analysed).1);
         assert!(found.unwrap().contains(implication), "{found:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, max_shrink_iters: 0, ..ProptestConfig::default() })]
+
+    #[test]
+    fn the_checkers_agree_on_every_lock_under_random_faults(lock: Index, row: Index, seed in 0..1_000_000_u64) {
+        let mut scenario = Scenario::parse("probe", "probe.toml", include_str!("revision/probe.toml")).unwrap();
+        scenario.locks = vec![lock.get(&catalogue::LOCKS)];
+        let row = *row.get(&scenario.rows());
+        let RunOutput { header, entries, .. } = run(&scenario.run_config(row, seed));
+        let found = disagreement(check(&header, &entries), &analyse(&header, &entries).unwrap());
+        prop_assert_eq!(found, None, "{} {:?} {}, seed {}", row.lock.name, row.fence, row.workload.name, seed);
     }
 }

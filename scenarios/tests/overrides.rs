@@ -154,12 +154,18 @@ fn messages() {
 proptest! {
     /// What is printed for a parameter can be set, and changes nothing.
     #[test]
-    fn setting_what_is_printed_is_the_identity(which in 0..5_usize, pick in any::<prop::sample::Index>()) {
+    fn setting_what_is_printed_is_the_identity(which in 0..8_usize, pick in any::<prop::sample::Index>()) {
         let scenario = builtin::all()[which].scenario().unwrap();
         let parameters: Vec<_> = scenario.parameters.iter().cloned().collect();
         let parameter = pick.get(&parameters);
         let mut again = scenario.clone();
         again.set(&format!("{}={}", parameter.name, parameter.written)).unwrap();
+        // `--set` also replaces the different value that a setup gives to some locks.
+        let differs = |lock| scenario.parameters_of(lock).get(&parameter.name).unwrap().span != parameter.span;
+        if fencepost_models::catalogue::LOCKS.iter().any(differs) {
+            prop_assert!(again.is_modified());
+            return Ok(());
+        }
         prop_assert!(again.says_the_same_as(&scenario));
         prop_assert!(!again.is_modified());
         prop_assert!(reread(&again).says_the_same_as(&scenario));

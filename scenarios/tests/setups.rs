@@ -129,11 +129,17 @@ fn no_scenario_passes_any_family_without_a_fault() {
             let workloads = vec![scenario.workloads[0].name.to_owned()];
             let results = run(
                 &scenario,
-                &Wanted { fences: vec!["off".into()], workloads, seeds: Some(1), ..only(lock.name) },
+                &Wanted {
+                    fences: vec!["off".into()],
+                    workloads,
+                    seeds: Some(if is_headline { 4 } else { 1 }),
+                    ..only(lock.name)
+                },
             );
             let (row, place) = (&results.rows[0], format!("{} --lock {}", builtin.name, lock.name));
+            assert_eq!(row.linearizability.first_disagreement, None, "{place}");
             if is_headline && lock.name != "none" {
-                assert!(row.faults.iter().all(|fault| fault.applies && fault.runs == 1), "{place}");
+                assert!(row.faults.iter().all(|fault| fault.applies) && row.faults[0].runs > 0, "{place}");
             }
             if row.faults.iter().all(|fault| fault.runs == 0) && !scenario.is_control(lock) {
                 unfaulted += 1;

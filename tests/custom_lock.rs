@@ -1,0 +1,125 @@
+//! A lock from another crate works in every part of the library.
+//!
+//! This is a test binary of its own, because installing a lock affects the whole process.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot continue fails")]
+
+use std::path::Path;
+use std::time::Duration;
+
+use fencepost::models::catalogue;
+use fencepost::models::harness::run::run;
+use fencepost::prelude::*;
+use fencepost::scenarios::command_line::Program;
+use fencepost::scenarios::matrix::{self, Cell};
+use fencepost::scenarios::parameters::KNOWN;
+use fencepost::scenarios::runner::{Options, run_scenario, run_seed};
+use fencepost::scenarios::saved::SavedRun;
+use fencepost::scenarios::selection::Selection;
+use fencepost::scenarios::{Row, Scenario, Verdict, builtin};
+
+const TAKEOVER: Setting =
+    Setting::duration("test_takeover", Duration::from_secs(10), "the age of a stale record");
+
+#[derive(Default)]
+struct TestLock;
+
+impl KvLock for TestLock {
+    const NAME: &str = "test-lock";
+    const SUMMARY: &str = "takes over after a configurable time";
+    const SETTINGS: &[Setting] = &[TAKEOVER];
+    type Value = ();
+
+    async fn acquire(&self, kv: &Kv) -> Result<bool, NoReply> {
+        let Some(item) = kv.get().await? else { return Ok(kv.put_if_absent(()).await?.is_some()) };
+        Ok(kv.age(&item) >= kv.settings().duration(&TAKEOVER)
+            && kv.put_if_version(item.version, ()).await?.is_some())
+    }
+
+    async fn renew(&self, kv: &Kv) -> Result<bool, NoReply> {
+        let Some(item) = kv.get().await? else { return Ok(false) };
+        Ok(kv.owns(&item) && kv.put_if_version(item.version, ()).await?.is_some())
+    }
+
+    async fn release(&self, kv: &Kv) -> Result<bool, NoReply> {
+        let Some(item) = kv.get().await? else { return Ok(false) };
+        Ok(kv.owns(&item) && kv.delete_if_version(item.version).await?)
+    }
+}
+
+static LOCK: LockInfo = kv_lock::<TestLock>();
+
+fn scenario() -> Scenario {
+    Catalogue::builtin().with(LOCK).unwrap().install().unwrap();
+    let text = "format = 1\ntitle = 't'\nstory = 's'\nlocks = 'test-lock'\nworkloads = 'ledger'\nfences = 'off'\n\
+                seeds = { default = 1, test-lock = 3 }\nparameters = { test_takeover = '11s..12s' }\n\
+                faults = [{ what = 'slow-disk', target = 'kv', by = '1ms', at = '0s' }]";
+    Scenario::parse("t", "t.toml", text).unwrap()
+}
+
+#[test]
+fn files_and_overrides_reach_its_settings() {
+    let mut scenario = scenario();
+    let drawn = |seed| scenario.run_config(scenario.rows()[0], seed).settings.duration(&TAKEOVER);
+    assert!(drawn(0).as_secs() == 11 && drawn(0) != drawn(1));
+    for (setting, verdict) in [("test_takeover=11s", Verdict::Pass), ("test_takeover=1s", Verdict::Fail)] {
+        scenario.set(setting).unwrap();
+        let results =
+            run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
+        assert_eq!((results.rows[0].exclusion(), results.rows[0].data()), (verdict, verdict));
+        assert!(
+            fencepost::reports::page::page(&scenario, &results, &Program::cargo_run()).contains("test-lock")
+        );
+    }
+}
+
+#[test]
+fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
+    for name in ["gc-pause", "clock-step", "failover", "lost-fsync"] {
+        assert_safe(LOCK, name, "cas");
+    }
+    let parts = matrix::parts(&["test-lock".to_owned()], 3).unwrap();
+    let cells = matrix::run(parts, 3, &Options::default(), &|| {}).unwrap().fits().remove(0).cells;
+    assert!(!cells.contains(&Cell::NotThere) && !cells.contains(&Cell::Unknown), "{cells:?}");
+}
+
+#[test]
+#[should_panic(expected = "inconclusive")]
+fn the_assertion_fails_if_no_fault_applies() {
+    assert_safe(LOCK, "leader-crash", "cas");
+}
+
+#[test]
+fn its_saved_runs_claim_no_model_revision() {
+    let scenario = scenario();
+    let config = scenario.run_config(scenario.rows()[0], 0);
+    let saved = SavedRun::new(&scenario, scenario.rows()[0], &config, run_seed(&config).unwrap().digest);
+    let path = saved.write(Path::new(env!("CARGO_TARGET_TMPDIR")), &run(&config)).unwrap();
+    assert_eq!(Some(run_seed(&saved.restore(&path).unwrap().2).unwrap().digest), saved.digest);
+    assert_eq!(SavedRun::read_with_revision(&path).unwrap(), (saved, None));
+}
+
+/// Returns a lock of a new family with one setting.
+fn with_setting(name: &'static str) -> LockInfo {
+    let family =
+        Family { name: "other", settings: vec![Setting { name, ..TAKEOVER }].leak(), ..*LOCK.family };
+    LockInfo { name: "other", family: Box::leak(Box::new(family)), ..LOCK }
+}
+
+#[test]
+fn it_cannot_shadow_a_parameter_or_an_alias() {
+    assert!(Catalogue::builtin().with(with_setting("other_wait")).is_ok());
+    for known in KNOWN.iter() {
+        assert!(Catalogue::builtin().with(with_setting(known.name)).is_err(), "{}", known.name);
+    }
+    for (name, _) in catalogue::ALIASES {
+        assert!(Catalogue::builtin().with(LockInfo { name, ..LOCK }).is_err(), "{name}");
+    }
+}
+
+#[test]
+fn a_family_that_is_not_installed_keeps_its_defaults() {
+    let (scenario, lock) = (builtin::load("calm").unwrap(), Box::leak(Box::new(with_setting("other_wait"))));
+    let config = scenario.run_config(Row { lock, ..scenario.rows()[0] }, 0);
+    assert_eq!(config.settings.duration(&lock.family.settings[0]), Duration::from_secs(10));
+}

@@ -141,7 +141,7 @@ fn settings<'t>(
     for piece in reader.pieces(entry, "settings such as \"lease=5s\"")? {
         for word in piece.text.split_whitespace() {
             let key = word.split_once('=').map(|(key, _)| key).filter(|_| !word.contains(char::is_control));
-            if !key.is_some_and(|key| parameters.is_none_or(|it| it.get(key).is_some())) {
+            if key.is_none_or(|key| parameters.is_some_and(|it| it.get(key).is_none())) {
                 let problem = Problem::new(piece.at, format!("{word:?} does not set a parameter"));
                 reader.report(problem.label("expected key=value, as for `--set`"));
                 return None;

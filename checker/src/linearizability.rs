@@ -1,15 +1,18 @@
 //! Checks the client-visible operations of a history for linearizability.
 //!
-//! [`analyse`](crate::analyse) also reads what the lock service and the resource recorded. This module reads only
-//! what clients did and saw, and passes that to `fencepost-linear`. The two results constrain each other: see
+//! [`analyse`](crate::analyse) also reads what the lock service and the resource recorded. This module passes only
+//! what clients did and saw to `fencepost-linear`. The two results constrain each other: see
 //! [`disagreement`] and `docs/linearizability.md`.
 
 mod export;
 mod ledger;
 mod lock;
 
+use rustc_hash::FxHashSet;
+
 use crate::analysis::{Analysis, Line};
-use crate::history::{Entry, Header};
+use crate::finding::Party;
+use crate::history::{Entry, Event, F, Header};
 
 pub use export::lock_events;
 
@@ -36,6 +39,8 @@ pub struct Linearizability {
     pub ledger: Verdict,
     /// Whether every write and charge has a known outcome.
     all_writes_determinate: bool,
+    /// Whether a renewal re-created a grant that had ended. The verdicts do not depend on this.
+    renewal_reacquired: bool,
 }
 
 impl Linearizability {
@@ -52,7 +57,20 @@ pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
         lock: lock::check(header, entries),
         ledger: registers.check(),
         all_writes_determinate: registers.all_writes_determinate(),
+        renewal_reacquired: renewal_reacquired(entries),
     }
+}
+
+fn renewal_reacquired(entries: &[Entry]) -> bool {
+    let mut renewals = FxHashSet::default();
+    entries.iter().any(|entry| match &entry.event {
+        Event::Invoke(op) if op.f == F::Renew => {
+            renewals.insert(op.op);
+            false
+        }
+        Event::Grant(tenure) | Event::Revive(tenure) => tenure.by.op.is_some_and(|op| renewals.contains(&op)),
+        _ => false,
+    })
 }
 
 /// Returns the implication between the two checkers that their results for one history violate, if any. That
@@ -61,14 +79,17 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let Analysis { counts, contract, .. } = analysis;
     let bad_tokens = counts.token_faults > 0 || contract.tokens == Line::Broken;
     let service_kept = [contract.exclusion, contract.tenure, contract.truth] == [Line::Kept; 3];
-    let resource_broken = contract.resource == Line::Broken;
+    let is_blamed = |party| analysis.blame.iter().any(|it| it == party);
+    // A faulty library can report a lease that the service never granted.
+    let library_faulty = is_blamed(Party::Client) || result.renewal_reacquired;
+    let resource_broken = contract.resource == Line::Broken || is_blamed(Party::Resource);
     let wrong_debits = counts.lost_debits + counts.double_debits;
     let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
-    let overlap = result.lock == Verdict::Illegal && !bad_tokens;
-    if overlap && counts.double_holders == 0 {
-        Some("a non-linearizable lock implies a double holder or a token fault")
-    } else if overlap && service_kept {
-        Some("a non-linearizable lock implies a broken contract")
+    let lock_illegal = result.lock == Verdict::Illegal && !bad_tokens;
+    if lock_illegal && counts.double_holders == 0 && contract.truth != Line::Broken {
+        Some("a non-linearizable lock implies a double holder, a token fault or a false acknowledgement")
+    } else if lock_illegal && service_kept && !library_faulty {
+        Some("a non-linearizable lock implies a broken contract or a faulty client")
     } else if result.ledger == Verdict::Illegal && anomalies == 0 && !resource_broken {
         Some("a non-linearizable ledger implies a data anomaly or a faulty resource")
     } else if result.ledger == Verdict::Ok

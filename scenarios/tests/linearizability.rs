@@ -68,16 +68,35 @@ fn each_implication_rejects_the_analysis_of_another_run() {
     }
 }
 
+/// Runs a lock under many random faults. The seed also selects the fence and the workload.
+fn disagreement_under_random_faults(lock: &str, seed: u64) -> Option<&'static str> {
+    let mut scenario = Scenario::parse("probe", "probe.toml", include_str!("revision/probe.toml")).unwrap();
+    scenario.locks = vec![catalogue::lock(lock).unwrap()];
+    let rows = scenario.rows();
+    let RunOutput { header, entries, .. } = run(&scenario.run_config(rows[seed as usize % rows.len()], seed));
+    disagreement(check(&header, &entries), &analyse(&header, &entries).unwrap())
+}
+
+#[test]
+fn past_failures_of_the_cross_check_stay_fixed() {
+    for (case, lock, seed) in [
+        ("the library overstates its lease", "zookeeper-old-session", 72),
+        ("a renewal re-creates an expired key", "redis-extend-creates", 9),
+        ("a waiter jumps the queue without an overlap", "etcd-waits-for-one", 115),
+        ("a failover loses a charge that is never read again", "postgres-patroni-for-update", 88),
+        ("a session's lease starts in the client's future", "chubby", 349),
+        ("a renewal reports the remainder of a session", "chubby-no-delay", 442),
+    ] {
+        assert_eq!(disagreement_under_random_faults(lock, seed), None, "{case}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, max_shrink_iters: 0, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_checkers_agree_on_every_lock_under_random_faults(lock: Index, row: Index, seed in 0..1_000_000_u64) {
-        let mut scenario = Scenario::parse("probe", "probe.toml", include_str!("revision/probe.toml")).unwrap();
-        scenario.locks = vec![lock.get(&catalogue::LOCKS)];
-        let row = *row.get(&scenario.rows());
-        let RunOutput { header, entries, .. } = run(&scenario.run_config(row, seed));
-        let found = disagreement(check(&header, &entries), &analyse(&header, &entries).unwrap());
-        prop_assert_eq!(found, None, "{} {:?} {}, seed {}", row.lock.name, row.fence, row.workload.name, seed);
+    fn the_checkers_agree_on_every_lock_under_random_faults(lock: Index, seed in 0..1_000_000_u64) {
+        let lock = lock.get(&catalogue::LOCKS).name;
+        prop_assert_eq!(disagreement_under_random_faults(lock, seed), None, "{}", lock);
     }
 }

@@ -89,7 +89,10 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
                 let Some((declared, sent_ns)) = header.locks.get(lock.0 as usize).zip(sent_ns) else {
                     continue;
                 };
-                let expires_ns = sent_ns.saturating_add(guaranteed_lease_ns(declared));
+                // A library may report less than a full lease, such as the remainder of its session.
+                let deadline_ns =
+                    op.deadline_ns.filter(|_| declared.service && !declared.by_session).unwrap_or(u64::MAX);
+                let expires_ns = sent_ns.saturating_add(guaranteed_lease_ns(declared)).min(deadline_ns);
                 if let Some(grant) = held.get_mut(&(op.worker, *hold)) {
                     grant.expires_ns = grant.expires_ns.max(expires_ns);
                 } else if op.f == F::Acquire {

@@ -103,7 +103,7 @@ impl Session {
 
     /// A *KeepAlive* is answered when two thirds of the lease are over. If it was not, something is wrong.
     fn is_fresh(&self, open: &Open) -> bool {
-        Duration::from_nanos(self.node.monotonic_ns() - open.since_ns) < self.lease * 3 / 4
+        Duration::from_nanos(self.node.monotonic_ns().saturating_sub(open.since_ns)) < self.lease * 3 / 4
     }
 
     /// A lock is held under it from now on. Tells from when on its lease runs.

@@ -4,9 +4,10 @@
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::Data;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::expectation::{Count, Party};
 use fencepost_scenarios::{LinearizabilityCounts, Results, RowResult, Scenario, Verdict, fence_name};
 
 use crate::claim::{Claim, is_protected};
@@ -85,7 +86,15 @@ fn remedy(rows: &[&RowResult]) -> String {
     match (fenced.is_empty(), effective.is_empty()) {
         (true, _) => "and no fence was tried".to_owned(),
         (false, true) if rows.iter().all(|row| row.data() == Verdict::Fail) => {
-            "with every fence tried".to_owned()
+            let shares_server = |row: &&RowResult| {
+                row.row.lock.data != Data::Elsewhere && row.blamed_seeds(Party::Resource) > 0
+            };
+            let cause = if rows.iter().all(shares_server) {
+                ", because the ledger is on the server that lost commits"
+            } else {
+                ""
+            };
+            format!("with every fence tried{cause}")
         }
         (false, true) => "and none of these fences rules them out".to_owned(),
         (false, false) => format!("prevented by {}", effective.join(" or ")),
@@ -150,7 +159,7 @@ pub(crate) fn linearizability(rows: &[&RowResult]) -> String {
     let (lock, ledger) =
         (describe(|row| row.linearizability.lock), describe(|row| row.linearizability.ledger));
     let runs = grouped(rows.iter().map(|row| row.seeds).sum());
-    format!("the lock in {lock} and the ledger in {ledger} of {runs} runs")
+    format!("the lock in {lock} and the ledger in {ledger} of all {runs} runs")
 }
 
 /// Why some locks show no anomaly.

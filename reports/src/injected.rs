@@ -27,6 +27,9 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     if !overridden.is_empty() {
         lines.push(format!("Overridden: {}.", overridden.join(", ")));
     }
+    if results.rows.iter().all(|row| scenario.parameters_of(row.row.lock).clients().high == 1) {
+        lines.push("There is only one client, so the lock is never contended.".to_owned());
+    }
     let rarest = |row: &RowResult| row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
     let counts = results.rows.iter().filter_map(|row| Some((rarest(row)?, row.seeds)));
     let (fired, runs) = counts.fold((0, 0), |sum, row| (sum.0 + row.0, sum.1 + row.1));

@@ -182,10 +182,10 @@ pub(super) fn legend(grids: &[Grid<'_>]) -> String {
         (!has_faults, "Totals over all runs, by fence."),
         (
             rows.iter().any(|row| row.row.fence.promise().has_bar()),
-            "write and read-write check fencing tokens.",
+            "write, read-write: token checked on those requests.",
         ),
-        (has_fence(FenceMode::Cas), "cas checks versions."),
-        (has_mark(NOT_APPLICABLE), "-:\u{a0}lock has no tokens."),
+        (has_fence(FenceMode::Cas), "cas:\u{a0}version checked."),
+        (has_mark(NOT_APPLICABLE), "-:\u{a0}no tokens."),
         (has_mark(UNPROVEN), "0*:\u{a0}not guaranteed."),
         (has_mark(UNKNOWN), "?:\u{a0}unknown."),
         (is_mixed, "wrong:\u{a0}lost, doubled or phantom."),

@@ -1,10 +1,10 @@
-//! PostgreSQL, as far as locks need it: rows with versions, the locks on them, advisory locks, and sessions that live as long
-//! as their connection.
+//! The parts of PostgreSQL that locks depend on: MVCC rows, row locks, advisory locks and sessions.
 //!
-//! Clients speak SQL. A server has a process for each session (`postgres/backend.rs`), and they share the database: its tables
-//! (`postgres/table.rs`), its locks (`postgres/locks.rs`) and its log (`postgres/wal.rs`).
+//! Clients send SQL. Each connection has a backend (`postgres/backend.rs`). Backends share the tables
+//! (`postgres/table.rs`), the lock table (`postgres/locks.rs`) and the write-ahead log (`postgres/wal.rs`).
 //!
-//! Sources: the documentation of PostgreSQL 15, chapters 13, 20 and 30, and where these say nothing, a server of version 15.18.
+//! Sources: chapters 13, 20 and 30 of the PostgreSQL 15 documentation, and a 15.18 server for undocumented
+//! behaviour.
 
 mod alarms;
 mod backend;
@@ -15,6 +15,7 @@ mod ledger_store;
 mod link;
 mod locks;
 mod member;
+mod observer;
 mod patroni;
 mod pooler;
 mod prepared;
@@ -26,7 +27,6 @@ mod sql;
 mod table;
 mod value;
 mod wal;
-mod witness;
 
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
@@ -54,58 +54,61 @@ use backend::Backend;
 use database::Database;
 use ledger_store::DurableLedger;
 use locks::BackendId;
-use member::{Member, Order};
+use member::{ControlRequest, Member};
+use observer::Observer;
 use records::Records;
 use settings::{Settings, SynchronousCommit};
 use wal::Wal;
-use witness::Witness;
 
-/// The name under which clients find the server.
+/// The service name that clients connect to.
 pub const SERVICE: &str = "postgresql";
 
-/// After how long a server is started again that has ended itself.
+/// The delay before a server that exited is restarted.
 const RESTART: Duration = Duration::from_secs(1);
 
-/// For how long a kernel goes on sending what nobody acknowledges, at least (`tcp_retries2`). While nothing is said, it takes
-/// longer.
-const SILENCE: Duration = Duration::from_secs(900);
+/// The minimum time for which TCP retransmits unacknowledged data (`tcp_retries2`). An idle connection takes
+/// longer to fail.
+const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(900);
 
 const IDLE: Setting = Setting::duration(
     "postgres_idle_timeout",
     Duration::ZERO,
-    "after how long PostgreSQL ends a session that says nothing; never if that is 0",
+    "idle time after which PostgreSQL terminates a session; 0 disables it",
 )
 .with_detail("`idle_in_transaction_session_timeout` and `idle_session_timeout`.");
 const KEEPALIVE: Setting = Setting::duration(
     "postgres_keepalives_idle",
     Duration::from_secs(7_200),
-    "after how much silence PostgreSQL's kernel asks whether a client is still there",
+    "idle time before the PostgreSQL host sends TCP keepalive probes",
 )
-.with_detail("`tcp_keepalives_idle`. It gives up after 9 questions, one every 75 s.");
+.with_detail("`tcp_keepalives_idle`. The connection is dropped after 9 failed probes, 75 s apart.");
 const USER_TIMEOUT: Setting = Setting::duration(
     "postgres_user_timeout",
     Duration::ZERO,
-    "after how long without an acknowledgement that kernel gives a client up; after 15 min or so if that is 0",
+    "time without a TCP acknowledgement before PostgreSQL drops a client; 0 means about 15 min",
 )
 .with_detail("`tcp_user_timeout`");
 const FSYNC: Setting = Setting::duration(
     "postgres_fsync",
     Duration::from_millis(1),
-    "how long the disk of PostgreSQL takes to make something durable",
+    "fsync latency of a PostgreSQL server's disk",
 )
 .varying_up_to(Duration::from_millis(7));
 
 const COMMIT: Setting = Setting::choice(
     "postgres_synchronous_commit",
     &SynchronousCommit::WORDS,
-    "how safe a commit of PostgreSQL is before its client is told (`synchronous_commit`)",
+    "durability of a PostgreSQL commit when it is acknowledged (`synchronous_commit`)",
 )
-.with_detail("`off`: not even on the disk. The last three want a standby that commits wait for.");
+.with_detail(
+    "`off`: not yet on disk. `on`, `remote_write` and `remote_apply` differ from `local` only with a \
+     synchronous standby.",
+);
 
 const POOL_MODE: Setting = Setting::choice(
     "pgbouncer_pool_mode",
     &["transaction", "session"],
-    "for how long a client of PgBouncer has a session for itself",
+    "how long PgBouncer assigns a server session to one client",
 );
 
 const FAMILY: Family = Family {
@@ -115,10 +118,10 @@ const FAMILY: Family = Family {
     run: run_with::<Postgres>,
 };
 
-/// Its locks.
+/// The PostgreSQL locks.
 pub const LOCKS: &[LockInfo] = &client::infos();
 
-/// What a fault can aim at.
+/// The fault targets of a single server.
 const AIMS: Aims = Aims {
     all: Some(SERVERS),
     points: &[ROW_LOCKED],
@@ -127,73 +130,73 @@ const AIMS: Aims = Aims {
         NodeInfo {
             name: "pgbouncer",
             count: NodeCount::One,
-            meaning: "the pooler before it, if the clients of a lock have one",
+            meaning: "the connection pooler, for locks that use one",
             has_disk: false,
         },
     ])
 };
 
-/// Where a client of a lease can be stopped while all others wait.
+/// The point at which pausing a lease client blocks all others.
 const ROW_LOCKED: Point = Point {
     name: "row-locked",
-    meaning: "in a client that wants a lease, once it has locked the row in which it is about to write",
+    meaning: "in a client acquiring a lease, after it locks the row and before it updates it",
     by: "waiter",
 };
 
-/// Each table has a row for each thing that somebody could want to lock.
+/// The lock tables. Each has one row per lock.
 const SCHEMA: &[&str] = &[
     "CREATE TABLE account (id bigint PRIMARY KEY)",
     "CREATE TABLE lease (id bigint PRIMARY KEY, owner bigint, expires timestamptz, token bigint)",
 ];
 
-/// What a client asks for.
+/// A client request.
 #[derive(Clone, Debug)]
 pub enum Command {
-    /// What one would type into `psql`.
+    /// An SQL statement.
     Sql {
-        /// Its text.
+        /// The statement text.
         sql: &'static str,
         /// The values for `$1` and so on.
         parameters: Vec<Value>,
     },
-    /// A function of the ledger, if that is in the database.
+    /// A call to a ledger function, for a ledger stored in the database.
     Ledger(ledger::Request),
 }
 
-/// What came of a command.
+/// The result of a statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rows {
-    /// The rows that it has returned.
+    /// The returned rows.
     pub rows: Vec<Vec<Value>>,
-    /// How many rows it has returned or changed; of a `COMMIT`, whether anything counts.
+    /// The number of rows returned or changed. For `COMMIT`, 1 if a transaction committed and 0 otherwise.
     pub count: u64,
 }
 
-/// The answer to a command.
+/// The response to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// It was carried out.
+    /// The result of a successful statement.
     Rows(Rows),
-    /// The ledger's answer.
+    /// The ledger's response.
     Ledger(ledger::Response),
-    /// It was not.
+    /// The command failed.
     Error(SqlError),
 }
 
 impl Message for Reply {}
 
-/// What a server is given each time that it starts.
-struct Site {
+/// The configuration passed to a server on every start.
+struct ServerSetup {
     schema: &'static [&'static str],
-    /// How many rows each table has beside those of the schema: numbers, from 1.
+    /// The number of rows generated in each table, with IDs from 1, besides those that the schema inserts.
     numbers: u32,
-    witness: OnceCell<Rc<dyn Witness>>,
+    observer: OnceCell<Rc<dyn Observer>>,
     durable_ledger: Option<Rc<DurableLedger>>,
     settings: Settings,
 }
 
-impl Site {
-    /// With the tables of locks.
+impl ServerSetup {
+    /// Returns a setup with the lock tables.
     fn new(config: &RunConfig, durable_ledger: Option<Rc<DurableLedger>>) -> Self {
         let idle = config.settings.duration(&IDLE);
         let settings = Settings {
@@ -202,68 +205,80 @@ impl Site {
             keepalives_idle: config.settings.duration(&KEEPALIVE),
             user_timeout: config.settings.duration(&USER_TIMEOUT),
             synchronous_commit: SynchronousCommit::named(config.settings.choice(&COMMIT))
-                .expect("one of its words"),
+                .expect("the setting is a valid synchronous_commit level"),
             ..Settings::default()
         };
-        Site { schema: SCHEMA, numbers: locks(config), witness: OnceCell::new(), durable_ledger, settings }
+        ServerSetup {
+            schema: SCHEMA,
+            numbers: locks(config),
+            observer: OnceCell::new(),
+            durable_ledger,
+            settings,
+        }
     }
 
-    fn is_watched_by(&self, witness: Rc<dyn Witness>) {
-        assert!(self.witness.set(witness).is_ok(), "it was empty");
+    fn set_observer(&self, observer: Rc<dyn Observer>) {
+        assert!(self.observer.set(observer).is_ok(), "the observer is already set");
     }
 }
 
-/// Adds a primary with these tables, sequences and rows, whose commits wait for a standby, and that standby. `pg_promote()` makes a
-/// primary of it.
+/// Adds a primary and its synchronous standby, both initialized from `schema`, and returns them in that
+/// order. `pg_promote()` promotes the standby.
 pub fn add_pair(world: &mut World, schema: &'static [&'static str]) -> [NodeId; 2] {
     let recorder = Recorder::new(world.probe());
     let authority = Rc::new(Authority::new(&recorder, &Tenures::new(&recorder)));
     let mut add = |name, first| {
-        let site = Site {
+        let setup = ServerSetup {
             schema,
             numbers: 0,
-            witness: OnceCell::new(),
+            observer: OnceCell::new(),
             durable_ledger: None,
             settings: Settings::default(),
         };
-        let (site, of_service, first) = (Rc::new(site), authority.clone(), Cell::new(Some(first)));
-        site.is_watched_by(Rc::new(()));
+        let (setup, of_service, first) = (Rc::new(setup), authority.clone(), Cell::new(Some(first)));
+        setup.set_observer(Rc::new(()));
         let node = world
-            .add_node(name, move |node| Member::serve(node, site.clone(), of_service.clone(), first.take()));
+            .add_node(name, move |node| Member::serve(node, setup.clone(), of_service.clone(), first.take()));
         Wal::set_up(world, node);
         authority.add_server(node, &Rc::new(()));
         node
     };
-    let primary = add("primary", Order::Lead { waits_for_standby: true });
-    [primary, add("standby", Order::Follow(Some(primary)))]
+    let primary = add("primary", ControlRequest::Lead { waits_for_standby: true });
+    [primary, add("standby", ControlRequest::Follow(Some(primary)))]
 }
 
-/// Adds a server with these tables, sequences and rows to a world.
+/// Adds a standalone server initialized from `schema`.
 pub fn add_server(world: &mut World, name: &str, schema: &'static [&'static str]) -> NodeId {
-    let witness: Rc<dyn Witness> = Rc::new(());
+    let observer: Rc<dyn Observer> = Rc::new(());
     let settings = Settings::default();
-    found(
+    add_node(
         world,
         name,
-        &Rc::new(Site { schema, numbers: 0, witness: witness.into(), durable_ledger: None, settings }),
+        &Rc::new(ServerSetup {
+            schema,
+            numbers: 0,
+            observer: observer.into(),
+            durable_ledger: None,
+            settings,
+        }),
     )
 }
 
-fn found(world: &mut World, name: &str, site: &Rc<Site>) -> NodeId {
-    let site = site.clone();
-    let node = world.add_node(name, move |node| serve(node, site.clone()));
+fn add_node(world: &mut World, name: &str, setup: &Rc<ServerSetup>) -> NodeId {
+    let setup = setup.clone();
+    let node = world.add_node(name, move |node| serve(node, setup.clone()));
     Wal::set_up(world, node);
     node
 }
 
-/// The first process of a server (`postmaster`).
-async fn serve(node: Node, site: Rc<Site>) {
+/// Runs the server's main process (`postmaster`).
+async fn serve(node: Node, setup: Rc<ServerSetup>) {
     AIMS.join(&node);
-    let database = Database::start(&node, &site, false);
-    accept_clients(node, database, site.settings).await;
+    let database = Database::start(&node, &setup, false);
+    accept_clients(node, database, setup.settings).await;
 }
 
-/// Gives each client a process of its own.
+/// Spawns a backend for each connection.
 async fn accept_clients(node: Node, database: Rc<Database>, settings: Settings) {
     let listener = node.listen::<Traced<Command>, Reply>(SERVICE);
     let sessions = Cell::new(0);
@@ -275,17 +290,17 @@ async fn accept_clients(node: Node, database: Rc<Database>, settings: Settings) 
     }
 }
 
-/// For how long a session lasts at least of which the server hears nothing.
-fn session_lasts(config: &RunConfig) -> Duration {
+/// Returns the minimum time for which the server keeps the session of a silent client.
+fn min_session_lifetime(config: &RunConfig) -> Duration {
     let limits = [&IDLE, &USER_TIMEOUT].map(|setting| config.settings.duration(setting));
-    limits.into_iter().filter(|limit| !limit.is_zero()).fold(SILENCE, Duration::min)
+    limits.into_iter().filter(|limit| !limit.is_zero()).fold(RETRANSMISSION_TIMEOUT, Duration::min)
 }
 
 /// A PostgreSQL server.
 #[derive(Debug)]
 pub struct Postgres {
-    /// What clients connect to.
-    entrance: NodeId,
+    /// The node that clients connect to: the server or its pooler.
+    endpoint: NodeId,
     records: Rc<Records>,
     access: Availability,
 }
@@ -296,24 +311,27 @@ impl Service for Postgres {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let durable_ledger =
             (config.lock.data != Data::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)));
-        let site = Rc::new(Site::new(config, durable_ledger));
-        let server = found(world, "postgres", &site);
+        let setup = Rc::new(ServerSetup::new(config, durable_ledger));
+        let server = add_node(world, "postgres", &setup);
         world.set_fsync(server, config.settings.durations(&FSYNC));
-        let records =
-            Rc::new(Records::new(Tenures::new(recorder), server, session_lasts(config).as_nanos() as u64));
-        site.is_watched_by(records.clone());
-        let entrance = if client::has_pooler(config.lock) {
+        let records = Rc::new(Records::new(
+            Tenures::new(recorder),
+            server,
+            min_session_lifetime(config).as_nanos() as u64,
+        ));
+        setup.set_observer(records.clone());
+        let endpoint = if client::has_pooler(config.lock) {
             let by_session = config.settings.choice(&POOL_MODE) == "session";
             world.add_node("pgbouncer", move |node| pooler::serve(node, server, by_session))
         } else {
             server
         };
-        Postgres { entrance, records, access: Availability::new(recorder, LockId(0), server) }
+        Postgres { endpoint, records, access: Availability::new(recorder, LockId(0), server) }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> PostgresLock {
         self.access.add_client(node.id());
-        PostgresLock::new(node, &[self.entrance], lock, config)
+        PostgresLock::new(node, &[self.endpoint], lock, config)
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {

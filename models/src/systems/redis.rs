@@ -1,9 +1,12 @@
-//! Redis, one primary, and its lock client.
+//! A single-primary Redis server and its lock clients.
 //!
-//! The documentation's client is in `redis/client.rs`, and the others of the field are below it. The server's event loop is
-//! in `redis/server.rs`; `redis/command.rs` is what it can be asked, `redis/keyspace.rs` what that does,
-//! `redis/persistence.rs` what its disk keeps of it, `redis/copies.rs` how a client waits for that, and `redis/memory.rs` what
-//! other data do to it. `redis/records.rs` tells the history whom it grants a lock.
+//! - `redis/client.rs`: the lock from the Redis documentation. Its submodules model other clients.
+//! - `redis/server.rs`: the event loop.
+//! - `redis/command.rs`, `redis/keyspace.rs`: commands and their semantics.
+//! - `redis/persistence.rs`: RDB snapshots and the append-only file (AOF).
+//! - `redis/copies.rs`: `WAIT` and `WAITAOF`.
+//! - `redis/memory.rs`: eviction.
+//! - `redis/records.rs`: records grants in the history.
 
 mod client;
 mod command;
@@ -48,12 +51,11 @@ use primary::PrimaryLocator;
 use records::Records;
 use server::Server;
 
-/// The name under which clients find the server.
+/// The service name that clients connect to.
 const SERVICE: &str = "redis";
 
 const FAMILY: Family = Family { name: "redis", aims: &AIMS, settings: SETTINGS, run: run_with::<Redis> };
 
-/// What a Redis server can be set to.
 const SETTINGS: &[Setting] = &[
     persistence::PERSISTENCE,
     persistence::VERSION,
@@ -63,32 +65,24 @@ const SETTINGS: &[Setting] = &[
     memory::TURNOVER,
 ];
 
-/// One server, and the clients of the field.
+/// The single-server Redis locks.
 pub const LOCKS: &[LockInfo] = &variants::infos();
 
-/// What a fault can aim at.
+/// The fault targets of a single Redis server.
 pub const AIMS: Aims = Aims {
     nodes: &[NodeInfo { name: "redis", count: NodeCount::One, meaning: "the lock server", has_disk: true }],
     all: Some(SERVERS),
     roles: &[PRIMARY],
     points: &[
         COMMAND,
-        Point {
-            name: "before-acquire",
-            meaning: "before the client asks the server for the lock",
-            by: "waiter",
-        },
+        Point { name: "before-acquire", meaning: "before the client sends an acquire request", by: "waiter" },
         AFTER_ACQUIRE,
-        Point {
-            name: "before-renew",
-            meaning: "before the client asks the server for more time",
-            by: "holder",
-        },
+        Point { name: "before-renew", meaning: "before the client sends a renewal request", by: "holder" },
     ],
     events: &[],
 };
 const COMMAND: Point =
-    Point { name: "command", meaning: "in a server of the lock, before it executes a command", by: "server" };
+    Point { name: "command", meaning: "in a lock server, before it executes a command", by: "server" };
 
 /// A Redis server.
 #[derive(Debug)]
@@ -121,15 +115,15 @@ impl Service for Redis {
     }
 }
 
-/// What any Redis server promises.
+/// Returns the guarantees that all Redis locks declare in the history.
 fn declaration(lock: LockId, config: &RunConfig, tokens: TokenOrigin) -> history::Lock {
     history::Lock {
         name: lock_key(lock).to_string(),
         service: true,
         ttl_ns: config.lease.as_nanos() as u64,
-        // What an NTP daemon slews at most.
+        // The maximum slew rate of an NTP daemon.
         clock_rate_bound_ppm: 500,
-        // A deadline is a whole millisecond of the wall clock.
+        // Deadlines are whole wall-clock milliseconds.
         granularity_ns: 1_000_000,
         lock_delay_ns: 0,
         by_session: false,

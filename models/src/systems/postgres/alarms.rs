@@ -1,8 +1,9 @@
-//! The timers of a session's process.
+//! Backend timers.
 //!
-//! Source: `src/backend/utils/misc/timeout.c`. One alarm of the kernel serves all of them: it goes off after the time that is
-//! left until the next one by the *wall* clock, and then all are due whose time that clock shows. So a clock that is set back
-//! puts them off, and one that is set forward lets them come early, together with the next one.
+//! Source: `src/backend/utils/misc/timeout.c`. All timers share one kernel alarm, which is set for the
+//! *wall-clock* time remaining until the earliest. When it fires, every timer whose wall-clock deadline has
+//! passed is due. A backward clock step therefore delays timers, and a forward step makes them fire early,
+//! together with the earliest.
 
 use std::cell::RefCell;
 use std::pin::pin;
@@ -13,7 +14,7 @@ use futures_util::future::select;
 
 use crate::base::signal::Signal;
 
-/// What a timer is for.
+/// A kind of timer or interrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Alarm {
     /// `deadlock_timeout`
@@ -35,9 +36,9 @@ pub(super) enum Alarm {
 #[derive(Debug)]
 pub(super) struct Alarms {
     node: Node,
-    /// On the wall clock.
+    /// Pending alarms, sorted by wall-clock deadline.
     due_ns: RefCell<Vec<(i64, Alarm)>>,
-    /// Rings when somebody else has set one.
+    /// Signalled when another session triggers an alarm.
     set_by_others: Signal,
 }
 
@@ -46,7 +47,7 @@ impl Alarms {
         Alarms { node: node.clone(), due_ns: RefCell::default(), set_by_others: Signal::default() }
     }
 
-    /// Sets a timer; no time is never.
+    /// Sets a timer. A zero duration disables it.
     pub(super) fn set(&self, alarm: Alarm, after: Duration) {
         self.stop(alarm);
         if !after.is_zero() {
@@ -57,8 +58,8 @@ impl Alarms {
         }
     }
 
-    /// Another session wants something: that is due at once, whatever the clock shows.
-    pub(super) fn go_off(&self, alarm: Alarm) {
+    /// Fires `alarm` immediately, on behalf of another session.
+    pub(super) fn trigger(&self, alarm: Alarm) {
         self.due_ns.borrow_mut().insert(0, (i64::MIN, alarm));
         self.set_by_others.ring();
     }
@@ -67,7 +68,7 @@ impl Alarms {
         self.due_ns.borrow_mut().retain(|(_, other)| *other != alarm);
     }
 
-    /// Waits for the next one.
+    /// Waits for the next alarm.
     pub(super) async fn next(&self) -> Alarm {
         loop {
             let set_by_others = pin!(self.set_by_others.next());

@@ -1,7 +1,7 @@
 //! The process that serves one session (`src/backend/tcop/postgres.c`).
 //!
-//! It reads a command, carries it out, and answers. While it waits for a lock it does not read, and so it does not notice that
-//! its client is gone: the command goes on, and may still be committed.
+//! A backend reads a command, executes it and responds. It does not read while it waits for a lock, so by
+//! default it does not notice a disconnected client. The command continues and may still commit.
 
 mod evaluate;
 mod query;
@@ -38,9 +38,9 @@ pub(super) struct Backend {
     alarms: Rc<Alarms>,
     settings: RefCell<Settings>,
     transaction: RefCell<Option<Transaction>>,
-    /// What has asked for the present command.
+    /// The trace header of the current command.
     header: RefCell<Option<Traced<()>>>,
-    /// When it came, on the wall clock.
+    /// The wall-clock arrival time of the current command.
     arrived_ns: Cell<i64>,
 }
 
@@ -70,7 +70,7 @@ impl Backend {
         }
     }
 
-    /// Serves the session until its client is gone, or has been idle for too long.
+    /// Serves the session until it disconnects, times out or is terminated.
     pub(super) async fn run(self) {
         let why = loop {
             let (idle, error) = match &*self.transaction.borrow() {
@@ -80,7 +80,7 @@ impl Backend {
             self.alarms.set(Alarm::Idle, idle);
             let traced = match select(pin!(self.connection.recv()), pin!(self.alarms.next())).await {
                 Either::Left((Ok(traced), _)) => traced,
-                // Only a kernel that has given up decides in the client's place.
+                // A TCP timeout counts as expiry. Any other disconnect is a release by the client.
                 Either::Left((Err(Disconnected::TimedOut), _)) => break EndCause::Expired,
                 Either::Left((Err(_), _)) => break EndCause::Released,
                 Either::Right((Alarm::Idle, _)) => {
@@ -109,7 +109,7 @@ impl Backend {
         self.database.sessions.borrow_mut().remove(&self.id);
         self.header.replace(None);
         self.abort(why);
-        self.give_back(|_| true, why);
+        self.release_locks(|_| true, why);
     }
 
     async fn serve(&self, traced: &Traced<Command>) -> Result<Reply, SqlError> {
@@ -143,7 +143,7 @@ impl Backend {
             Statement::EndPrepared { name, is_committed } => self.end_prepared(name, *is_committed).await?,
             Statement::Release(name) => self.release_savepoint(name)?,
             Statement::Set { name, value } => self.settings.borrow_mut().set(name, value).ok_or(UNDEFINED)?,
-            Statement::Discard => self.give_back(|scope| scope == Scope::Session, EndCause::Released),
+            Statement::Discard => self.release_locks(|scope| scope == Scope::Session, EndCause::Released),
             Statement::CreateTable { .. } | Statement::CreateSequence(_) => return Err(UNDEFINED),
             Statement::Query(query) => return self.run_query(query, parameters).await,
         }
@@ -153,7 +153,7 @@ impl Backend {
 
 /// The ledger.
 impl Backend {
-    /// Calls one of its functions. Who changes it locks it, until his transaction ends.
+    /// Calls a ledger function. A write or charge locks the ledger until the transaction ends.
     async fn call_ledger(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, SqlError> {
         self.begin(Isolation::ReadCommitted, false);
         if self.with(|it| it.has_failed) {
@@ -168,7 +168,7 @@ impl Backend {
             self.lock(Lockable::Ledger, self.scope(), Strength::NoKeyUpdate, WaitPolicy::Waits).await?;
         }
         let ledger_store = self.database.ledger_store.as_ref().ok_or(UNDEFINED)?;
-        let response = self.with(|it| ledger_store.call(&mut it.draft, &request));
+        let response = self.with(|it| ledger_store.call(&mut it.pending_update, &request));
         if !self.is_in_block() {
             self.commit().await?;
         }
@@ -178,27 +178,27 @@ impl Backend {
 
 /// Locks.
 impl Backend {
-    /// Takes a lock; tells whether it has it.
+    /// Acquires a lock. Returns `false` if it is unavailable and the policy is to skip it.
     async fn lock(
         &self,
         what: Lockable,
         scope: Scope,
         strength: Strength,
-        patience: WaitPolicy,
+        wait_policy: WaitPolicy,
     ) -> Result<bool, SqlError> {
         let request = LockRequest { what, by: self.id, scope, strength };
         let (locks, had_it) = (&self.database.locks, self.database.locks.holds(what, self.id));
         if !locks.try_lock(request) {
-            match patience {
+            match wait_policy {
                 WaitPolicy::Skips => return Ok(false),
                 WaitPolicy::Fails => return Err(LOCK_NOT_AVAILABLE),
                 WaitPolicy::Waits => {}
             }
-            let (ticket, told) = locks.wait(request);
+            let (ticket, granted) = locks.wait(request);
             let Settings { deadlock_timeout, lock_timeout, .. } = *self.settings.borrow();
             self.alarms.set(Alarm::Deadlock, deadlock_timeout);
             self.alarms.set(Alarm::Lock, lock_timeout);
-            let outcome = self.wait(told).await;
+            let outcome = self.wait(granted).await;
             self.alarms.stop(Alarm::Deadlock);
             self.alarms.stop(Alarm::Lock);
             if let Err(error) = outcome {
@@ -207,12 +207,12 @@ impl Backend {
             }
         }
         if let Some(header) = self.header.borrow().as_ref().filter(|_| !had_it) {
-            self.database.witness.locked(what, header);
+            self.database.observer.locked(what, header);
         }
         Ok(true)
     }
 
-    /// Waits for something, as long as nothing speaks against it.
+    /// Awaits `future`, unless a timeout, deadlock, lost connection or interrupt aborts the wait.
     async fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, SqlError> {
         let mut future = pin!(future);
         loop {
@@ -237,14 +237,14 @@ impl Backend {
         }
     }
 
-    /// Gives back what it holds in these scopes.
-    fn give_back(&self, is_over: impl Fn(Scope) -> bool, why: EndCause) {
+    /// Releases the session's locks whose scope matches `is_over`.
+    fn release_locks(&self, is_over: impl Fn(Scope) -> bool, why: EndCause) {
         for what in self.database.locks.release(self.id, is_over) {
-            self.tell_freed(what, why);
+            self.notify_released(what, why);
         }
     }
 
-    pub(super) fn tell_freed(&self, what: Lockable, why: EndCause) {
-        self.database.witness.freed(what, why, self.header.borrow().as_ref());
+    pub(super) fn notify_released(&self, what: Lockable, why: EndCause) {
+        self.database.observer.freed(what, why, self.header.borrow().as_ref());
     }
 }

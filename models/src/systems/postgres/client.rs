@@ -1,7 +1,7 @@
-//! What people do with PostgreSQL to keep others out.
+//! PostgreSQL lock clients.
 //!
-//! The server can keep a lock for its client (`client/kept.rs`): as long as a transaction lasts, or a session. Or a row says whose
-//! the lock is, and until when (`client/lease.rs`).
+//! A lock is either managed by the server for a transaction or session (`client/kept.rs`), or stored as a
+//! lease row with an owner and an expiry time (`client/lease.rs`).
 
 mod kept;
 mod lease;
@@ -19,41 +19,42 @@ use variants::{Algorithm, algorithm, is_lease};
 pub(super) use variants::{has_pooler, infos};
 pub use way::PostgresWay;
 
-use super::{Value, session_lasts};
+use super::{Value, min_session_lifetime};
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
 use crate::harness::config::RunConfig;
 
-/// A client's lock, whatever the client.
+/// Any PostgreSQL lock client.
 #[derive(Clone, Debug)]
 pub enum PostgresLock {
-    /// The server keeps it.
+    /// A row lock or advisory lock, managed by the server.
+    #[doc(alias = "server-managed")]
     Kept(KeptLock),
-    /// It is a row.
+    /// A lease row.
     Lease(LeaseLock),
 }
 
 impl PostgresLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
         match algorithm(config.lock) {
-            Algorithm::Kept(what) | Algorithm::Pooled(what) => {
-                PostgresLock::Kept(KeptLock::new(node, servers, lock, what, config))
+            Algorithm::Kept(kind) | Algorithm::Pooled(kind) => {
+                PostgresLock::Kept(KeptLock::new(node, servers, lock, kind, config))
             }
-            Algorithm::Lease(habit) => {
-                PostgresLock::Lease(LeaseLock::new(node, servers, lock, habit, config))
+            Algorithm::Lease(variant) => {
+                PostgresLock::Lease(LeaseLock::new(node, servers, lock, variant, config))
             }
         }
     }
 }
 
-/// What a lock is, for the history.
+/// Returns the guarantees that the lock declares in the history.
 pub(super) fn declaration(lock: LockId, config: &RunConfig) -> history::Lock {
     let is_lease = is_lease(config.lock);
     history::Lock {
         name: format!("account {}", lock.0 + 1),
         service: true,
-        ttl_ns: if is_lease { config.lease } else { session_lasts(config) }.as_nanos() as u64,
-        // What an NTP daemon slews at most.
+        ttl_ns: if is_lease { config.lease } else { min_session_lifetime(config) }.as_nanos() as u64,
+        // The maximum slew rate of an NTP daemon.
         clock_rate_bound_ppm: 500,
         granularity_ns: 1_000_000,
         lock_delay_ns: 0,
@@ -62,12 +63,12 @@ pub(super) fn declaration(lock: LockId, config: &RunConfig) -> history::Lock {
     }
 }
 
-/// The number by which everybody knows a lock: of a row, or of an advisory lock.
+/// Returns the row ID or advisory key of a lock.
 fn key(lock: LockId) -> Value {
     Value::Int(i64::from(lock.0) + 1)
 }
 
-/// Does the same with whatever lock it is.
+/// Evaluates an expression on the wrapped client.
 macro_rules! with {
     ($any:expr, $lock:ident => $do:expr) => {
         match $any {

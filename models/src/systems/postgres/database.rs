@@ -1,4 +1,4 @@
-//! What all sessions of a server share.
+//! State shared by all sessions of a server.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,19 +7,19 @@ use std::rc::Rc;
 
 use fencepost_sim::{DiskError, Node};
 
-use super::Site;
+use super::ServerSetup;
 use super::alarms::Alarms;
 use super::ledger_store::LedgerStore;
 use super::locks::{BackendId, Locks, RowId};
+use super::observer::Observer;
 use super::prepared::AllPrepared;
 use super::replication::Standbys;
 use super::sql::{Body, Column, Expr, Name, Query, Statement, parse};
 use super::table::{Row, Table, TransactionId};
 use super::value::Value;
 use super::wal::{self, Record, Wal};
-use super::witness::Witness;
 
-/// How many numbers of a sequence are logged ahead (`SEQ_LOG_VALS`).
+/// The number of sequence values that are logged in advance (`SEQ_LOG_VALS`).
 const LOGGED_AHEAD: i64 = 32;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,16 +28,16 @@ struct Sequence {
     logged: i64,
 }
 
-/// What a serializable transaction has read and written: rows, or whole tables.
+/// The (table, row) pairs that a serializable transaction read and wrote. A `None` row is a full table scan.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Footprint {
+pub(super) struct ReadWriteSet {
     pub(super) read: BTreeSet<(usize, Option<u64>)>,
     pub(super) written: BTreeSet<(usize, u64)>,
 }
 
-impl Footprint {
-    /// Whether it has read what another one has written, in another version.
-    fn overlooks(&self, other: &Footprint) -> bool {
+impl ReadWriteSet {
+    /// Returns whether this transaction read data that the concurrent `other` wrote (an rw-antidependency).
+    fn has_rw_conflict_to(&self, other: &ReadWriteSet) -> bool {
         let is_read = |&(table, row): &(usize, u64)| {
             self.read.contains(&(table, None)) || self.read.contains(&(table, Some(row)))
         };
@@ -45,13 +45,13 @@ impl Footprint {
     }
 }
 
-/// A serializable transaction that is over.
+/// A committed serializable transaction.
 #[derive(Debug)]
-struct Past {
+struct CommittedTransaction {
     committed: u64,
-    footprint: Footprint,
-    /// Whether it has overlooked what somebody had committed before it.
-    has_overlooked: bool,
+    rw_set: ReadWriteSet,
+    /// Whether it has an rw-conflict to a transaction that committed earlier.
+    has_conflict_out: bool,
 }
 
 pub(super) struct Database {
@@ -59,21 +59,21 @@ pub(super) struct Database {
     pub(super) locks: Locks,
     pub(super) wal: Wal,
     pub(super) standbys: Standbys,
-    /// Whether it takes no writes, but follows another server.
+    /// Whether the server is a read-only standby.
     pub(super) is_standby: Cell<bool>,
     pub(super) prepared: RefCell<AllPrepared>,
-    /// The sessions that somebody can cancel or end.
+    /// The alarms of each session, used to cancel or terminate it.
     pub(super) sessions: RefCell<BTreeMap<BackendId, Rc<Alarms>>>,
-    pub(super) witness: Rc<dyn Witness>,
-    /// The ledger, if it is here.
+    pub(super) observer: Rc<dyn Observer>,
+    /// The ledger, or `None` if it is outside the database.
     pub(super) ledger_store: Option<LedgerStore>,
     sequences: RefCell<BTreeMap<Name, Sequence>>,
     /// The number of the last commit.
     commits: Cell<u64>,
     transactions: Cell<u64>,
-    /// The views that are in use for longer than one command.
-    views: RefCell<BTreeMap<TransactionId, u64>>,
-    past: RefCell<Vec<Past>>,
+    /// Snapshots that outlive a single statement.
+    snapshots: RefCell<BTreeMap<TransactionId, u64>>,
+    past: RefCell<Vec<CommittedTransaction>>,
     plans: RefCell<BTreeMap<&'static str, Option<Rc<Statement>>>>,
 }
 
@@ -84,8 +84,8 @@ impl fmt::Debug for Database {
 }
 
 impl Database {
-    /// A database with the tables and rows of a site, and with what the disk has.
-    pub(super) fn start(node: &Node, site: &Site, is_standby: bool) -> Rc<Self> {
+    /// Creates the initial tables and rows, then replays the WAL.
+    pub(super) fn start(node: &Node, setup: &ServerSetup, is_standby: bool) -> Rc<Self> {
         let database = Rc::new(Database {
             tables: RefCell::default(),
             locks: Locks::default(),
@@ -94,21 +94,22 @@ impl Database {
             is_standby: Cell::new(true),
             prepared: RefCell::default(),
             sessions: RefCell::default(),
-            witness: site.witness.get().expect("it is there before the run begins").clone(),
-            ledger_store: site.durable_ledger.as_ref().map(LedgerStore::open),
+            observer: setup.observer.get().expect("the observer is set before the run starts").clone(),
+            ledger_store: setup.durable_ledger.as_ref().map(LedgerStore::open),
             sequences: RefCell::default(),
             commits: Cell::new(1),
             transactions: Cell::new(0),
-            views: RefCell::default(),
+            snapshots: RefCell::default(),
             past: RefCell::default(),
             plans: RefCell::default(),
         });
-        for sql in site.schema {
-            let statement = database.plan(sql).unwrap_or_else(|| panic!("the schema can be read: {sql}"));
+        for sql in setup.schema {
+            let statement =
+                database.plan(sql).unwrap_or_else(|| panic!("cannot parse schema statement: {sql}"));
             database.define(&statement);
         }
         for table in &mut *database.tables.borrow_mut() {
-            for number in 1..=site.numbers {
+            for number in 1..=setup.numbers {
                 let row = [Value::Int(number.into())].into_iter().chain(std::iter::repeat(Value::Null));
                 table.commit(number.into(), 1, Some(row.take(table.columns.len()).collect()), 0);
             }
@@ -120,7 +121,7 @@ impl Database {
         database
     }
 
-    /// Its log goes its own way from here on, and it takes writes. Sessions go on.
+    /// Promotes a standby onto a new timeline. Existing sessions stay open.
     pub(super) async fn promote(&self) -> Result<(), DiskError> {
         if self.is_standby.get() {
             self.wal.insert(&Record::Timeline(self.wal.timeline() + 1))?;
@@ -130,7 +131,7 @@ impl Database {
         Ok(())
     }
 
-    /// It takes writes from now on.
+    /// Starts accepting writes.
     pub(super) fn lead(&self) {
         self.is_standby.set(false);
         if let Some(ledger_store) = &self.ledger_store {
@@ -144,20 +145,20 @@ impl Database {
                 }
             }
         }
-        self.witness.found(&found);
+        self.observer.found(&found);
     }
 
-    /// Does what the primary has written into its log.
+    /// Replays WAL received from the primary.
     pub(super) fn redo(&self, log: &[u8]) {
         wal::records(log).for_each(|record| self.replay(record));
     }
 
-    /// Reads a command, each text once.
+    /// Parses a statement and caches the result. Returns `None` on a syntax error.
     pub(super) fn plan(&self, sql: &'static str) -> Option<Rc<Statement>> {
         self.plans.borrow_mut().entry(sql).or_insert_with(|| parse(sql).map(Rc::new)).clone()
     }
 
-    /// What is there from the beginning: tables, sequences, and rows of plain values.
+    /// Applies a schema statement, which creates a table or sequence or inserts literal rows.
     fn define(&self, statement: &Statement) {
         match statement {
             Statement::CreateTable { name, columns } => {
@@ -169,18 +170,18 @@ impl Database {
                 self.sequences.borrow_mut().insert(name.clone(), Sequence::default());
             }
             Statement::Query(Query { body: Body::Insert { table, rows, .. }, .. }) => {
-                let table = self.table(table).expect("a table of the schema");
+                let table = self.table(table).expect("the schema defines the table");
                 let mut tables = self.tables.borrow_mut();
                 for row in rows {
                     let value = |it: &Expr| match it {
                         Expr::Value(value) => value.clone(),
-                        _ => panic!("the rows of a schema have plain values"),
+                        _ => panic!("schema rows must contain only literals"),
                     };
-                    let (place, new) = (tables[table].new_row(), row.iter().map(value).collect());
-                    tables[table].commit(place, 1, Some(new), 0);
+                    let (row_id, new) = (tables[table].new_row(), row.iter().map(value).collect());
+                    tables[table].commit(row_id, 1, Some(new), 0);
                 }
             }
-            _ => panic!("a schema creates tables and sequences, and inserts rows"),
+            _ => panic!("a schema may only create tables and sequences and insert rows"),
         }
     }
 
@@ -195,7 +196,7 @@ impl Database {
                     ledger_store.replay(state);
                 }
             }
-            Record::Prepare { name, rows, locks } => self.prepare_again(&name, rows, locks),
+            Record::Prepare { name, rows, locks } => self.recover_prepared(&name, rows, locks),
             Record::EndPrepared(name, is_committed) => drop(self.end_prepared(&name, is_committed)),
             Record::Timeline(_) => {}
             Record::Sequence(name, logged) => {
@@ -209,7 +210,8 @@ impl Database {
         self.tables.borrow().iter().position(|table| &*table.name == name)
     }
 
-    /// The next number of a sequence, and whether it had to be logged.
+    /// Advances a sequence. Returns its value and whether that required a WAL record, or `None` for an
+    /// unknown name.
     pub(super) fn next_value(&self, name: &str) -> Option<(i64, bool)> {
         let mut sequences = self.sequences.borrow_mut();
         let sequence = sequences.get_mut(name)?;
@@ -230,25 +232,25 @@ impl Database {
         TransactionId(self.transactions.get())
     }
 
-    /// The number of the last commit: what a reader sees who begins now.
+    /// Returns the latest commit number, which defines a snapshot taken now.
     pub(super) fn now(&self) -> u64 {
         self.commits.get()
     }
 
-    /// A transaction goes on looking at what is there now.
-    pub(super) fn keep_view(&self, transaction: TransactionId) -> u64 {
-        self.views.borrow_mut().insert(transaction, self.now());
+    /// Takes a snapshot and retains its row versions until it is dropped.
+    pub(super) fn register_snapshot(&self, transaction: TransactionId) -> u64 {
+        self.snapshots.borrow_mut().insert(transaction, self.now());
         self.now()
     }
 
-    pub(super) fn drop_view(&self, transaction: TransactionId) {
-        self.views.borrow_mut().remove(&transaction);
+    pub(super) fn drop_snapshot(&self, transaction: TransactionId) {
+        self.snapshots.borrow_mut().remove(&transaction);
     }
 
-    /// These rows are in force from now on, and everybody who looks now sees them.
+    /// Makes `rows` visible under the next commit number.
     pub(super) fn commit(&self, rows: Vec<(usize, u64, Option<Row>)>) {
         let at = self.commits.get() + 1;
-        let oldest = self.views.borrow().values().copied().min().unwrap_or(at);
+        let oldest = self.snapshots.borrow().values().copied().min().unwrap_or(at);
         let mut tables = self.tables.borrow_mut();
         for (table, row, new) in rows {
             tables[table].commit(row, at, new, oldest);
@@ -256,27 +258,27 @@ impl Database {
         self.commits.set(at);
     }
 
-    /// Whether a serializable transaction can be committed: as if all of them had run one after the other. Those count
-    /// that were committed since it began (`since`).
+    /// Returns whether a serializable transaction can commit, given those that committed after its snapshot
+    /// `since`.
     ///
-    /// Source: Ports and Grittner, "Serializable Snapshot Isolation in PostgreSQL", 3.2. Of a chain of two who overlook the
-    /// next one, the one in the middle goes, or the first if the middle one is over.
-    pub(super) fn is_serializable(&self, own: &Footprint, since: u64) -> bool {
+    /// Source: Ports and Grittner, "Serializable Snapshot Isolation in PostgreSQL", 3.2. In a chain of two
+    /// rw-conflicts, the pivot aborts, or the first transaction if the pivot has already committed.
+    pub(super) fn is_serializable(&self, own: &ReadWriteSet, since: u64) -> bool {
         let past = self.past.borrow();
         let concurrent = || past.iter().filter(|other| other.committed > since);
-        let mut overlooked = concurrent().filter(|other| own.overlooks(&other.footprint)).peekable();
-        let is_overlooked = concurrent().any(|other| other.footprint.overlooks(own));
-        let is_in_the_middle = overlooked.peek().is_some() && is_overlooked;
-        !is_in_the_middle && !overlooked.any(|other| other.has_overlooked)
+        let mut conflicts_out = concurrent().filter(|other| own.has_rw_conflict_to(&other.rw_set)).peekable();
+        let has_conflict_in = concurrent().any(|other| other.rw_set.has_rw_conflict_to(own));
+        let is_pivot = conflicts_out.peek().is_some() && has_conflict_in;
+        !is_pivot && !conflicts_out.any(|other| other.has_conflict_out)
     }
 
-    /// A serializable transaction was committed.
-    pub(super) fn remember(&self, footprint: Footprint, since: u64) {
+    /// Records a committed serializable transaction for later conflict checks.
+    pub(super) fn remember(&self, rw_set: ReadWriteSet, since: u64) {
         let mut past = self.past.borrow_mut();
-        let has_overlooked =
-            past.iter().any(|other| other.committed > since && footprint.overlooks(&other.footprint));
-        past.push(Past { committed: self.now(), footprint, has_overlooked });
-        let oldest = self.views.borrow().values().copied().min().unwrap_or(u64::MAX);
+        let has_conflict_out =
+            past.iter().any(|other| other.committed > since && rw_set.has_rw_conflict_to(&other.rw_set));
+        past.push(CommittedTransaction { committed: self.now(), rw_set, has_conflict_out });
+        let oldest = self.snapshots.borrow().values().copied().min().unwrap_or(u64::MAX);
         past.retain(|other| other.committed > oldest);
     }
 }

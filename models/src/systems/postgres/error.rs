@@ -1,4 +1,4 @@
-//! What a server answers when it does not do what it was asked for.
+//! SQL errors.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use std::fmt;
 pub struct SqlError {
     /// `SQLSTATE`
     pub code: &'static str,
-    /// What it says.
+    /// The error message.
     pub message: &'static str,
 }
 
@@ -18,7 +18,7 @@ impl fmt::Display for SqlError {
 }
 
 impl SqlError {
-    /// Whether the server ends the session with it.
+    /// Returns whether the error terminates the session.
     pub(super) fn is_fatal(self) -> bool {
         [IDLE_IN_TRANSACTION, IDLE_SESSION, CONNECTION_LOST, TERMINATED].contains(&self)
     }

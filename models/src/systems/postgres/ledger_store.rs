@@ -1,6 +1,6 @@
-//! The ledger in the database: one row, with functions that read and change it in the transaction of whoever calls them.
+//! The in-database ledger: one row, accessed by functions that run in the caller's transaction.
 //!
-//! What a transaction makes of it is a draft, which nobody else sees until it is committed.
+//! A transaction's changes are invisible to other sessions until it commits.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -14,10 +14,10 @@ use crate::recording::recorder::Recorder;
 use crate::resources::fence::Fence;
 use crate::resources::ledger::{Ledger, LedgerRecorder, Request, Response, State};
 
-/// What outlives the server's process: how the ledger began, and its records.
+/// Ledger state that outlives a server process: the initial configuration and the recorder.
 ///
-/// Servers that copy each other have one ledger between them. It is that of the server which was promoted last. What another one
-/// does that still takes writes is done to a ledger of its own, and nobody will see it again.
+/// With replication, the most recently promoted server has the authoritative ledger. A former primary that
+/// still accepts writes applies them to its own copy, and they are lost.
 pub(super) struct DurableLedger {
     ledger_recorder: LedgerRecorder,
     fence: FenceMode,
@@ -35,15 +35,15 @@ impl DurableLedger {
     }
 }
 
-/// The ledger of one server, as it was committed last.
+/// The committed ledger of one server.
 pub(super) struct LedgerStore {
     durable_ledger: Rc<DurableLedger>,
     ledger: Rc<RefCell<Ledger>>,
 }
 
-/// What a transaction has made of it.
+/// A transaction's uncommitted ledger state and events.
 #[derive(Debug)]
-pub(super) struct Draft {
+pub(super) struct PendingUpdate {
     pub(super) state: State,
     events: Vec<Event>,
 }
@@ -55,27 +55,33 @@ impl fmt::Debug for LedgerStore {
 }
 
 impl LedgerStore {
-    /// The ledger as it was in the beginning.
+    /// Creates a ledger in its initial state.
     pub(super) fn open(durable_ledger: &Rc<DurableLedger>) -> Self {
         let ledger = Ledger::new((durable_ledger.make_fence)(durable_ledger.fence), durable_ledger.balance);
         LedgerStore { durable_ledger: durable_ledger.clone(), ledger: Rc::new(RefCell::new(ledger)) }
     }
 
-    /// It is what the log says.
+    /// Restores a state from the WAL.
     pub(super) fn replay(&self, state: State) {
         self.ledger.borrow_mut().set_state(state);
     }
 
-    /// This is the ledger from now on.
+    /// Makes this server's ledger the authoritative one.
     pub(super) fn lead(&self) {
         self.durable_ledger.valid.replace(self.ledger.clone());
         self.durable_ledger.ledger_recorder.begin(self.ledger.borrow().state().recovered());
     }
 
-    /// Does what a request asks for, in a transaction with this draft.
-    pub(super) fn call(&self, draft: &mut Option<Draft>, traced: &Traced<Request>) -> Response {
+    /// Executes a request, accumulating changes in `pending_update`.
+    pub(super) fn call(
+        &self,
+        pending_update: &mut Option<PendingUpdate>,
+        traced: &Traced<Request>,
+    ) -> Response {
         let committed = self.ledger.borrow().state().clone();
-        let before = draft.as_ref().map_or_else(|| committed.clone(), |draft| draft.state.clone());
+        let before = pending_update
+            .as_ref()
+            .map_or_else(|| committed.clone(), |pending_update| pending_update.state.clone());
         let (event, response, after) = {
             let mut ledger = self.ledger.borrow_mut();
             ledger.set_state(before.clone());
@@ -87,20 +93,20 @@ impl LedgerStore {
         if after == before {
             self.record(vec![event]);
         } else {
-            let mut events = draft.take().map(|draft| draft.events).unwrap_or_default();
+            let mut events =
+                pending_update.take().map(|pending_update| pending_update.events).unwrap_or_default();
             events.push(event);
-            *draft = Some(Draft { state: after, events });
+            *pending_update = Some(PendingUpdate { state: after, events });
         }
         response
     }
 
-    /// A draft counts from now on.
-    pub(super) fn commit(&self, draft: Draft) {
-        self.record(draft.events);
-        self.ledger.borrow_mut().set_state(draft.state);
+    pub(super) fn commit(&self, pending_update: PendingUpdate) {
+        self.record(pending_update.events);
+        self.ledger.borrow_mut().set_state(pending_update.state);
     }
 
-    /// These requests were carried out or refused, on the ledger as it is.
+    /// Records accepted and rejected requests against this server's copy of the ledger.
     fn record(&self, events: Vec<Event>) {
         let DurableLedger { ledger_recorder, valid, .. } = &*self.durable_ledger;
         let is_valid = Rc::ptr_eq(&valid.borrow(), &self.ledger);

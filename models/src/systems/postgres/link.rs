@@ -1,4 +1,4 @@
-//! A client's connection: its session at the server lives as long.
+//! A client connection, whose lifetime is that of the server session.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -10,11 +10,11 @@ use super::{Command, Reply, Rows, SERVICE, Value};
 use crate::base::rpc::{NoReply, Traced};
 use crate::resources::ledger;
 
-/// A driver's connection. It is opened by whoever wants a lock, and never again behind his back.
+/// A driver connection. It is opened explicitly and never reconnects on its own.
 #[derive(Debug)]
 pub(super) struct Link {
     node: Node,
-    /// Of several, one that takes writes: `target_session_attrs=read-write load_balance_hosts=random`.
+    /// Candidate servers, tried as with `target_session_attrs=read-write load_balance_hosts=random`.
     servers: Rc<[NodeId]>,
     timeout: Duration,
     connection: RefCell<Option<Connection<Traced<Command>, Reply>>>,
@@ -25,12 +25,12 @@ impl Link {
         Link { node: node.clone(), servers: servers.into(), timeout, connection: RefCell::default() }
     }
 
-    /// Whether there is a connection, as far as the kernel knows.
+    /// Returns whether the client's kernel considers the connection open.
     pub(super) fn is_open(&self) -> bool {
         self.connection.borrow().as_ref().is_some_and(|connection| !connection.has_ended())
     }
 
-    /// Connects, unless it is connected.
+    /// Connects unless already connected.
     pub(super) async fn open(&self, header: &Traced<()>) -> Result<(), NoReply> {
         if self.is_open() {
             return Ok(());
@@ -57,16 +57,16 @@ impl Link {
     }
 
     async fn takes_writes(&self, header: &Traced<()>) -> bool {
-        let told = self.execute(header, "SELECT pg_is_in_recovery()", &[]).await;
-        told.is_ok_and(|told| told.rows == [[Value::Bool(false)]])
+        let result = self.execute(header, "SELECT pg_is_in_recovery()", &[]).await;
+        result.is_ok_and(|result| result.rows == [[Value::Bool(false)]])
     }
 
-    /// Ends the session, and with it all that it holds.
+    /// Closes the session, which releases its locks.
     pub(super) fn close(&self) {
         drop(self.connection.take());
     }
 
-    /// Carries out a command that waits for nobody.
+    /// Executes a statement that is not expected to block, with the default timeout.
     pub(super) async fn execute(
         &self,
         header: &Traced<()>,
@@ -76,36 +76,37 @@ impl Link {
         self.wait_for(header, sql, parameters, self.timeout).await
     }
 
-    /// Carries out a command, and waits so long for the answer.
+    /// Executes a statement, waiting up to `timeout` for the response.
     pub(super) async fn wait_for(
         &self,
         header: &Traced<()>,
         sql: &'static str,
         parameters: &[Value],
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Rows, NoReply> {
         let command = Command::Sql { sql, parameters: parameters.to_vec() };
-        match self.ask(header.before(command), patience).await? {
+        match self.request(header.before(command), timeout).await? {
             Reply::Rows(rows) => Ok(rows),
-            other => unreachable!("SQL was answered with {other:?}"),
+            other => unreachable!("unexpected response to SQL: {other:?}"),
         }
     }
 
     /// Calls a function of the ledger.
     pub(super) async fn call(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, NoReply> {
         let header = request.header();
-        match self.ask(header.before(Command::Ledger(request.request)), self.timeout).await? {
+        match self.request(header.before(Command::Ledger(request.request)), self.timeout).await? {
             Reply::Ledger(response) => Ok(response),
-            other => unreachable!("the ledger has answered with {other:?}"),
+            other => unreachable!("unexpected response to a ledger request: {other:?}"),
         }
     }
 
-    /// Without an answer the connection is of no use any more: the next one would be taken for it.
-    async fn ask(&self, command: Traced<Command>, patience: Duration) -> Result<Reply, NoReply> {
+    /// Sends a command. Drops the connection if no response arrives, because a late one would be mistaken for
+    /// the next command's.
+    async fn request(&self, command: Traced<Command>, timeout: Duration) -> Result<Reply, NoReply> {
         let connection = self.connection.take().filter(|connection| !connection.is_reset());
         let connection = connection.ok_or(NoReply::NotSent)?;
         connection.send(command);
-        let reply = connection.recv_within(patience).await.map_err(|error| match error {
+        let reply = connection.recv_within(timeout).await.map_err(|error| match error {
             NoMessage::TimedOut => NoReply::TimedOut,
             NoMessage::Disconnected(_) => NoReply::Disconnected,
         })?;

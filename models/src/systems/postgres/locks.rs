@@ -1,7 +1,8 @@
-//! Who holds what, who waits for it, and who waits for whom.
+//! The lock manager: holders, wait queues and deadlock detection.
 //!
 //! Sources: PostgreSQL's documentation, table 13.3 (conflicting row-level locks) and 13.3.5 (advisory locks);
-//! `src/backend/storage/lmgr/README`. Departure: a cycle that could be broken by another order of a queue is a deadlock, too.
+//! `src/backend/storage/lmgr/README`. Deviation: a cycle that reordering a wait queue could resolve also
+//! counts as a deadlock.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -11,30 +12,30 @@ use petgraph::algo::has_path_connecting;
 use petgraph::graphmap::DiGraphMap;
 use serde::{Deserialize, Serialize};
 
-/// A session's process in the server.
+/// The ID of a session's backend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct BackendId(pub(super) u32);
 
-/// A row, whatever it holds.
+/// The identity of a row across its versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct RowId {
     pub(super) table: usize,
     pub(super) row: u64,
 }
 
-/// What can be locked.
+/// The target of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Lockable {
     Row(RowId),
-    /// The row with the ledger.
+    /// The ledger row.
     Ledger,
-    /// By one number, or by two.
+    /// An advisory lock with one or two keys.
     Advisory(i64, Option<i64>),
-    /// Held by a transaction until it ends: whoever must know how it ends waits for that.
+    /// A transaction's lock on its own ID. Other sessions wait on it to learn the outcome.
     Transaction(u64),
 }
 
-/// How strong a lock is. Advisory locks are [`Share`](Strength::Share) or [`Update`](Strength::Update).
+/// A lock mode. Advisory locks are [`Share`](Strength::Share) or [`Update`](Strength::Update).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Strength {
     KeyShare,
@@ -56,16 +57,15 @@ impl Strength {
     }
 }
 
-/// How long a lock is kept.
+/// The lifetime of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Until it is given back, or the session ends.
+    /// Until it is released or the session ends.
     Session,
     /// Until the transaction ends, or is rolled back to before this savepoint.
     Transaction { level: u32 },
 }
 
-/// A wish for a lock.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LockRequest {
     pub(super) what: Lockable,
@@ -74,7 +74,7 @@ pub(super) struct LockRequest {
     pub(super) strength: Strength,
 }
 
-/// A place in a queue.
+/// The ID of a queued request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
@@ -82,10 +82,10 @@ pub(super) struct Ticket(u64);
 struct Waiter {
     ticket: Ticket,
     request: LockRequest,
-    tell: oneshot::Sender<()>,
+    notify: oneshot::Sender<()>,
 }
 
-/// All holds, each as often as it was asked for, and all who wait.
+/// The holds and waiters of one lock. A repeated acquire adds another hold.
 #[derive(Debug, Default)]
 struct Entry {
     held: Vec<LockRequest>,
@@ -93,24 +93,25 @@ struct Entry {
 }
 
 impl Entry {
-    fn lets(&self, request: &LockRequest) -> bool {
+    fn is_compatible(&self, request: &LockRequest) -> bool {
         self.held.iter().all(|held| held.by == request.by || !held.strength.conflicts_with(request.strength))
     }
 
-    /// Whether somebody waits, from before this place on, who goes first. Rows can be shared past him.
-    fn is_behind(&self, request: &LockRequest, place: usize) -> bool {
+    /// Returns whether `request` must yield to a conflicting waiter before `index`. `try_lock` skips this
+    /// check for row locks, so shared ones can jump the queue.
+    fn is_behind(&self, request: &LockRequest, index: usize) -> bool {
         let has_it = self.held.iter().any(|held| held.by == request.by);
         let goes_first = |other: &Waiter| other.request.strength.conflicts_with(request.strength);
-        !has_it && self.queue.iter().take(place).any(goes_first)
+        !has_it && self.queue.iter().take(index).any(goes_first)
     }
 
     fn serve_queue(&mut self) {
-        let mut place = 0;
-        while let Some(waiter) = self.queue.get(place) {
-            if !self.lets(&waiter.request) || self.is_behind(&waiter.request, place) {
-                place += 1;
-            } else if let Some(Waiter { request, tell, .. }) = self.queue.remove(place)
-                && tell.send(()).is_ok()
+        let mut index = 0;
+        while let Some(waiter) = self.queue.get(index) {
+            if !self.is_compatible(&waiter.request) || self.is_behind(&waiter.request, index) {
+                index += 1;
+            } else if let Some(Waiter { request, notify, .. }) = self.queue.remove(index)
+                && notify.send(()).is_ok()
             {
                 self.held.push(request);
             }
@@ -118,7 +119,7 @@ impl Entry {
     }
 }
 
-/// The lock table of a server. It is memory, and gone when the server is.
+/// A server's lock table, which is lost on restart.
 #[derive(Debug, Default)]
 pub(super) struct Locks {
     entries: RefCell<BTreeMap<Lockable, Entry>>,
@@ -126,63 +127,65 @@ pub(super) struct Locks {
 }
 
 impl Locks {
-    /// Takes a lock, if nobody is in the way.
+    /// Acquires a lock without waiting. Returns `false` on a conflict.
     pub(super) fn try_lock(&self, request: LockRequest) -> bool {
         let mut entries = self.entries.borrow_mut();
         let entry = entries.entry(request.what).or_default();
         let is_fair = matches!(request.what, Lockable::Advisory(..));
-        let is_free = entry.lets(&request) && !(is_fair && entry.is_behind(&request, entry.queue.len()));
+        let is_free =
+            entry.is_compatible(&request) && !(is_fair && entry.is_behind(&request, entry.queue.len()));
         if is_free {
             entry.held.push(request);
         }
         is_free
     }
 
-    /// Joins the queue. Whoever has the lock is told.
+    /// Queues a request. The receiver completes when the lock is granted.
     pub(super) fn wait(&self, request: LockRequest) -> (Ticket, oneshot::Receiver<()>) {
-        let (tell, told) = oneshot::channel();
+        let (notify, granted) = oneshot::channel();
         self.tickets.set(self.tickets.get() + 1);
         let ticket = Ticket(self.tickets.get());
         self.entries.borrow_mut().entry(request.what).or_default().queue.push_back(Waiter {
             ticket,
             request,
-            tell,
+            notify,
         });
-        (ticket, told)
+        (ticket, granted)
     }
 
-    /// Leaves the queue.
+    /// Cancels a queued request.
     pub(super) fn leave(&self, what: Lockable, ticket: Ticket) {
         self.change(what, |entry| entry.queue.retain(|waiter| waiter.ticket != ticket));
     }
 
-    /// Gives back one lock of a session; tells whether it had it.
+    /// Releases one session-scoped hold. Returns `false` if there was none.
     pub(super) fn unlock(&self, what: Lockable, by: BackendId, strength: Strength) -> bool {
         self.change(what, |entry| {
             let is_it = |held: &LockRequest| {
                 (held.by, held.strength) == (by, strength) && held.scope == Scope::Session
             };
-            let place = entry.held.iter().position(is_it);
-            place.map(|place| entry.held.remove(place)).is_some()
+            let index = entry.held.iter().position(is_it);
+            index.map(|index| entry.held.remove(index)).is_some()
         })
     }
 
-    /// Gives back all that a session holds in these scopes; tells what it holds no longer at all.
+    /// Releases a session's holds in the matching scopes. Returns the locks that it no longer holds in any
+    /// scope.
     pub(super) fn release(&self, by: BackendId, is_over: impl Fn(Scope) -> bool) -> Vec<Lockable> {
         let is_over = |held: &LockRequest| held.by == by && is_over(held.scope);
         let is_in = |entry: &Entry| entry.held.iter().any(&is_over);
         let of_it: Vec<Lockable> =
             self.entries.borrow().iter().filter(|(_, entry)| is_in(entry)).map(|(what, _)| *what).collect();
-        let give_back = |what: &Lockable| {
+        let release_locks = |what: &Lockable| {
             self.change(*what, |entry| {
                 entry.held.retain(|held| !is_over(held));
                 entry.held.iter().all(|held| held.by != by)
             })
         };
-        of_it.into_iter().filter(give_back).collect()
+        of_it.into_iter().filter(release_locks).collect()
     }
 
-    /// Another one has what a session has locked in its transaction; tells what that is.
+    /// Transfers a session's transaction-scoped locks to `to`, and returns them.
     pub(super) fn hand_over(&self, from: BackendId, to: BackendId) -> Vec<(Lockable, Strength)> {
         let mut handed_over = Vec::new();
         for (what, entry) in &mut *self.entries.borrow_mut() {
@@ -194,7 +197,7 @@ impl Locks {
         handed_over
     }
 
-    /// Whether a session holds something, in whatever scope.
+    /// Returns whether a session holds the lock in any scope.
     pub(super) fn holds(&self, what: Lockable, by: BackendId) -> bool {
         self.entries.borrow().get(&what).is_some_and(|entry| entry.held.iter().any(|held| held.by == by))
     }
@@ -210,12 +213,12 @@ impl Locks {
         result
     }
 
-    /// Whether a session waits for itself, by way of others.
+    /// Returns whether `session` is on a cycle in the wait-for graph.
     pub(super) fn is_deadlocked(&self, session: BackendId) -> bool {
         let mut waits_for = DiGraphMap::<BackendId, ()>::new();
         for entry in self.entries.borrow().values() {
-            for (place, waiter) in entry.queue.iter().enumerate() {
-                let ahead = entry.queue.iter().take(place).map(|other| &other.request);
+            for (index, waiter) in entry.queue.iter().enumerate() {
+                let ahead = entry.queue.iter().take(index).map(|other| &other.request);
                 let in_the_way = entry.held.iter().chain(ahead).filter(|other| {
                     other.by != waiter.request.by && other.strength.conflicts_with(waiter.request.strength)
                 });

@@ -1,4 +1,4 @@
-//! A server that is one of several: it takes writes, or follows the one that does, as its controller says (`pg_ctl`).
+//! A replicated server, which its controller makes a primary or a standby (`pg_ctl`).
 
 use std::cell::RefCell;
 use std::fmt;
@@ -9,46 +9,45 @@ use fencepost_sim::{Incoming, Message, Node, NodeId, Task};
 
 use super::database::Database;
 use super::replicated::AIMS;
-use super::{RESTART, Site, accept_clients, replication};
+use super::{RESTART, ServerSetup, accept_clients, replication};
 use crate::base::aims::PRIMARY;
 use crate::recording::authority::Authority;
 
-/// The name under which a controller finds its server.
+/// The service name that the controller connects to.
 pub(super) const CONTROL: &str = "pg_ctl";
 
-/// What a controller wants.
+/// A controller's request to its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Order {
-    /// To know how it is.
-    Tell,
-    /// That it takes writes, and that commits wait for a standby or not.
+pub(super) enum ControlRequest {
+    /// Only report the status.
+    Status,
+    /// Run as the primary.
     Lead {
-        /// Whether they do.
+        /// Whether commits wait for a standby.
         waits_for_standby: bool,
     },
-    /// That it takes none, and follows this server, if it is known.
+    /// Run as a standby of this primary. `None` means that the primary is unknown.
     Follow(Option<NodeId>),
 }
 
-/// How a server is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Condition {
-    /// Whether it takes writes.
+pub(super) struct ServerStatus {
+    /// Whether the server is a primary.
     pub(super) leads: bool,
-    /// How far its log goes, and on which timeline.
-    pub(super) place: (u32, usize),
-    /// A standby that gets its log.
+    /// The timeline and end position of its WAL.
+    pub(super) position: (u32, usize),
+    /// A connected standby, if any.
     pub(super) standby: Option<NodeId>,
 }
 
-impl Message for Order {}
-impl Message for Condition {}
+impl Message for ControlRequest {}
+impl Message for ServerStatus {}
 
 pub(super) struct Member {
     node: Node,
-    site: Rc<Site>,
+    setup: Rc<ServerSetup>,
     authority: Rc<Authority>,
-    /// Nothing before it is told what to do.
+    /// `None` until the server is assigned a role.
     database: RefCell<Option<Rc<Database>>>,
     following: RefCell<Option<(NodeId, Task)>>,
 }
@@ -60,39 +59,44 @@ impl fmt::Debug for Member {
 }
 
 impl Member {
-    /// The process of a server. A new one waits for its first order, unless it has one.
-    pub(super) async fn serve(node: Node, site: Rc<Site>, authority: Rc<Authority>, first: Option<Order>) {
+    /// Runs a server process. Without `first`, it waits for the controller to assign a role.
+    pub(super) async fn serve(
+        node: Node,
+        setup: Rc<ServerSetup>,
+        authority: Rc<Authority>,
+        first: Option<ControlRequest>,
+    ) {
         AIMS.join(&node);
         let (database, following) = (RefCell::default(), RefCell::default());
-        let member = Rc::new(Member { node: node.clone(), site, authority, database, following });
-        let orders = node.bind::<Order, Condition>(CONTROL).ignoring_endings();
+        let member = Rc::new(Member { node: node.clone(), setup, authority, database, following });
+        let inbox = node.bind::<ControlRequest, ServerStatus>(CONTROL).ignoring_endings();
         if let Some(first) = first {
-            member.obey(first).await;
+            member.handle(first).await;
         }
         loop {
-            let (controller, incoming) = orders.recv().await;
-            if let Incoming::Message(order) = incoming {
-                member.obey(order).await;
-                controller.send(member.condition());
+            let (controller, incoming) = inbox.recv().await;
+            if let Incoming::Message(request) = incoming {
+                member.handle(request).await;
+                controller.send(member.status());
             }
         }
     }
 
-    fn condition(&self) -> Condition {
+    fn status(&self) -> ServerStatus {
         let database = self.database.borrow();
-        let place = |it: &Rc<Database>| (it.wal.timeline(), it.wal.length());
-        Condition {
+        let position = |it: &Rc<Database>| (it.wal.timeline(), it.wal.length());
+        ServerStatus {
             leads: database.as_ref().is_some_and(|it| !it.is_standby.get()),
-            place: database.as_ref().map_or((0, 0), place),
+            position: database.as_ref().map_or((0, 0), position),
             standby: database.as_ref().and_then(|it| it.standbys.connected()),
         }
     }
 
-    async fn obey(self: &Rc<Self>, order: Order) {
+    async fn handle(self: &Rc<Self>, request: ControlRequest) {
         let database = self.database.borrow().clone();
-        match (order, database) {
-            (Order::Tell, _) => {}
-            (Order::Lead { waits_for_standby }, database) => {
+        match (request, database) {
+            (ControlRequest::Status, _) => {}
+            (ControlRequest::Lead { waits_for_standby }, database) => {
                 let database = match database {
                     Some(database) => database,
                     None => self.start(false).await,
@@ -100,15 +104,15 @@ impl Member {
                 if database.is_standby.get() {
                     self.promote(&database).await;
                 }
-                database.standbys.await_them(waits_for_standby);
+                database.standbys.set_synchronous(waits_for_standby);
             }
-            // It ends all sessions, and begins anew.
-            (Order::Follow(_), Some(database)) if !database.is_standby.get() => {
+            // Demotion requires a restart, which ends all sessions.
+            (ControlRequest::Follow(_), Some(database)) if !database.is_standby.get() => {
                 self.node.exit(Some(RESTART));
                 pending().await
             }
-            (Order::Follow(primary), Some(database)) => self.follow(&database, primary),
-            (Order::Follow(primary), None) => {
+            (ControlRequest::Follow(primary), Some(database)) => self.follow(&database, primary),
+            (ControlRequest::Follow(primary), None) => {
                 let database = self.start(true).await;
                 self.follow(&database, primary);
             }
@@ -116,10 +120,10 @@ impl Member {
     }
 
     async fn start(&self, is_standby: bool) -> Rc<Database> {
-        let database = Database::start(&self.node, &self.site, is_standby);
-        self.survives(database.wal.flush().await).await;
+        let database = Database::start(&self.node, &self.setup, is_standby);
+        self.exit_on_error(database.wal.flush().await).await;
         self.database.replace(Some(database.clone()));
-        self.node.spawn(accept_clients(self.node.clone(), database.clone(), self.site.settings));
+        self.node.spawn(accept_clients(self.node.clone(), database.clone(), self.setup.settings));
         self.node.spawn(replication::serve(self.node.clone(), database.clone()));
         if is_standby {
             self.authority.ends(self.node.id());
@@ -139,7 +143,7 @@ impl Member {
         if let Some((_, task)) = self.following.take() {
             task.abort();
         }
-        self.survives(database.promote().await).await;
+        self.exit_on_error(database.promote().await).await;
         self.leads();
     }
 
@@ -154,7 +158,7 @@ impl Member {
         }
     }
 
-    async fn survives<E>(&self, written: Result<(), E>) {
+    async fn exit_on_error<E>(&self, written: Result<(), E>) {
         if written.is_err() {
             self.node.exit(Some(RESTART));
             pending::<()>().await;

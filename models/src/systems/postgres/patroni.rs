@@ -1,17 +1,19 @@
-//! Patroni: decides which server takes writes.
+//! Patroni: leader election and failover for PostgreSQL.
 //!
-//! Each server has a Patroni on its host. Whoever has the leader key in the store leads; the key runs out after its TTL unless it is
-//! refreshed. Every `loop_wait`:
+//! A Patroni process runs on each database host. The leader is the one that holds the leader key in the
+//! store, which expires after its TTL unless renewed. Every `loop_wait`:
 //!
-//! 1. The leader refreshes the key. If the store does not answer for `retry_timeout`, it stops its server, which is then a standby.
-//! 2. The others let their servers follow the leader.
-//! 3. If there is no leader, each looks whether another server still takes writes or has more of the log. If not, it takes the key, and
-//!    promotes its server.
+//! 1. The leader renews the key. If the store is unreachable for `retry_timeout`, it demotes its server.
+//! 2. The others point their servers at the leader.
+//! 3. If there is no leader, each checks whether another server is still a primary or has more WAL. If not,
+//!    it acquires the key and promotes its server.
 //!
-//! In synchronous mode the store says besides who has every commit, and nobody else may take the key.
+//! In synchronous mode, the store also lists the servers that have every commit. Only those may acquire the
+//! key.
 //!
-//! Sources: patroni.readthedocs.io, `dynamic_configuration`, `replication_modes` and `watchdog`; `patroni/ha.py` of patroni/patroni.
-//! Departures: the store is one server that never forgets, and `maximum_lag_on_failover` is not looked at.
+//! Sources: patroni.readthedocs.io, `dynamic_configuration`, `replication_modes` and `watchdog`;
+//! `patroni/ha.py` of patroni/patroni. Deviations: the store is a single server that never loses data, and
+//! `maximum_lag_on_failover` is ignored.
 
 mod store;
 mod watchdog;
@@ -28,31 +30,31 @@ use futures_util::future::select;
 pub(super) use store::{Keys, serve as serve_store};
 pub(super) use watchdog::guard;
 
-use super::member::{CONTROL, Condition, Order};
+use super::member::{CONTROL, ControlRequest, ServerStatus};
 use crate::base::rpc::{NoReply, Rpc};
 use store::{Request, STORE, State};
-use watchdog::{Heard, Poke, WATCHDOG};
+use watchdog::{Ack, Keepalive, WATCHDOG};
 
-/// Where a Patroni tells the others how its server is.
+/// The service name on which Patroni reports its server's status to peers.
 const REST: &str = "patroni";
 
-/// `primary_start_timeout`: for how long a leader waits for its own server.
+/// `primary_start_timeout`: the time that a leader waits for its own server before resigning.
 const START: Duration = Duration::from_secs(300);
 
-/// How much sooner than the key the watchdog bites (`safety_margin`).
+/// `safety_margin`: the watchdog fires this long before the leader key expires.
 const SAFETY: Duration = Duration::from_secs(5);
 
 /// Whether commits wait for a standby (`synchronous_mode`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Synchronous {
     Off,
-    /// As long as there is one.
+    /// Only while a standby is connected.
     On,
     /// Always (`synchronous_mode_strict`).
     Strict,
 }
 
-/// What the operator has decided.
+/// Patroni settings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Config {
     /// `ttl`
@@ -61,18 +63,19 @@ pub(super) struct Config {
 }
 
 impl Config {
-    /// `loop_wait` and `retry_timeout`: a leader that cannot refresh its key has stopped before the key runs out.
+    /// Returns `loop_wait` and `retry_timeout`, chosen so that a leader that cannot renew its key steps down
+    /// before it expires.
     fn third(self) -> Duration {
         self.ttl / 3
     }
 }
 
-/// Whom a Patroni deals with.
+/// The nodes that a Patroni process connects to.
 #[derive(Clone, Debug)]
 pub(super) struct Deployment {
     /// The server on its host.
     pub(super) server: NodeId,
-    /// The other Patronis.
+    /// The peer Patroni processes.
     pub(super) others: Vec<NodeId>,
     pub(super) store: NodeId,
     pub(super) watchdog: Option<NodeId>,
@@ -80,17 +83,17 @@ pub(super) struct Deployment {
 
 pub(super) struct Patroni {
     node: Node,
-    terms: Config,
+    config: Config,
     /// The server on this host.
     own: NodeId,
-    server: Rpc<Order, Condition>,
-    others: Vec<Rpc<Order, Condition>>,
+    server: Rpc<ControlRequest, ServerStatus>,
+    others: Vec<Rpc<ControlRequest, ServerStatus>>,
     store: Rpc<Request, State>,
-    /// A second connection, for questions that are answered when something changes.
+    /// A second connection to the store, for blocking watches.
     watch: Rpc<Request, State>,
-    watchdog: Option<Rpc<Poke, Heard>>,
+    watchdog: Option<Rpc<Keepalive, Ack>>,
     leads: Cell<bool>,
-    /// Since when the server of a leader does not answer.
+    /// The time at which the leader's server stopped responding, or `None` if it responds.
     down_since_ns: Cell<Option<u64>>,
 }
 
@@ -101,12 +104,12 @@ impl fmt::Debug for Patroni {
 }
 
 impl Patroni {
-    /// The process.
-    pub(super) async fn run(node: Node, terms: Config, with: Deployment) {
-        let third = terms.third();
+    /// Runs a Patroni process.
+    pub(super) async fn run(node: Node, config: Config, with: Deployment) {
+        let third = config.third();
         let patroni = Patroni {
             node: node.clone(),
-            terms,
+            config,
             own: with.server,
             server: Rpc::new(&node, with.server, CONTROL, third).idly(),
             others: with.others.iter().map(|it| Rpc::new(&node, *it, REST, third / 5).idly()).collect(),
@@ -116,7 +119,7 @@ impl Patroni {
             leads: Cell::new(false),
             down_since_ns: Cell::new(None),
         };
-        node.spawn(answer(node.clone(), with.server, third / 5));
+        node.spawn(serve_requests(node.clone(), with.server, third / 5));
         loop {
             let leader = patroni.decide().await;
             let news = pin!(patroni.leader_changes(leader));
@@ -124,18 +127,19 @@ impl Patroni {
         }
     }
 
-    /// One round of the loop: who leads, as far as it knows.
+    /// Runs one iteration of the HA loop. Returns the leader, if known.
     async fn decide(&self) -> Option<NodeId> {
-        let Some(mut state) = self.insist(Request::Look).await else {
-            self.gives_up().await;
+        let Some(mut state) = self.call_store(Request::Get).await else {
+            self.demote().await;
             return None;
         };
-        if state.leader == Some(self.own) || (state.leader.is_none() && self.is_fit(&state).await) {
-            let request = Request::Lead { server: self.own, ttl: self.terms.ttl };
-            match self.insist(request).await {
+        if state.leader == Some(self.own) || (state.leader.is_none() && self.check_eligibility(&state).await)
+        {
+            let request = Request::Lead { server: self.own, ttl: self.config.ttl };
+            match self.call_store(request).await {
                 Some(after) => state = after,
                 None => {
-                    self.gives_up().await;
+                    self.demote().await;
                     return None;
                 }
             }
@@ -143,95 +147,97 @@ impl Patroni {
         if state.leader == Some(self.own) {
             self.lead(&state).await;
         } else {
-            self.stops_leading().await;
-            let _ = self.server.call(Order::Follow(state.leader)).await;
+            self.stop_leading().await;
+            let _ = self.server.call(ControlRequest::Follow(state.leader)).await;
         }
         state.leader
     }
 
-    /// Its server takes writes.
+    /// Keeps the local server running as the primary, and resigns if it stays unresponsive.
     async fn lead(&self, state: &State) {
         self.leads.set(true);
         if let Some(watchdog) = &self.watchdog {
-            let _ = watchdog.call(Poke::Within(self.terms.ttl.saturating_sub(SAFETY))).await;
+            let _ = watchdog.call(Keepalive::Within(self.config.ttl.saturating_sub(SAFETY))).await;
         }
-        let obeyed = self.lead_server(state).await;
+        let outcome = self.lead_server(state).await;
         let now_ns = self.node.monotonic_ns();
-        let since_ns = self.down_since_ns.get().filter(|_| obeyed.is_err());
-        self.down_since_ns.set(obeyed.is_err().then_some(since_ns.unwrap_or(now_ns)));
+        let since_ns = self.down_since_ns.get().filter(|_| outcome.is_err());
+        self.down_since_ns.set(outcome.is_err().then_some(since_ns.unwrap_or(now_ns)));
         if since_ns.is_some_and(|since_ns| now_ns - since_ns >= START.as_nanos() as u64) {
-            self.stops_leading().await;
-            let _ = self.insist(Request::Resign(self.own)).await;
+            self.stop_leading().await;
+            let _ = self.call_store(Request::Resign(self.own)).await;
         }
     }
 
-    /// Whoever is said to have every commit has it already: a standby is awaited before it is named, and named no more before it is
-    /// no longer awaited.
+    /// Configures the primary so that a listed standby has every commit: commits wait for a standby before it
+    /// is listed, and until after it is unlisted.
     async fn lead_server(&self, state: &State) -> Result<(), NoReply> {
-        let standby = self.server.call(Order::Tell).await?.reply.standby;
-        let waits_for_standby = match self.terms.synchronous {
+        let standby = self.server.call(ControlRequest::Status).await?.reply.standby;
+        let waits_for_standby = match self.config.synchronous {
             Synchronous::Off => false,
             Synchronous::On => standby.is_some(),
             Synchronous::Strict => true,
         };
         let complete: Vec<NodeId> = [Some(self.own), standby].into_iter().flatten().collect();
-        let is_news = self.terms.synchronous != Synchronous::Off && state.complete != complete;
-        if is_news && standby.is_none() {
+        let has_changed = self.config.synchronous != Synchronous::Off && state.complete != complete;
+        if has_changed && standby.is_none() {
             self.store.call(Request::Complete(complete.clone())).await?;
         }
-        self.server.call(Order::Lead { waits_for_standby }).await?;
-        if is_news && standby.is_some() {
+        self.server.call(ControlRequest::Lead { waits_for_standby }).await?;
+        if has_changed && standby.is_some() {
             self.store.call(Request::Complete(complete)).await?;
         }
         Ok(())
     }
 
-    /// The store does not answer: the key may run out, and then somebody else leads.
-    async fn gives_up(&self) {
+    /// Steps down when the store is unreachable, because the key may expire and pass to another server.
+    async fn demote(&self) {
         if self.leads.get() {
-            self.stops_leading().await;
-            let _ = self.server.call(Order::Follow(None)).await;
+            self.stop_leading().await;
+            let _ = self.server.call(ControlRequest::Follow(None)).await;
         }
     }
 
-    async fn stops_leading(&self) {
+    async fn stop_leading(&self) {
         if self.leads.replace(false)
             && let Some(watchdog) = &self.watchdog
         {
-            let _ = watchdog.call(Poke::Off).await;
+            let _ = watchdog.call(Keepalive::Off).await;
         }
     }
 
-    /// Whether its server may lead: it has every commit, as far as anybody knows.
-    async fn is_fit(&self, state: &State) -> bool {
+    /// Returns whether the local server may become the leader: no peer is known to be a better candidate.
+    async fn check_eligibility(&self, state: &State) -> bool {
         if !state.complete.is_empty() && !state.complete.contains(&self.own) {
             return false;
         }
-        let Ok(own) = self.server.call(Order::Tell).await else { return false };
+        let Ok(own) = self.server.call(ControlRequest::Status).await else { return false };
         for other in &self.others {
-            let is_ahead = |it: Condition| it.leads || it.place > own.reply.place;
-            if other.call(Order::Tell).await.is_ok_and(|other| is_ahead(other.reply)) && !own.reply.leads {
+            let is_ahead = |it: ServerStatus| it.leads || it.position > own.reply.position;
+            if other.call(ControlRequest::Status).await.is_ok_and(|other| is_ahead(other.reply))
+                && !own.reply.leads
+            {
                 return false;
             }
         }
         true
     }
 
-    /// Asks the store, again and again for as long as `retry_timeout`.
-    async fn insist(&self, request: Request) -> Option<State> {
+    /// Sends a request to the store, with retries. Returns `None` after `retry_timeout`.
+    async fn call_store(&self, request: Request) -> Option<State> {
         let began_ns = self.node.monotonic_ns();
         loop {
             if let Ok(replied) = self.store.call(request.clone()).await {
                 return Some(replied.reply);
             }
-            if self.node.monotonic_ns() - began_ns >= self.terms.third().as_nanos() as u64 {
+            if self.node.monotonic_ns() - began_ns >= self.config.third().as_nanos() as u64 {
                 return None;
             }
             self.node.idle(Duration::from_secs(1)).await;
         }
     }
 
-    /// Ends when somebody else leads, or nobody. A leader does not look.
+    /// Waits until the leader key changes or expires. Never completes on the leader.
     async fn leader_changes(&self, leader: Option<NodeId>) {
         if leader == Some(self.own) || self.watch.call(Request::Watch(leader)).await.is_err() {
             pending::<()>().await;
@@ -239,16 +245,16 @@ impl Patroni {
     }
 }
 
-/// Tells the others how the server on this host is.
-async fn answer(node: Node, server: NodeId, patience: Duration) {
-    let questions = node.bind::<Order, Condition>(REST).ignoring_endings();
-    let server = Rpc::new(&node, server, CONTROL, patience).idly();
+/// Reports the local server's status to peers.
+async fn serve_requests(node: Node, server: NodeId, timeout: Duration) {
+    let inbox = node.bind::<ControlRequest, ServerStatus>(REST).ignoring_endings();
+    let server = Rpc::new(&node, server, CONTROL, timeout).idly();
     loop {
-        let (peer, incoming) = questions.recv().await;
+        let (peer, incoming) = inbox.recv().await;
         if let Incoming::Message(_) = incoming
-            && let Ok(told) = server.call(Order::Tell).await
+            && let Ok(status) = server.call(ControlRequest::Status).await
         {
-            peer.send(told.reply);
+            peer.send(status.reply);
         }
     }
 }

@@ -1,12 +1,12 @@
-//! PgBouncer between the clients and the server: many clients share few sessions.
+//! PgBouncer, which multiplexes many clients onto a few server sessions.
 //!
-//! Source: pgbouncer.org, `config.html` and `features.html`. With `pool_mode = transaction` a client has a session for as long as
-//! its transaction lasts, and the next one gets it as it is. Whatever belongs to the session is then everybody's: advisory locks
-//! too, which a session can take twice.
+//! Source: pgbouncer.org, `config.html` and `features.html`. With `pool_mode = transaction`, a session passes
+//! to the next client after each transaction, without a reset. Clients therefore share session state,
+//! including advisory locks, which are re-entrant within a session.
 //!
-//! With `pool_mode = session` he has it until he goes, and then it is cleaned (`DISCARD ALL`). If a transaction is open when he
-//! goes, the session is ended. Departures: a client that finds all
-//! sessions taken waits without a limit, and sessions do not grow old, but are closed when nobody has used them for a while.
+//! With `pool_mode = session`, a client keeps its session until it disconnects. The session is then reset
+//! (`DISCARD ALL`), or closed if a transaction is open. Deviations: clients wait indefinitely on an exhausted
+//! pool, and sessions have an idle timeout but no maximum lifetime.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -33,14 +33,15 @@ struct Pool {
     server: NodeId,
     /// `pool_mode = session`, or else `transaction`.
     by_session: bool,
-    /// The one that was used last is used first (`server_round_robin = 0`). Each with a number of its last use.
+    /// Idle sessions, each with the sequence number of its last use. Reused in LIFO order
+    /// (`server_round_robin = 0`).
     idle: RefCell<Vec<(u64, Session)>>,
     waiting: RefCell<VecDeque<oneshot::Sender<Session>>>,
     open: Cell<usize>,
     uses: Cell<u64>,
 }
 
-/// The process of PgBouncer.
+/// Runs the PgBouncer process.
 pub(super) async fn serve(node: Node, server: NodeId, by_session: bool) {
     AIMS.join(&node);
     let listener = node.listen::<Traced<Command>, Reply>(SERVICE);
@@ -65,8 +66,8 @@ impl Pool {
         let mut last = None;
         while let Ok(command) = client.recv().await {
             last = Some(command.header());
-            let was_in_one = kept.as_ref().is_some_and(|(_, is_in_one)| *is_in_one);
-            let is_in_transaction = is_in_transaction(&command.request, was_in_one);
+            let was_in_transaction = kept.as_ref().is_some_and(|(_, in_transaction)| *in_transaction);
+            let is_in_transaction = is_in_transaction(&command.request, was_in_transaction);
             let session = match kept.take() {
                 Some((session, _)) => session,
                 None => match self.take().await {
@@ -80,7 +81,7 @@ impl Pool {
             if is_in_transaction || self.by_session {
                 kept = Some((session, is_in_transaction));
             } else {
-                self.clone().give_back(session);
+                self.clone().check_in(session);
             }
         }
         match (kept, last) {
@@ -88,7 +89,7 @@ impl Pool {
                 // `server_reset_query`
                 session.send(header.before(Command::Sql { sql: "DISCARD ALL", parameters: Vec::new() }));
                 if session.recv().await.is_ok() {
-                    self.give_back(session);
+                    self.check_in(session);
                 }
             }
             (Some(_), _) => self.open.set(self.open.get() - 1),
@@ -112,12 +113,12 @@ impl Pool {
             }
             return opened;
         }
-        let (tell, told) = oneshot::channel();
-        self.waiting.borrow_mut().push_back(tell);
-        told.await.ok()
+        let (sender, receiver) = oneshot::channel();
+        self.waiting.borrow_mut().push_back(sender);
+        receiver.await.ok()
     }
 
-    fn give_back(self: Rc<Self>, mut session: Session) {
+    fn check_in(self: Rc<Self>, mut session: Session) {
         while let Some(next) = self.waiting.borrow_mut().pop_front() {
             match next.send(session) {
                 Ok(()) => return,
@@ -137,11 +138,11 @@ impl Pool {
     }
 }
 
-/// Whether a transaction is open once this is done.
-fn is_in_transaction(command: &Command, was_in_one: bool) -> bool {
+/// Returns whether a transaction is open after `command`.
+fn is_in_transaction(command: &Command, was_in_transaction: bool) -> bool {
     match command {
         Command::Sql { sql: "BEGIN", .. } => true,
         Command::Sql { sql: "COMMIT" | "ROLLBACK", .. } => false,
-        _ => was_in_one,
+        _ => was_in_transaction,
     }
 }

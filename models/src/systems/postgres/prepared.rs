@@ -1,7 +1,9 @@
-//! Transactions that are prepared and wait for the word to commit: they belong to no session, and nothing ends them but that word.
+//! Prepared transactions (two-phase commit). They belong to no session, and end only by an explicit commit or
+//! rollback.
 //!
-//! Source: PostgreSQL's documentation, `PREPARE TRANSACTION`: "it is unwise to leave transactions in the prepared state for a long
-//! time … they will continue to hold locks". Departure: one that has changed the ledger cannot be prepared.
+//! Source: PostgreSQL's documentation, `PREPARE TRANSACTION`: "it is unwise to leave transactions in the
+//! prepared state for a long time … they will continue to hold locks". Deviation: a transaction that has
+//! changed the ledger cannot be prepared.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +18,13 @@ use super::table::Row;
 use super::value::Value;
 use super::wal::Record;
 
-/// What it has made of which row of which table; nothing if it has deleted one.
+/// Changed rows as (table, row, new value). `None` is a deletion.
 type Rows = Vec<(usize, u64, Option<Row>)>;
 
-/// One of them.
+/// A prepared transaction.
 #[derive(Debug)]
 pub(super) struct Prepared {
-    /// It holds its locks like a session; these numbers count down.
+    /// The dummy backend that holds its locks. These IDs count down from `u32::MAX`.
     owner: BackendId,
     rows: Rows,
 }
@@ -34,8 +36,8 @@ impl Database {
         BackendId(self.prepared.borrow().values().map(|it| it.owner.0).min().unwrap_or(u32::MAX) - 1)
     }
 
-    /// It was prepared before the restart, or on the primary.
-    pub(super) fn prepare_again(
+    /// Restores a prepared transaction from the WAL, after a restart or on a standby.
+    pub(super) fn recover_prepared(
         &self,
         name: &str,
         rows: Vec<(usize, u64, Option<Vec<Value>>)>,
@@ -44,7 +46,7 @@ impl Database {
         let (owner, transaction) = (self.next_owner(), self.new_transaction());
         for (what, strength) in locks {
             let request = LockRequest { what, by: owner, scope: Scope::Transaction { level: 0 }, strength };
-            assert!(self.locks.try_lock(request), "it had the lock");
+            assert!(self.locks.try_lock(request), "a prepared transaction must regain its locks");
         }
         let rows: Rows = rows.into_iter().map(|(table, row, new)| (table, row, new.map(Row::from))).collect();
         for (table, row, new) in &rows {
@@ -53,7 +55,8 @@ impl Database {
         self.prepared.borrow_mut().insert(name.into(), Prepared { owner, rows });
     }
 
-    /// It ends: what it has changed counts, or never was. Gives what it had locked, and what it leaves.
+    /// Commits or rolls back a prepared transaction. Returns its locks and rows, or `None` for an unknown
+    /// name.
     pub(super) fn end_prepared(&self, name: &str, is_committed: bool) -> Option<(Vec<Lockable>, Rows)> {
         let Prepared { owner, rows } = self.prepared.borrow_mut().remove(name)?;
         if is_committed {
@@ -66,10 +69,10 @@ impl Database {
 }
 
 impl Backend {
-    /// `PREPARE TRANSACTION`: it is written down with its locks, and the session has none any more.
+    /// `PREPARE TRANSACTION`: logs the transaction with its locks, and detaches it from the session.
     pub(super) async fn prepare(&self, name: &Name) -> Result<(), SqlError> {
         let is_fit = !self.database.prepared.borrow().contains_key(name);
-        if !self.is_in_block() || self.with(|it| it.has_failed || it.draft.is_some()) || !is_fit {
+        if !self.is_in_block() || self.with(|it| it.has_failed || it.pending_update.is_some()) || !is_fit {
             self.roll_back();
             return Err(UNDEFINED);
         }
@@ -79,7 +82,7 @@ impl Backend {
         let record = Record::Prepare { name: name.to_string(), rows: plain.collect(), locks };
         self.database.prepared.borrow_mut().insert(name.clone(), Prepared { owner, rows });
         self.forget_transaction();
-        self.write_down(&record).await;
+        self.log_and_flush(&record).await;
         Ok(())
     }
 
@@ -88,13 +91,13 @@ impl Backend {
         if !self.database.prepared.borrow().contains_key(name) {
             return Err(UNDEFINED);
         }
-        self.write_down(&Record::EndPrepared(name.to_string(), is_committed)).await;
+        self.log_and_flush(&Record::EndPrepared(name.to_string(), is_committed)).await;
         let (locked, rows) = self.database.end_prepared(name, is_committed).ok_or(UNDEFINED)?;
         if is_committed {
-            self.tell_written(&rows);
+            self.notify_written(&rows);
         }
         for what in locked {
-            self.tell_freed(what, EndCause::Released);
+            self.notify_released(what, EndCause::Released);
         }
         Ok(())
     }

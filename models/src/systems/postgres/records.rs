@@ -1,4 +1,4 @@
-//! Tells the history who has which lock.
+//! Records the tenures of a PostgreSQL server in the history.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,37 +8,38 @@ use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure};
 use fencepost_sim::{NodeId, Notice};
 
 use super::locks::{Lockable, RowId};
+use super::observer::Observer;
 use super::table::Row;
 use super::value::Value;
-use super::witness::Witness;
 use crate::base::rpc::Traced;
 use crate::recording::authority::Grants;
 use crate::recording::tenures::Tenures;
 
-/// The place of the table `account` in the schema, whose rows are locked.
+/// The schema index of the `account` table, which is used for row locks.
 const ACCOUNT: usize = 0;
 
-/// The place of the table `lease`, whose rows say who has a lock.
+/// The schema index of the `lease` table.
 const LEASE: usize = 1;
 
-/// An owner that names no grant: it is that of whoever writes it.
+/// The shared hostname. As an owner it identifies no grant, so the lease is attributed to its writer.
 pub(super) const ONE_HOST: i64 = 0;
 
-/// The locks of one server. Those that it keeps last as long as a session, or its transaction; those that are rows outlast it.
+/// The tenure recorder of one server. Row and advisory locks end with their transaction or session, whereas
+/// lease rows persist.
 #[derive(Debug)]
 pub(super) struct Records {
     tenures: Rc<Tenures>,
     server: NodeId,
-    /// How long a session lasts of whose client nothing is heard, in nanoseconds.
+    /// The minimum session lifetime of a silent client.
     ttl_ns: u64,
     leases: RefCell<BTreeMap<LockId, Lease>>,
 }
 
-/// What a row says.
+/// The contents of a lease row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Lease {
     owner: Hold,
-    /// In nanoseconds of the server's wall clock; never, if it is absent.
+    /// The expiry time on the server's wall clock. `None` means no expiry.
     until_ns: Option<i64>,
     token: Option<u64>,
 }
@@ -80,7 +81,7 @@ impl Records {
         }
     }
 
-    /// Nothing else is left: all sessions are gone.
+    /// Ends every tenure except unexpired leases, because no session remains.
     fn has_only_leases(&self) {
         let now_ms = self.tenures.wall_ms(self.server());
         let leases = self.leases.borrow();
@@ -90,7 +91,7 @@ impl Records {
         self.tenures.has_only(self.server(), &held);
     }
 
-    /// A row says something else of a lock now.
+    /// Records a committed change to a lease row.
     fn lease_changes(&self, lock: LockId, new: Option<Lease>, by: By) {
         let (server, wall_ms) = (self.server(), self.tenures.wall_ms(self.server()));
         let old = match new {
@@ -110,7 +111,7 @@ impl Records {
             self.tenures.end(server, lock, owner, cause, by);
         }
         let Some(new) = new else { return };
-        // The lease runs from when the command looked at the clock, and the commit comes later.
+        // The lease started when the statement read the clock, which was before the commit.
         let left_ns = new.until_ns.map(|until_ns| until_ns - self.tenures.wall_ns(server));
         if left_ns.is_some_and(|left_ns| left_ns <= 0) {
             return;
@@ -125,7 +126,7 @@ impl Records {
     }
 }
 
-/// The lock that goes by this advisory number, or by this row.
+/// Maps an advisory key or an `account` row to its lock.
 fn lock_of(what: Lockable) -> Option<LockId> {
     match what {
         Lockable::Advisory(key, None) => u32::try_from(key - 1).ok().map(LockId),
@@ -144,7 +145,7 @@ impl Grants for Records {
     }
 }
 
-impl Witness for Records {
+impl Observer for Records {
     fn locked(&self, what: Lockable, traced: &Traced<()>) {
         if let (Some(lock), Some(hold)) = (lock_of(what), traced.hold) {
             let (server, ttl_ns) = (self.server(), Some(self.ttl_ns));
@@ -155,7 +156,7 @@ impl Witness for Records {
     fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>) {
         let Some(lock) = lock_of(what) else { return };
         if let Some(hold) = self.tenures.owner(self.server(), lock) {
-            // Whose connection is gone has given it back himself.
+            // A release by disconnection is attributed to the holder.
             let by = by.map_or(By { op: None, hold: Some(hold) }, Traced::by);
             self.tenures.end(self.server(), lock, hold, why, by);
         }

@@ -1,8 +1,7 @@
-//! The lock family `postgres-patroni`: two servers, of which one takes writes and the other copies them, and Patroni, which lets the
-//! other one take its place.
+//! The `postgres-patroni` lock family: a primary and a standby, with failover by Patroni.
 //!
-//! The servers are those of `postgres.rs`, with `member.rs` around them; how the log gets from one to the other is in
-//! `replication.rs`. A client knows both, and takes the one that takes writes.
+//! `member.rs` wraps the server of `postgres.rs`, and `replication.rs` streams the WAL. Clients know both
+//! servers and connect to one that accepts writes.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -13,11 +12,11 @@ use fencepost_sim::{HostId, Node, NodeId, Notice, World};
 
 use super::client::{self, PostgresLock};
 use super::ledger_store::DurableLedger;
-use super::member::{Member, Order};
+use super::member::{ControlRequest, Member};
 use super::patroni::{self, Config, Deployment, Keys, Patroni, Synchronous};
 use super::records::Records;
 use super::wal::Wal;
-use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, Site, USER_TIMEOUT, session_lasts};
+use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, ServerSetup, USER_TIMEOUT, min_session_lifetime};
 use crate::base::aims::{Aims, EVERYBODY, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Data, Family, Service};
@@ -32,19 +31,19 @@ const SERVER_COUNT: u32 = 2;
 const TTL: Setting = Setting::duration(
     "patroni_ttl",
     Duration::from_secs(30),
-    "after how long without a word from its Patroni a primary of PostgreSQL is replaced",
+    "TTL of Patroni's leader key; a standby can be promoted once it expires",
 )
-.with_detail("`ttl`. `loop_wait` and `retry_timeout` are a third of it, as they are by default.");
+.with_detail("`ttl`. `loop_wait` and `retry_timeout` are each a third of it, as in Patroni's defaults.");
 const SYNCHRONOUS: Setting = Setting::choice(
     "patroni_synchronous_mode",
     &["off", "on", "strict"],
-    "whether a commit waits until the standby has it, too",
+    "whether commits wait for the standby (synchronous replication)",
 )
-.with_detail("`on`: as long as there is a standby. `strict`: without one nothing is committed.");
+.with_detail("`on`: only while a standby is connected. `strict`: commits block without one.");
 const WATCHDOG: Setting = Setting::choice(
     "patroni_watchdog",
     &["off", "on"],
-    "whether a host is switched off whose Patroni does not refresh the leader key in time",
+    "whether a watchdog resets a host whose Patroni fails to renew the leader key in time",
 );
 
 pub(super) const FAMILY: Family = Family {
@@ -54,31 +53,31 @@ pub(super) const FAMILY: Family = Family {
     run: run_with::<PostgresPatroni>,
 };
 
-/// What a fault can aim at.
+/// The fault targets of a Patroni cluster.
 pub(super) const AIMS: Aims = Aims {
     nodes: &[
         NodeInfo {
             name: "postgres",
             count: NodeCount::These(SERVER_COUNT),
-            meaning: "a database server; postgres-1 is the first primary",
+            meaning: "a database server; postgres-1 is the initial primary",
             has_disk: true,
         },
         NodeInfo {
             name: "patroni",
             count: NodeCount::These(SERVER_COUNT),
-            meaning: "the controller of a database server, a process on the same host",
+            meaning: "the failover controller of a database server, on the same host",
             has_disk: false,
         },
         NodeInfo {
             name: "watchdog",
             count: NodeCount::These(SERVER_COUNT),
-            meaning: "the watchdog of such a host, if `patroni_watchdog` is on",
+            meaning: "the watchdog of a database host, if `patroni_watchdog` is on",
             has_disk: false,
         },
         NodeInfo {
             name: "store",
             count: NodeCount::One,
-            meaning: "where Patroni keeps the leader key",
+            meaning: "the store that holds Patroni's leader key",
             has_disk: false,
         },
     ],
@@ -88,7 +87,7 @@ pub(super) const AIMS: Aims = Aims {
     events: &[],
 };
 
-/// PostgreSQL servers and their Patronis.
+/// A PostgreSQL cluster managed by Patroni.
 #[derive(Debug)]
 pub struct PostgresPatroni {
     authority: Rc<Authority>,
@@ -106,21 +105,21 @@ impl Service for PostgresPatroni {
         let hosts: Vec<HostId> = (0..SERVER_COUNT).map(|_| world.add_host()).collect();
         let mut servers = Vec::new();
         for (&host, number) in hosts.iter().zip(1..) {
-            let site = Rc::new(Site::new(config, durable_ledger.clone()));
+            let setup = Rc::new(ServerSetup::new(config, durable_ledger.clone()));
             let first = if number == 1 {
-                Order::Lead { waits_for_standby: false }
+                ControlRequest::Lead { waits_for_standby: false }
             } else {
-                Order::Follow(servers.first().copied())
+                ControlRequest::Follow(servers.first().copied())
             };
-            let (of_process, of_service, first) = (site.clone(), authority.clone(), Cell::new(Some(first)));
+            let (of_process, of_service, first) = (setup.clone(), authority.clone(), Cell::new(Some(first)));
             let server = world.add_node_on(host, &format!("postgres-{number}"), move |node| {
                 Member::serve(node, of_process.clone(), of_service.clone(), first.take())
             });
             Wal::set_up(world, server);
             world.set_fsync(server, config.settings.durations(&FSYNC));
-            let lasts_ns = session_lasts(config).as_nanos() as u64;
+            let lasts_ns = min_session_lifetime(config).as_nanos() as u64;
             let records = Rc::new(Records::new(tenures.clone(), server, lasts_ns));
-            site.is_watched_by(records.clone());
+            setup.set_observer(records.clone());
             authority.add_server(server, &records);
             servers.push(server);
         }
@@ -142,15 +141,15 @@ impl Service for PostgresPatroni {
     }
 }
 
-/// Adds a Patroni beside each server, its watchdog, and the store.
+/// Adds the store, and a Patroni process and optional watchdog on each database host.
 fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], config: &RunConfig) {
     let synchronous = match config.settings.choice(&SYNCHRONOUS) {
         "on" => Synchronous::On,
         "strict" => Synchronous::Strict,
         _ => Synchronous::Off,
     };
-    let terms = Config { ttl: config.settings.duration(&TTL), synchronous };
-    let keys = Rc::new(Keys::led_by(servers[0], terms.ttl));
+    let patroni_config = Config { ttl: config.settings.duration(&TTL), synchronous };
+    let keys = Rc::new(Keys::led_by(servers[0], patroni_config.ttl));
     let store = world.add_node("store", move |node| patroni::serve_store(node, keys.clone()));
     for ((&host, &server), number) in hosts.iter().zip(servers).zip(1..) {
         let watchdog = (config.settings.choice(&WATCHDOG) == "on")
@@ -159,7 +158,7 @@ fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], conf
             node.enter_role(EVERYBODY.name);
             let names = (1..=SERVER_COUNT).map(|other| format!("patroni-{other}"));
             let others = names.filter(|name| *name != node.name()).map(|name| node.lookup(&name)).collect();
-            Patroni::run(node, terms, Deployment { server, others, store, watchdog })
+            Patroni::run(node, patroni_config, Deployment { server, others, store, watchdog })
         });
     }
 }

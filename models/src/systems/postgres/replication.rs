@@ -1,8 +1,8 @@
-//! How standbys get the log of their primary, and how a commit waits for them.
+//! Streaming replication and synchronous commit.
 //!
-//! Sources: PostgreSQL's documentation, 20.5.1, 27.2.5 and 27.2.8; `walsender.c`, `walreceiver.c` and `syncrep.c` in
-//! `src/backend/replication`. A standby whose log goes another way than its new primary's is wound back to the fork, as by
-//! `pg_rewind`: whatever it had acknowledged after that is gone.
+//! Sources: PostgreSQL's documentation, 20.5.1, 27.2.5 and 27.2.8; `walsender.c`, `walreceiver.c` and
+//! `syncrep.c` in `src/backend/replication`. A standby whose WAL diverges from the new primary's is rewound
+//! to the fork, as by `pg_rewind`, and loses the commits that it acknowledged after that point.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -27,35 +27,33 @@ const STATUS_EVERY: Duration = Duration::from_secs(10);
 /// `wal_retrieve_retry_interval`
 const RETRY: Duration = Duration::from_secs(5);
 
-/// What a standby says.
 #[derive(Clone, Copy, Debug)]
 enum ToPrimary {
-    /// Who it is, and how far its log goes, on which timeline.
+    /// Starts streaming from the standby's timeline and WAL position.
     Start {
         standby: NodeId,
         timeline: u32,
-        place: usize,
+        lsn: usize,
     },
     Status(Progress),
 }
 
-/// How much of the log a standby has.
+/// A standby's WAL positions, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
 struct Progress {
-    /// With its kernel.
+    /// Written to the page cache.
     written: usize,
-    /// On its disk.
+    /// Flushed to disk.
     flushed: usize,
-    /// In its tables.
+    /// Replayed and visible to queries.
     applied: usize,
 }
 
-/// What a primary sends.
 #[derive(Clone, Debug)]
 enum ToStandby {
-    /// From this place on the standby's log is not the primary's.
+    /// The standby's WAL diverges at this position.
     Fork(usize),
-    /// More of the log.
+    /// The next WAL records.
     Log(Vec<u8>),
 }
 
@@ -72,23 +70,23 @@ pub(super) struct Standbys {
 }
 
 impl Standbys {
-    /// One that gets the log.
+    /// Returns a connected standby, if any.
     pub(super) fn connected(&self) -> Option<NodeId> {
         self.connected.borrow().keys().next().copied()
     }
 
-    pub(super) fn await_them(&self, is_awaited: bool) {
+    pub(super) fn set_synchronous(&self, is_awaited: bool) {
         self.is_awaited.set(is_awaited);
         self.change.ring();
     }
 
-    /// Ends when one of them has the log up to a place, if that is awaited.
-    pub(super) async fn have(&self, place: usize, level: SynchronousCommit) {
+    /// Waits until a standby has reached `lsn` at the given level, if replication is synchronous.
+    pub(super) async fn replicated(&self, lsn: usize, level: SynchronousCommit) {
         let has_it = |progress: &Progress| match level {
             SynchronousCommit::Off | SynchronousCommit::Local => true,
-            SynchronousCommit::RemoteWrite => progress.written >= place,
-            SynchronousCommit::On => progress.flushed >= place,
-            SynchronousCommit::RemoteApply => progress.applied >= place,
+            SynchronousCommit::RemoteWrite => progress.written >= lsn,
+            SynchronousCommit::On => progress.flushed >= lsn,
+            SynchronousCommit::RemoteApply => progress.applied >= lsn,
         };
         let is_local = level <= SynchronousCommit::Local;
         while !is_local && self.is_awaited.get() && !self.connected.borrow().values().any(has_it) {
@@ -97,7 +95,7 @@ impl Standbys {
     }
 }
 
-/// Sends the log to whoever asks for it.
+/// Spawns a WAL sender for each standby that connects.
 pub(super) async fn serve(node: Node, database: Rc<Database>) {
     let listener = node.listen::<ToPrimary, ToStandby>(REPLICATION);
     loop {
@@ -109,12 +107,12 @@ pub(super) async fn serve(node: Node, database: Rc<Database>) {
 
 impl Database {
     async fn send_log(&self, connection: Connection<ToStandby, ToPrimary>) {
-        let Ok(ToPrimary::Start { standby, timeline, place }) = connection.recv().await else { return };
+        let Ok(ToPrimary::Start { standby, timeline, lsn }) = connection.recv().await else { return };
         let fork = self.wal.end_of(timeline);
-        if place > fork {
+        if lsn > fork {
             return connection.send(ToStandby::Fork(fork));
         }
-        let mut sent = place;
+        let mut sent = lsn;
         loop {
             if let Some(log) = self.wal.flushed_since(sent) {
                 sent += log.len();
@@ -133,7 +131,7 @@ impl Database {
     }
 }
 
-/// Does what the primary does, for as long as there is nothing else to do.
+/// Streams and replays the primary's WAL until this server is promoted, reconnecting as needed.
 pub(super) async fn follow(node: Node, database: Rc<Database>, primary: NodeId) {
     while database.is_standby.get() {
         if let Ok(connection) = node.connect_idly(primary, REPLICATION).await {
@@ -145,36 +143,36 @@ pub(super) async fn follow(node: Node, database: Rc<Database>, primary: NodeId) 
 
 async fn receive_log(node: &Node, database: &Database, connection: Connection<ToPrimary, ToStandby>) {
     let wal = &database.wal;
-    let (standby, timeline, mut place) = (node.id(), wal.timeline(), wal.length());
-    connection.send(ToPrimary::Start { standby, timeline, place });
-    let mut progress = Progress { written: place, flushed: place, applied: place };
+    let (standby, timeline, mut lsn) = (node.id(), wal.timeline(), wal.length());
+    connection.send(ToPrimary::Start { standby, timeline, lsn });
+    let mut progress = Progress { written: lsn, flushed: lsn, applied: lsn };
     loop {
         connection.send(ToPrimary::Status(progress));
         if !database.is_standby.get() {
             return;
         }
-        let told = match select(pin!(connection.recv()), pin!(node.idle(STATUS_EVERY))).await {
-            Either::Left((Ok(told), _)) => told,
+        let message = match select(pin!(connection.recv()), pin!(node.idle(STATUS_EVERY))).await {
+            Either::Left((Ok(message), _)) => message,
             Either::Left((Err(_), _)) => return,
             Either::Right(_) => continue,
         };
-        let written = match &told {
-            ToStandby::Fork(fork) => wal.cut_off(*fork).await,
+        let written = match &message {
+            ToStandby::Fork(fork) => wal.truncate(*fork).await,
             ToStandby::Log(log) => wal.append(log),
         };
-        let ToStandby::Log(log) = told else {
+        let ToStandby::Log(log) = message else {
             node.exit(Some(RESTART));
             return pending().await;
         };
-        place += log.len();
-        progress.written = place;
+        lsn += log.len();
+        progress.written = lsn;
         connection.send(ToPrimary::Status(progress));
         if written.is_err() || wal.flush().await.is_err() {
             node.exit(Some(RESTART));
             return pending().await;
         }
-        progress.flushed = place;
+        progress.flushed = lsn;
         database.redo(&log);
-        progress.applied = place;
+        progress.applied = lsn;
     }
 }

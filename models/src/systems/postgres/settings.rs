@@ -1,10 +1,10 @@
-//! What a session can be set to, with PostgreSQL's defaults.
+//! Session settings, with PostgreSQL's defaults.
 
 use std::time::Duration;
 
 use super::value::Value;
 
-/// The settings of a session. A time of nothing is never.
+/// The settings of a session. A zero duration disables a timeout.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Settings {
     pub(super) deadlock_timeout: Duration,
@@ -20,23 +20,23 @@ pub(super) struct Settings {
     pub(super) synchronous_commit: SynchronousCommit,
 }
 
-/// How far a commit has come when its client is told, or others see it.
+/// The durability that a commit reaches before it is acknowledged or visible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SynchronousCommit {
-    /// No further than the memory of the server, which writes it down within 600 ms.
+    /// In memory only. It is flushed within 600 ms.
     Off,
-    /// It is on the disk.
+    /// Flushed to the local disk.
     Local,
-    /// The kernel of a standby has it, too.
+    /// Also written to a standby's page cache.
     RemoteWrite,
-    /// The disk of a standby has it.
+    /// Also flushed to a standby's disk.
     On,
-    /// Who reads from that standby sees it.
+    /// Also visible to queries on a standby.
     RemoteApply,
 }
 
 impl SynchronousCommit {
-    /// The words for it, the default first.
+    /// The accepted values, with the default first.
     pub(super) const WORDS: [&str; 5] = ["on", "off", "local", "remote_write", "remote_apply"];
 
     pub(super) fn named(word: &str) -> Option<Self> {
@@ -68,14 +68,14 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// `SET name = value`. Nothing comes out if there is no such setting.
+    /// Applies `SET name = value`. Returns `None` for an unknown setting or an invalid value.
     pub(super) fn set(&mut self, name: &str, value: &Value) -> Option<()> {
         if name == "synchronous_commit" {
             let Value::Text(word) = value else { return None };
             self.synchronous_commit = SynchronousCommit::named(word)?;
             return Some(());
         }
-        let place = match name {
+        let field = match name {
             "deadlock_timeout" => &mut self.deadlock_timeout,
             "lock_timeout" => &mut self.lock_timeout,
             "statement_timeout" => &mut self.statement_timeout,
@@ -85,7 +85,7 @@ impl Settings {
             _ => return None,
         };
         let Value::Int(ms) = value else { return None };
-        *place = Duration::from_millis(ms.unsigned_abs());
+        *field = Duration::from_millis(ms.unsigned_abs());
         Some(())
     }
 }

@@ -1,7 +1,7 @@
-//! The part of SQL that locks are made of.
+//! The syntax tree of the SQL subset that locks use.
 //!
-//! Clients send the very text that one would type into `psql`. Departures: names are not quoted, a `SELECT` reads one table,
-//! a subquery does not refer to the query around it, and all numbers are whole.
+//! Clients send ordinary SQL text. Limits: no quoted identifiers, one table per `SELECT`, no correlated
+//! subqueries, and only integer numbers.
 
 mod lexer;
 mod parser;
@@ -13,10 +13,9 @@ pub(super) use parser::parse;
 use super::locks::Strength;
 use super::value::Value;
 
-/// What something is called, in small letters.
+/// A lowercase identifier.
 pub(super) type Name = Rc<str>;
 
-/// A command.
 #[derive(Debug)]
 pub(super) enum Statement {
     Begin(Isolation),
@@ -60,7 +59,7 @@ pub(super) struct Column {
     pub(super) is_unique: bool,
 }
 
-/// A command that reads or changes rows, with the ones in its `WITH`, which are done before.
+/// A statement that reads or changes rows. Its `WITH` queries run first.
 #[derive(Debug)]
 pub(super) struct Query {
     pub(super) with: Vec<(Name, Select)>,
@@ -103,17 +102,17 @@ pub(super) struct Select {
     pub(super) items: Vec<Item>,
     pub(super) from: Option<Name>,
     pub(super) filter: Option<Expr>,
-    /// By this column, from the smallest on.
+    /// The column to sort by, in ascending order.
     pub(super) order_by: Option<Name>,
     pub(super) limit: Option<usize>,
     pub(super) locking: Option<Locking>,
 }
 
-/// `FOR UPDATE` and its kin.
+/// A locking clause, such as `FOR UPDATE`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Locking {
     pub(super) strength: Strength,
-    pub(super) patience: WaitPolicy,
+    pub(super) wait_policy: WaitPolicy,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,14 +128,14 @@ pub(super) enum WaitPolicy {
 pub(super) enum Item {
     /// `*`
     All,
-    /// An expression, and what the result calls it.
+    /// An expression and its output column name.
     Expr(Expr, Name),
 }
 
 #[derive(Debug)]
 pub(super) enum Expr {
     Value(Value),
-    /// `$1` is 0.
+    /// A zero-based parameter index: `$1` is 0.
     Parameter(usize),
     Column {
         table: Option<Name>,
@@ -146,7 +145,7 @@ pub(super) enum Expr {
     IsNull(Box<Expr>),
     Binary(Box<Expr>, Operator, Box<Expr>),
     Call(Name, Vec<Expr>),
-    /// Its only value; `NULL` if there is none.
+    /// A scalar subquery, which is `NULL` if it returns no rows.
     Subquery(Box<Select>),
     Exists(Box<Select>),
     In(Box<Expr>, Box<Select>),

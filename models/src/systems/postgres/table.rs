@@ -1,4 +1,4 @@
-//! Rows, each with its versions: a reader sees those that were committed when it began to look, and its own.
+//! MVCC tables. A transaction sees the row versions in its snapshot, and its own writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -8,43 +8,41 @@ use super::value::Value;
 
 pub(super) type Row = Rc<[Value]>;
 
-/// A transaction that has changed something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TransactionId(pub(super) u64);
 
-/// What a reader sees.
+/// The row versions visible to a statement.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct View {
-    /// All that was committed up to the commit of this number.
+pub(super) struct Snapshot {
+    /// The last visible commit number.
     pub(super) until: u64,
-    /// What this transaction has done.
+    /// The transaction whose uncommitted writes are also visible.
     pub(super) own: TransactionId,
 }
 
 #[derive(Debug, Default)]
 struct Versions {
-    /// With the number of the commit; nothing if the row was deleted.
+    /// Versions with their commit numbers. `None` is a deletion.
     committed: Vec<(u64, Option<Row>)>,
     pending: Option<Pending>,
 }
 
-/// What a transaction has done to a row, after which savepoint.
+/// A transaction's uncommitted versions of a row, by subtransaction level.
 #[derive(Debug)]
 struct Pending {
     by: TransactionId,
     done: Vec<(u32, Option<Row>)>,
 }
 
-/// Why a key is taken.
+/// A conflict on a unique column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Taken {
-    /// By this row.
-    For(u64),
-    /// Perhaps: that depends on how this transaction ends.
-    Perhaps(TransactionId),
+pub(super) enum KeyConflict {
+    /// This row has the value.
+    Row(u64),
+    /// The conflict depends on the outcome of this transaction.
+    InProgress(TransactionId),
 }
 
-/// A table.
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) name: Name,
@@ -64,7 +62,7 @@ impl Table {
         self.columns.iter().position(|column| &*column.name == name)
     }
 
-    /// All rows, or those that may have a value in a unique column.
+    /// Returns the rows that may match the (unique column, value) pair `key`, or all rows for `None`.
     pub(super) fn candidates(&self, key: Option<(usize, Value)>) -> Vec<u64> {
         match key {
             Some(key) => self.index.get(&key).into_iter().flatten().copied().collect(),
@@ -72,18 +70,19 @@ impl Table {
         }
     }
 
-    /// What a reader sees of a row, with the number of the commit that has made it.
-    pub(super) fn read(&self, row: u64, view: View) -> Option<(u64, Row)> {
+    /// Returns the visible version of a row with its commit number, which is `u64::MAX` for the reader's own
+    /// write.
+    pub(super) fn read(&self, row: u64, snapshot: Snapshot) -> Option<(u64, Row)> {
         let versions = self.rows.get(&row)?;
-        if let Some(pending) = versions.pending.as_ref().filter(|pending| pending.by == view.own) {
+        if let Some(pending) = versions.pending.as_ref().filter(|pending| pending.by == snapshot.own) {
             return Some((u64::MAX, pending.done.last()?.1.clone()?));
         }
-        let (at, row) = versions.committed.iter().rev().find(|(at, _)| *at <= view.until)?;
+        let (at, row) = versions.committed.iter().rev().find(|(at, _)| *at <= snapshot.until)?;
         Some((*at, row.clone()?))
     }
 
-    /// What is in force: the number of the last commit that has changed a row, and what it left. For whoever has changed it
-    /// himself, that is his own.
+    /// Returns the latest committed version of a row with its commit number, or the uncommitted write of
+    /// `own` with `u64::MAX`.
     pub(super) fn newest(&self, row: u64, own: TransactionId) -> (u64, Option<Row>) {
         let Some(versions) = self.rows.get(&row) else { return (0, None) };
         match &versions.pending {
@@ -92,42 +91,47 @@ impl Table {
         }
     }
 
-    /// Whether a value in a unique column is another row's.
-    pub(super) fn is_taken(&self, column: usize, value: &Value, own: TransactionId) -> Option<Taken> {
+    /// Returns the conflict, if any, that inserting `value` into a unique column would cause.
+    pub(super) fn find_conflict(
+        &self,
+        column: usize,
+        value: &Value,
+        own: TransactionId,
+    ) -> Option<KeyConflict> {
         let has_it = |row: &Option<Row>| row.as_ref().is_some_and(|row| row[column] == *value);
         self.index.get(&(column, value.clone()))?.iter().find_map(|&row| {
             let versions = self.rows.get(&row)?;
             let committed = versions.committed.last().is_some_and(|(_, row)| has_it(row));
             match &versions.pending {
                 Some(pending) if pending.by == own => {
-                    pending.done.last().filter(|(_, row)| has_it(row)).map(|_| Taken::For(row))
+                    pending.done.last().filter(|(_, row)| has_it(row)).map(|_| KeyConflict::Row(row))
                 }
                 Some(pending) => {
                     let is_wanted = pending.done.last().is_some_and(|(_, row)| has_it(row));
-                    (committed || is_wanted).then_some(Taken::Perhaps(pending.by))
+                    (committed || is_wanted).then_some(KeyConflict::InProgress(pending.by))
                 }
-                None => committed.then_some(Taken::For(row)),
+                None => committed.then_some(KeyConflict::Row(row)),
             }
         })
     }
 
-    /// A place for a new row.
+    /// Allocates a row ID.
     pub(super) fn new_row(&mut self) -> u64 {
         self.next += 1;
         self.next - 1
     }
 
-    /// A transaction changes a row, or deletes it, after a savepoint of this level.
+    /// Adds an uncommitted version at subtransaction `level`. `None` deletes the row.
     pub(super) fn write(&mut self, row: u64, by: TransactionId, level: u32, new: Option<Row>) {
-        self.note(row, new.as_ref());
+        self.update_index(row, new.as_ref());
         let pending = &mut self.rows.entry(row).or_default().pending;
         let pending = pending.get_or_insert_with(|| Pending { by, done: Vec::new() });
-        assert_eq!(pending.by, by, "only who holds the lock changes a row");
+        assert_eq!(pending.by, by, "only the holder of the row lock may write the row");
         pending.done.retain(|(before, _)| *before < level);
         pending.done.push((level, new));
     }
 
-    /// Takes back what a transaction has done to a row since a savepoint.
+    /// Discards the uncommitted versions of `level` and above.
     pub(super) fn undo(&mut self, row: u64, level: u32) {
         let Some(versions) = self.rows.get_mut(&row) else { return };
         if let Some(pending) = &mut versions.pending {
@@ -138,14 +142,15 @@ impl Table {
         }
     }
 
-    /// What a transaction has made of a row in the end.
+    /// Returns the last uncommitted version of a row, or `None` for a deletion.
     pub(super) fn outcome(&self, row: u64) -> Option<Row> {
         self.rows.get(&row)?.pending.as_ref()?.done.last()?.1.clone()
     }
 
-    /// A row is this from now on, by the commit of this number. Nobody looks back to before `oldest`.
+    /// Installs a version with commit number `at`, and prunes those that no snapshot from `oldest` on can
+    /// see.
     pub(super) fn commit(&mut self, row: u64, at: u64, new: Option<Row>, oldest: u64) {
-        self.note(row, new.as_ref());
+        self.update_index(row, new.as_ref());
         self.next = self.next.max(row + 1);
         let versions = self.rows.entry(row).or_default();
         versions.pending = None;
@@ -154,7 +159,7 @@ impl Table {
         versions.committed.drain(..last_seen);
     }
 
-    fn note(&mut self, row: u64, new: Option<&Row>) {
+    fn update_index(&mut self, row: u64, new: Option<&Row>) {
         let unique = self.columns.iter().enumerate().filter(|(_, column)| column.is_unique);
         for ((column, _), new) in unique.zip(std::iter::repeat(new)) {
             if let Some(new) = new {

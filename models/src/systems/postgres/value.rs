@@ -1,4 +1,4 @@
-//! Values, and what operators make of them: with `NULL`, mostly `NULL`.
+//! SQL values and operators, with three-valued logic.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::sql::Operator;
 /// A value of a column, a parameter or a result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Value {
-    /// Nobody knows.
+    /// `NULL`
     #[default]
     Null,
     /// `boolean`
@@ -50,12 +50,12 @@ impl fmt::Display for Value {
 }
 
 impl Value {
-    /// Whether a condition with this value lets a row pass: what nobody knows does not.
+    /// Returns whether the value satisfies a `WHERE` clause. `NULL` does not.
     pub(super) fn is_true(&self) -> bool {
         *self == Value::Bool(true)
     }
 
-    /// `self operator other`; nothing if there is no such operator for these types.
+    /// Evaluates `self operator other`. Returns `None` if the operator is undefined for these types.
     pub(super) fn combine(&self, operator: Operator, other: &Value) -> Option<Value> {
         use Operator::*;
         use Value::*;

@@ -1,7 +1,7 @@
-//! The write-ahead log: what a server knows after a restart, and what its standbys are sent.
+//! The write-ahead log (WAL), used for crash recovery and replication.
 //!
-//! Source: PostgreSQL's documentation, 30.3 and 30.5. A place in it is a number of bytes. Departure: there are no checkpoints, the
-//! log goes back to the beginning.
+//! Source: PostgreSQL's documentation, 30.3 and 30.5. A log sequence number (LSN) is a byte offset.
+//! Deviation: there are no checkpoints, so the whole log is retained.
 
 use std::cell::Cell;
 
@@ -15,29 +15,29 @@ use crate::resources::ledger::State;
 
 const FILE: &str = "pg_wal";
 
-/// What is written down.
+/// A WAL record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Record {
-    /// A transaction was committed, and has left these rows; nothing where it has deleted one.
+    /// A committed transaction's changes as (table, row, new value). `None` is a deletion.
     Commit(Vec<(usize, u64, Option<Vec<Value>>)>),
-    /// One that has changed the ledger.
+    /// A committed ledger state.
     Ledger(State),
-    /// A sequence may give out numbers up to this one.
+    /// The highest value reserved for a sequence.
     Sequence(String, i64),
-    /// A transaction waits for the word to commit, with what it has changed and locked.
+    /// A prepared transaction, with its changes and locks.
     Prepare { name: String, rows: Vec<(usize, u64, Option<Vec<Value>>)>, locks: Vec<(Lockable, Strength)> },
-    /// It was committed, or rolled back.
+    /// The commit (`true`) or rollback of a prepared transaction.
     EndPrepared(String, bool),
-    /// A standby was promoted, and its log is the one of this timeline from here on.
+    /// The start of a new timeline, after a promotion.
     Timeline(u32),
 }
 
 #[derive(Debug)]
 pub(super) struct Wal {
     disk: Disk,
-    /// How much of it is on the disk.
+    /// The LSN up to which the log is durable.
     flushed: Cell<usize>,
-    /// Rings when that is more.
+    /// Signalled when `flushed` advances.
     pub(super) grows: Signal,
 }
 
@@ -51,7 +51,7 @@ impl Wal {
         Wal { disk: node.disk(), flushed: Cell::new(0), grows: Signal::default() }
     }
 
-    /// What earlier processes have left, up to the first record that is not whole.
+    /// Reads the log up to the first torn record.
     pub(super) fn load(&self) -> Vec<Record> {
         records(&self.disk.read(FILE)).collect()
     }
@@ -60,18 +60,18 @@ impl Wal {
         self.disk.length(FILE).unwrap_or(0)
     }
 
-    /// The last timeline.
+    /// Returns the current timeline.
     pub(super) fn timeline(&self) -> u32 {
         self.timelines().last().map_or(1, |(timeline, _)| *timeline)
     }
 
-    /// Where a timeline ends: the next one has begun there, or nothing is there yet.
+    /// Returns the LSN at which the next timeline forks from `timeline`, or else the end of the log.
     pub(super) fn end_of(&self, timeline: u32) -> usize {
         let later = self.timelines().into_iter().find(|(other, _)| *other > timeline);
         later.map_or(self.length(), |(_, began)| began)
     }
 
-    /// All timelines but the first, and where they begin.
+    /// Returns each timeline after the first, with its start LSN.
     fn timelines(&self) -> Vec<(u32, usize)> {
         let (content, mut at) = (self.disk.read(FILE), 0);
         let begins = |line: &[u8]| {
@@ -84,30 +84,30 @@ impl Wal {
         content.split_inclusive(|byte| *byte == b'\n').filter_map(begins).collect()
     }
 
-    /// What of it is on the disk, from a place on.
-    pub(super) fn flushed_since(&self, place: usize) -> Option<Vec<u8>> {
+    /// Returns the durable bytes from `lsn` on, or `None` if there are none.
+    pub(super) fn flushed_since(&self, lsn: usize) -> Option<Vec<u8>> {
         let flushed = self.flushed.get();
-        (place < flushed).then(|| self.disk.read(FILE)[place..flushed].to_vec())
+        (lsn < flushed).then(|| self.disk.read(FILE)[lsn..flushed].to_vec())
     }
 
     pub(super) fn insert(&self, record: &Record) -> Result<(), DiskError> {
-        let mut line = serde_json::to_vec(record).expect("plain data");
+        let mut line = serde_json::to_vec(record).expect("a WAL record serializes to JSON");
         line.push(b'\n');
         self.append(&line)
     }
 
-    /// Adds what another server has written.
+    /// Appends encoded records.
     pub(super) fn append(&self, lines: &[u8]) -> Result<(), DiskError> {
         self.disk.append(FILE, lines)
     }
 
-    /// Forgets what comes after a place.
-    pub(super) async fn cut_off(&self, place: usize) -> Result<(), DiskError> {
-        self.disk.truncate(FILE, place)?;
+    /// Durably discards the log from `lsn` on.
+    pub(super) async fn truncate(&self, lsn: usize) -> Result<(), DiskError> {
+        self.disk.truncate(FILE, lsn)?;
         self.disk.fsync(FILE).await
     }
 
-    /// Ends when all that was inserted before is on the disk.
+    /// Waits until all records inserted so far are durable.
     pub(super) async fn flush(&self) -> Result<(), DiskError> {
         let length = self.length();
         if self.flushed.get() < length {
@@ -119,7 +119,7 @@ impl Wal {
     }
 }
 
-/// The records of these lines, up to the first one that is not whole.
+/// Decodes records up to the first torn one.
 pub(super) fn records(lines: &[u8]) -> impl Iterator<Item = Record> {
     let whole = lines.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
     whole.map_while(|line| serde_json::from_slice(line).ok())

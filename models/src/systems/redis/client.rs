@@ -3,16 +3,17 @@
 //! Source: "Distributed Locks with Redis", *Correct Implementation with a Single Instance*, *Retry on Failure*
 //! and *Extending the Lock*:
 //!
-//! 1. To acquire the lock, `SET resource_name my_random_value NX PX 30000`: it sets the key only if there is none.
-//! 2. If there is one, try again after a random delay.
-//! 3. To extend the lock, give the key a new TTL, only if it still holds `my_random_value`.
-//! 4. To release the lock, delete the key, only if it still holds `my_random_value`.
+//! 1. To acquire, send `SET resource_name my_random_value NX PX 30000`, which sets the key only if it is
+//!    absent.
+//! 2. If the key exists, retry after a random delay.
+//! 3. To renew, reset the TTL if the key still holds `my_random_value`.
+//! 4. To release, delete the key if it still holds `my_random_value`.
 //!
-//! Departures: the `SET` comes with a fencing token, as in Redisson's `RFencedLock`: a counter that the same
-//! script increments. After a `SET` without an answer the key may be there, or be set later: it is given back,
-//! and asked for under another value, so that what arrives late ends nothing but what arrived late.
+//! Deviations: the `SET` runs in a script that also increments a counter to mint a fencing token, as in
+//! Redisson's `RFencedLock`. A `SET` without a response is indeterminate, so the client releases the key and
+//! retries with a fresh value. A delayed release can then affect only the attempt that it belongs to.
 //!
-//! `client/variants.rs` lists the other clients of the field, most of which get something wrong.
+//! `client/variants.rs` lists other real-world clients, most of which have a bug.
 
 pub(super) mod any;
 mod departures;
@@ -38,18 +39,18 @@ use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
 
-/// A client's lock.
+/// The lock client described in the Redis documentation.
 #[derive(Clone, Debug)]
 pub struct RedisLock {
     node: Node,
     redis: Rc<Primary>,
-    /// Renewals run beside the work, on a connection of their own.
+    /// A separate connection for background renewals.
     watchdog: Rc<Primary>,
     resource_name: Text,
     counter: Text,
     retry_delay: RangeInclusive<Duration>,
-    patience: Duration,
-    /// How many copies there must be of a grant before it counts, and for how long it waits for them.
+    give_up_after: Duration,
+    /// The copies that a grant must reach within `wait`. `None` means that the client does not wait.
     copies: Option<Copies>,
     wait: Duration,
 }
@@ -64,29 +65,29 @@ impl RedisLock {
             resource_name: lock_key(lock),
             counter: token_key(lock),
             retry_delay: config.retry.clone(),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
             copies: None,
             wait: config.timeout / 2,
         }
     }
 
-    /// The same, but it holds the lock only once there are so many copies of the grant.
+    /// Makes an acquire succeed only once the grant has reached `copies`.
     pub(super) fn waiting_for(self, copies: Copies) -> Self {
         RedisLock { copies: Some(copies), ..self }
     }
 
-    /// Steps 1 and 2, until the lock is granted.
+    /// Returns the retry loop for steps 1 and 2.
     fn attempts(&self) -> Attempts {
-        Attempts::new(&self.node, self.retry_delay.clone(), self.patience)
+        Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after)
     }
 
-    /// `WAIT` or `WAITAOF`: whether there are enough copies of the grant. A server without a log refuses the second one,
-    /// and always will.
-    async fn is_copied(&self, ask: &Ask) -> Result<bool, NotGranted> {
+    /// Sends `WAIT` or `WAITAOF`, if configured, and returns whether the grant has enough copies. A server
+    /// without an AOF always rejects `WAITAOF`, so that error is not retried.
+    async fn await_copies(&self, ask: &Ask) -> Result<bool, NotGranted> {
         let Some(copies) = self.copies else { return Ok(true) };
         let wait = Command::Wait { copies, timeout: self.wait };
         match self.redis.execute(ask, wait).await {
-            Ok(replied) => Ok(copies.are_told(&replied.reply)),
+            Ok(replied) => Ok(copies.is_satisfied_by(&replied.reply)),
             Err(NoReply::Error(why)) if why == RedisError::NoAppendonly.message() => {
                 Err(NotGranted::Refused(why))
             }
@@ -130,11 +131,11 @@ impl Lock for RedisLock {
         self.node.point("before-acquire").await;
         match self.redis.execute(ask, self.set_nx_px_and_count(ask)).await {
             Ok(Replied { reply: Reply::Integer(token), sent_ns }) => {
-                let is_copied = self.is_copied(ask).await;
-                if !matches!(is_copied, Ok(true)) {
+                let has_copies = self.await_copies(ask).await;
+                if !matches!(has_copies, Ok(true)) {
                     let _ = self.release(ask).await;
                     ask.use_another_hold();
-                    return is_copied.map(|_| None);
+                    return has_copies.map(|_| None);
                 }
                 self.node.point("after-acquire").await;
                 let (token, decided_by) = (Some(token.unsigned_abs()), Decider::Server);

@@ -1,4 +1,4 @@
-//! What clients ask of a Redis server, and what it answers.
+//! Redis commands, replies and errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::base::rpc::NoReply;
 /// A key or a value.
 pub type Text = Arc<str>;
 
-/// A command, as far as locks need them.
+/// The subset of Redis commands that locks use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// `SET key value NX PX px`.
@@ -19,7 +19,7 @@ pub enum Command {
         key: Text,
         /// The value.
         value: Text,
-        /// How long it lives, in milliseconds.
+        /// The TTL, in milliseconds.
         px: i64,
     },
     /// `SET key value PX px`, or without `PX`: overwrites, and drops the old deadline.
@@ -28,28 +28,28 @@ pub enum Command {
         key: Text,
         /// The value.
         value: Text,
-        /// How long it lives, in milliseconds; for ever if absent.
+        /// The TTL, in milliseconds. `None` means no expiry.
         px: Option<i64>,
     },
-    /// `SETNX key value`: lives for ever.
+    /// `SETNX key value`: sets an absent key, without a TTL.
     SetNx {
         /// The key.
         key: Text,
         /// The value.
         value: Text,
     },
-    /// `GETSET key value`: overwrites, drops the old deadline, and replies what was there.
+    /// `GETSET key value`: overwrites the key, clears its TTL and returns the old value.
     GetSet {
         /// The key.
         key: Text,
         /// The new value.
         value: Text,
     },
-    /// `PEXPIRE key px`, whatever it holds.
+    /// `PEXPIRE key px`.
     Pexpire {
         /// The key.
         key: Text,
-        /// How long it lives from now on, in milliseconds.
+        /// The new TTL, in milliseconds.
         px: i64,
     },
     /// `PTTL key`.
@@ -62,7 +62,7 @@ pub enum Command {
         /// The key.
         key: Text,
     },
-    /// `DEL key`, whatever it holds.
+    /// `DEL key`.
     Del {
         /// The key.
         key: Text,
@@ -71,7 +71,7 @@ pub enum Command {
     DelexIfeq {
         /// The key.
         key: Text,
-        /// What it must hold.
+        /// The expected value.
         value: Text,
     },
     /// `INCR key`.
@@ -79,44 +79,43 @@ pub enum Command {
         /// The key.
         key: Text,
     },
-    /// `EVAL script`: runs to its end with nothing interleaved.
+    /// `EVAL script`: runs a script atomically.
     Eval(Script),
-    /// `EVALSHA digest`: the same, if the server has seen the script since it was started.
+    /// `EVALSHA digest`: runs a script that the server has cached since its last start.
     EvalSha(Script),
-    /// `WAIT replicas timeout`, or `WAITAOF local replicas timeout`: answers once there are so many copies of what was
-    /// written, or after the time-out; with how many there are.
+    /// `WAIT replicas timeout` or `WAITAOF local replicas timeout`: blocks until earlier writes have enough
+    /// copies or the timeout expires, then returns the number of copies.
     Wait {
-        /// How many.
+        /// The required copies.
         copies: Copies,
-        /// For how long it waits.
+        /// The maximum wait. Zero means no limit.
         timeout: Duration,
     },
 }
 
-/// How many copies of what it wrote a client wants.
+/// A replication and durability requirement for `WAIT` or `WAITAOF`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Copies {
-    /// Whether a copy counts only once a log has it that is synced: `WAITAOF`.
+    /// Whether a copy must be in an fsynced AOF (`WAITAOF`).
     pub on_disk: bool,
-    /// 1 if the server that was written to must have such a log, too.
+    /// 1 if the primary must also have fsynced the write, otherwise 0.
     pub local: u32,
-    /// How many replicas.
+    /// The required number of replicas.
     pub replicas: u32,
 }
 
 impl Copies {
-    /// Those of `WAIT`.
+    /// Returns a `WAIT` requirement.
     pub const fn in_memory(replicas: u32) -> Self {
         Copies { on_disk: false, local: 0, replicas }
     }
 
-    /// Those of `WAITAOF`.
+    /// Returns a `WAITAOF` requirement.
     pub const fn on_disk(local: u32, replicas: u32) -> Self {
         Copies { on_disk: true, local, replicas }
     }
 
-    /// Whether a reply says that there are so many.
-    pub(super) fn are_told(self, reply: &Reply) -> bool {
+    pub(super) fn is_satisfied_by(self, reply: &Reply) -> bool {
         match *reply {
             Reply::Integer(replicas) => replicas >= self.replicas.into(),
             Reply::Integers([local, replicas]) => {
@@ -128,7 +127,7 @@ impl Copies {
 }
 
 impl Command {
-    /// The key that it is about, if there is one.
+    /// Returns the key that the command operates on, or `None` for `WAIT` and `WAITAOF`.
     pub fn key(&self) -> Option<&Text> {
         match self {
             Command::SetNxPx { key, .. }
@@ -160,25 +159,25 @@ pub enum Script {
     Acquire {
         /// The lock's key.
         key: Text,
-        /// The random value of its client.
+        /// The random value that identifies the owner.
         value: Text,
         /// The lease, in milliseconds.
         px: i64,
-        /// The counter that tokens come from.
+        /// The key of the fencing token counter.
         counter: Text,
     },
-    /// `if GET key == value then return DEL key end`: the release of the documentation.
+    /// `if GET key == value then return DEL key end`: the documented release.
     CompareAndDelete {
         /// The lock's key.
         key: Text,
-        /// The random value of its client.
+        /// The random value that identifies the owner.
         value: Text,
     },
-    /// `if GET key == value then return PEXPIRE key px end`: the extension of the libraries.
+    /// `if GET key == value then return PEXPIRE key px end`: the renewal that libraries use.
     CompareAndExtend {
         /// The lock's key.
         key: Text,
-        /// The random value of its client.
+        /// The random value that identifies the owner.
         value: Text,
         /// The lease, in milliseconds.
         px: i64,
@@ -188,85 +187,90 @@ pub enum Script {
     ExtendOrCreate {
         /// The lock's key.
         key: Text,
-        /// The random value of its client.
+        /// The random value that identifies the owner.
         value: Text,
         /// The lease, in milliseconds.
         px: i64,
     },
-    /// A step of a lock that its holder can enter more than once.
+    /// An operation on a re-entrant lock.
     Reentrant {
-        /// Which one.
+        /// The operation.
         step: Reentrance,
         /// The lock's key.
         key: Text,
-        /// The random value of its client.
+        /// The random value that identifies the owner.
         value: Text,
         /// The lease, in milliseconds.
         px: i64,
     },
 }
 
-/// The scripts of Redisson, whose locks count how often their holder has entered them.
+/// The scripts of Redisson's re-entrant lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reentrance {
-    /// If nobody has the lock, or the caller has, count one up and give it the lease: `nil`. Else `PTTL`.
+    /// Acquire. If the lock is free or the caller owns it, increments the hold count, resets the TTL and
+    /// returns `nil`. Otherwise returns `PTTL`.
+    #[doc(alias = "acquire")]
     Enter,
-    /// If the caller has the lock, give it the lease anew: 1. Else 0.
+    /// Renew. If the caller owns the lock, resets the TTL and returns 1. Otherwise returns 0.
+    #[doc(alias = "renew")]
     Stay,
-    /// If the caller has the lock, count one down: 0 if it is still inside, and 1 if that deleted the lock. Else `nil`.
+    /// Release. If the caller owns the lock, decrements the hold count and returns 1 if that deleted the key,
+    /// or 0 if not. Otherwise returns `nil`.
+    #[doc(alias = "release")]
     Leave,
 }
 
-/// What a server answers.
+/// A server's response to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// `OK`.
     Ok,
-    /// Nothing there, or not done.
+    /// The null reply, such as for a missing key or a failed condition.
     Nil,
-    /// A number.
+    /// An integer.
     Integer(i64),
-    /// Two numbers.
+    /// The local and replica counts of `WAITAOF`.
     Integers([i64; 2]),
-    /// A value.
+    /// A bulk string.
     Bulk(Text),
-    /// Not executed.
+    /// The command was rejected.
     Error(RedisError),
 }
 
 impl Message for Reply {}
 
-/// Why a server does not execute a command.
+/// The reason that a server rejected a command.
 ///
-/// After any of these the client knows for certain that nothing was changed. What may have been executed all the same
-/// has no answer at all: the connection breaks, or nothing comes in time.
+/// An error is a definite failure: the command changed nothing. An indeterminate command has no response at
+/// all, because the connection breaks or the request times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RedisError {
     /// A TTL is not positive, or its deadline is out of range.
     InvalidExpire,
-    /// What shall be counted up is no number.
+    /// The value to increment is not an integer, or would overflow.
     NotAnInteger,
-    /// It has not seen the script since it was started.
+    /// The script is not in the script cache.
     NoScript,
     /// The server is a replica.
     ReadOnly,
-    /// It has just been started, and loads what its disk has.
+    /// The server is loading its data after a restart.
     Loading,
-    /// It could not write to its disk.
+    /// The server failed to write to its disk.
     Misconf,
-    /// Its memory is full.
+    /// The server has reached `maxmemory`.
     Oom,
-    /// The server has too few replicas to take writes.
+    /// The server has too few replicas to accept writes.
     NoReplicas,
-    /// Nobody can wait for a log that the server does not write.
+    /// `WAITAOF` requires a local fsync, but the AOF is disabled.
     NoAppendonly,
-    /// The server has become a replica while the client waited for others to have what it wrote. Whether they do, nobody
-    /// knows.
+    /// The server was demoted while the client was blocked in `WAIT` or `WAITAOF`. Whether the write was
+    /// replicated is unknown.
     Unblocked,
 }
 
 impl RedisError {
-    /// The error as the client reads it.
+    /// Returns the error message that the client receives.
     pub fn message(self) -> &'static str {
         match self {
             RedisError::InvalidExpire => "ERR invalid expire time",
@@ -295,7 +299,7 @@ impl From<RedisError> for NoReply {
     }
 }
 
-/// A TTL as commands have it.
+/// Converts a TTL to milliseconds, saturating at `i64::MAX`.
 pub(super) fn milliseconds(ttl: Duration) -> i64 {
     i64::try_from(ttl.as_millis()).unwrap_or(i64::MAX)
 }

@@ -1,9 +1,8 @@
-//! `WAIT` and `WAITAOF`: a client is answered once there are enough copies of what it wrote, or after its time-out with how
-//! many there are.
+//! `WAIT` and `WAITAOF`, which block a client until its writes have enough copies or a timeout expires.
 //!
-//! Sources: `waitCommand`, `waitaofCommand` and `processClientsWaitingReplicas` in `replication.c` of redis/redis 7.4.
-//! What was written stays written, however few copies there are. `WAIT` counts the replicas that have it in memory,
-//! `WAITAOF` those that have synced it, and the server itself.
+//! Sources: `waitCommand`, `waitaofCommand` and `processClientsWaitingReplicas` in `replication.c` of
+//! redis/redis 7.4. A write with too few copies is not rolled back. `WAIT` counts replicas that have the
+//! write in memory. `WAITAOF` counts servers that have fsynced it, including the primary.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -14,11 +13,11 @@ use fencepost_sim::Peer;
 use super::command::{Copies, RedisError, Reply};
 use super::server::{Replication, Server};
 
-/// The clients of a server that wait.
+/// The clients blocked in `WAIT` or `WAITAOF`.
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
     all: RefCell<Vec<Waiter>>,
-    /// Counts them.
+    /// The number to assign to the next waiter.
     count: Cell<u64>,
 }
 
@@ -27,19 +26,19 @@ struct Waiter {
     number: u64,
     client: Peer<Reply>,
     wanted: Copies,
-    /// How much its replicas must have of the history, and its own disk of what this process has changed.
+    /// The replication offset that replicas must reach. `fed` is the corresponding count of local AOF
+    /// changes.
     offset: u64,
     fed: u64,
 }
 
 impl Waiters {
-    /// Whether anybody waits for the server's own disk.
-    pub(super) fn need_the_disk(&self) -> bool {
+    pub(super) fn need_local_fsync(&self) -> bool {
         self.all.borrow().iter().any(|it| it.wanted.local > 0)
     }
 
-    /// The server is a primary no longer: whoever waits is told so, and need not know what became of his write.
-    pub(super) fn are_dismissed(&self) {
+    /// Fails every waiter with `UNBLOCKED` when the server is demoted. Their writes may or may not survive.
+    pub(super) fn dismiss_all(&self) {
         for waiter in self.all.borrow_mut().drain(..) {
             waiter.client.send(Reply::Error(RedisError::Unblocked));
         }
@@ -61,29 +60,28 @@ impl Server {
         let number = self.waiters.count.replace(self.waiters.count.get() + 1);
         self.waiters.all.borrow_mut().push(Waiter { number, client, wanted, offset, fed });
         if let Some(replication) = replication {
-            replication.ask_for_acks();
+            replication.request_acks();
         }
-        self.answer_who_waits();
-        if self.waiters.need_the_disk() {
-            self.look_ahead();
+        self.unblock_satisfied_waiters();
+        if self.waiters.need_local_fsync() {
+            self.schedule_cron();
         }
-        // 0 is for ever.
+        // Zero means no timeout.
         if !timeout.is_zero() {
             self.node.sleep(timeout).await;
-            self.answer_waiters(|it| it.number == number);
+            self.unblock_waiters(|it| it.number == number);
         }
     }
 
-    /// Answers whoever has enough copies.
-    pub(super) fn answer_who_waits(&self) {
-        self.answer_waiters(|it| {
+    pub(super) fn unblock_satisfied_waiters(&self) {
+        self.unblock_waiters(|it| {
             let (local, replicas) = self.copies(it);
             local >= it.wanted.local && replicas >= it.wanted.replicas
         });
     }
 
-    fn answer_waiters(&self, is_meant: impl Fn(&Waiter) -> bool) {
-        for waiter in self.waiters.all.borrow_mut().extract_if(.., |it| is_meant(it)) {
+    fn unblock_waiters(&self, predicate: impl Fn(&Waiter) -> bool) {
+        for waiter in self.waiters.all.borrow_mut().extract_if(.., |it| predicate(it)) {
             let (local, replicas) = self.copies(&waiter);
             waiter.client.send(match waiter.wanted.on_disk {
                 true => Reply::Integers([local.into(), replicas.into()]),
@@ -92,7 +90,7 @@ impl Server {
         }
     }
 
-    /// How many there are: its own, and those of its replicas.
+    /// Returns the number of local and replica copies of the waiter's writes.
     fn copies(&self, waiter: &Waiter) -> (u32, u32) {
         let is_synced = self.persistence.synced().is_some_and(|synced| synced >= waiter.fed);
         let of_replicas = |it: Rc<dyn Replication>| it.copies(waiter.offset, waiter.wanted.on_disk);

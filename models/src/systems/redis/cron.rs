@@ -1,4 +1,4 @@
-//! `serverCron`, which Redis runs ten times a second. Only the runs that find something to do are simulated.
+//! `serverCron`, which Redis runs ten times a second. Only runs that have work to do are simulated.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -19,9 +19,9 @@ pub(super) struct Cron {
 
 #[derive(Debug, Default)]
 struct State {
-    /// What the wall clock shows when there will be something to do, if ever.
+    /// The wall-clock time of the next scheduled work, if any.
     awaited_ms: Cell<Option<i64>>,
-    /// Counts the timers: the last one counts.
+    /// The generation of the current timer. Older timers are ignored.
     timer: Cell<u64>,
     is_due: Cell<bool>,
     event_loop: RefCell<Option<Waker>>,
@@ -32,9 +32,9 @@ impl Cron {
         Cron { node: node.clone(), state: Rc::default() }
     }
 
-    /// There will be something to do once the wall clock shows `next_ms`. After a step of the clock that may be earlier
-    /// than what is awaited.
-    pub(super) fn look_ahead(&self, next_ms: Option<i64>) {
+    /// Schedules a run for wall-clock time `next_ms`, unless one is due by then. After a clock step,
+    /// `next_ms` can precede the scheduled time.
+    pub(super) fn schedule(&self, next_ms: Option<i64>) {
         let is_early =
             |next_ms: &i64| self.state.awaited_ms.get().is_none_or(|awaited_ms| *next_ms < awaited_ms);
         if let Some(next_ms) = next_ms.filter(is_early) {
@@ -54,7 +54,7 @@ impl Cron {
         }
     }
 
-    /// Lets the event loop turn, whether anybody has sent something or not.
+    /// Wakes the event loop even if no request has arrived.
     pub(super) fn run_now(&self) {
         self.state.is_due.set(true);
         if let Some(event_loop) = self.state.event_loop.take() {
@@ -62,7 +62,6 @@ impl Cron {
         }
     }
 
-    /// Waits until it is due.
     pub(super) fn poll_due(&self, cx: &Context<'_>) -> Poll<()> {
         if self.state.is_due.get() {
             return Poll::Ready(());
@@ -74,8 +73,8 @@ impl Cron {
         Poll::Pending
     }
 
-    /// Whether it is due; it is not any more after that.
-    pub(super) fn is_due(&self) -> bool {
+    /// Returns whether a run is due, and clears the flag.
+    pub(super) fn take_due(&self) -> bool {
         self.state.is_due.take()
     }
 }

@@ -1,4 +1,4 @@
-//! What a Redis server keeps, and what its commands do to it.
+//! The keyspace of a Redis server, and the semantics of its commands.
 //!
 //! Sources: `t_string.c`, `db.c`, `expire.c` of redis/redis; the commands' documentation pages. A deadline
 //! is an absolute wall-clock millisecond; each command or script uses one time sample for all its decisions
@@ -12,40 +12,41 @@ use serde::{Deserialize, Serialize};
 
 use super::command::{Command, RedisError, Reply, Script, Text};
 
-/// Something happened to a key: what is propagated, and what is recorded.
+/// A change to a key: the unit of replication, persistence and recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// It was stored.
+    /// The key was created or overwritten.
     Stored {
         /// The key.
         key: Text,
         /// Its value.
         value: Text,
-        /// Its deadline, in milliseconds since 1970.
+        /// Its deadline in Unix milliseconds. `None` means no expiry.
         deadline_ms: Option<i64>,
     },
-    /// Its deadline was moved.
+    /// The key's deadline changed.
     Extended {
         /// The key.
         key: Text,
         /// Its value.
         value: Text,
-        /// Its new deadline.
+        /// Its new deadline, in Unix milliseconds.
         deadline_ms: i64,
     },
-    /// It is gone.
+    /// The key was deleted.
     Deleted {
         /// The key.
         key: Text,
-        /// What it held.
+        /// Its last value.
         value: Text,
-        /// Why.
+        /// The cause of the deletion.
+        #[doc(alias = "cause")]
         why: Deletion,
     },
 }
 
 impl Change {
-    /// Which key it happened to.
+    /// Returns the affected key.
     pub fn key(&self) -> &Text {
         match self {
             Change::Stored { key, .. } | Change::Extended { key, .. } | Change::Deleted { key, .. } => key,
@@ -53,16 +54,16 @@ impl Change {
     }
 }
 
-/// Why a key is gone.
+/// The cause of a key's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Deletion {
     /// Its deadline passed.
     Expired,
     /// A client deleted it after comparing its value.
     Compared,
-    /// A client deleted it whatever it held.
+    /// A client deleted it without checking its value.
     Unconditional,
-    /// Other data needed the room.
+    /// It was evicted to free memory.
     Evicted,
 }
 
@@ -70,7 +71,7 @@ pub enum Deletion {
 #[derive(Clone, Debug, Default)]
 pub struct Keyspace {
     pub(super) items: BTreeMap<Text, Item>,
-    /// The scripts that the server has seen. They are neither persisted nor replicated.
+    /// The script cache, which is neither persisted nor replicated.
     scripts: Vec<Discriminant<Script>>,
 }
 
@@ -84,7 +85,7 @@ const INVALID_EXPIRE: Reply = Reply::Error(RedisError::InvalidExpire);
 const NOT_AN_INTEGER: Reply = Reply::Error(RedisError::NotAnInteger);
 
 impl Keyspace {
-    /// Executes a command at wall time `now_ms`, and adds what it changed.
+    /// Executes a command at wall time `now_ms`, and appends its effects to `changes`.
     pub fn execute(&mut self, now_ms: i64, command: &Command, changes: &mut Vec<Change>) -> Reply {
         match command {
             Command::SetNxPx { key, value, px } => self.set_nx_px(now_ms, key, value, *px, changes),
@@ -114,7 +115,7 @@ impl Keyspace {
             }
             Command::DelexIfeq { key, value } => self.delex_ifeq(now_ms, key, value, changes),
             Command::Incr { key } => self.incr(now_ms, key, changes),
-            // A server that has replicas answers that itself.
+            // The event loop handles this command, because only it knows the replicas.
             Command::Wait { .. } => Reply::Integer(0),
             Command::Eval(script) => {
                 if !self.has_seen(script) {
@@ -127,7 +128,7 @@ impl Keyspace {
         }
     }
 
-    /// Whether a script was sent since the server was started.
+    /// Returns whether `script` is cached.
     pub(super) fn has_seen(&self, script: &Script) -> bool {
         self.scripts.contains(&discriminant(script))
     }
@@ -154,12 +155,12 @@ impl Keyspace {
                 },
             },
             Script::Reentrant { step, key, value, px } => {
-                self.take_step(now_ms, *step, (key, value, *px), changes)
+                self.run_reentrant(now_ms, *step, (key, value, *px), changes)
             }
         }
     }
 
-    /// The active cycle: deletes what has passed its deadline.
+    /// Runs the active expiry cycle, which deletes keys that have reached their deadline.
     pub fn expire_cycle(&mut self, now_ms: i64, changes: &mut Vec<Change>) {
         let due = |item: &Item| item.deadline_ms.is_some_and(|deadline| now_ms >= deadline);
         let keys: Vec<Text> =
@@ -169,22 +170,22 @@ impl Keyspace {
         }
     }
 
-    /// Whether there are none.
+    /// Returns `true` if there are no keys.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
-    /// The next deadline of any key.
+    /// Returns the earliest deadline of any key.
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.items.values().filter_map(|item| item.deadline_ms).min()
     }
 
-    /// What is in memory for a key, expired or not, with its deadline.
+    /// Returns a key's value and deadline, even if it has expired.
     pub fn peek(&self, key: &str) -> Option<(&Text, Option<i64>)> {
         self.items.get(key).map(|item| (&item.value, item.deadline_ms))
     }
 
-    /// What an access sees: a key past its deadline is deleted first.
+    /// Reads a key, lazily deleting it if it has expired.
     pub(super) fn get(&mut self, now_ms: i64, key: &Text, changes: &mut Vec<Change>) -> Option<Text> {
         let item = self.items.get(key)?;
         if item.deadline_ms.is_some_and(|deadline| now_ms > deadline) {
@@ -349,57 +350,58 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_del_asks_nobody() {
+    fn del_has_no_owner_check() {
         let mut keys = Keyspace::default();
         keys.execute(0, &set(500), &mut Vec::new());
         assert_eq!(keys.execute(1, &Command::Del { key: text("lock") }, &mut Vec::new()), Reply::Integer(1));
         assert_eq!(keys.execute(1, &set(500), &mut Vec::new()), Reply::Ok);
     }
 
-    /// What a server answers that is asked one thing after the other, a millisecond apart.
-    fn answers(commands: impl IntoIterator<Item = Command>) -> Vec<Reply> {
+    /// Runs commands on an empty keyspace, 1 ms apart, and returns the replies.
+    fn responses(commands: impl IntoIterator<Item = Command>) -> Vec<Reply> {
         let mut keys = Keyspace::default();
         let mut changes = Vec::new();
         (0..).zip(commands).map(|(now_ms, command)| keys.execute(now_ms, &command, &mut changes)).collect()
     }
 
     #[test]
-    fn what_overwrites_a_key_drops_its_deadline() {
+    fn overwriting_a_key_clears_its_ttl() {
         let (key, pttl) = (text("lock"), Command::Pttl { key: text("lock") });
         let plain_set = Command::Set { key: key.clone(), value: text("b"), px: None };
         let with_px = Command::Set { key: key.clone(), value: text("b"), px: Some(9) };
         let getset = Command::GetSet { key, value: text("c") };
-        let told = answers([pttl.clone(), set(500), pttl.clone(), plain_set, pttl.clone()]);
+        let replies = responses([pttl.clone(), set(500), pttl.clone(), plain_set, pttl.clone()]);
         let number = Reply::Integer;
-        assert_eq!(told, [number(-2), Reply::Ok, number(499), Reply::Ok, number(-1)]);
-        let told = answers([getset.clone(), with_px, pttl.clone(), getset, pttl]);
-        assert_eq!(told, [Reply::Nil, Reply::Ok, number(8), Reply::Bulk(text("b")), number(-1)]);
+        assert_eq!(replies, [number(-2), Reply::Ok, number(499), Reply::Ok, number(-1)]);
+        let replies = responses([getset.clone(), with_px, pttl.clone(), getset, pttl]);
+        assert_eq!(replies, [Reply::Nil, Reply::Ok, number(8), Reply::Bulk(text("b")), number(-1)]);
         let refused = Command::Set { key: text("lock"), value: text("b"), px: Some(0) };
-        assert_eq!(answers([refused]), [INVALID_EXPIRE]);
+        assert_eq!(responses([refused]), [INVALID_EXPIRE]);
     }
 
     #[test]
-    fn setnx_takes_a_free_key_for_ever_until_somebody_gives_it_a_deadline() {
+    fn setnx_key_has_no_ttl_until_pexpire() {
         let setnx = || Command::SetNx { key: text("lock"), value: text("b") };
         let pexpire = |px| Command::Pexpire { key: text("lock"), px };
-        let told = answers([pexpire(1), setnx(), setnx(), pexpire(1), setnx(), setnx(), pexpire(0), setnx()]);
-        assert_eq!(told, [0, 1, 0, 1, 0, 1, 1, 1].map(Reply::Integer));
+        let replies =
+            responses([pexpire(1), setnx(), setnx(), pexpire(1), setnx(), setnx(), pexpire(0), setnx()]);
+        assert_eq!(replies, [0, 1, 0, 1, 0, 1, 1, 1].map(Reply::Integer));
     }
 
     #[test]
-    fn a_digest_is_enough_once_the_server_has_seen_the_script() {
+    fn evalsha_requires_a_cached_script() {
         let release = || Script::CompareAndDelete { key: text("lock"), value: text("a") };
-        let told =
-            answers([Command::EvalSha(release()), Command::Eval(release()), Command::EvalSha(release())]);
-        assert_eq!(told, [Reply::Error(RedisError::NoScript), Reply::Integer(0), Reply::Integer(0)]);
+        let replies =
+            responses([Command::EvalSha(release()), Command::Eval(release()), Command::EvalSha(release())]);
+        assert_eq!(replies, [Reply::Error(RedisError::NoScript), Reply::Integer(0), Reply::Integer(0)]);
     }
 
     #[test]
-    fn an_extension_that_may_create_takes_a_free_lock_and_leaves_anothers_alone() {
+    fn extend_or_create_acquires_only_a_free_lock() {
         let extend =
             |value| Command::Eval(Script::ExtendOrCreate { key: text("lock"), value: text(value), px: 9 });
-        let told = answers([extend("a"), extend("a"), extend("b")]);
-        assert_eq!(told, [1, 1, 0].map(Reply::Integer));
+        let replies = responses([extend("a"), extend("a"), extend("b")]);
+        assert_eq!(replies, [1, 1, 0].map(Reply::Integer));
     }
 
     #[test]
@@ -417,11 +419,11 @@ mod tests {
     proptest! {
         #[test]
         fn acquires_exclude_each_other_and_tokens_rise(
-            asks in proptest::collection::vec((0i64..200, 1i64..100, 0u8..4), 1..60),
+            requests in proptest::collection::vec((0i64..200, 1i64..100, 0u8..4), 1..60),
         ) {
             let mut keys = Keyspace::default();
             let (mut now, mut free_from, mut token) = (0, 0, 0);
-            for (wait, px, client) in asks {
+            for (wait, px, client) in requests {
                 now += wait;
                 let acquire = Script::Acquire {
                     key: text("lock"),

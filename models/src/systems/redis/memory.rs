@@ -1,16 +1,15 @@
-//! What a lock has to fear from other data in the same Redis, when `maxmemory` is reached.
+//! The effect of `maxmemory` on locks that share a server with other data.
 //!
-//! Sources: `performEvictions` in `evict.c`, `processCommand` in `server.c`, `scriptVerifyOOM` in `script.c` of
-//! redis/redis. Others write all the time, so much that they fill the memory once in `redis_turnover`. Then it is up to
+//! Sources: `performEvictions` in `evict.c`, `processCommand` in `server.c`, `scriptVerifyOOM` in `script.c`
+//! of redis/redis. Background writes fill the memory once per `redis_turnover`. The result depends on
 //! `maxmemory-policy`:
 //!
-//! - `allkeys-lru`: what nobody has touched for that long makes room, a lock as well as a page of the cache. Who asks
-//!   for a lock that is taken touches it, too.
-//! - `noeviction`: nothing makes room. Who wants to store something is refused. To delete a key, or to move its
-//!   deadline, is still allowed, also from a script without flags of its own.
+//! - `allkeys-lru`: any key that has been idle for that long is evicted, including a lock. A failed acquire
+//!   also counts as an access.
+//! - `noeviction`: commands that store data are rejected. Deleting a key or changing its TTL is still
+//!   allowed, including from a script that declares no flags.
 //!
-//! Departure: Redis looks at five keys and evicts the one that was not touched for the longest time; here it always
-//! finds the right one.
+//! Deviation: Redis approximates LRU by sampling five keys. The model uses exact LRU.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,31 +19,29 @@ use super::command::{Command, Reentrance, Script, Text};
 use super::keyspace::{Change, Deletion, Keyspace};
 use crate::base::setting::{Setting, Settings};
 
-/// What happens when the memory is full.
 pub(super) const POLICY: Setting = Setting::choice(
     "redis_maxmemory",
     &["enough", "allkeys-lru", "noeviction"],
-    "what a Redis server does when other data fill its memory",
+    "Redis eviction policy when other data fills its memory",
 )
 .with_detail(
-    "`enough`: that never happens. `allkeys-lru`: what was not touched for the longest time is evicted, locks as well. \
-     `noeviction`: nothing can be stored any more.",
+    "`enough`: memory never fills. `allkeys-lru`: evicts the least recently used keys, including locks. \
+     `noeviction`: rejects commands that store data.",
 );
 
-/// How much others write.
 pub(super) const TURNOVER: Setting = Setting::duration(
     "redis_turnover",
     Duration::from_secs(600),
-    "how long other data need to fill the memory of a Redis server",
+    "time for other data to fill a Redis server's memory",
 );
 
-/// The memory of a server's process.
+/// The eviction state of a server process.
 #[derive(Debug)]
 pub(super) struct Memory {
     policy: Policy,
     turnover_ms: i64,
     started_ms: i64,
-    /// When each key was touched last.
+    /// The last access time of each key.
     touched_ms: RefCell<BTreeMap<Text, i64>>,
 }
 
@@ -56,7 +53,6 @@ enum Policy {
 }
 
 impl Memory {
-    /// A process begins with these keys.
     pub(super) fn new(settings: &Settings, keys: &Keyspace, now_ms: i64) -> Self {
         let policy = match settings.choice(&POLICY) {
             "allkeys-lru" => Policy::AllkeysLru,
@@ -69,14 +65,14 @@ impl Memory {
         Memory { policy, turnover_ms, started_ms: now_ms, touched_ms: RefCell::new(touched_ms) }
     }
 
-    /// Whether there is no room for what a command would store: `OOM`.
+    /// Returns whether `command` must be rejected with `OOM`.
     pub(super) fn has_no_room_for(&self, command: &Command, keys: &Keyspace, now_ms: i64) -> bool {
         self.policy == Policy::Noeviction
             && now_ms - self.started_ms >= self.turnover_ms
             && would_store(command, keys, now_ms)
     }
 
-    /// A command was executed, and touches its key, if that is there, and all that it has changed.
+    /// Updates the access time of the command's key and of every changed key, if they exist.
     pub(super) fn touch(&self, command: &Command, keys: &Keyspace, changes: &[Change], now_ms: i64) {
         if self.policy == Policy::AllkeysLru {
             let changed = changes.iter().map(Change::key);
@@ -85,7 +81,7 @@ impl Memory {
         }
     }
 
-    /// Others need room.
+    /// Evicts keys that have been idle for a full turnover.
     pub(super) fn evict(&self, keys: &mut Keyspace, now_ms: i64, changes: &mut Vec<Change>) {
         self.touched_ms.borrow_mut().retain(|key, touched_ms| {
             let stays = now_ms - *touched_ms < self.turnover_ms;
@@ -96,13 +92,13 @@ impl Memory {
         });
     }
 
-    /// What the wall clock shows when the next key must go, if ever.
+    /// Returns the wall-clock time of the next eviction, if any.
     pub(super) fn next_ms(&self) -> Option<i64> {
         self.touched_ms.borrow().values().min().map(|touched_ms| touched_ms + self.turnover_ms)
     }
 }
 
-/// The flag `denyoom` of a command. A script is let in, and stopped where it would call such a command.
+/// Models the `denyoom` command flag. A script fails only if it would call such a command.
 fn would_store(command: &Command, keys: &Keyspace, now_ms: i64) -> bool {
     match command {
         Command::SetNxPx { .. }
@@ -113,7 +109,7 @@ fn would_store(command: &Command, keys: &Keyspace, now_ms: i64) -> bool {
         Command::Eval(script) | Command::EvalSha(script) => match script {
             Script::Acquire { .. } => true,
             Script::ExtendOrCreate { key, .. } => keys.read_only(now_ms, key).is_none(),
-            // It counts by `HINCRBY`.
+            // The hold count is updated with `HINCRBY`.
             Script::Reentrant { step, .. } => *step != Reentrance::Stay,
             Script::CompareAndDelete { .. } | Script::CompareAndExtend { .. } => false,
         },

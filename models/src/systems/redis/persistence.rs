@@ -1,19 +1,19 @@
-//! What a Redis server keeps on its disk, and what it finds there when it is started again.
+//! Redis persistence and recovery.
 //!
-//! Sources: `rdb.c`, `aof.c` and `server.c` of redis/redis, the page on persistence, and measurements of Redis 7.0.15
-//! that the tests cite. What an acknowledged write survives:
+//! Sources: `rdb.c`, `aof.c` and `server.c` of redis/redis, the persistence documentation, and the
+//! measurements of Redis 7.0.15 that the tests cite. The table shows whether an acknowledged write survives:
 //!
-//! | | the end of the process | a loss of power |
+//! | mode | process crash | power loss |
 //! |---|---|---|
 //! | `none` | no | no |
-//! | `rdb` | if a snapshot was made since | the same |
-//! | `no` | yes | once the kernel has written it back, after some 30 s |
-//! | `everysec` | yes, unless an fsync is under way | after a second or two, and longer if the clock was set back |
+//! | `rdb` | if it is in a snapshot | if it is in a snapshot |
+//! | `no` | yes | after kernel writeback, about 30 s |
+//! | `everysec` | yes, unless an fsync is in progress | after 1 to 2 s, longer if the clock was set back |
 //! | `always` | yes | yes |
 //!
-//! A process that is asked to end (`SIGTERM`) writes a last snapshot, or syncs its log: then nothing is lost.
+//! On `SIGTERM`, a persistent server writes a final snapshot or fsyncs its AOF, and loses nothing.
 //!
-//! Not modelled: rewriting a log because it is long, and snapshots beside a log.
+//! Not modelled: size-triggered AOF rewrites, and RDB combined with AOF.
 
 mod aof;
 mod rdb;
@@ -28,51 +28,40 @@ use crate::base::setting::{Setting, Settings};
 use aof::{Aof, Appendfsync};
 use rdb::Rdb;
 
-/// What a server writes to its disk, and when.
 pub(super) const PERSISTENCE: Setting = Setting::choice(
     "redis_persistence",
     &["none", "rdb", "no", "everysec", "always"],
-    "what a Redis server keeps on its disk",
+    "Redis persistence mode",
 )
 .with_detail(
-    "`rdb`: a snapshot now and then. The others write a log: `always` syncs it before each reply, `everysec` once a \
-     second, `no` leaves that to the kernel.",
+    "`rdb`: periodic snapshots. `always`, `everysec` and `no` write an append-only file, and fsync it \
+     before each response, once a second, or never (the kernel writes it back).",
 );
 
-/// What servers have got wrong.
-pub(super) const VERSION: Setting = Setting::choice(
-    "redis_version",
-    &["current", "7.4"],
-    "which version a Redis server is, where that matters",
-)
-.with_detail(
-    "`7.4`: with `redis_persistence = \"everysec\"`, `WAITAOF` is answered before anything is synced \
+pub(super) const VERSION: Setting =
+    Setting::choice("redis_version", &["current", "7.4"], "Redis version, for version-specific bugs")
+        .with_detail(
+            "`7.4`: with `redis_persistence = \"everysec\"`, `WAITAOF` returns before the fsync \
      (redis/redis#13793).",
-);
+        );
 
-/// How long its disk takes to make something durable. Measured: half of them below 3.8 ms, 99 % below 7.3 ms.
-pub(super) const FSYNC: Setting = Setting::duration(
-    "redis_fsync",
-    Duration::from_millis(1),
-    "how long the disk of a Redis server takes to make something durable",
-)
-.varying_up_to(Duration::from_millis(7));
+/// Measured fsync latency: p50 3.8 ms, p99 7.3 ms.
+pub(super) const FSYNC: Setting =
+    Setting::duration("redis_fsync", Duration::from_millis(1), "fsync latency of a Redis server's disk")
+        .varying_up_to(Duration::from_millis(7));
 
-/// How long a restarted server loads what its disk has: nothing for a few locks, seconds for a large cache.
+/// Loading is negligible for a few locks, and takes seconds for a large cache.
 pub(super) const LOADING: Setting = Setting::duration(
     "redis_loading",
     Duration::ZERO,
-    "how long a restarted Redis server loads its data, and answers nobody but with an error",
+    "time a restarted Redis server spends loading data and rejecting commands",
 );
 
-/// What a server's process does for its disk.
+/// The persistence state of a server process.
 #[derive(Debug)]
 pub(super) enum Persistence {
-    /// Nothing.
     None,
-    /// Snapshots.
     Rdb(Rdb),
-    /// A log.
     Aof(Aof),
 }
 
@@ -85,7 +74,7 @@ impl Persistence {
         }
     }
 
-    /// What a process begins with: what its disk has.
+    /// Initializes persistence for a new process, and recovers the keyspace from disk.
     pub(super) fn start(node: &Node, settings: &Settings) -> (Self, Keyspace) {
         if let Some(policy) = Appendfsync::chosen(settings) {
             let (aof, keys) = Aof::open(node, policy, settings.choice(&VERSION) == "7.4");
@@ -99,7 +88,7 @@ impl Persistence {
         }
     }
 
-    /// What a process would find that is started when the clock shows `now_ms`.
+    /// Returns the keyspace that a process started at wall time `now_ms` would recover.
     pub(super) fn load(&self, now_ms: i64) -> Keyspace {
         match self {
             Persistence::None => Keyspace::default(),
@@ -108,7 +97,7 @@ impl Persistence {
         }
     }
 
-    /// A command, or `serverCron`, has changed something.
+    /// Records changes made by a command or by `serverCron`.
     pub(super) fn feed(&self, changes: &[Change]) {
         match self {
             Persistence::None => {}
@@ -117,7 +106,7 @@ impl Persistence {
         }
     }
 
-    /// How many changes it was given by this process, if it writes a log.
+    /// Returns the number of changes that this process has fed to the AOF, or `None` without an AOF.
     pub(super) fn fed(&self) -> Option<u64> {
         match self {
             Persistence::None | Persistence::Rdb(_) => None,
@@ -125,7 +114,7 @@ impl Persistence {
         }
     }
 
-    /// How many of them are durable, as far as it knows; nothing while it begins anew.
+    /// Returns the number of changes considered durable, or `None` without an AOF or during a rewrite.
     pub(super) fn synced(&self) -> Option<u64> {
         match self {
             Persistence::None | Persistence::Rdb(_) => None,
@@ -133,19 +122,19 @@ impl Persistence {
         }
     }
 
-    /// A copy of another server has taken the place of all that it had.
-    pub(super) fn begin_anew(&self, keys: &Keyspace) {
+    /// Replaces the persisted data with `keys` after a full resynchronization.
+    pub(super) fn reset_to(&self, keys: &Keyspace) {
         match self {
             Persistence::None => {}
-            Persistence::Rdb(rdb) => rdb.begin_anew(keys),
-            Persistence::Aof(aof) => aof.begin_anew(keys),
+            Persistence::Rdb(rdb) => rdb.reset_to(keys),
+            Persistence::Aof(aof) => aof.reset_to(keys),
         }
     }
 
-    /// Before the event loop sleeps, and before anybody hears of what this turn has changed.
+    /// Does the disk work of an event loop iteration, before its changes are acknowledged or replicated.
     ///
     /// # Errors
-    /// The server must not go on: it has promised what the disk did not keep.
+    /// A write or fsync failed under `appendfsync always`. The server must exit.
     pub(super) async fn before_sleep(&self, keys: &RefCell<Keyspace>) -> Result<(), DiskError> {
         match self {
             Persistence::None => Ok(()),
@@ -157,10 +146,10 @@ impl Persistence {
         }
     }
 
-    /// The last thing that a process does that was asked to end.
+    /// Persists the data for a graceful shutdown.
     ///
     /// # Errors
-    /// What it has would be lost: it must not end.
+    /// The snapshot failed. The server must keep running, or it would lose data.
     pub(super) async fn shut_down(&self, keys: &RefCell<Keyspace>) -> Result<(), DiskError> {
         match self {
             Persistence::None => Ok(()),
@@ -175,7 +164,7 @@ impl Persistence {
         }
     }
 
-    /// What the wall clock shows when `serverCron` has something to do for it, if ever.
+    /// Returns the wall-clock time at which `serverCron` next has persistence work, if any.
     pub(super) fn next_ms(&self) -> Option<i64> {
         match self {
             Persistence::None => None,
@@ -184,7 +173,7 @@ impl Persistence {
         }
     }
 
-    /// Whether the disk has failed it, so that it takes no writes: `MISCONF`.
+    /// Returns whether a disk error makes the server reject writes with `MISCONF`.
     pub(super) fn has_failed(&self) -> bool {
         match self {
             Persistence::None => false,

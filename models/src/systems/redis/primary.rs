@@ -1,13 +1,13 @@
-//! How a client finds the server that takes writes.
+//! Client-side discovery of the primary.
 //!
 //! Source: "Guidelines for Redis clients with support for Redis Sentinel":
 //!
-//! 1. Ask the Sentinels, one after the other, where the primary is; do not wait long for any of them.
-//! 2. Connect to it.
-//! 3. After every disconnection begin at 1.
+//! 1. Query the Sentinels in turn for the primary's address, with a short timeout.
+//! 2. Connect to that address.
+//! 3. Start over after every disconnection.
 //!
-//! Departure: a client should also ask the server for its `ROLE`. Here a replica tells it by refusing the command that
-//! follows, and that counts as a disconnection.
+//! Deviation: a real client should also verify the server's `ROLE`. Here a replica rejects the next write,
+//! and the client treats that as a disconnection.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -17,42 +17,41 @@ use fencepost_sim::{Node, NodeId};
 
 use super::SERVICE;
 use super::command::{Command, RedisError, Reply};
-use super::sentinel::{Answer, Request, SENTINEL};
+use super::sentinel::{Request, Response, SENTINEL};
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 use crate::client::lock::Ask;
 
-/// How long a client waits for a Sentinel.
-const PATIENCE: Duration = Duration::from_millis(300);
+const SENTINEL_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Where the primary is.
+/// The source of the primary's address.
 #[derive(Clone, Debug)]
 pub(super) enum PrimaryLocator {
-    /// Always there.
+    /// A fixed address.
     At(NodeId),
-    /// Where Sentinels say.
+    /// Sentinel discovery.
     Named(Rc<Sentinels>),
 }
 
-/// The Sentinels, as a client knows them.
+/// A client's connections to the Sentinels.
 #[derive(Debug)]
 pub(super) struct Sentinels {
-    all: Vec<Rpc<Request, Answer>>,
-    /// Who answered last, and is asked first.
+    all: Vec<Rpc<Request, Response>>,
+    /// The index of the Sentinel that last responded, which is queried first.
     first: Cell<usize>,
 }
 
 impl Sentinels {
     pub(super) fn new(node: &Node, sentinels: &[NodeId]) -> Rc<Self> {
-        let all = sentinels.iter().map(|sentinel| Rpc::new(node, *sentinel, SENTINEL, PATIENCE));
+        let all = sentinels.iter().map(|sentinel| Rpc::new(node, *sentinel, SENTINEL, SENTINEL_TIMEOUT));
         Rc::new(Sentinels { all: all.collect(), first: Cell::new(0) })
     }
 
-    async fn name_primary(&self) -> Option<NodeId> {
-        for place in 0..self.all.len() {
-            let place = (self.first.get() + place) % self.all.len();
-            let replied = self.all[place].call(Request::PrimaryAddress).await;
-            if let Ok(Replied { reply: Answer::PrimaryAddress(primary), .. }) = replied {
-                self.first.set(place);
+    async fn discover_primary(&self) -> Option<NodeId> {
+        for index in 0..self.all.len() {
+            let index = (self.first.get() + index) % self.all.len();
+            let replied = self.all[index].call(Request::PrimaryAddress).await;
+            if let Ok(Replied { reply: Response::PrimaryAddress(primary), .. }) = replied {
+                self.first.set(index);
                 return Some(primary);
             }
         }
@@ -76,12 +75,12 @@ impl Primary {
         Primary { locator: locator.clone(), server: Rpc::new(node, first, SERVICE, timeout) }
     }
 
-    /// Sends a command, and waits until it is executed.
+    /// Sends a command and waits for the response, discovering the primary first if necessary.
     pub(super) async fn execute(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
         if let PrimaryLocator::Named(sentinels) = &self.locator
             && !self.server.is_connected()
         {
-            self.server.turn_to(sentinels.name_primary().await.ok_or(NoReply::NotSent)?);
+            self.server.turn_to(sentinels.discover_primary().await.ok_or(NoReply::NotSent)?);
         }
         let replied = ask.call(&self.server, command).await?;
         let Reply::Error(error) = replied.reply else { return Ok(replied) };

@@ -1,4 +1,4 @@
-//! Records what a Redis server grants, and when that ends there.
+//! Records the tenures of a Redis server in the history.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
@@ -14,14 +14,14 @@ use crate::base::rpc::Traced;
 use crate::recording::authority::Grants;
 use crate::recording::tenures::Tenures;
 
-/// The records of one server.
+/// The tenure recorder of one server.
 #[derive(Debug)]
 pub(super) struct Records {
     tenures: Rc<Tenures>,
     server: Cell<fencepost_sim::NodeId>,
-    /// What the present process keeps; dropped with it.
+    /// The keyspace of the running process, which is dropped when it exits.
     keys: RefCell<Weak<RefCell<Keyspace>>>,
-    /// What the last process knows of the disk.
+    /// The persistence state of the most recent process.
     persistence: RefCell<Rc<Persistence>>,
 }
 
@@ -49,20 +49,20 @@ impl Records {
         self.persistence.replace(persistence.clone());
     }
 
-    /// The server's process has ended. A grant that its disk has goes on: whoever is started next would acknowledge it,
-    /// and until then nobody else can get the lock here. All others are forgotten.
+    /// Ends the tenures that are lost with the process. A grant on disk continues, because the next process
+    /// would honour it and no other client can acquire the lock here in the meantime.
     fn process_ended(&self) {
         self.keys.take();
         let left = self.persistence.borrow().load(self.tenures.wall_ms(self.server_id()));
         self.has_only(&left);
     }
 
-    /// The server would acknowledge what lives of these keys now, and nothing else.
+    /// Reconciles the recorded tenures with the unexpired locks in `keys`.
     pub(super) fn has_only(&self, keys: &Keyspace) {
         let living = keys.living(self.tenures.wall_ms(self.server_id()));
         let held = living.filter_map(|(key, value, deadline_ms)| {
             let lock = lock_of(key)?;
-            Some((lock, self.whose(lock, value)?, deadline_ms))
+            Some((lock, self.owner_of(lock, value)?, deadline_ms))
         });
         self.tenures.has_only(self.server_id(), &held.collect::<Vec<_>>());
     }
@@ -80,13 +80,13 @@ impl Records {
             let tenure = |hold, token| Tenure { server: self.server_id(), lock, hold, token, ttl_ns, by };
             match change {
                 Change::Stored { value, deadline_ms, .. } => {
-                    // A value that names no grant is that of whoever writes it.
+                    // A value that identifies no grant is attributed to its writer.
                     if let Some(hold) = hold_of(value).or(traced.hold) {
                         self.record_stored(tenure(hold, token), value, *deadline_ms);
                     }
                 }
                 Change::Extended { value, deadline_ms, .. } => {
-                    if let Some(hold) = self.whose(lock, value) {
+                    if let Some(hold) = self.owner_of(lock, value) {
                         self.tenures.renew(tenure(hold, None), Some(*deadline_ms));
                     }
                 }
@@ -95,7 +95,7 @@ impl Records {
         }
     }
 
-    /// A key was written. Whose it was before has lost it by that.
+    /// Records a write to a lock key, which ends the tenure of any other owner.
     fn record_stored(&self, tenure: Tenure, value: &str, deadline_ms: Option<i64>) {
         let Tenure { server, lock, hold, by, .. } = tenure;
         let owner = self.tenures.owner(server, lock);
@@ -105,15 +105,15 @@ impl Records {
         if let Some(owner) = owner {
             self.tenures.end(server, lock, owner, EndCause::Extended, by);
         }
-        // What is over when it is written gives nobody the lock.
+        // A deadline that has already passed grants nothing.
         let now_s = self.tenures.wall_ms(server).div_euclid(1000);
         if deadline_of(value).is_none_or(|deadline_s| now_s <= deadline_s) {
             self.tenures.grant(tenure, deadline_ms);
         }
     }
 
-    /// Whose lock a key with this value is: if the value names no grant, the last one's who got it.
-    fn whose(&self, lock: LockId, value: &str) -> Option<Hold> {
+    /// Returns the grant that `value` identifies, falling back to the recorded owner.
+    fn owner_of(&self, lock: LockId, value: &str) -> Option<Hold> {
         hold_of(value).or_else(|| self.tenures.owner(self.server_id(), lock))
     }
 
@@ -133,7 +133,7 @@ impl Records {
             Deletion::Compared => (EndCause::Released, by),
             Deletion::Unconditional => (EndCause::Deleted, by),
         };
-        if let Some(hold) = self.whose(lock, value) {
+        if let Some(hold) = self.owner_of(lock, value) {
             self.tenures.end(self.server_id(), lock, hold, cause, by);
         }
     }
@@ -152,7 +152,7 @@ impl Records {
         }
     }
 
-    /// Whose lock it is as far as the server's memory tells, expired or not; or its disk, if it does not run.
+    /// Returns the grant stored for `lock`, even if it has expired. Reads the disk if the server is down.
     fn in_memory(&self, lock: LockId) -> Option<Hold> {
         let hold = |keys: &Keyspace| keys.peek(&lock_key(lock)).and_then(|(value, _)| hold_of(value));
         match self.keys.borrow().upgrade() {
@@ -164,7 +164,7 @@ impl Records {
 
 impl Grants for Records {
     fn count(&self) {
-        let keys = self.keys.borrow().upgrade().expect("the server runs");
+        let keys = self.keys.borrow().upgrade().expect("the server is running");
         self.has_only(&keys.borrow());
     }
 
@@ -173,7 +173,7 @@ impl Grants for Records {
     }
 }
 
-/// The TTL that a command asks for, in milliseconds.
+/// Returns the TTL that a command sets, in milliseconds.
 fn px(command: &Command) -> Option<i64> {
     match command {
         Command::SetNxPx { px, .. } | Command::Pexpire { px, .. } => Some(*px),

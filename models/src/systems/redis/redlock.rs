@@ -1,24 +1,25 @@
-//! Redlock: one lock on N independent Redis servers. Who has its key on a majority of them has the lock.
+//! Redlock: a client holds the lock if it has set its key on a majority of N independent Redis servers.
 //!
-//! Source: "Distributed Locks with Redis", *The Redlock Algorithm* and the sections after it. To take the lock, a client
+//! Source: "Distributed Locks with Redis", *The Redlock Algorithm* and the following sections. To acquire, a
+//! client
 //!
-//! 1. gets the current time, `t1`;
-//! 2. asks all N servers at once for the key: `SET resource_name my_random_value NX PX ttl`. It waits for each of them
-//!    only a small part of the TTL, so that a server that is down costs little time;
-//! 3. gets the time again, `t2`. It has the lock if a quorum of N/2 + 1 servers has set the key, and if there is time
-//!    left: `validity = ttl - (t2 - t1) - drift > 0`;
-//! 4. must be done with its work within `validity`;
-//! 5. if it does not have the lock, deletes its key on all servers, also on those that seem to have refused it. It waits
-//!    for a random delay, to get out of step with its rivals, and begins again with 1.
+//! 1. reads the current time, `t1`;
+//! 2. sends `SET resource_name my_random_value NX PX ttl` to all N servers in parallel, with a timeout far
+//!    below the TTL so that a failed server costs little time;
+//! 3. reads the time again, `t2`. It holds the lock if a quorum of N/2 + 1 servers set the key and
+//!    `validity = ttl - (t2 - t1) - drift > 0`;
+//! 4. must finish its work within `validity`;
+//! 5. on failure, deletes its key on all servers, including those that appeared to reject it, and retries
+//!    after a random delay that desynchronizes competing clients.
 //!
-//! To release the lock, it deletes its key on all servers. To extend it, it sets a new TTL on all of them, and goes by
-//! step 3. The servers do both only if the key still holds `my_random_value`.
+//! A release deletes the key on all servers. A renewal resets the TTL on all servers and applies step 3. Both
+//! are conditional on the key still holding `my_random_value`.
 //!
-//! Where this can fail: step 3 notices whatever takes long before it, and nothing notices what takes long after it. It
-//! trusts that no clock jumps, the servers' nor its own, and that no server forgets a key. And no token tells the
-//! resource whose write is late: N counters on N servers would give every client another number.
+//! Weaknesses: step 3 detects delays before it, but not after it. The algorithm assumes that no client or
+//! server clock jumps, and that no server loses a key. It has no fencing tokens, because N independent
+//! counters do not agree on a number.
 //!
-//! Libraries depart from this; `redlock/libraries.rs` has them in a table.
+//! `redlock/libraries.rs` lists the deviations of real libraries.
 
 mod libraries;
 mod servers;
@@ -46,20 +47,20 @@ use crate::resources::access::OwnConnection;
 
 type Redis = Rpc<Traced<Command>, Reply>;
 
-/// A client's lock.
+/// A Redlock client.
 #[derive(Clone, Debug)]
 pub struct Redlock {
     node: Node,
     library: &'static Library,
     /// A connection to each of the N servers.
     servers: Rc<[Redis]>,
-    /// Extensions run beside the work, on connections of their own.
+    /// Separate connections for background renewals.
     watchdog: Rc<[Redis]>,
     quorum: usize,
     resource_name: Text,
     retry_delay: RangeInclusive<Duration>,
-    patience: Duration,
-    /// While it tries again and again: how many tries have failed.
+    give_up_after: Duration,
+    /// The number of failed attempts in the current `acquire`, or `None` outside one.
     failed_tries: Cell<Option<u32>>,
 }
 
@@ -72,29 +73,29 @@ impl Lock for Redlock {
 
     async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let t1 = self.time();
-        let votes = self.ask_all(ask, &self.servers, self.set_nx_px(ask)).await;
+        let votes = self.broadcast(ask, &self.servers, self.set_nx_px(ask)).await;
         self.node.point("second-look").await;
         let t2 = self.time();
         if votes.yes >= self.quorum && self.has_time_left(ask.lease, t1, t2) {
             if self.library.raises_if_one_fails && votes.yes + votes.no < self.servers.len() {
-                // Whoever catches the exception has no lock to give back: the keys stay.
+                // The caller gets an exception instead of a lock to release, so the keys leak.
                 ask.use_another_hold();
                 return Ok(None);
             }
             let (decided_by, way) = (Decider::Client, OwnConnection);
             return Ok(Some(Grant { token: None, sent_ns: votes.sent_ns, attempts: 1, decided_by, way }));
         }
-        let is_answered = votes.answers() >= self.quorum;
+        let quorum_responded = votes.responses() >= self.quorum;
         let frees_its_keys = self.count_failed_try();
-        if frees_its_keys || !is_answered {
+        if frees_its_keys || !quorum_responded {
             let _ = self.release(ask).await;
             ask.use_another_hold();
         }
-        if is_answered { Ok(None) } else { Err(votes.no_reply.into()) }
+        if quorum_responded { Ok(None) } else { Err(votes.no_reply.into()) }
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.patience);
+        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         self.failed_tries.set(Some(0));
         let outcome = attempts.until_granted(self, ask).await;
         self.failed_tries.set(None);
@@ -103,18 +104,18 @@ impl Lock for Redlock {
 
     async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
         let t1 = self.time();
-        let votes = self.ask_all(ask, &self.watchdog, self.compare_and_extend(ask)).await;
+        let votes = self.broadcast(ask, &self.watchdog, self.compare_and_extend(ask)).await;
         let t2 = self.time();
         match self.verdict(votes)? {
             true if self.has_time_left(ask.lease, t1, t2) => Ok(Renewed::Extended { sent_ns: votes.sent_ns }),
-            // An extension that comes too late is worth no more than none.
+            // A late renewal counts as a timeout.
             true => Err(NoReply::TimedOut),
             false => Ok(Renewed::NotOwner),
         }
     }
 
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
-        self.verdict(self.ask_all(ask, &self.servers, self.compare_and_delete(ask)).await)
+        self.verdict(self.broadcast(ask, &self.servers, self.compare_and_delete(ask)).await)
     }
 
     fn margin(&self, ttl: Duration) -> Option<Duration> {
@@ -135,30 +136,31 @@ impl Redlock {
             quorum: servers.len() / 2 + 1,
             resource_name: lock_key(lock),
             retry_delay: library.retry_delay(config),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
             failed_tries: Cell::new(None),
         }
     }
 
-    /// The time, by the clock that the library reads.
+    /// Reads the library's clock, in nanoseconds.
     fn time(&self) -> i64 {
         self.library.clock.now_ns(&self.node)
     }
 
-    /// Step 3, the second half.
+    /// Applies the validity check of step 3.
     fn has_time_left(&self, ttl: Duration, t1: i64, t2: i64) -> bool {
         let validity = nanoseconds(ttl) - (t2 - t1) - nanoseconds(drift(ttl));
-        validity > 0 || !self.library.looks_at_the_clock_again
+        validity > 0 || !self.library.checks_validity
     }
 
-    /// A try has failed: tells whether it deletes its keys now. If there is another one to come, not every library does.
+    /// Records a failed attempt and returns whether to delete its keys now. Some libraries keep them between
+    /// retries.
     fn count_failed_try(&self) -> bool {
         let failed_tries = self.failed_tries.get().map(|before| before + 1);
         self.failed_tries.set(failed_tries);
-        failed_tries.is_none_or(|tries| tries.is_multiple_of(self.library.tries_before_it_frees))
+        failed_tries.is_none_or(|tries| tries.is_multiple_of(self.library.tries_before_cleanup))
     }
 
-    /// What the servers say together; nothing if those that did not say could still turn it.
+    /// Returns whether a quorum succeeded, or an error if the missing votes could change the outcome.
     fn verdict(&self, votes: Votes) -> Result<bool, NoReply> {
         let no_majority_is_left = votes.no + self.quorum > self.servers.len();
         if votes.yes < self.quorum && !no_majority_is_left {
@@ -167,11 +169,11 @@ impl Redlock {
         Ok(votes.yes >= self.quorum)
     }
 
-    /// Sends a command to all servers, and waits until each has answered or its time is up.
-    async fn ask_all(&self, ask: &Ask, servers: &[Redis], command: Command) -> Votes {
+    /// Sends a command to all servers, and waits until each has responded or timed out.
+    async fn broadcast(&self, ask: &Ask, servers: &[Redis], command: Command) -> Votes {
         let sent_ns = self.node.monotonic_ns();
         let calls = servers.iter().map(|server| ask.call(server, command.clone()));
-        let replies = if self.library.asks_all_at_once {
+        let replies = if self.library.is_parallel {
             join_all(calls).await
         } else {
             let mut replies = Vec::new();
@@ -201,18 +203,18 @@ impl Redlock {
     }
 }
 
-/// What the servers answered to one command.
+/// The tally of responses to one command.
 #[derive(Clone, Copy, Debug)]
 struct Votes {
-    /// What the client's monotonic clock showed when it was sent.
+    /// The send time, on the client's monotonic clock.
     sent_ns: u64,
-    /// How many did it.
+    /// Servers on which the command succeeded.
     yes: usize,
-    /// How many said that they did not.
+    /// Servers on which its condition failed.
     no: usize,
-    /// How many executed no command: they were loading their data, or had no memory left.
+    /// Servers that returned an error, such as `LOADING` or `OOM`.
     errors: usize,
-    /// Why the others did not say: the worst that is known of any.
+    /// The reason for the missing votes. An indeterminate failure takes precedence over a definite one.
     no_reply: NoReply,
 }
 
@@ -236,12 +238,12 @@ impl Votes {
         votes
     }
 
-    fn answers(&self) -> usize {
+    fn responses(&self) -> usize {
         self.yes + self.no + self.errors
     }
 }
 
-/// For clocks that do not run alike: a hundredth of the TTL, and 2 ms for TTLs that are short.
+/// Returns the clock drift allowance: 1 % of the TTL, plus 2 ms to cover short TTLs.
 fn drift(ttl: Duration) -> Duration {
     Duration::from_millis(ttl.as_millis() as u64 / 100 + 2)
 }

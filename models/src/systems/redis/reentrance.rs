@@ -1,14 +1,15 @@
-//! The scripts of a lock that its holder can enter more than once.
+//! The server-side scripts of the re-entrant lock.
 //!
-//! Source: `RedissonLock.tryLockInnerAsync`, `unlockInnerAsync` and `renewExpirationAsync` of redisson/redisson. Redisson
-//! keeps a hash with one field, the caller, and how often it has entered; here that is one text, `caller*count`.
+//! Source: `RedissonLock.tryLockInnerAsync`, `unlockInnerAsync` and `renewExpirationAsync` of
+//! redisson/redisson. Redisson stores a hash that maps the caller to its hold count. The model stores the
+//! string `caller*count`.
 
 use super::command::{Reentrance, Reply, Text};
 use super::keyspace::{Change, Deletion, Keyspace};
 
 impl Keyspace {
-    /// Does a step for the caller whose random value is `value`.
-    pub(super) fn take_step(
+    /// Runs a script for the caller identified by `value`.
+    pub(super) fn run_reentrant(
         &mut self,
         now_ms: i64,
         step: Reentrance,
@@ -16,7 +17,7 @@ impl Keyspace {
         changes: &mut Vec<Change>,
     ) -> Reply {
         let found = self.get(now_ms, key, changes);
-        // None if somebody else is inside.
+        // `None` if another caller holds the lock.
         let count = found.as_deref().map_or(Some(0), |found| count_of(found, value));
         let mut count_to = |count: i64| {
             self.store(key, format!("{value}*{count}").into(), now_ms.checked_add(px), changes);
@@ -55,7 +56,7 @@ mod tests {
     use super::*;
     use Reentrance::{Enter, Leave, Stay};
 
-    fn answers(steps: &[(i64, Reentrance, &str)]) -> Vec<Reply> {
+    fn responses(steps: &[(i64, Reentrance, &str)]) -> Vec<Reply> {
         let mut keys = Keyspace::default();
         let step = |&(now_ms, step, value): &(i64, Reentrance, &str)| {
             let script = Script::Reentrant { step, key: "lock".into(), value: value.into(), px: 100 };
@@ -65,19 +66,27 @@ mod tests {
     }
 
     #[test]
-    fn who_enters_twice_must_leave_twice() {
-        let told =
-            answers(&[(0, Enter, "a"), (1, Enter, "a"), (2, Leave, "a"), (3, Leave, "a"), (4, Leave, "a")]);
-        assert_eq!(told, [Reply::Nil, Reply::Nil, Reply::Integer(0), Reply::Integer(1), Reply::Nil]);
+    fn two_acquires_need_two_releases() {
+        let replies =
+            responses(&[(0, Enter, "a"), (1, Enter, "a"), (2, Leave, "a"), (3, Leave, "a"), (4, Leave, "a")]);
+        assert_eq!(replies, [Reply::Nil, Reply::Nil, Reply::Integer(0), Reply::Integer(1), Reply::Nil]);
     }
 
     #[test]
-    fn nobody_else_gets_in_extends_or_leaves() {
-        let told =
-            answers(&[(0, Enter, "a"), (10, Enter, "b"), (11, Stay, "b"), (12, Leave, "b"), (13, Stay, "a")]);
-        assert_eq!(told, [Reply::Nil, Reply::Integer(90), Reply::Integer(0), Reply::Nil, Reply::Integer(1)]);
+    fn non_owner_cannot_acquire_renew_or_release() {
+        let replies = responses(&[
+            (0, Enter, "a"),
+            (10, Enter, "b"),
+            (11, Stay, "b"),
+            (12, Leave, "b"),
+            (13, Stay, "a"),
+        ]);
         assert_eq!(
-            answers(&[(0, Enter, "a"), (101, Stay, "a"), (102, Enter, "b")])[1..],
+            replies,
+            [Reply::Nil, Reply::Integer(90), Reply::Integer(0), Reply::Nil, Reply::Integer(1)]
+        );
+        assert_eq!(
+            responses(&[(0, Enter, "a"), (101, Stay, "a"), (102, Enter, "b")])[1..],
             [Reply::Integer(0), Reply::Nil]
         );
     }

@@ -1,14 +1,14 @@
-//! What a replica keeps.
+//! Keyspace operations on a replica.
 //!
-//! Sources: `db.c` (`expireIfNeeded`, `deleteExpiredKeyFromOverwriteAndPropagate`) of redis/redis, and the page on
-//! replication. A replica does what its primary tells it, in that order, and lets nothing expire by itself: the primary
-//! says that, too. Its own clock counts only for what its clients read, and for everything once it is promoted.
+//! Sources: `db.c` (`expireIfNeeded`, `deleteExpiredKeyFromOverwriteAndPropagate`) of redis/redis, and the
+//! replication documentation. A replica applies the primary's changes in order, including expirations, and
+//! never expires a key itself. Until it is promoted, its clock affects only client reads.
 
 use super::command::{Command, RedisError, Reply, Script, Text};
 use super::keyspace::{Change, Item, Keyspace};
 
 impl Keyspace {
-    /// All that it has, for whoever takes it over: a replica, or a later process.
+    /// Returns the changes that recreate this keyspace, on a replica or after a restart.
     pub fn snapshot(&self) -> Vec<Change> {
         let stored = |(key, item): (&Text, &Item)| Change::Stored {
             key: key.clone(),
@@ -18,7 +18,7 @@ impl Keyspace {
         self.items.iter().map(stored).collect()
     }
 
-    /// Does what the primary did.
+    /// Applies a replicated or persisted change.
     pub fn replicate(&mut self, change: &Change) {
         match change {
             Change::Stored { key, value, deadline_ms } => {
@@ -34,7 +34,7 @@ impl Keyspace {
         }
     }
 
-    /// Executes a command at a server that takes no writes, and says `why` to who wants one. A script runs until then.
+    /// Executes a command, rejecting writes with `why`. A script runs until its first write.
     pub fn execute_read_only(&self, now_ms: i64, command: &Command, why: RedisError) -> Reply {
         match command {
             Command::Get { key } => {
@@ -64,14 +64,14 @@ impl Keyspace {
         }
     }
 
-    /// What a client of a replica reads: nothing once the replica's clock has passed the deadline, though the key stays
-    /// in memory until the primary deletes it.
+    /// Reads a key as a replica does: an expired key is reported as missing, but stays in memory until the
+    /// primary deletes it.
     pub fn read_only(&self, now_ms: i64, key: &str) -> Option<&Text> {
         let (value, deadline_ms) = self.peek(key)?;
         deadline_ms.is_none_or(|deadline_ms| now_ms <= deadline_ms).then_some(value)
     }
 
-    /// What a replica has that is promoted now, by its own clock: keys, values, deadlines.
+    /// Returns the key, value and deadline of every entry that has not expired at `now_ms`.
     pub fn living(&self, now_ms: i64) -> impl Iterator<Item = (&Text, &Text, Option<i64>)> {
         let lives = move |item: &Item| item.deadline_ms.is_none_or(|deadline_ms| now_ms <= deadline_ms);
         let living = self.items.iter().filter(move |(_, item)| lives(item));
@@ -94,7 +94,7 @@ mod tests {
         })
     }
 
-    /// A primary that has executed commands at their times, and its replica.
+    /// Returns a primary that has executed the timestamped commands, and its replica.
     fn after(commands: &[(i64, Command)]) -> (Keyspace, Keyspace) {
         let (mut primary, mut replica) = (Keyspace::default(), Keyspace::default());
         for (now_ms, command) in commands {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_key_reads_as_missing_and_stays_until_the_primary_says_so() {
+    fn expired_key_is_hidden_but_kept_until_the_primary_deletes_it() {
         let (mut primary, mut replica) = after(&[(0, acquire("a", 500))]);
         assert_eq!(replica.read_only(500, "lock").map(|value| &**value), Some("a"));
         assert_eq!(replica.read_only(501, "lock"), None);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_writes_nothing_for_its_clients() {
+    fn replica_rejects_client_writes() {
         let (_, replica) = after(&[(0, acquire("a", 500))]);
         let execute = |command: Command| replica.execute_read_only(1, &command, RedisError::ReadOnly);
         let release = |value: &str| {
@@ -131,9 +131,9 @@ mod tests {
         assert_eq!(release("b"), Reply::Integer(0), "the script ends before it would write");
     }
 
-    /// Its clock is 20 s fast: after 11 s of a lease of 30 s it grants the lock again, and with the next token.
+    /// With a clock 20 s fast, the replica grants the lock again 11 s into a 30 s lease, with the next token.
     #[test]
-    fn a_promoted_replica_goes_by_its_own_clock() {
+    fn promoted_replica_uses_its_own_clock() {
         let (_, mut replica) = after(&[(0, acquire("a", 30_000))]);
         assert_eq!(replica.execute(11_000, &acquire("b", 30_000), &mut Vec::new()), Reply::Nil);
         assert_eq!(replica.execute(31_000, &acquire("b", 30_000), &mut Vec::new()), Reply::Integer(2));
@@ -141,7 +141,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_replica_that_has_heard_everything_holds_the_same(
+        fn caught_up_replica_matches_the_primary(
             steps in proptest::collection::vec((0i64..300, 0u8..5, 0u8..3, 1i64..400), 1..60),
         ) {
             let mut now_ms = 0;

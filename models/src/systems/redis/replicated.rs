@@ -1,7 +1,7 @@
-//! The lock family `redis-sentinel`: a primary, two replicas, and three Sentinels that replace the primary when it fails.
+//! The `redis-sentinel` lock family: a primary, two replicas, and three Sentinels that perform failover.
 //!
-//! The servers are those of `redis.rs`, with `replication.rs` around them; the Sentinels are in `sentinel.rs`. The lock's
-//! client is the same, too: only how it finds its server differs (`primary.rs`).
+//! `replication.rs` wraps the single server of `server.rs`, and `sentinel.rs` implements the Sentinels. The
+//! client is the documented one, with primary discovery (`primary.rs`).
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -38,27 +38,27 @@ const SENTINEL_COUNT: u32 = 3;
 const DOWN_AFTER: Setting = Setting::duration(
     "sentinel_down_after",
     Duration::from_secs(30),
-    "after how long without an answer a Sentinel takes a server for dead (down-after-milliseconds)",
+    "time without a response before Sentinel marks a server down (down-after-milliseconds)",
 )
 .with_detail(
-    "A new primary is there about 0.9 s after that, and clients can find it a second later. With less than the lease, \
-     it may be there while somebody still holds a lock that it does not know.",
+    "A replica is promoted about 0.9 s later, and clients can discover it a second after that. With a value \
+     below the lease, a client may still hold a lock that the new primary never received.",
 );
 const FAILOVER_TIMEOUT: Setting = Setting::duration(
     "sentinel_failover_timeout",
     Duration::from_secs(180),
-    "how long a step of a failover may take; twice as long passes between two attempts (failover-timeout)",
+    "timeout of each failover step; attempts are twice this far apart (failover-timeout)",
 );
 const MIN_REPLICAS: Setting = Setting::count(
     "redis_min_replicas",
     0,
     (0, SERVER_COUNT as i64 - 1),
-    "how many replicas a primary must hear of to take writes (min-replicas-to-write)",
+    "number of healthy replicas a primary needs to accept writes (min-replicas-to-write)",
 );
 const REPLICA_LAG: Setting = Setting::duration(
     "redis_replica_lag",
     Duration::from_secs(10),
-    "how long ago a replica may have been heard of at most to count, in whole seconds (min-replicas-max-lag)",
+    "maximum age of a healthy replica's last acknowledgement, in whole seconds (min-replicas-max-lag)",
 );
 
 const FAMILY: Family = Family {
@@ -77,12 +77,12 @@ const FAMILY: Family = Family {
     run: run_with::<RedisSentinel>,
 };
 
-/// Clients that find the primary in different ways.
+/// The Redis Sentinel locks.
 pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: "redis-sentinel",
         family: &FAMILY,
-        summary: "SET NX PX at the primary that Sentinel names; renews, and checks its deadline before each write",
+        summary: "SET NX PX with renewal and Sentinel failover; checks its deadline before each write",
         tokens: true,
         check: CheckDepth::BeforeWrite,
         renews: true,
@@ -92,7 +92,7 @@ pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: WAIT,
         family: &FAMILY,
-        summary: "the same, but holds the lock only if a replica has it, too (WAIT 1)",
+        summary: "Sentinel lock that waits until a replica has the grant (WAIT 1)",
         tokens: true,
         check: CheckDepth::BeforeWrite,
         renews: true,
@@ -102,7 +102,7 @@ pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: WAITAOF,
         family: &FAMILY,
-        summary: "the same, but only if the logs of the primary and of a replica are synced (WAITAOF 1 1)",
+        summary: "Sentinel lock that waits for fsync on the primary and a replica (WAITAOF 1 1)",
         tokens: true,
         check: CheckDepth::BeforeWrite,
         renews: true,
@@ -112,7 +112,7 @@ pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: STALE,
         family: &FAMILY,
-        summary: "the same as redis-sentinel, but client-1 has the address of the first primary in its configuration",
+        summary: "Sentinel lock where client-1 hard-codes the initial primary's address",
         tokens: true,
         check: CheckDepth::BeforeWrite,
         renews: true,
@@ -121,19 +121,19 @@ pub const LOCKS: &[LockInfo] = &[
     },
 ];
 
-/// What a fault can aim at.
+/// The fault targets of a Sentinel deployment.
 pub const AIMS: Aims = Aims {
     nodes: &[
         NodeInfo {
             name: "redis",
             count: NodeCount::These(SERVER_COUNT),
-            meaning: "a server of the lock; redis-1 is the first primary",
+            meaning: "a lock server; redis-1 is the initial primary",
             has_disk: true,
         },
         NodeInfo {
             name: "sentinel",
             count: NodeCount::These(SENTINEL_COUNT),
-            meaning: "a Sentinel, which watches the servers and replaces the primary",
+            meaning: "a Sentinel, which monitors the servers and performs failover",
             has_disk: true,
         },
     ],
@@ -143,14 +143,14 @@ pub const AIMS: Aims = Aims {
         COMMAND,
         Point {
             name: "stream",
-            meaning: "in the primary, after it has answered its clients, before its replicas hear of what was changed",
+            meaning: "in the primary, after it responds to clients, before it replicates the changes",
             by: "primary",
         },
     ],
     events: &[],
 };
 const SENTINEL: Role =
-    Role { name: "sentinel", plural: "sentinels", meaning: "a process that watches the servers of the lock" };
+    Role { name: "sentinel", plural: "sentinels", meaning: "a process that monitors the lock servers" };
 
 /// Redis servers and their Sentinels.
 #[derive(Debug)]
@@ -195,14 +195,14 @@ impl Service for RedisSentinel {
     }
 }
 
-/// Adds the servers, of which the first one is the primary.
+/// Adds the servers. The first is the initial primary.
 fn add_servers(
     world: &mut World,
     tenures: &Rc<Tenures>,
     authority: &Rc<Authority>,
     config: &RunConfig,
 ) -> Vec<NodeId> {
-    let terms = replication::Config {
+    let node_config = replication::Config {
         min_replicas: config.settings.count(&MIN_REPLICAS),
         replica_lag_max_s: config.settings.duration(&REPLICA_LAG).as_secs() as i64,
     };
@@ -213,7 +213,7 @@ fn add_servers(
         let (settings, is_first) = (config.settings.clone(), Cell::new(true));
         let server = world.add_node(&format!("redis-{number}"), move |node| {
             let server = Server::new(&node, &of_process, &settings);
-            Member::serve(node, server, of_service.clone(), terms, is_first.replace(false))
+            Member::serve(node, server, of_service.clone(), node_config, is_first.replace(false))
         });
         records.set_server(server);
         Persistence::set_up(world, server, &config.settings);
@@ -227,7 +227,7 @@ fn add_servers(
 /// Adds the Sentinels, each on a host of its own.
 fn add_sentinels(world: &mut World, servers: &[NodeId], config: &RunConfig) -> Vec<NodeId> {
     let milliseconds = |setting| config.settings.duration(setting).as_millis() as i64;
-    let terms = sentinel::Config {
+    let node_config = sentinel::Config {
         down_after_ms: milliseconds(&DOWN_AFTER),
         failover_timeout_ms: milliseconds(&FAILOVER_TIMEOUT),
         quorum: SENTINEL_COUNT as usize / 2 + 1,
@@ -239,7 +239,7 @@ fn add_sentinels(world: &mut World, servers: &[NodeId], config: &RunConfig) -> V
             node.enter_role(EVERYBODY.name);
             node.enter_role(SENTINEL.name);
             let sentinels = all.iter().map(|name| node.lookup(name)).collect();
-            sentinel::serve(node, terms, Deployment { servers: of_process.clone(), sentinels })
+            sentinel::serve(node, node_config, Deployment { servers: of_process.clone(), sentinels })
         });
         sentinel::configure(world, sentinel, servers[0]);
         sentinel

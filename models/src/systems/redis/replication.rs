@@ -1,11 +1,11 @@
-//! A Redis server that is one of several: the primary, or a replica that follows it.
+//! Asynchronous primary-replica replication.
 //!
-//! A replica does what its primary does, some time later, and refuses the writes of clients. What a server is, is
-//! decided from outside: `REPLICAOF host`, `REPLICAOF NO ONE`. It is written to the server's configuration, so that it is
-//! the same after a restart: an old primary that comes back is a primary until somebody tells it otherwise.
+//! A replica applies the primary's changes with a lag, and rejects client writes. Roles are assigned
+//! externally by `REPLICAOF host` or `REPLICAOF NO ONE` and persisted in the configuration, so a restarted
+//! former primary remains a primary until it is reconfigured.
 //!
-//! `replication/lineage.rs` has the place of a server in the common history, `followers.rs` what a primary does with its
-//! replicas, `following.rs` what a replica does with its primary.
+//! `replication/lineage.rs` tracks replication IDs and offsets. `followers.rs` is the primary's side of the
+//! protocol, and `following.rs` the replica's.
 
 mod followers;
 mod following;
@@ -18,7 +18,7 @@ use std::rc::{Rc, Weak};
 
 use fencepost_sim::{Inbox, Incoming, Node, NodeId, World};
 
-use super::sentinel::{ADMINISTRATION, Answer, Info, Request};
+use super::sentinel::{ADMINISTRATION, Info, Request, Response};
 use super::server::{Replication, Server};
 use crate::base::aims::{PRIMARY, Role};
 use crate::recording::authority::Authority;
@@ -27,16 +27,16 @@ use following::Following;
 use lineage::Lineage;
 
 pub(super) const REPLICA: Role =
-    Role { name: "replica", plural: "replicas", meaning: "a server of the lock that follows the primary" };
-/// The name under which a primary is found by its replicas. In Redis it is the port of the clients.
+    Role { name: "replica", plural: "replicas", meaning: "a lock server that replicates the primary" };
+/// The service name that replicas connect to. Real Redis uses the client port.
 const REPLICATION: &str = "replication";
-/// What a server must not forget.
+/// The file that persists the server's role.
 const CONF: &str = "redis.conf";
-/// The history that all servers have in common at the start of a run. There is nothing in it yet. A process that is
-/// started later has a history of its own, whatever its disk has, and gets a copy of its primary.
+/// The replication ID that all servers share, at offset 0, when a run starts. A restarted process gets a
+/// fresh ID regardless of its disk, and so needs a full resynchronization.
 const FIRST_HISTORY: u64 = 1;
 
-/// What the operator has decided.
+/// Replication settings.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Config {
     /// `min-replicas-to-write`.
@@ -45,16 +45,16 @@ pub(super) struct Config {
     pub(super) replica_lag_max_s: i64,
 }
 
-/// A server that is one of several.
+/// A server in a replication group.
 pub(super) struct Member {
     node: Node,
     pub(super) server: Rc<Server>,
     authority: Rc<Authority>,
-    terms: Config,
+    config: Config,
     run_id: u64,
     lineage: RefCell<Lineage>,
     followers: Followers,
-    /// A primary follows nobody.
+    /// The link to the primary, or `None` on a primary.
     following: RefCell<Option<Following>>,
 }
 
@@ -64,7 +64,7 @@ impl fmt::Debug for Member {
     }
 }
 
-/// Prepares the disk of a server before the run: whom it follows.
+/// Writes a server's initial role to its disk before the run.
 pub(super) fn configure(world: &mut World, server: NodeId, primary: NodeId) {
     let follows = Some(primary).filter(|primary| *primary != server);
     world.put_file(server, CONF, configuration(follows).into_bytes());
@@ -75,12 +75,12 @@ fn configuration(follows: Option<NodeId>) -> String {
 }
 
 impl Member {
-    /// The process of a server; the first one on its host, or one that was started again.
+    /// Runs a server process. `is_first` is `false` after a restart.
     pub(super) async fn serve(
         node: Node,
         server: Rc<Server>,
         authority: Rc<Authority>,
-        terms: Config,
+        config: Config,
         is_first: bool,
     ) {
         let run_id = node.draw(0..=u64::MAX - 1);
@@ -89,7 +89,7 @@ impl Member {
             node: node.clone(),
             server: server.clone(),
             authority,
-            terms,
+            config,
             run_id,
             lineage: RefCell::new(Lineage::at(history, 0)),
             followers: Followers::default(),
@@ -99,30 +99,30 @@ impl Member {
         server.replication.replace(Some(replication));
         node.spawn(member.clone().serve_followers(node.bind(REPLICATION)));
         node.spawn(member.clone().count_replicas());
-        node.spawn(member.clone().be_administered(node.bind(ADMINISTRATION).ignoring_endings()));
+        node.spawn(member.clone().serve_admin(node.bind(ADMINISTRATION).ignoring_endings()));
         match member.configured() {
-            Some(primary) => member.becomes_replica(primary),
-            None => member.becomes_primary(),
+            Some(primary) => member.become_replica(primary),
+            None => member.become_primary(),
         }
         server.run().await;
     }
 
-    /// Takes the commands of Sentinels.
-    async fn be_administered(self: Rc<Self>, inbox: Inbox<Request, Answer>) {
+    /// Handles requests from Sentinels.
+    async fn serve_admin(self: Rc<Self>, inbox: Inbox<Request, Response>) {
         loop {
             let (sentinel, incoming) = inbox.recv().await;
             let Incoming::Message(request) = incoming else { continue };
             sentinel.send(match request {
-                Request::Ping => Answer::Pong,
-                Request::Info => Answer::Info(self.info()),
-                // It is refused. Sentinels do not look at the reply, but at what the server is later.
-                Request::ReplicaOf(_) if self.server.is_loading() => Answer::Done,
+                Request::Ping => Response::Pong,
+                Request::Info => Response::Info(self.info()),
+                // Rejected while loading. Sentinels ignore the reply and check the role later.
+                Request::ReplicaOf(_) if self.server.is_loading() => Response::Done,
                 Request::ReplicaOf(primary) => {
                     self.replicaof(primary).await;
-                    Answer::Done
+                    Response::Done
                 }
                 Request::Hello(_) | Request::IsPrimaryDown { .. } | Request::PrimaryAddress => {
-                    unreachable!("only Sentinels are asked for it")
+                    unreachable!("this request is only sent to Sentinels")
                 }
             });
         }
@@ -130,69 +130,69 @@ impl Member {
 
     fn info(&self) -> Info {
         let follows = self.following.borrow().as_ref().map(|following| following.link(self.node.wall_ms()));
-        Info { run_id: self.run_id, follows, offset: self.place().1 }
+        Info { run_id: self.run_id, follows, offset: self.position().1 }
     }
 
     /// `REPLICAOF`, `CONFIG REWRITE`, `CLIENT KILL TYPE normal`.
     async fn replicaof(self: &Rc<Self>, primary: Option<NodeId>) {
-        let is_so_already = match (&*self.following.borrow(), primary) {
+        let is_unchanged = match (&*self.following.borrow(), primary) {
             (Some(following), Some(primary)) => following.is_of(primary),
             (None, None) => true,
             _ => false,
         };
-        if !is_so_already {
+        if !is_unchanged {
             match primary {
-                Some(primary) => self.becomes_replica(primary),
-                None => self.becomes_primary(),
+                Some(primary) => self.become_replica(primary),
+                None => self.become_primary(),
             }
         }
         self.server.disconnect_clients();
-        // A server that cannot write its configuration says so in its log, and goes on.
+        // Redis logs a failed configuration rewrite and continues.
         let _ = self.node.disk().replace(CONF, configuration(primary).into_bytes()).await;
     }
 
-    fn becomes_primary(&self) {
+    fn become_primary(&self) {
         if let Some(following) = self.following.take() {
             following.stop();
         }
-        self.lineage.borrow_mut().branches(self.node.draw(FIRST_HISTORY + 1..=u64::MAX - 1));
+        self.lineage.borrow_mut().branch(self.node.draw(FIRST_HISTORY + 1..=u64::MAX - 1));
         self.server.is_read_only.set(false);
-        self.server.look_ahead();
+        self.server.schedule_cron();
         self.node.leave_role(REPLICA.name);
         self.node.enter_role(PRIMARY.name);
         self.authority.begins(self.node.id());
     }
 
-    fn becomes_replica(self: &Rc<Self>, primary: NodeId) {
+    fn become_replica(self: &Rc<Self>, primary: NodeId) {
         if let Some(following) = self.following.take() {
             following.stop();
         }
         self.server.is_read_only.set(true);
-        self.followers.are_dismissed();
-        self.server.waiters.are_dismissed();
+        self.followers.dismiss_all();
+        self.server.waiters.dismiss_all();
         self.node.leave_role(PRIMARY.name);
         self.node.enter_role(REPLICA.name);
         self.authority.ends(self.node.id());
         self.follow(primary);
     }
 
-    /// Whom it follows, as its configuration says.
+    /// Returns the primary named in the configuration, or `None` if this server is the primary.
     fn configured(&self) -> Option<NodeId> {
-        let conf = String::from_utf8(self.node.disk().read(CONF)).expect("what it wrote was text");
-        conf.strip_prefix("replicaof ").and_then(|whom| whom.parse().ok()).map(NodeId)
+        let conf = String::from_utf8(self.node.disk().read(CONF)).expect("the configuration is UTF-8");
+        conf.strip_prefix("replicaof ").and_then(|id| id.parse().ok()).map(NodeId)
     }
 
-    /// The history in which its data are, and how much of it they are.
-    fn place(&self) -> (u64, u64) {
+    /// Returns the replication ID and offset.
+    fn position(&self) -> (u64, u64) {
         let lineage = self.lineage.borrow();
         (lineage.id, lineage.offset)
     }
 
-    /// How much of its data its disk has for certain, as a place in that history.
+    /// Returns the replication offset up to which the AOF is fsynced.
     fn synced(&self) -> u64 {
         let persistence = &self.server.persistence;
         let unsynced = persistence.fed().zip(persistence.synced()).map(|(fed, synced)| fed - synced);
-        unsynced.map_or(0, |unsynced| self.place().1.saturating_sub(unsynced))
+        unsynced.map_or(0, |unsynced| self.position().1.saturating_sub(unsynced))
     }
 
     fn wall_s(&self) -> i64 {

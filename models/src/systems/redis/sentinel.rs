@@ -1,21 +1,21 @@
-//! Redis Sentinel: processes that watch a primary, agree that it is down, and let one of its replicas take its place.
+//! Redis Sentinel: processes that monitor a primary, agree that it is down, and promote a replica.
 //!
-//! Sources: `sentinel.c` of redis/redis, the page on Sentinel, and times measured with 7.0.15. All Sentinels run the
-//! same code. Ten to nineteen times a second, so that they do not keep in step, each of them
+//! Sources: `sentinel.c` of redis/redis, the Sentinel documentation, and timings measured with 7.0.15.
+//! Sentinels tick at a random 10 to 19 Hz, which desynchronizes them. On each tick, a Sentinel
 //!
-//! 1. asks whoever has not been asked for a while (`contact.rs`, `server.rs`, `peer.rs`);
-//! 2. looks whether its own clock can be trusted, and does nothing more if it cannot (`tilt.rs`);
-//! 3. finds who is down (`down.rs`): *subjectively*, because it does not answer, and the primary *objectively*, because
-//!    enough others say so, too;
-//! 4. if the primary is, asks for votes to be the one who replaces it (`election.rs`);
-//! 5. as the one who was elected, chooses a replica (`selection.rs`), promotes it, and tells the others to follow it
+//! 1. sends the periodic requests that are due (`contact.rs`, `server.rs`, `peer.rs`);
+//! 2. stops here if it cannot trust its clock (`tilt.rs`);
+//! 3. marks unresponsive servers *subjectively* down, and the primary *objectively* down if a quorum agrees
+//!    (`down.rs`);
+//! 4. stands for election if the primary is objectively down (`election.rs`);
+//! 5. if elected, selects a replica (`selection.rs`), promotes it and reconfigures the others
 //!    (`failover.rs`).
 //!
-//! The others learn of the new primary by a hello (`hello.rs`), and clients by asking any Sentinel. What a Sentinel must
-//! not forget is in its configuration (`conf.rs`).
+//! Other Sentinels learn of the new primary from hello messages (`hello.rs`), and clients by querying any
+//! Sentinel. `conf.rs` holds the durable state.
 //!
-//! Departures: Sentinels know each other and all servers from the start, as after some minutes; a hello goes from one
-//! to the other, and not also by way of the servers; all replicas have the same priority.
+//! Deviations: Sentinels start with discovery complete, hello messages are sent only directly and not through
+//! the servers, and all replicas have the same priority.
 
 mod conf;
 mod contact;
@@ -37,7 +37,7 @@ use std::time::Duration;
 
 use fencepost_sim::{Incoming, Node, NodeId, World};
 
-pub(super) use messages::{Answer, Info, Link, Request};
+pub(super) use messages::{Info, Link, Request, Response};
 
 use conf::Conf;
 use contact::{Contact, ReplyHandler};
@@ -46,23 +46,23 @@ use peer::PeerSentinel;
 use server::Server;
 use tilt::Tilt;
 
-/// The name under which Sentinels are found, by each other and by clients.
+/// The service name on which a Sentinel serves peers and clients.
 pub(super) const SENTINEL: &str = "sentinel";
-/// The name under which servers take the commands of Sentinels. In Redis it is the port of the clients.
+/// The service name on which a server serves Sentinels. Real Redis uses the client port.
 pub(super) const ADMINISTRATION: &str = "administration";
 
-/// What the operator has decided.
+/// Sentinel settings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Config {
-    /// `down-after-milliseconds`: after how long without an answer somebody is down.
+    /// `down-after-milliseconds`: the time without a response after which a server is subjectively down.
     pub(super) down_after_ms: i64,
-    /// `failover-timeout`: how long a step of a failover may take. Twice as long passes between two attempts.
+    /// `failover-timeout`: the timeout of each failover step. Attempts are twice this far apart.
     pub(super) failover_timeout_ms: i64,
-    /// `quorum`: how many Sentinels must say that the primary is down.
+    /// `quorum`: the number of Sentinels that must report the primary as down.
     pub(super) quorum: usize,
 }
 
-/// Who there is.
+/// The nodes of a Sentinel deployment.
 #[derive(Clone, Debug)]
 pub(super) struct Deployment {
     pub(super) servers: Vec<NodeId>,
@@ -72,17 +72,17 @@ pub(super) struct Deployment {
 /// A Sentinel's process.
 struct Sentinel {
     node: Node,
-    terms: Config,
+    config: Config,
     conf: Conf,
     tilt: Tilt,
     servers: BTreeMap<NodeId, Server>,
     others: BTreeMap<NodeId, PeerSentinel>,
-    /// `O_DOWN`: enough Sentinels say that the primary is down.
-    is_agreed_down: bool,
+    /// `O_DOWN`: a quorum reports the primary as down.
+    is_objectively_down: bool,
     failover: Option<Failover>,
-    /// When somebody last tried to replace the primary: this one, or one for whom it voted.
+    /// The start of the last failover attempt by this Sentinel or by one that it voted for.
     last_attempt_ms: i64,
-    /// Takes the answers of all that it is in contact with.
+    /// Receives the responses from all links.
     on_reply: ReplyHandler,
 }
 
@@ -92,27 +92,27 @@ impl fmt::Debug for Sentinel {
     }
 }
 
-/// Prepares the disk of a Sentinel before the run: a configuration that names the primary.
+/// Writes a Sentinel's initial configuration to its disk before the run.
 pub(super) fn configure(world: &mut World, sentinel: NodeId, primary: NodeId) {
     world.put_file(sentinel, conf::FILE, conf::first(primary).into_bytes());
 }
 
-/// The process of a Sentinel.
-pub(super) async fn serve(node: Node, terms: Config, deployment: Deployment) {
-    let inbox = node.bind::<Request, Answer>(SENTINEL).ignoring_endings();
-    let sentinel = Sentinel::start(&node, terms, &deployment);
+/// Runs a Sentinel process.
+pub(super) async fn serve(node: Node, config: Config, deployment: Deployment) {
+    let inbox = node.bind::<Request, Response>(SENTINEL).ignoring_endings();
+    let sentinel = Sentinel::start(&node, config, &deployment);
     node.spawn(watch(node.clone(), sentinel.clone()));
     loop {
-        let (asker, incoming) = inbox.recv().await;
+        let (peer, incoming) = inbox.recv().await;
         let Incoming::Message(request) = incoming else { continue };
-        let answer = sentinel.borrow_mut().answer(request);
-        // What it says must still be true after a power loss: above all, that it has voted.
+        let response = sentinel.borrow_mut().handle(request);
+        // Persist before responding: a vote in particular must survive a power loss.
         save(&sentinel).await;
-        asker.send(answer);
+        peer.send(response);
     }
 }
 
-/// `sentinelTimer`, over and over.
+/// Runs `sentinelTimer` in a loop.
 async fn watch(node: Node, sentinel: Rc<RefCell<Sentinel>>) {
     loop {
         let hz = node.draw(10..=19);
@@ -131,12 +131,12 @@ async fn save(sentinel: &RefCell<Sentinel>) {
 }
 
 impl Sentinel {
-    fn start(node: &Node, terms: Config, deployment: &Deployment) -> Rc<RefCell<Self>> {
+    fn start(node: &Node, config: Config, deployment: &Deployment) -> Rc<RefCell<Self>> {
         Rc::new_cyclic(|this: &std::rc::Weak<RefCell<Sentinel>>| {
             let this = this.clone();
-            let on_reply: ReplyHandler = Rc::new(move |from, answer| {
+            let on_reply: ReplyHandler = Rc::new(move |from, response| {
                 if let Some(sentinel) = this.upgrade() {
-                    sentinel.borrow_mut().hear(from, answer);
+                    sentinel.borrow_mut().on_response(from, response);
                 }
             });
             let now_ms = node.wall_ms();
@@ -147,12 +147,12 @@ impl Sentinel {
                 deployment.servers.iter().map(|it| (*it, Server::new(contact(*it, ADMINISTRATION), now_ms)));
             RefCell::new(Sentinel {
                 node: node.clone(),
-                terms,
+                config,
                 conf: Conf::load(node),
                 tilt: Tilt::new(now_ms),
                 servers: servers.collect(),
                 others: others.collect(),
-                is_agreed_down: false,
+                is_objectively_down: false,
                 failover: None,
                 last_attempt_ms: i64::MIN / 2,
                 on_reply: on_reply.clone(),
@@ -162,57 +162,57 @@ impl Sentinel {
 
     fn tick(&mut self) {
         let now_ms = self.node.wall_ms();
-        self.tilt.look(now_ms);
-        self.keep_in_touch(now_ms);
+        self.tilt.update(now_ms);
+        self.send_periodic(now_ms);
         if self.tilt.is_on() {
             return;
         }
-        self.find_who_is_down(now_ms);
+        self.detect_failures(now_ms);
         self.start_failover_if_needed(now_ms);
         self.lead_failover(now_ms);
-        self.ask_the_others(false, now_ms);
+        self.poll_peers(false, now_ms);
     }
 
-    fn keep_in_touch(&mut self, now_ms: i64) {
-        let is_urgent = self.is_agreed_down || self.failover.is_some();
+    fn send_periodic(&mut self, now_ms: i64) {
+        let is_urgent = self.is_objectively_down || self.failover.is_some();
         for (id, server) in &mut self.servers {
-            server.keep_in_touch(now_ms, &self.terms, is_urgent && *id != self.conf.primary);
+            server.send_periodic(now_ms, &self.config, is_urgent && *id != self.conf.primary);
         }
         let hello = self.hello();
         for other in self.others.values_mut() {
-            other.keep_in_touch(now_ms, &self.terms, hello);
+            other.send_periodic(now_ms, &self.config, hello);
         }
     }
 
-    /// Somebody asks it.
-    fn answer(&mut self, request: Request) -> Answer {
+    fn handle(&mut self, request: Request) -> Response {
         let now_ms = self.node.wall_ms();
         match request {
-            Request::Ping => Answer::Pong,
+            Request::Ping => Response::Pong,
             Request::Hello(hello) => {
-                self.take_hello(hello, now_ms);
-                Answer::Done
+                self.on_hello(hello, now_ms);
+                Response::Done
             }
             Request::IsPrimaryDown { primary, epoch, candidate } => {
                 let is_known = primary == self.conf.primary;
                 let is_down = is_known && self.primary().is_down() && !self.tilt.is_on();
                 let vote = candidate.filter(|_| is_known).and_then(|it| self.vote(epoch, it, now_ms));
-                Answer::PrimaryIsDown { is_down, vote }
+                Response::PrimaryIsDown { is_down, vote }
             }
-            Request::PrimaryAddress => Answer::PrimaryAddress(self.conf.published),
-            Request::Info | Request::ReplicaOf(_) => unreachable!("only servers are asked for it"),
+            Request::PrimaryAddress => Response::PrimaryAddress(self.conf.published),
+            Request::Info | Request::ReplicaOf(_) => {
+                unreachable!("this request is only sent to Redis servers")
+            }
         }
     }
 
-    /// Somebody answers it.
-    fn hear(&mut self, from: NodeId, answer: Answer) {
+    fn on_response(&mut self, from: NodeId, response: Response) {
         let now_ms = self.node.wall_ms();
         if let Some(other) = self.others.get_mut(&from) {
-            other.hear(&answer, now_ms);
+            other.on_response(&response, now_ms);
         }
         if let Some(server) = self.servers.get_mut(&from) {
-            server.contact.hear(&answer, now_ms);
-            if let Answer::Info(info) = answer {
+            server.contact.on_response(&response, now_ms);
+            if let Response::Info(info) = response {
                 server.report(info, now_ms);
                 if !self.tilt.is_on() {
                     self.act_on_report(from, info, now_ms);
@@ -221,20 +221,19 @@ impl Sentinel {
         }
     }
 
-    /// The primary that it knows.
     fn primary(&self) -> &Server {
         &self.servers[&self.conf.primary]
     }
 
-    /// Another server is the primary now. Of all servers it forgets what it knew.
+    /// Adopts a new primary and resets the monitoring state of every server.
     fn switch_primary(&mut self, primary: NodeId, epoch: u64, now_ms: i64) {
         self.conf.publish(primary, epoch);
         self.conf.primary = primary;
-        (self.is_agreed_down, self.failover, self.last_attempt_ms) = (false, None, i64::MIN / 2);
+        (self.is_objectively_down, self.failover, self.last_attempt_ms) = (false, None, i64::MIN / 2);
         for (id, server) in &mut self.servers {
             let contact = Contact::new(&self.node, *id, ADMINISTRATION, &self.on_reply, now_ms);
             *server = Server::new(contact, now_ms);
         }
-        self.others.values_mut().for_each(PeerSentinel::forget_opinion);
+        self.others.values_mut().for_each(PeerSentinel::clear_down_report);
     }
 }

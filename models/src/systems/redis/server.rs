@@ -1,17 +1,19 @@
-//! The process of a Redis server: its event loop.
+//! The event loop of a Redis server.
 //!
-//! Sources: `call` and `beforeSleep` in `server.c`, `writeToClient` in `networking.c` of redis/redis. One turn:
+//! Sources: `call` and `beforeSleep` in `server.c`, `writeToClient` in `networking.c` of redis/redis. Each
+//! iteration:
 //!
-//! 1. Read what has arrived, and execute it: one command at a time, each to its end.
-//! 2. Run `serverCron`, if it is due.
-//! 3. Before it sleeps, write what was changed to the log.
-//! 4. Only then send the replies, and what was changed to the replicas. Which arrives first is up to the network; if the
-//!    server dies in between, only one of them does.
+//! 1. Execute the pending commands, one at a time.
+//! 2. Run `serverCron` if it is due.
+//! 3. Write the changes to the AOF.
+//! 4. Send the replies, then replicate the changes. Either may arrive first, and a crash in between delivers
+//!    only one.
 //!
-//! A command takes no time of its own: Redis does some 10⁵ of them a second, a tenth of what a message travels.
+//! Commands take no simulated time. Redis executes about 10⁵ per second, so each costs a tenth of a network
+//! delay.
 //!
-//! `SIGTERM` lets it save what it has, between two turns, and end (`prepareForShutdown`). If the disk does not take a
-//! snapshot, it stays. Departure: it does not wait for replicas that are behind (`shutdown-timeout`).
+//! On `SIGTERM`, the server saves its data between iterations and exits (`prepareForShutdown`), unless the
+//! snapshot fails. Deviation: it does not wait for lagging replicas (`shutdown-timeout`).
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -36,28 +38,28 @@ use crate::base::rpc::Traced;
 use crate::base::setting::Settings;
 use crate::recording::tenures::Tenures;
 
-/// After how long whoever watches over a server starts it again when it has ended itself: `RestartSec` of systemd.
+/// The delay before the supervisor restarts a server that exited (systemd's `RestartSec`).
 const RESTART: Duration = Duration::from_millis(100);
 
 type Requests = Inbox<Traced<Command>, Reply>;
 type Request = (Peer<Reply>, Incoming<Traced<Command>>);
 
-/// What a server does with its replicas, if it may have any.
+/// The event loop's interface to replication.
 pub(super) trait Replication {
-    /// Sends them what a turn has changed.
+    /// Sends the changes of one iteration to the replicas.
     fn feed(&self, changes: &[Change]);
 
-    /// How far the common history is.
+    /// Returns the replication offset.
     fn offset(&self) -> u64;
 
-    /// Asks the replicas how much of it they have.
-    fn ask_for_acks(&self);
+    /// Requests an acknowledgement from every replica.
+    fn request_acks(&self);
 
-    /// How many replicas have said that they have this much, in memory or on their disks.
+    /// Returns the number of replicas that have acknowledged `offset`, as fsynced if `on_disk` is set.
     fn copies(&self, offset: u64, on_disk: bool) -> u32;
 }
 
-/// A server's process. What is in here lives and dies with it.
+/// The volatile state of a server process.
 pub(super) struct Server {
     pub(super) node: Node,
     clients: Requests,
@@ -66,19 +68,19 @@ pub(super) struct Server {
     cron: Cron,
     pub(super) persistence: Rc<Persistence>,
     memory: Memory,
-    /// How long it loads what its disk has.
+    /// The time needed to load data at startup.
     loading: Duration,
     is_loading: Cell<bool>,
-    /// Whether somebody has asked it to end.
+    /// Whether a shutdown has been requested.
     shutdown_asap: Cell<bool>,
-    /// What the present turn has changed.
+    /// The changes of the current iteration.
     changes: RefCell<Vec<Change>>,
     pub(super) waiters: Waiters,
-    /// None if it never has any replicas.
+    /// `None` on a standalone server.
     pub(super) replication: RefCell<Option<Weak<dyn Replication>>>,
-    /// Whether it is a replica itself: then only its primary changes anything.
+    /// Whether the server is a replica, which accepts changes only from its primary.
     pub(super) is_read_only: Cell<bool>,
-    /// Whether it has too few replicas to take writes.
+    /// Whether the server has too few replicas to accept writes.
     pub(super) lacks_replicas: Cell<bool>,
 }
 
@@ -89,7 +91,7 @@ impl fmt::Debug for Server {
 }
 
 impl Server {
-    /// Adds a server to the world, and returns what its records go through.
+    /// Adds a standalone server to the world, and returns its tenure recorder.
     pub(super) fn add(
         world: &mut World,
         name: &str,
@@ -104,7 +106,7 @@ impl Server {
         records
     }
 
-    /// The process of a server whose grants go into `records`, with what the last one has left on the disk.
+    /// Creates a server process from the data on disk. Its grants are recorded in `records`.
     pub(super) fn new(node: &Node, records: &Rc<Records>, settings: &Settings) -> Rc<Self> {
         AIMS.join(node);
         let (persistence, keys) = Persistence::start(node, settings);
@@ -132,13 +134,13 @@ impl Server {
         })
     }
 
-    /// The event loop, until the process ends itself.
+    /// Runs the event loop until the process exits.
     pub(super) async fn run(self: Rc<Self>) {
-        self.node.spawn(self.clone().heed_sigterm());
+        self.node.spawn(self.clone().handle_sigterm());
         if self.is_loading.get() {
-            let _ = self.node.timeout(self.loading, refuse_everybody(&self.clients)).await;
+            let _ = self.node.timeout(self.loading, reject_while_loading(&self.clients)).await;
             self.is_loading.set(false);
-            self.look_ahead();
+            self.schedule_cron();
         }
         let mut replies = Vec::new();
         loop {
@@ -154,16 +156,16 @@ impl Server {
                 }
                 next = self.clients.try_recv();
             }
-            if self.cron.is_due() && !self.is_read_only.get() {
+            if self.cron.take_due() && !self.is_read_only.get() {
                 self.expire();
             }
             if self.persistence.before_sleep(&self.keys).await.is_err() {
                 return self.node.exit(Some(RESTART));
             }
-            if self.waiters.need_the_disk() {
-                self.answer_who_waits();
+            if self.waiters.need_local_fsync() {
+                self.unblock_satisfied_waiters();
             }
-            self.look_ahead();
+            self.schedule_cron();
             let changes = self.changes.take();
             replies.drain(..).for_each(|(client, reply)| client.send(reply));
             if let Some(replication) = self.replication().filter(|_| !changes.is_empty()) {
@@ -176,8 +178,8 @@ impl Server {
         }
     }
 
-    /// `sigShutdownHandler`: a server that still loads its data has nothing to save.
-    async fn heed_sigterm(self: Rc<Self>) {
+    /// `sigShutdownHandler`. A server that is still loading exits without saving.
+    async fn handle_sigterm(self: Rc<Self>) {
         loop {
             self.node.terminated().await;
             if self.is_loading.get() {
@@ -188,26 +190,25 @@ impl Server {
         }
     }
 
-    /// Whether it still loads what its disk has, and does nothing else.
     pub(super) fn is_loading(&self) -> bool {
         self.is_loading.get()
     }
 
-    /// Does what its primary did, in a turn of its own.
+    /// Applies and persists changes from the primary, as a separate iteration.
     pub(super) async fn replicate(&self, changes: &[Change]) {
         changes.iter().for_each(|change| self.keys.borrow_mut().replicate(change));
         self.persistence.feed(changes);
         if self.persistence.before_sleep(&self.keys).await.is_err() {
             return self.node.exit(Some(RESTART));
         }
-        self.look_ahead();
+        self.schedule_cron();
     }
 
-    /// Takes what its primary has in the place of all that it has itself.
+    /// Replaces all data with the primary's snapshot.
     pub(super) fn take_over(&self, keys: Keyspace) {
         self.keys.borrow_mut().items = keys.items;
-        self.persistence.begin_anew(&self.keys.borrow());
-        self.look_ahead();
+        self.persistence.reset_to(&self.keys.borrow());
+        self.schedule_cron();
     }
 
     pub(super) fn replication(&self) -> Option<Rc<dyn Replication>> {
@@ -219,16 +220,16 @@ impl Server {
         self.clients.disconnect_all();
     }
 
-    /// Lets `serverCron` run when it has something to do. A replica lets nothing expire.
-    pub(super) fn look_ahead(&self) {
+    /// Schedules `serverCron` for its next work. Replicas do not expire keys.
+    pub(super) fn schedule_cron(&self) {
         let expires_ms = self.keys.borrow().next_deadline_ms().filter(|_| !self.is_read_only.get());
-        // Nobody tells the event loop when an fsync in the background is done.
-        let synced_ms = self.waiters.need_the_disk().then(|| self.node.wall_ms());
+        // A background fsync does not wake the event loop, so poll for its completion.
+        let synced_ms = self.waiters.need_local_fsync().then(|| self.node.wall_ms());
         let next_ms = [expires_ms, self.persistence.next_ms(), self.memory.next_ms(), synced_ms];
-        self.cron.look_ahead(next_ms.into_iter().flatten().min());
+        self.cron.schedule(next_ms.into_iter().flatten().min());
     }
 
-    /// Sleeps until something arrives, or a time event is due: then nothing comes out.
+    /// Waits for the next request. Returns `None` if `serverCron` is due first.
     async fn sleep(&self) -> Option<Request> {
         let mut arrival = pin!(self.clients.recv());
         poll_fn(|cx| match arrival.as_mut().poll(cx) {
@@ -238,18 +239,18 @@ impl Server {
         .await
     }
 
-    /// Executes a command. All that it decides by the clock, it decides by one look at it.
+    /// Executes a command against a single reading of the clock.
     fn execute(&self, traced: &Traced<Command>) -> Reply {
         let (now_ms, mut changes) = (self.node.wall_ms(), self.changes.borrow_mut());
         let changed_before = changes.len();
-        let reply = self.answer(&traced.request, now_ms, &mut changes);
+        let reply = self.handle(&traced.request, now_ms, &mut changes);
         self.memory.touch(&traced.request, &self.keys.borrow(), &changes[changed_before..], now_ms);
         self.persistence.feed(&changes[changed_before..]);
         self.records.record(traced, &reply, &changes[changed_before..]);
         reply
     }
 
-    fn answer(&self, command: &Command, now_ms: i64, changes: &mut Vec<Change>) -> Reply {
+    fn handle(&self, command: &Command, now_ms: i64, changes: &mut Vec<Change>) -> Reply {
         let mut keys = self.keys.borrow_mut();
         if let Some(why) = self.refuses_writes() {
             keys.execute_read_only(now_ms, command, why)
@@ -270,8 +271,8 @@ impl Server {
         }
     }
 
-    /// Deletes what has expired, and what must make room. Redis has another expire cycle, a fast one before each sleep,
-    /// that it runs only while many dead keys are left: here there are none.
+    /// Expires and evicts keys. Redis also runs a fast cycle before each sleep while many expired keys
+    /// remain, which never happens here.
     fn expire(&self) {
         let mut changes = self.changes.borrow_mut();
         let changed_before = changes.len();
@@ -283,15 +284,14 @@ impl Server {
     }
 }
 
-/// The process of a server that has no replicas.
+/// Runs a standalone server.
 async fn serve(node: Node, records: Rc<Records>, settings: Settings) {
     let server = Server::new(&node, &records, &settings);
     node.enter_role(PRIMARY.name);
     server.run().await;
 }
 
-/// `LOADING`.
-async fn refuse_everybody(inbox: &Requests) {
+async fn reject_while_loading(inbox: &Requests) {
     loop {
         if let (client, Incoming::Message(_)) = inbox.recv().await {
             client.send(Reply::Error(RedisError::Loading));

@@ -1,4 +1,4 @@
-//! Expressions: what they are worth, and what they do.
+//! Evaluation of expressions and built-in functions.
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -13,37 +13,37 @@ use crate::systems::postgres::alarms::Alarm;
 use crate::systems::postgres::error::{READ_ONLY, SqlError, UNDEFINED};
 use crate::systems::postgres::locks::{BackendId, Lockable, Scope, Strength};
 use crate::systems::postgres::sql::{Expr, Name, Select, WaitPolicy};
-use crate::systems::postgres::table::View;
+use crate::systems::postgres::table::Snapshot;
 use crate::systems::postgres::value::Value;
 
-/// What a subquery has found.
+/// The result of a subquery.
 type Found = Rc<Vec<Vec<Value>>>;
 
-/// One command's look at the database: what was committed when it began.
+/// The evaluation state of one statement.
 #[derive(Debug)]
-pub(super) struct Look<'q> {
+pub(super) struct QueryContext<'q> {
     pub(super) parameters: &'q [Value],
-    pub(super) view: View,
-    /// What its `WITH` has found.
+    pub(super) snapshot: Snapshot,
+    /// The results of its `WITH` queries.
     pub(super) with: RefCell<Vec<(Name, Rc<Relation>)>>,
-    /// Its subqueries, each of which is done once, when somebody first wants to know.
+    /// Cached subquery results. Each subquery runs once, on first use.
     done: RefCell<Vec<(*const Select, Found)>>,
 }
 
-impl<'q> Look<'q> {
-    pub(super) fn new(parameters: &'q [Value], view: View) -> Self {
-        Look { parameters, view, with: RefCell::default(), done: RefCell::default() }
+impl<'q> QueryContext<'q> {
+    pub(super) fn new(parameters: &'q [Value], snapshot: Snapshot) -> Self {
+        QueryContext { parameters, snapshot, with: RefCell::default(), done: RefCell::default() }
     }
 }
 
-/// Rows that are nobody's.
+/// An intermediate result set.
 #[derive(Debug, Default)]
 pub(super) struct Relation {
     pub(super) columns: Vec<Name>,
     pub(super) rows: Vec<Vec<Value>>,
 }
 
-/// A row to which the names of an expression refer.
+/// A row against which column references are resolved.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bound<'r> {
     pub(super) table: &'r str,
@@ -54,75 +54,75 @@ pub(super) struct Bound<'r> {
 type Evaluation<'e> = Pin<Box<dyn Future<Output = Result<Value, SqlError>> + 'e>>;
 
 impl Backend {
-    /// Whether a row passes a condition.
+    /// Evaluates `filter` on a row. An absent filter matches every row.
     pub(super) async fn passes(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         filter: Option<&Expr>,
         row: &[Bound<'_>],
     ) -> Result<bool, SqlError> {
         match filter {
-            Some(filter) => Ok(self.eval(look, filter, row).await?.is_true()),
+            Some(filter) => Ok(self.eval(context, filter, row).await?.is_true()),
             None => Ok(true),
         }
     }
 
     pub(super) fn eval<'e>(
         &'e self,
-        look: &'e Look<'_>,
+        context: &'e QueryContext<'_>,
         expr: &'e Expr,
         row: &'e [Bound<'e>],
     ) -> Evaluation<'e> {
         Box::pin(async move {
             Ok(match expr {
                 Expr::Value(value) => value.clone(),
-                Expr::Parameter(number) => look.parameters.get(*number).cloned().ok_or(UNDEFINED)?,
+                Expr::Parameter(number) => context.parameters.get(*number).cloned().ok_or(UNDEFINED)?,
                 Expr::Column { table, column } => column_of(table.as_deref(), column, row)?,
-                Expr::Not(inside) => match self.eval(look, inside, row).await? {
+                Expr::Not(inside) => match self.eval(context, inside, row).await? {
                     Value::Bool(is_true) => Value::Bool(!is_true),
                     _ => Value::Null,
                 },
-                Expr::IsNull(inside) => Value::Bool(self.eval(look, inside, row).await? == Value::Null),
+                Expr::IsNull(inside) => Value::Bool(self.eval(context, inside, row).await? == Value::Null),
                 Expr::Binary(left, operator, right) => {
-                    let left = self.eval(look, left, row).await?;
-                    left.combine(*operator, &self.eval(look, right, row).await?).ok_or(UNDEFINED)?
+                    let left = self.eval(context, left, row).await?;
+                    left.combine(*operator, &self.eval(context, right, row).await?).ok_or(UNDEFINED)?
                 }
                 Expr::Call(function, arguments) => {
                     let mut values = Vec::new();
                     for argument in arguments {
-                        values.push(self.eval(look, argument, row).await?);
+                        values.push(self.eval(context, argument, row).await?);
                     }
                     self.call(function, &values).await?
                 }
                 Expr::Subquery(select) => {
-                    let rows = self.subquery(look, select).await?;
+                    let rows = self.subquery(context, select).await?;
                     rows.first().and_then(|row| row.first()).cloned().unwrap_or_default()
                 }
-                Expr::Exists(select) => Value::Bool(!self.subquery(look, select).await?.is_empty()),
+                Expr::Exists(select) => Value::Bool(!self.subquery(context, select).await?.is_empty()),
                 Expr::In(value, select) => {
-                    let value = self.eval(look, value, row).await?;
-                    let rows = self.subquery(look, select).await?;
+                    let value = self.eval(context, value, row).await?;
+                    let rows = self.subquery(context, select).await?;
                     Value::Bool(rows.iter().any(|row| row.first() == Some(&value)))
                 }
             })
         })
     }
 
-    async fn subquery(&self, look: &Look<'_>, select: &Select) -> Result<Found, SqlError> {
+    async fn subquery(&self, context: &QueryContext<'_>, select: &Select) -> Result<Found, SqlError> {
         let known =
-            look.done.borrow().iter().find(|(it, _)| std::ptr::eq(*it, select)).map(|it| it.1.clone());
+            context.done.borrow().iter().find(|(it, _)| std::ptr::eq(*it, select)).map(|it| it.1.clone());
         if let Some(rows) = known {
             return Ok(rows);
         }
-        let rows = Rc::new(self.select(look, select).await?.rows);
-        look.done.borrow_mut().push((select, rows.clone()));
+        let rows = Rc::new(self.select(context, select).await?.rows);
+        context.done.borrow_mut().push((select, rows.clone()));
         Ok(rows)
     }
 
     async fn call(&self, function: &str, arguments: &[Value]) -> Result<Value, SqlError> {
         if let Some(rest) = function.strip_prefix("pg_").and_then(|it| it.strip_prefix("try_").or(Some(it))) {
-            let patience = if function.contains("_try_") { WaitPolicy::Skips } else { WaitPolicy::Waits };
-            if let Some(value) = self.advisory(rest, patience, arguments).await? {
+            let wait_policy = if function.contains("_try_") { WaitPolicy::Skips } else { WaitPolicy::Waits };
+            if let Some(value) = self.advisory(rest, wait_policy, arguments).await? {
                 return Ok(value);
             }
         }
@@ -138,7 +138,8 @@ impl Backend {
             ("pg_terminate_backend", [Value::Int(pid)]) => self.interrupt(*pid, Alarm::Terminate),
             ("pg_promote", []) => Value::Bool(self.database.promote().await.is_ok()),
             ("pg_is_in_recovery", []) => Value::Bool(self.database.is_standby.get()),
-            // A function that the users have made: `greatest($1, 1000000 * (SELECT timeline_id FROM pg_control_checkpoint())) + 1`.
+            // A user-defined function:
+            // `greatest($1, 1000000 * (SELECT timeline_id FROM pg_control_checkpoint())) + 1`.
             ("next_token", [last]) => {
                 let first = i64::from(self.database.wal.timeline()) * 1_000_000;
                 Value::Int(if let Value::Int(last) = last { first.max(*last) } else { first } + 1)
@@ -157,19 +158,19 @@ impl Backend {
         })
     }
 
-    /// Whether there is such a session.
+    /// Interrupts the session `pid`, and returns whether it exists.
     fn interrupt(&self, pid: i64, alarm: Alarm) -> Value {
         let sessions = self.database.sessions.borrow();
         let session = u32::try_from(pid).ok().and_then(|pid| sessions.get(&BackendId(pid)));
-        session.inspect(|session| session.go_off(alarm));
+        session.inspect(|session| session.trigger(alarm));
         Value::Bool(session.is_some())
     }
 
-    /// Advisory locks. Nothing comes out if it is no function of theirs.
+    /// Calls an advisory lock function. Returns `None` if `function` is not one.
     async fn advisory(
         &self,
         function: &str,
-        patience: WaitPolicy,
+        wait_policy: WaitPolicy,
         arguments: &[Value],
     ) -> Result<Option<Value>, SqlError> {
         let (function, strength) = match function.strip_suffix("_shared") {
@@ -188,26 +189,26 @@ impl Backend {
                 let had_it = self.database.locks.unlock(what, self.id, strength);
                 if had_it && !self.database.locks.holds(what, self.id) {
                     let header = self.header.borrow();
-                    self.database.witness.freed(what, EndCause::Released, header.as_ref());
+                    self.database.observer.freed(what, EndCause::Released, header.as_ref());
                 }
                 return Ok(Some(Value::Bool(had_it)));
             }
             "advisory_unlock_all" => {
-                self.give_back(|scope| scope == Scope::Session, EndCause::Released);
+                self.release_locks(|scope| scope == Scope::Session, EndCause::Released);
                 return Ok(Some(Value::Null));
             }
             _ => return Ok(None),
         };
-        let has_it = self.lock(what, scope, strength, patience).await?;
-        Ok(Some(if patience == WaitPolicy::Skips { Value::Bool(has_it) } else { Value::Null }))
+        let has_it = self.lock(what, scope, strength, wait_policy).await?;
+        Ok(Some(if wait_policy == WaitPolicy::Skips { Value::Bool(has_it) } else { Value::Null }))
     }
 }
 
 fn column_of(table: Option<&str>, column: &str, row: &[Bound<'_>]) -> Result<Value, SqlError> {
     let mut tables = row.iter().filter(|bound| table.is_none_or(|table| bound.table == table));
     let value = tables.find_map(|bound| {
-        let place = bound.columns.iter().position(|it| &**it == column)?;
-        Some(bound.row[place].clone())
+        let index = bound.columns.iter().position(|it| &**it == column)?;
+        Some(bound.row[index].clone())
     });
     value.ok_or(UNDEFINED)
 }

@@ -1,11 +1,12 @@
-//! Commands that read or change rows.
+//! Execution of statements that read or change rows.
 //!
-//! Source: PostgreSQL's documentation, 13.2.1, and `EvalPlanQual` in `src/backend/executor/execMain.c`. A command first finds
-//! its rows as they were when it began, and works out their new values. Then it locks each. If somebody else has changed one
-//! meanwhile, `READ COMMITTED` looks at *that row* again, and at nothing else; the other levels give up.
+//! Source: PostgreSQL's documentation, 13.2.1, and `EvalPlanQual` in `src/backend/executor/execMain.c`. A
+//! statement finds rows in its snapshot, computes their new values and then locks each one. After a
+//! concurrent update, `READ COMMITTED` re-evaluates *only that row*. Stricter levels fail with a
+//! serialization error.
 
 use super::Backend;
-use super::evaluate::{Bound, Look, Relation};
+use super::evaluate::{Bound, QueryContext, Relation};
 use crate::systems::postgres::Rows;
 use crate::systems::postgres::error::{
     CONCURRENT_UPDATE, FAILED_TRANSACTION, READ_ONLY, SqlError, UNDEFINED, UNIQUE_VIOLATION,
@@ -14,21 +15,21 @@ use crate::systems::postgres::locks::{Lockable, RowId, Strength};
 use crate::systems::postgres::sql::{
     Body, Expr, Isolation, Item, Name, OnConflict, Operator, Query, Select, WaitPolicy,
 };
-use crate::systems::postgres::table::{Row, Table, Taken};
+use crate::systems::postgres::table::{KeyConflict, Row, Table};
 use crate::systems::postgres::value::Value;
 use std::rc::Rc;
 
-/// A row that a command has found.
+/// A row that a statement matched.
 struct Found {
     at: RowId,
-    /// The commit that had made it.
+    /// The commit number of this version.
     seen: u64,
     row: Row,
-    /// The row of `FROM` that goes with it.
+    /// The joined row of the `FROM` table.
     partner: Vec<Value>,
 }
 
-/// What the names of a command refer to: a row of its table, and one of `FROM`.
+/// The names in a statement's scope: those of the target table and of the `FROM` table.
 struct Binding {
     table: Name,
     columns: Vec<Name>,
@@ -43,17 +44,17 @@ impl Binding {
     }
 }
 
-/// What has become of a row by the time it is locked.
+/// The result of locking a matched row.
 enum Locked {
     AsSeen,
-    /// It is another one now, or gone.
+    /// The row was concurrently updated, or deleted (`None`).
     Changed(Option<Row>),
-    /// Somebody else has it, and nobody wants to wait.
+    /// `SKIP LOCKED` skipped the row.
     Skipped,
 }
 
 impl Backend {
-    /// Carries a command out, in the transaction that runs or in one of its own.
+    /// Executes a query in the open transaction, or else in autocommit mode.
     pub(super) async fn run_query(&self, query: &Query, parameters: &[Value]) -> Result<Rows, SqlError> {
         self.begin(Isolation::ReadCommitted, false);
         if self.with(|it| it.has_failed) {
@@ -77,14 +78,14 @@ impl Backend {
         if self.database.is_standby.get() && !only_reads {
             return Err(READ_ONLY);
         }
-        let look = Look::new(parameters, self.view());
+        let context = QueryContext::new(parameters, self.snapshot());
         for (name, select) in &query.with {
-            let found = Rc::new(self.select(&look, select).await?);
-            look.with.borrow_mut().push((name.clone(), found));
+            let found = Rc::new(self.select(&context, select).await?);
+            context.with.borrow_mut().push((name.clone(), found));
         }
         let (returned, count) = match &query.body {
             Body::Select(select) => {
-                let rows = self.select(&look, select).await?.rows;
+                let rows = self.select(&context, select).await?.rows;
                 let count = rows.len();
                 (rows, count)
             }
@@ -92,9 +93,9 @@ impl Backend {
                 let table = self.database.table(table).ok_or(UNDEFINED)?;
                 let (mut returned, mut count) = (Vec::new(), 0);
                 for row in rows {
-                    if let Some(new) = self.insert(&look, table, (columns, row), on_conflict).await? {
+                    if let Some(new) = self.insert(&context, table, (columns, row), on_conflict).await? {
                         count += 1;
-                        self.returns(&look, table, &new, returning, &mut returned).await?;
+                        self.returns(&context, table, &new, returning, &mut returned).await?;
                     }
                 }
                 (returned, count)
@@ -102,18 +103,22 @@ impl Backend {
             Body::Update { table, set, from, filter, returning } => {
                 let table = self.database.table(table).ok_or(UNDEFINED)?;
                 let change = Change { table, set: Some(set), from: from.as_ref(), filter: filter.as_ref() };
-                self.change(&look, &change, returning).await?
+                self.change(&context, &change, returning).await?
             }
             Body::Delete { table, filter, returning } => {
                 let table = self.database.table(table).ok_or(UNDEFINED)?;
                 let change = Change { table, set: None, from: None, filter: filter.as_ref() };
-                self.change(&look, &change, returning).await?
+                self.change(&context, &change, returning).await?
             }
         };
         Ok(Rows { rows: returned, count: count as u64 })
     }
 
-    pub(super) async fn select(&self, look: &Look<'_>, select: &Select) -> Result<Relation, SqlError> {
+    pub(super) async fn select(
+        &self,
+        context: &QueryContext<'_>,
+        select: &Select,
+    ) -> Result<Relation, SqlError> {
         let columns = |of_table: &[Name]| {
             let name = |item: &Item| match item {
                 Item::All => of_table.to_vec(),
@@ -123,38 +128,38 @@ impl Backend {
         };
         let Some(from) = &select.from else {
             let mut rows = Vec::new();
-            if self.passes(look, select.filter.as_ref(), &[]).await? {
-                rows.push(self.project(look, &select.items, &[]).await?);
+            if self.passes(context, select.filter.as_ref(), &[]).await? {
+                rows.push(self.project(context, &select.items, &[]).await?);
             }
             return Ok(Relation { columns: columns(&[]), rows });
         };
-        let (names, found) = self.rows_of(look, select, from).await?;
+        let (names, found) = self.rows_of(context, select, from).await?;
         let bound = |row| Bound { table: from, columns: &names, row };
         let mut rows = Vec::new();
-        if let Some(summary) = self.summary(look, &select.items, &found, &bound).await? {
-            rows.push(summary);
+        if let Some(aggregate) = self.aggregate(context, &select.items, &found, &bound).await? {
+            rows.push(aggregate);
         } else {
             for row in &found {
-                rows.push(self.project(look, &select.items, &[bound(row)]).await?);
+                rows.push(self.project(context, &select.items, &[bound(row)]).await?);
             }
         }
         Ok(Relation { columns: columns(&names), rows })
     }
 
-    /// The rows of a `SELECT`, locked if it says so, and the names of their columns.
+    /// Returns the column names and rows of a `SELECT`, applying its locking clause.
     async fn rows_of(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         select: &Select,
         from: &Name,
     ) -> Result<(Vec<Name>, Vec<Vec<Value>>), SqlError> {
         let limit = select.limit.unwrap_or(usize::MAX);
-        let with = look.with.borrow().iter().find(|(name, _)| name == from).map(|(_, it)| it.clone());
+        let with = context.with.borrow().iter().find(|(name, _)| name == from).map(|(_, it)| it.clone());
         if let Some(with) = with {
             let mut rows = Vec::new();
             for row in &with.rows {
                 let bound = [Bound { table: from, columns: &with.columns, row }];
-                if rows.len() < limit && self.passes(look, select.filter.as_ref(), &bound).await? {
+                if rows.len() < limit && self.passes(context, select.filter.as_ref(), &bound).await? {
                     rows.push(row.clone());
                 }
             }
@@ -162,10 +167,10 @@ impl Backend {
         }
         let table = self.database.table(from).ok_or(UNDEFINED)?;
         let (Binding { columns: names, .. }, mut found) =
-            self.matching(look, table, None, select.filter.as_ref()).await?;
+            self.matching(context, table, None, select.filter.as_ref()).await?;
         if let Some(column) = &select.order_by {
-            let place = names.iter().position(|name| name == column).ok_or(UNDEFINED)?;
-            found.sort_by(|one, two| one.row[place].cmp(&two.row[place]));
+            let index = names.iter().position(|name| name == column).ok_or(UNDEFINED)?;
+            found.sort_by(|one, two| one.row[index].cmp(&two.row[index]));
         }
         let mut rows = Vec::new();
         for one in found {
@@ -174,11 +179,11 @@ impl Backend {
             }
             let row = match select.locking {
                 None => one.row,
-                Some(locking) => match self.lock_row(&one, locking.strength, locking.patience).await? {
+                Some(locking) => match self.lock_row(&one, locking.strength, locking.wait_policy).await? {
                     Locked::AsSeen => one.row,
                     Locked::Changed(Some(row)) => {
                         let bound = [Bound { table: from, columns: &names, row: &row }];
-                        if !self.passes(look, select.filter.as_ref(), &bound).await? {
+                        if !self.passes(context, select.filter.as_ref(), &bound).await? {
                             continue;
                         }
                         row
@@ -191,25 +196,25 @@ impl Backend {
         Ok((names, rows))
     }
 
-    /// The rows that pass a condition, as they were when the command began, and what its names refer to.
+    /// Returns the statement's bindings, and the rows in its snapshot that match `filter`.
     async fn matching(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         table: usize,
         from: Option<&Name>,
         filter: Option<&Expr>,
     ) -> Result<(Binding, Vec<Found>), SqlError> {
         let key = filter.and_then(|filter| key_of(filter, &self.database.tables.borrow()[table]));
         let key = match key {
-            Some((column, value)) => Some((column, self.eval(look, value, &[]).await?)),
+            Some((column, value)) => Some((column, self.eval(context, value, &[]).await?)),
             None => None,
         };
         let is_whole = key.is_none();
         let candidates = self.database.tables.borrow()[table].candidates(key);
         let reads = candidates.iter().map(|row| (table, Some(*row)));
-        self.with(|it| it.footprint.read.extend(reads.chain(is_whole.then_some((table, None)))));
+        self.with(|it| it.rw_set.read.extend(reads.chain(is_whole.then_some((table, None)))));
         let (from_columns, partners) = match from {
-            Some(from) => self.partners(look, from)?,
+            Some(from) => self.partners(context, from)?,
             None => (Vec::new(), vec![Vec::new()]),
         };
         let binding = Binding {
@@ -219,13 +224,13 @@ impl Backend {
             from_columns,
         };
         let mut found = Vec::new();
-        for place in candidates {
-            let Some((seen, row)) = self.database.tables.borrow()[table].read(place, look.view) else {
+        for index in candidates {
+            let Some((seen, row)) = self.database.tables.borrow()[table].read(index, context.snapshot) else {
                 continue;
             };
             for partner in &partners {
-                if self.passes(look, filter, &binding.of(&row, partner)).await? {
-                    let at = RowId { table, row: place };
+                if self.passes(context, filter, &binding.of(&row, partner)).await? {
+                    let at = RowId { table, row: index };
                     found.push(Found { at, seen, row: row.clone(), partner: partner.clone() });
                     break;
                 }
@@ -234,15 +239,19 @@ impl Backend {
         Ok((binding, found))
     }
 
-    /// The rows of the other table of an `UPDATE`, as they were when it began.
-    fn partners(&self, look: &Look<'_>, from: &Name) -> Result<(Vec<Name>, Vec<Vec<Value>>), SqlError> {
-        if let Some((_, with)) = look.with.borrow().iter().find(|(name, _)| name == from) {
+    /// Returns the columns and snapshot rows of the `FROM` table of an `UPDATE`.
+    fn partners(
+        &self,
+        context: &QueryContext<'_>,
+        from: &Name,
+    ) -> Result<(Vec<Name>, Vec<Vec<Value>>), SqlError> {
+        if let Some((_, with)) = context.with.borrow().iter().find(|(name, _)| name == from) {
             return Ok((with.columns.clone(), with.rows.clone()));
         }
         let table = self.database.table(from).ok_or(UNDEFINED)?;
         let tables = self.database.tables.borrow();
         let rows = tables[table].candidates(None).into_iter();
-        let rows = rows.filter_map(|row| Some(tables[table].read(row, look.view)?.1.to_vec()));
+        let rows = rows.filter_map(|row| Some(tables[table].read(row, context.snapshot)?.1.to_vec()));
         Ok((self.names(table), rows.collect()))
     }
 
@@ -250,9 +259,9 @@ impl Backend {
         &self,
         found: &Found,
         strength: Strength,
-        patience: WaitPolicy,
+        wait_policy: WaitPolicy,
     ) -> Result<Locked, SqlError> {
-        if !self.lock(Lockable::Row(found.at), self.scope(), strength, patience).await? {
+        if !self.lock(Lockable::Row(found.at), self.scope(), strength, wait_policy).await? {
             return Ok(Locked::Skipped);
         }
         let own = self.with(|it| it.id);
@@ -269,7 +278,7 @@ impl Backend {
     }
 }
 
-/// An `UPDATE`, or a `DELETE` if nothing is set.
+/// An `UPDATE`, or a `DELETE` if `set` is `None`.
 struct Change<'q> {
     table: usize,
     set: Option<&'q Vec<(Name, Expr)>>,
@@ -281,14 +290,14 @@ struct Change<'q> {
 impl Backend {
     async fn change(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         change: &Change<'_>,
         returning: &[Item],
     ) -> Result<(Vec<Vec<Value>>, usize), SqlError> {
         let (mut returned, mut count) = (Vec::new(), 0);
-        let (binding, all) = self.matching(look, change.table, change.from, change.filter).await?;
+        let (binding, all) = self.matching(context, change.table, change.from, change.filter).await?;
         for found in all {
-            let mut new = self.new_row(look, change, &binding.of(&found.row, &found.partner)).await?;
+            let mut new = self.new_row(context, change, &binding.of(&found.row, &found.partner)).await?;
             let strength = match &new {
                 Some(new) if !self.changes_key(change.table, &found.row, new) => Strength::NoKeyUpdate,
                 _ => Strength::Update,
@@ -297,43 +306,43 @@ impl Backend {
                 Locked::AsSeen => {}
                 Locked::Changed(Some(row)) => {
                     let bound = binding.of(&row, &found.partner);
-                    if !self.passes(look, change.filter, &bound).await? {
+                    if !self.passes(context, change.filter, &bound).await? {
                         continue;
                     }
-                    new = self.new_row(look, change, &bound).await?;
+                    new = self.new_row(context, change, &bound).await?;
                 }
                 Locked::Changed(None) | Locked::Skipped => continue,
             }
             self.write(found.at, new.clone());
             count += 1;
-            self.returns(look, change.table, &new.unwrap_or(found.row), returning, &mut returned).await?;
+            self.returns(context, change.table, &new.unwrap_or(found.row), returning, &mut returned).await?;
         }
         Ok((returned, count))
     }
 
     async fn new_row(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         change: &Change<'_>,
         bound: &[Bound<'_>],
     ) -> Result<Option<Row>, SqlError> {
         match change.set {
-            Some(set) => self.assign(look, set, bound).await.map(Some),
+            Some(set) => self.assign(context, set, bound).await.map(Some),
             None => Ok(None),
         }
     }
 
-    /// The first of these rows, with what is set.
+    /// Returns the first bound row with the assignments applied.
     async fn assign(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         set: &[(Name, Expr)],
         bound: &[Bound<'_>],
     ) -> Result<Row, SqlError> {
         let mut new = bound[0].row.to_vec();
         for (column, expr) in set {
-            let place = bound[0].columns.iter().position(|name| name == column).ok_or(UNDEFINED)?;
-            new[place] = self.eval(look, expr, bound).await?;
+            let index = bound[0].columns.iter().position(|name| name == column).ok_or(UNDEFINED)?;
+            new[index] = self.eval(context, expr, bound).await?;
         }
         Ok(new.into())
     }
@@ -344,10 +353,10 @@ impl Backend {
         columns.filter(|(column, _)| column.is_unique).any(|(_, (old, new))| old != new)
     }
 
-    /// Inserts a row; nothing comes out if its key is taken, and that is all right.
+    /// Inserts a row. Returns `None` if `ON CONFLICT` skips it.
     async fn insert(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         table: usize,
         (columns, values): (&[Name], &[Expr]),
         on_conflict: &OnConflict,
@@ -355,47 +364,47 @@ impl Backend {
         let names = self.names(table);
         let mut new = vec![Value::Null; names.len()];
         for (column, value) in columns.iter().zip(values) {
-            let place = names.iter().position(|name| name == column).ok_or(UNDEFINED)?;
-            new[place] = self.eval(look, value, &[]).await?;
+            let index = names.iter().position(|name| name == column).ok_or(UNDEFINED)?;
+            new[index] = self.eval(context, value, &[]).await?;
         }
         let own = self.with(|it| it.id);
-        for place in 0..names.len() {
-            if !self.database.tables.borrow()[table].columns[place].is_unique {
+        for index in 0..names.len() {
+            if !self.database.tables.borrow()[table].columns[index].is_unique {
                 continue;
             }
             while let Some(taken) = {
                 let tables = self.database.tables.borrow();
-                tables[table].is_taken(place, &new[place], own)
+                tables[table].find_conflict(index, &new[index], own)
             } {
                 match taken {
-                    Taken::Perhaps(other) => {
+                    KeyConflict::InProgress(other) => {
                         let its_end = Lockable::Transaction(other.0);
                         self.lock(its_end, self.scope(), Strength::Share, WaitPolicy::Waits).await?;
                     }
-                    Taken::For(row) => {
+                    KeyConflict::Row(row) => {
                         let at = RowId { table, row };
-                        return self.resolve(look, at, (&names, &new), on_conflict).await;
+                        return self.resolve(context, at, (&names, &new), on_conflict).await;
                     }
                 }
             }
         }
-        let (place, new) = (self.database.tables.borrow_mut()[table].new_row(), Row::from(new));
-        self.write(RowId { table, row: place }, Some(new.clone()));
+        let (index, new) = (self.database.tables.borrow_mut()[table].new_row(), Row::from(new));
+        self.write(RowId { table, row: index }, Some(new.clone()));
         Ok(Some(new))
     }
 
-    /// `ON CONFLICT`
+    /// Applies `ON CONFLICT`.
     async fn resolve(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         at: RowId,
         (names, new): (&[Name], &[Value]),
         on_conflict: &OnConflict,
     ) -> Result<Option<Row>, SqlError> {
         let own = self.with(|it| it.id);
         let newest = || self.database.tables.borrow()[at.table].newest(at.row, own);
-        let is_news = newest().0 > look.view.until && newest().0 != u64::MAX;
-        if is_news
+        let has_changed = newest().0 > context.snapshot.until && newest().0 != u64::MAX;
+        if has_changed
             && !matches!(on_conflict, OnConflict::Fail)
             && self.with(|it| it.isolation) != Isolation::ReadCommitted
         {
@@ -411,10 +420,10 @@ impl Backend {
         let name = self.database.tables.borrow()[at.table].name.clone();
         let own = Bound { table: &name, columns: names, row: &old };
         let bound = [own, Bound { table: "excluded", columns: names, row: new }];
-        if !self.passes(look, filter.as_ref(), &bound).await? {
+        if !self.passes(context, filter.as_ref(), &bound).await? {
             return Ok(None);
         }
-        let changed = self.assign(look, set, &bound).await?;
+        let changed = self.assign(context, set, &bound).await?;
         self.write(at, Some(changed.clone()));
         Ok(Some(changed))
     }
@@ -424,7 +433,7 @@ impl Backend {
 impl Backend {
     async fn project(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         items: &[Item],
         row: &[Bound<'_>],
     ) -> Result<Vec<Value>, SqlError> {
@@ -432,7 +441,7 @@ impl Backend {
         for item in items {
             match item {
                 Item::All => values.extend(row.iter().flat_map(|bound| bound.row).cloned()),
-                Item::Expr(expr, _) => values.push(self.eval(look, expr, row).await?),
+                Item::Expr(expr, _) => values.push(self.eval(context, expr, row).await?),
             }
         }
         Ok(values)
@@ -440,7 +449,7 @@ impl Backend {
 
     async fn returns(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         table: usize,
         row: &[Value],
         items: &[Item],
@@ -448,48 +457,49 @@ impl Backend {
     ) -> Result<(), SqlError> {
         if !items.is_empty() {
             let (name, names) = (self.database.tables.borrow()[table].name.clone(), self.names(table));
-            returned.push(self.project(look, items, &[Bound { table: &name, columns: &names, row }]).await?);
+            returned
+                .push(self.project(context, items, &[Bound { table: &name, columns: &names, row }]).await?);
         }
         Ok(())
     }
 
-    /// `count(*)`, `sum` and `max`: one row for all.
-    async fn summary<'r>(
+    /// Evaluates `count(*)`, `sum` and `max`. Returns `None` if any item is not an aggregate.
+    async fn aggregate<'r>(
         &self,
-        look: &Look<'_>,
+        context: &QueryContext<'_>,
         items: &[Item],
         rows: &'r [Vec<Value>],
         bound: &impl Fn(&'r [Value]) -> Bound<'r>,
     ) -> Result<Option<Vec<Value>>, SqlError> {
-        let mut summary = Vec::new();
+        let mut aggregate = Vec::new();
         for item in items {
             let Item::Expr(Expr::Call(function, arguments), _) = item else { return Ok(None) };
             let mut values = Vec::new();
             for row in rows {
                 if let Some(argument) = arguments.first() {
-                    values.push(self.eval(look, argument, &[bound(row)]).await?);
+                    values.push(self.eval(context, argument, &[bound(row)]).await?);
                 }
             }
             let sum = |sum: Value, value: &Value| sum.combine(Operator::Plus, value).ok_or(UNDEFINED);
-            summary.push(match &**function {
+            aggregate.push(match &**function {
                 "count" => Value::Int(rows.len() as i64),
                 "sum" => values.iter().try_fold(Value::Int(0), sum)?,
                 "max" => values.into_iter().max().unwrap_or_default(),
                 _ => return Ok(None),
             });
         }
-        Ok(Some(summary))
+        Ok(Some(aggregate))
     }
 }
 
-/// A part of a condition that asks for one value in a unique column: then an index finds the row.
+/// Finds an equality condition on a unique column, which allows an index lookup.
 fn key_of<'e>(filter: &'e Expr, table: &Table) -> Option<(usize, &'e Expr)> {
     match filter {
         Expr::Binary(left, Operator::And, right) => key_of(left, table).or_else(|| key_of(right, table)),
         Expr::Binary(left, Operator::Equal, right) => {
             let Expr::Column { column, .. } = &**left else { return None };
-            let place = table.column(column).filter(|place| table.columns[*place].is_unique)?;
-            matches!(**right, Expr::Value(_) | Expr::Parameter(_)).then_some((place, &**right))
+            let index = table.column(column).filter(|index| table.columns[*index].is_unique)?;
+            matches!(**right, Expr::Value(_) | Expr::Parameter(_)).then_some((index, &**right))
         }
         _ => None,
     }

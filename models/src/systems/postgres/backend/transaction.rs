@@ -1,7 +1,7 @@
-//! Transactions: how they begin, and what is left of them.
+//! Transactions: begin, commit, rollback and savepoints.
 //!
-//! Source: PostgreSQL's documentation, 13.2 and `src/backend/access/transam/README`. A commit is written down, flushed, and
-//! only then visible to others; until then its locks are held.
+//! Source: PostgreSQL's documentation, 13.2, and `src/backend/access/transam/README`. A commit is logged and
+//! flushed before it becomes visible and releases its locks.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -13,38 +13,39 @@ use futures_util::future::{Either, select};
 use super::Backend;
 use crate::systems::postgres::RESTART;
 use crate::systems::postgres::alarms::Alarm;
-use crate::systems::postgres::database::Footprint;
+use crate::systems::postgres::database::ReadWriteSet;
 use crate::systems::postgres::error::{DEPENDENCIES, SqlError, TERMINATED, UNDEFINED};
-use crate::systems::postgres::ledger_store::Draft;
+use crate::systems::postgres::ledger_store::PendingUpdate;
 use crate::systems::postgres::locks::{LockRequest, Lockable, RowId, Scope, Strength};
 use crate::systems::postgres::settings::SynchronousCommit;
 use crate::systems::postgres::sql::{Isolation, Name};
-use crate::systems::postgres::table::{Row, TransactionId, View};
+use crate::systems::postgres::table::{Row, Snapshot, TransactionId};
 use crate::systems::postgres::wal::Record;
 
-/// `wal_writer_delay` is 200 ms, and a commit can wait for three rounds.
+/// The flush delay of an asynchronous commit: at most three times the `wal_writer_delay` of 200 ms.
 const WAL_WRITER: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]
 pub(in crate::systems::postgres) struct Transaction {
     pub(super) id: TransactionId,
     pub(super) isolation: Isolation,
-    /// When it began, on the wall clock: `now()`.
+    /// The wall-clock start time, which `now()` returns.
     pub(super) began_ns: i64,
-    /// What it sees until its end, from the first look on. Under `READ COMMITTED` each command looks anew.
-    view: Option<u64>,
-    /// Whether somebody has said `BEGIN`.
+    /// The snapshot taken by the first query. `None` under `READ COMMITTED`, where each statement takes its
+    /// own.
+    snapshot: Option<u64>,
+    /// Whether the transaction began with an explicit `BEGIN`.
     is_block: bool,
     pub(in crate::systems::postgres) has_failed: bool,
-    /// Grows with each savepoint.
+    /// The subtransaction level, incremented by each savepoint.
     level: u32,
     savepoints: Vec<(Name, u32)>,
     written: Vec<(RowId, u32)>,
-    /// Whether something is in the log that must be on the disk before the end.
+    /// Whether the transaction has WAL records that must be flushed at commit.
     pub(super) has_logged: bool,
-    pub(super) footprint: Footprint,
-    /// What it has made of the ledger.
-    pub(in crate::systems::postgres) draft: Option<Draft>,
+    pub(super) rw_set: ReadWriteSet,
+    /// Uncommitted changes to the ledger.
+    pub(in crate::systems::postgres) pending_update: Option<PendingUpdate>,
 }
 
 impl Backend {
@@ -60,41 +61,41 @@ impl Backend {
             scope: Scope::Transaction { level: 0 },
             strength: Strength::Update,
         };
-        assert!(self.database.locks.try_lock(own), "nobody knows of it");
+        assert!(self.database.locks.try_lock(own), "a new transaction ID must be unlocked");
         self.transaction.replace(Some(Transaction {
             id,
             isolation,
             began_ns: self.arrived_ns.get(),
-            view: None,
+            snapshot: None,
             is_block,
             has_failed: false,
             level: 0,
             savepoints: Vec::new(),
             written: Vec::new(),
             has_logged: false,
-            footprint: Footprint::default(),
-            draft: None,
+            rw_set: ReadWriteSet::default(),
+            pending_update: None,
         }));
     }
 
-    /// Does something with the transaction that runs.
+    /// Calls `act` on the current transaction. Panics if there is none.
     pub(in crate::systems::postgres) fn with<R>(&self, act: impl FnOnce(&mut Transaction) -> R) -> R {
-        act(self.transaction.borrow_mut().as_mut().expect("a transaction runs"))
+        act(self.transaction.borrow_mut().as_mut().expect("a transaction is in progress"))
     }
 
-    /// What a command sees that begins now.
-    pub(super) fn view(&self) -> View {
+    /// Returns the snapshot for a statement that starts now.
+    pub(super) fn snapshot(&self) -> Snapshot {
         let now = self.database.now();
         self.with(|it| {
             let until = match it.isolation {
                 Isolation::ReadCommitted => now,
-                _ => *it.view.get_or_insert_with(|| self.database.keep_view(it.id)),
+                _ => *it.snapshot.get_or_insert_with(|| self.database.register_snapshot(it.id)),
             };
-            View { until, own: it.id }
+            Snapshot { until, own: it.id }
         })
     }
 
-    /// The scope of a lock that is taken now.
+    /// Returns the lock scope of the current subtransaction.
     pub(super) fn scope(&self) -> Scope {
         Scope::Transaction { level: self.with(|it| it.level) }
     }
@@ -103,19 +104,19 @@ impl Backend {
         self.with(|it| {
             self.database.tables.borrow_mut()[at.table].write(at.row, it.id, it.level, new);
             it.written.push((at, it.level));
-            it.footprint.written.insert((at.table, at.row));
+            it.rw_set.written.insert((at.table, at.row));
         });
     }
 
-    /// Makes it count, and tells whether it does: a transaction that has failed is rolled back instead.
+    /// Commits the transaction. Returns `false` if there is none, or if it had failed and was rolled back.
     pub(super) async fn commit(&self) -> Result<bool, SqlError> {
         if self.transaction.borrow().as_ref().is_none_or(|it| it.has_failed) {
             self.roll_back();
             return Ok(false);
         }
-        let since = self.with(|it| it.view.filter(|_| it.isolation == Isolation::Serializable));
+        let since = self.with(|it| it.snapshot.filter(|_| it.isolation == Isolation::Serializable));
         if let Some(since) = since
-            && !self.database.is_serializable(&self.with(|it| it.footprint.clone()), since)
+            && !self.database.is_serializable(&self.with(|it| it.rw_set.clone()), since)
         {
             self.roll_back();
             return Err(DEPENDENCIES);
@@ -125,31 +126,32 @@ impl Backend {
             let plain = |(table, row, new): &(usize, u64, Option<Row>)| {
                 (*table, *row, new.as_ref().map(|new| new.to_vec()))
             };
-            self.survives(self.database.wal.insert(&Record::Commit(rows.iter().map(plain).collect()))).await;
+            self.exit_on_error(self.database.wal.insert(&Record::Commit(rows.iter().map(plain).collect())))
+                .await;
         }
-        let draft = self.with(|it| it.draft.take());
-        if let Some(draft) = &draft {
-            self.survives(self.database.wal.insert(&Record::Ledger(draft.state.clone()))).await;
+        let pending_update = self.with(|it| it.pending_update.take());
+        if let Some(pending_update) = &pending_update {
+            self.exit_on_error(self.database.wal.insert(&Record::Ledger(pending_update.state.clone()))).await;
         }
-        let must_flush = !rows.is_empty() || draft.is_some() || self.with(|it| it.has_logged);
+        let must_flush = !rows.is_empty() || pending_update.is_some() || self.with(|it| it.has_logged);
         let interrupted = if must_flush { self.make_durable().await } else { Ok(()) };
         if !rows.is_empty() {
-            self.tell_written(&rows);
+            self.notify_written(&rows);
             self.database.commit(rows);
         }
-        if let (Some(ledger_store), Some(draft)) = (&self.database.ledger_store, draft) {
-            ledger_store.commit(draft);
+        if let (Some(ledger_store), Some(pending_update)) = (&self.database.ledger_store, pending_update) {
+            ledger_store.commit(pending_update);
         }
         if let Some(since) = since {
-            self.database.remember(self.with(|it| it.footprint.clone()), since);
+            self.database.remember(self.with(|it| it.rw_set.clone()), since);
         }
         self.end_transaction();
         interrupted.map(|()| true)
     }
 
-    /// Waits until the log is as safe as the session wants it. Others do not see yet what is committed, and its locks are held. Who is
-    /// cancelled while he waits for a standby has committed all the same, and so has he whose session ends then
-    /// (`SyncRepWaitForLSN`).
+    /// Waits for the durability that `synchronous_commit` requires, while the commit is invisible and its
+    /// locks are held. If the wait for a standby is cancelled or the session is terminated, the transaction
+    /// still commits (`SyncRepWaitForLSN`).
     async fn make_durable(&self) -> Result<(), SqlError> {
         let (wal, level) = (&self.database.wal, self.settings.borrow().synchronous_commit);
         if level == SynchronousCommit::Off {
@@ -162,10 +164,10 @@ impl Backend {
             });
             return Ok(());
         }
-        self.survives(wal.flush().await).await;
-        let mut have = pin!(self.database.standbys.have(wal.length(), level));
+        self.exit_on_error(wal.flush().await).await;
+        let mut replicated = pin!(self.database.standbys.replicated(wal.length(), level));
         loop {
-            match select(have.as_mut(), pin!(self.alarms.next())).await {
+            match select(replicated.as_mut(), pin!(self.alarms.next())).await {
                 Either::Left(_) | Either::Right((Alarm::Cancel, _)) => return Ok(()),
                 Either::Right((Alarm::Terminate, _)) => return Err(TERMINATED),
                 Either::Right(_) => {}
@@ -173,7 +175,7 @@ impl Backend {
         }
     }
 
-    /// What it has made of each row that it has changed.
+    /// Returns the final value of each changed row.
     pub(in crate::systems::postgres) fn outcome(&self) -> Vec<(usize, u64, Option<Row>)> {
         let mut rows = self.with(|it| it.written.iter().map(|(at, _)| *at).collect::<Vec<_>>());
         rows.sort_unstable();
@@ -182,28 +184,27 @@ impl Backend {
         rows.into_iter().map(outcome).collect()
     }
 
-    pub(in crate::systems::postgres) fn tell_written(&self, rows: &[(usize, u64, Option<Row>)]) {
+    pub(in crate::systems::postgres) fn notify_written(&self, rows: &[(usize, u64, Option<Row>)]) {
         for (table, row, new) in rows {
             let at = RowId { table: *table, row: *row };
-            self.database.witness.written(at, new.as_ref(), self.header.borrow().as_ref());
+            self.database.observer.written(at, new.as_ref(), self.header.borrow().as_ref());
         }
     }
 
-    /// Ends when a record is on the disk.
-    pub(in crate::systems::postgres) async fn write_down(&self, record: &Record) {
-        self.survives(self.database.wal.insert(record)).await;
-        self.survives(self.database.wal.flush().await).await;
+    pub(in crate::systems::postgres) async fn log_and_flush(&self, record: &Record) {
+        self.exit_on_error(self.database.wal.insert(record)).await;
+        self.exit_on_error(self.database.wal.flush().await).await;
     }
 
-    /// The session has no transaction any more; that one goes on by itself.
+    /// Detaches a prepared transaction from the session.
     pub(in crate::systems::postgres) fn forget_transaction(&self) {
         if let Some(transaction) = self.transaction.take() {
-            self.database.drop_view(transaction.id);
+            self.database.drop_snapshot(transaction.id);
         }
     }
 
-    /// `PANIC`: a server that cannot write its log ends itself, and begins anew with what is there.
-    async fn survives(&self, written: Result<(), DiskError>) {
+    /// `PANIC`: after a WAL error, the server exits and recovers from its disk.
+    async fn exit_on_error(&self, written: Result<(), DiskError>) {
         if written.is_err() {
             self.node.exit(Some(RESTART));
             std::future::pending::<()>().await;
@@ -214,7 +215,7 @@ impl Backend {
         self.abort(EndCause::Released);
     }
 
-    /// Ends the transaction, if there is one, as if it had never been.
+    /// Rolls back the current transaction, if any.
     pub(super) fn abort(&self, why: EndCause) {
         if self.transaction.borrow().is_some() {
             self.undo(0, why);
@@ -224,11 +225,12 @@ impl Backend {
 
     fn end_transaction(&self) {
         let Some(transaction) = self.transaction.take() else { return };
-        self.database.drop_view(transaction.id);
-        self.give_back(|scope| scope != Scope::Session, EndCause::Released);
+        self.database.drop_snapshot(transaction.id);
+        self.release_locks(|scope| scope != Scope::Session, EndCause::Released);
     }
 
-    /// An error takes back what was done since the last savepoint, with the locks, before the client says anything.
+    /// Marks the transaction as failed. Changes and locks since the last savepoint are undone immediately,
+    /// without waiting for `ROLLBACK`.
     pub(super) fn fail(&self) {
         let level = self.with(|it| {
             it.has_failed = true;
@@ -237,7 +239,7 @@ impl Backend {
         self.undo(level, EndCause::Released);
     }
 
-    /// Takes back what was done since a savepoint, and gives back what was locked.
+    /// Undoes the changes and releases the locks of level `since` and above.
     fn undo(&self, since: u32, why: EndCause) {
         let undone = self.with(|it| {
             let (kept, undone) = it.written.drain(..).partition(|(_, level)| *level < since);
@@ -248,7 +250,7 @@ impl Backend {
             self.database.tables.borrow_mut()[at.table].undo(at.row, since);
         }
         let is_undone = |scope| matches!(scope, Scope::Transaction { level } if level >= since);
-        self.give_back(is_undone, why);
+        self.release_locks(is_undone, why);
     }
 
     pub(super) fn set_savepoint(&self, name: &Name) {
@@ -261,19 +263,19 @@ impl Backend {
     }
 
     pub(super) fn roll_back_to(&self, name: &Name) -> Result<(), SqlError> {
-        let place = self.savepoint(name)?;
+        let index = self.savepoint(name)?;
         let level = self.with(|it| {
-            it.savepoints.truncate(place + 1);
+            it.savepoints.truncate(index + 1);
             it.has_failed = false;
-            it.savepoints[place].1
+            it.savepoints[index].1
         });
         self.undo(level, EndCause::Released);
         Ok(())
     }
 
     pub(super) fn release_savepoint(&self, name: &Name) -> Result<(), SqlError> {
-        let place = self.savepoint(name)?;
-        self.with(|it| it.savepoints.truncate(place));
+        let index = self.savepoint(name)?;
+        self.with(|it| it.savepoints.truncate(index));
         Ok(())
     }
 
@@ -283,7 +285,7 @@ impl Backend {
         savepoints.map(|(it, _)| it).collect::<Vec<_>>().iter().rposition(|it| **it == *name).ok_or(UNDEFINED)
     }
 
-    /// Whether there is a transaction, and whether a command ends it.
+    /// Returns whether an explicit transaction block is open.
     pub(in crate::systems::postgres) fn is_in_block(&self) -> bool {
         self.transaction.borrow().as_ref().is_some_and(|it| it.is_block)
     }

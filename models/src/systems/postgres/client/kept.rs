@@ -1,13 +1,12 @@
-//! Locks that the server keeps for a client.
+//! Server-managed locks: row locks and advisory locks.
 //!
 //! Source: PostgreSQL's documentation, 13.3.2 and 13.3.5.
 //!
-//! - `SELECT … FOR UPDATE` locks a row until the transaction ends. Who changes the data in that very transaction cannot lose
-//!   the lock and go on: whatever ends the one ends the other.
-//! - An advisory lock is a number on which everybody has agreed. It lasts as long as the transaction or as long as the session,
-//!   whichever it was asked for.
+//! - `SELECT … FOR UPDATE` locks a row until the transaction ends. A write in the same transaction cannot be
+//!   stale, because losing the lock also aborts the write.
+//! - An advisory lock has an application-defined integer key, and is scoped to a transaction or a session.
 //!
-//! None of them is a lease. The server frees the lock when it notices that the client is gone, and not before.
+//! Neither is a lease. The server releases a failed client's lock only when it detects the failure.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -24,104 +23,113 @@ use crate::client::lock::{Ask, Data, Grant, Lock, NotGranted, Renewed};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::systems::postgres::link::Link;
-use crate::systems::postgres::{Rows, Value, session_lasts};
+use crate::systems::postgres::{Rows, Value, min_session_lifetime};
 
-/// What is locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum What {
+pub(super) enum LockKind {
     /// `SELECT … FOR UPDATE`
     Row,
     /// `pg_advisory_xact_lock`
     Transaction,
     /// `pg_advisory_lock`
     Session,
-    /// The same around a transaction, which is committed only when the lock is given back (Xof/django-pglocks#15).
+    /// `pg_advisory_lock` around a transaction that commits after the unlock (Xof/django-pglocks#15).
     SessionAroundTransaction,
 }
 
-impl What {
-    /// Whether the lock is that of a transaction.
+impl LockKind {
+    /// Returns whether the lock is scoped to a transaction.
     fn is_transaction(self) -> bool {
-        matches!(self, What::Row | What::Transaction)
+        matches!(self, LockKind::Row | LockKind::Transaction)
     }
 }
 
-/// A client's lock.
+/// A client of a row lock or advisory lock.
 #[derive(Clone, Debug)]
 pub struct KeptLock {
     node: Node,
     link: Rc<Link>,
-    /// The number of the advisory lock, or of the row.
+    /// The advisory key or row ID.
     key: Value,
-    what: What,
+    kind: LockKind,
     way: PostgresWay,
-    /// A pooler does not know whose lock it is: who goes through one decides by himself that he has it.
+    /// A pooler does not track lock owners, so a pooled client decides for itself that it holds the lock.
     decided_by: Decider,
     retry_delay: RangeInclusive<Duration>,
-    patience: Duration,
-    lasts: Duration,
+    give_up_after: Duration,
+    session_lifetime: Duration,
 }
 
 impl KeptLock {
-    pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, what: What, config: &RunConfig) -> Self {
+    pub(super) fn new(
+        node: &Node,
+        servers: &[NodeId],
+        lock: LockId,
+        kind: LockKind,
+        config: &RunConfig,
+    ) -> Self {
         let link = Rc::new(Link::new(node, servers, config.timeout));
         let route = match config.lock.data {
             Data::Elsewhere => Route::Own,
-            _ if what == What::SessionAroundTransaction => {
+            _ if kind == LockKind::SessionAroundTransaction => {
                 Route::Session { link: link.clone(), is_transaction: true }
             }
             Data::Beside if has_pooler(config.lock) => {
                 Route::Session { link: link.clone(), is_transaction: false }
             }
             Data::Beside => Route::Pool(Rc::new(Link::new(node, servers, config.timeout))),
-            Data::WithLock => Route::Session { link: link.clone(), is_transaction: what.is_transaction() },
+            Data::WithLock => Route::Session { link: link.clone(), is_transaction: kind.is_transaction() },
         };
         KeptLock {
             node: node.clone(),
             link,
             key: key(lock),
-            what,
+            kind,
             way: PostgresWay(route),
             decided_by: if has_pooler(config.lock) { Decider::Client } else { Decider::Server },
             retry_delay: config.retry.clone(),
-            patience: config.give_up_after,
-            lasts: session_lasts(config),
+            give_up_after: config.give_up_after,
+            session_lifetime: min_session_lifetime(config),
         }
     }
 
     async fn lock(&self, ask: &Ask, waits: bool) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         let header = ask.header();
-        let (sent_ns, rows) = match self.ask_for_it(&header, waits).await.inspect_err(|_| self.link.close()) {
-            // The server has ended the transaction or the session: both can begin anew.
+        let (sent_ns, rows) = match self.request_lock(&header, waits).await.inspect_err(|_| self.link.close())
+        {
+            // The server aborted the transaction or session. The client can retry.
             Err(NoReply::Error(_)) => return Ok(None),
-            answer => answer?,
+            response => response?,
         };
         if rows.count == 1 && rows.rows[0] != [Value::Bool(false)] {
             let (token, decided_by, way) = (None, self.decided_by, self.way.clone());
             return Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }));
         }
-        if self.what.is_transaction() {
+        if self.kind.is_transaction() {
             self.link.execute(&header, "ROLLBACK", &[]).await?;
         }
         Ok(None)
     }
 
-    async fn ask_for_it(&self, header: &Traced<()>, waits: bool) -> Result<(u64, Rows), NoReply> {
+    async fn request_lock(&self, header: &Traced<()>, waits: bool) -> Result<(u64, Rows), NoReply> {
         self.link.open(header).await?;
-        if self.what.is_transaction() {
+        if self.kind.is_transaction() {
             self.link.execute(header, "BEGIN", &[]).await?;
         }
-        let sql = match (self.what, waits) {
-            (What::Row, true) => "SELECT id FROM account WHERE id = $1 FOR UPDATE",
-            (What::Row, false) => "SELECT id FROM account WHERE id = $1 FOR UPDATE SKIP LOCKED",
-            (What::Transaction, true) => "SELECT pg_advisory_xact_lock($1)",
-            (What::Transaction, false) => "SELECT pg_try_advisory_xact_lock($1)",
-            (What::Session | What::SessionAroundTransaction, true) => "SELECT pg_advisory_lock($1)",
-            (What::Session | What::SessionAroundTransaction, false) => "SELECT pg_try_advisory_lock($1)",
+        let sql = match (self.kind, waits) {
+            (LockKind::Row, true) => "SELECT id FROM account WHERE id = $1 FOR UPDATE",
+            (LockKind::Row, false) => "SELECT id FROM account WHERE id = $1 FOR UPDATE SKIP LOCKED",
+            (LockKind::Transaction, true) => "SELECT pg_advisory_xact_lock($1)",
+            (LockKind::Transaction, false) => "SELECT pg_try_advisory_xact_lock($1)",
+            (LockKind::Session | LockKind::SessionAroundTransaction, true) => "SELECT pg_advisory_lock($1)",
+            (LockKind::Session | LockKind::SessionAroundTransaction, false) => {
+                "SELECT pg_try_advisory_lock($1)"
+            }
         };
         let sent_ns = self.node.monotonic_ns();
-        let rows = self.link.wait_for(header, sql, std::slice::from_ref(&self.key), self.patience).await?;
-        if self.what == What::SessionAroundTransaction {
+        let rows =
+            self.link.wait_for(header, sql, std::slice::from_ref(&self.key), self.give_up_after).await?;
+        if self.kind == LockKind::SessionAroundTransaction {
             self.link.execute(header, "BEGIN", &[]).await?;
         }
         Ok((sent_ns, rows))
@@ -150,24 +158,24 @@ impl Lock for KeptLock {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<PostgresWay>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.patience);
+        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         attempts.until(ask, async |ask| self.lock(ask, true).await).await
     }
 
     async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
-        unreachable!("there is no lease")
+        unreachable!("row and advisory locks have no lease to renew")
     }
 
-    /// The lock of a transaction is given back by its end, whatever that is.
+    /// Unlocks a session lock. A transaction lock is released by either commit or rollback.
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
         let header = ask.header();
-        let outcome = match self.what {
-            What::Session => self.unlock(&header).await,
-            What::SessionAroundTransaction => match self.unlock(&header).await {
+        let outcome = match self.kind {
+            LockKind::Session => self.unlock(&header).await,
+            LockKind::SessionAroundTransaction => match self.unlock(&header).await {
                 Ok(_) => self.commit(&header).await,
                 unlocked => unlocked,
             },
-            What::Row | What::Transaction => self.commit(&header).await,
+            LockKind::Row | LockKind::Transaction => self.commit(&header).await,
         };
         outcome.inspect_err(|_| self.link.close())
     }
@@ -181,6 +189,6 @@ impl Lock for KeptLock {
     }
 
     fn lease(&self, _: Duration) -> Duration {
-        self.lasts
+        self.session_lifetime
     }
 }

@@ -1,12 +1,12 @@
-//! A lock that is a row: it says who has the lock, until when, and how often it was taken.
+//! A lease stored in a row, with an owner, an expiry time and a fencing token.
 //!
-//! The time is that of the server. Whoever wants the lock
+//! Expiry uses the server's clock. To acquire, a client
 //!
-//! 1. locks the row, and waits for as long as that takes;
-//! 2. only then looks at the time, and if the lease is over, writes his name into the row, and when his own lease ends.
+//! 1. locks the row, waiting if necessary;
+//! 2. only then reads the time and, if the lease has expired, writes its own ID and expiry time.
 //!
-//! Who looks at the time before he waits writes a lease that may be over already. So does `now()`: that is when the transaction
-//! began. Source: PostgreSQL's documentation, 9.9.5.
+//! Reading the time before the wait can produce a lease that has already expired. So can `now()`, which is
+//! the start time of the transaction. Source: PostgreSQL's documentation, 9.9.5.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -25,60 +25,60 @@ use crate::systems::postgres::link::Link;
 use crate::systems::postgres::records::ONE_HOST;
 use crate::systems::postgres::{ROW_LOCKED, Value};
 
-/// What a client does, right or wrong.
+/// A correct or buggy implementation of the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Habit {
-    /// All of the above.
+pub(super) enum LeaseVariant {
+    /// The algorithm described in the module documentation.
     Careful,
-    /// All of them, and its tokens begin with the timeline of the server, so that they grow over a failover.
+    /// Prefixes tokens with the server's timeline ID, so that they increase across a failover.
     CarefulWithTimeline,
-    /// It takes `now()` for the time (event-driven-io/emmett#339).
+    /// Reads the time with `now()` (event-driven-io/emmett#339).
     Now,
-    /// It takes its own clock (lukas-krecan/ShedLock#231).
+    /// Uses the client's clock (lukas-krecan/ShedLock#231).
     ClientClock,
-    /// It extends the lease without asking whose it is (oban-bg/oban#1488).
+    /// Renews without an owner check (oban-bg/oban#1488).
     RenewsAny,
-    /// It gives the lock back without asking whose it is (lukas-krecan/ShedLock#74).
+    /// Releases without an owner check (lukas-krecan/ShedLock#74).
     ReleasesAny,
-    /// It writes the name of its host for the owner, and takes what that host has already (oban-bg/oban-py#32).
+    /// Uses the hostname as the owner, and acquires any lease that its host holds (oban-bg/oban-py#32).
     HostName,
-    /// It looks whether the lease is over, and then writes by the number of the row alone (riverqueue/river#1302,
+    /// Checks for expiry, then updates by row ID without rechecking (riverqueue/river#1302,
     /// quartz-scheduler/quartz#107).
     TakesById,
-    /// It has no lease: the row is a flag (spinnaker/spinnaker#6625, liquibase/liquibase#1311).
+    /// Uses the row as a flag that never expires (spinnaker/spinnaker#6625, liquibase/liquibase#1311).
     NeverEnds,
 }
 
-/// `$1` is the number of the lock, `$2` its new owner, `$3` how long he wants it, `$4` what his own clock shows, and `$5` what it
-/// shows when that is over.
-impl Habit {
+/// The SQL of each variant. `$1` is the row ID, `$2` the owner, `$3` the lease duration, `$4` the client's
+/// wall-clock time, and `$5` the expiry time on that clock.
+impl LeaseVariant {
     fn acquire(self) -> &'static str {
         match self {
-            Habit::TakesById => {
+            LeaseVariant::TakesById => {
                 "UPDATE lease SET owner = $2, expires = clock_timestamp() + $3, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 RETURNING token"
             }
-            Habit::Careful | Habit::RenewsAny | Habit::ReleasesAny => {
+            LeaseVariant::Careful | LeaseVariant::RenewsAny | LeaseVariant::ReleasesAny => {
                 "UPDATE lease SET owner = $2, expires = clock_timestamp() + $3, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp()) RETURNING token"
             }
-            Habit::CarefulWithTimeline => {
+            LeaseVariant::CarefulWithTimeline => {
                 "UPDATE lease SET owner = $2, expires = clock_timestamp() + $3, token = next_token(token) \
                  WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp()) RETURNING token"
             }
-            Habit::Now => {
+            LeaseVariant::Now => {
                 "UPDATE lease SET owner = $2, expires = now() + $3, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND (expires IS NULL OR expires < now()) RETURNING token"
             }
-            Habit::ClientClock => {
+            LeaseVariant::ClientClock => {
                 "UPDATE lease SET owner = $2, expires = $5, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND (expires IS NULL OR expires < $4) RETURNING token"
             }
-            Habit::HostName => {
+            LeaseVariant::HostName => {
                 "UPDATE lease SET owner = $2, expires = clock_timestamp() + $3, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp() OR owner = $2) RETURNING token"
             }
-            Habit::NeverEnds => {
+            LeaseVariant::NeverEnds => {
                 "UPDATE lease SET owner = $2, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND owner IS NULL RETURNING token"
             }
@@ -87,33 +87,33 @@ impl Habit {
 
     fn renew(self) -> &'static str {
         match self {
-            Habit::RenewsAny => "UPDATE lease SET expires = clock_timestamp() + $3 WHERE id = $1",
-            Habit::ClientClock => "UPDATE lease SET expires = $5 WHERE id = $1 AND owner = $2",
+            LeaseVariant::RenewsAny => "UPDATE lease SET expires = clock_timestamp() + $3 WHERE id = $1",
+            LeaseVariant::ClientClock => "UPDATE lease SET expires = $5 WHERE id = $1 AND owner = $2",
             _ => "UPDATE lease SET expires = clock_timestamp() + $3 WHERE id = $1 AND owner = $2",
         }
     }
 
     fn release(self) -> &'static str {
         match self {
-            Habit::ReleasesAny => "UPDATE lease SET owner = null, expires = null WHERE id = $1",
+            LeaseVariant::ReleasesAny => "UPDATE lease SET owner = null, expires = null WHERE id = $1",
             _ => "UPDATE lease SET owner = null, expires = null WHERE id = $1 AND owner = $2",
         }
     }
 }
 
-/// A client's lock.
+/// A client of a lease row.
 #[derive(Clone, Debug)]
 pub struct LeaseLock {
     node: Node,
     link: Rc<Link>,
-    /// Renewals have a connection of their own: the other one may be in use.
+    /// A separate connection for renewals, because `link` may be busy.
     renewals: Rc<Link>,
-    /// By which the data are reached, if they are here.
+    /// The connection for ledger requests, or `None` if the ledger is outside the database.
     data: Option<Rc<Link>>,
     key: Value,
-    habit: Habit,
+    variant: LeaseVariant,
     retry_delay: RangeInclusive<Duration>,
-    patience: Duration,
+    give_up_after: Duration,
 }
 
 impl LeaseLock {
@@ -121,7 +121,7 @@ impl LeaseLock {
         node: &Node,
         servers: &[NodeId],
         lock: LockId,
-        habit: Habit,
+        variant: LeaseVariant,
         config: &RunConfig,
     ) -> Self {
         let link = || Rc::new(Link::new(node, servers, config.timeout));
@@ -131,15 +131,15 @@ impl LeaseLock {
             renewals: link(),
             data: (config.lock.data == Data::WithLock).then(link),
             key: key(lock),
-            habit,
+            variant,
             retry_delay: config.retry.clone(),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
         }
     }
 
-    /// The name that it writes into the row.
+    /// Returns the value for the `owner` column.
     fn owner(&self, ask: &Ask) -> Value {
-        Value::Int(if self.habit == Habit::HostName { ONE_HOST } else { ask.hold.0 as i64 })
+        Value::Int(if self.variant == LeaseVariant::HostName { ONE_HOST } else { ask.hold.0 as i64 })
     }
 
     fn parameters(&self, ask: &Ask) -> Vec<Value> {
@@ -148,24 +148,25 @@ impl LeaseLock {
         vec![self.key.clone(), self.owner(ask), lease, now, Value::Time(then)]
     }
 
-    /// Locks the row, and writes into it if it is free; the token, and when that was sent.
+    /// Locks the row and claims the lease. Returns the token and the send time of the update, or `None` if
+    /// the lease is held.
     async fn take(&self, ask: &Ask) -> Result<Option<(u64, u64)>, NoReply> {
-        // Who goes by his own clock looks at it before he waits (lukas-krecan/ShedLock#132).
+        // The client's clock is read before the wait (lukas-krecan/ShedLock#132).
         let (header, parameters) = (ask.header(), self.parameters(ask));
         self.link.open(&header).await?;
-        if self.habit == Habit::TakesById {
-            let look =
+        if self.variant == LeaseVariant::TakesById {
+            let check =
                 "SELECT id FROM lease WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp())";
-            if self.link.execute(&header, look, std::slice::from_ref(&self.key)).await?.count == 0 {
+            if self.link.execute(&header, check, std::slice::from_ref(&self.key)).await?.count == 0 {
                 return Ok(None);
             }
         }
         self.link.execute(&header, "BEGIN", &[]).await?;
         let lock_row = "SELECT id FROM lease WHERE id = $1 FOR UPDATE";
-        self.link.wait_for(&header, lock_row, std::slice::from_ref(&self.key), self.patience).await?;
+        self.link.wait_for(&header, lock_row, std::slice::from_ref(&self.key), self.give_up_after).await?;
         self.node.point(ROW_LOCKED.name).await;
         let sent_ns = self.node.monotonic_ns();
-        let taken = self.link.execute(&header, self.habit.acquire(), &parameters).await?;
+        let taken = self.link.execute(&header, self.variant.acquire(), &parameters).await?;
         self.link.execute(&header, "COMMIT", &[]).await?;
         Ok(match taken.rows.first().map(Vec::as_slice) {
             Some([Value::Int(token)]) => Some((token.unsigned_abs(), sent_ns)),
@@ -186,7 +187,7 @@ impl Lock for LeaseLock {
         Ok(taken.map(|(token, sent_ns)| {
             let route = match &self.data {
                 Some(link) => {
-                    Route::WhileMine { link: link.clone(), mine: [self.key.clone(), self.owner(ask)] }
+                    Route::OwnerChecked { link: link.clone(), mine: [self.key.clone(), self.owner(ask)] }
                 }
                 None => Route::Own,
             };
@@ -196,24 +197,27 @@ impl Lock for LeaseLock {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<PostgresWay>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.patience);
+        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         attempts.until_granted(self, ask).await
     }
 
     async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
         self.renewals.open(&ask.header()).await?;
         let sent_ns = self.node.monotonic_ns();
-        let renewed = self.renewals.execute(&ask.header(), self.habit.renew(), &self.parameters(ask)).await?;
+        let renewed =
+            self.renewals.execute(&ask.header(), self.variant.renew(), &self.parameters(ask)).await?;
         Ok(if renewed.count == 1 { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
         self.link.open(&ask.header()).await?;
-        let released = self.link.execute(&ask.header(), self.habit.release(), &self.parameters(ask)).await?;
+        let released =
+            self.link.execute(&ask.header(), self.variant.release(), &self.parameters(ask)).await?;
         Ok(released.count == 1)
     }
 
-    /// The row becomes visible some time after the lease has begun: the client knows how much is left of it.
+    /// The row commits some time after the lease starts, so the client accounts for the remaining time
+    /// itself.
     fn margin(&self, _: Duration) -> Option<Duration> {
         Some(Duration::ZERO)
     }

@@ -1,152 +1,181 @@
-//! The clients of PostgreSQL, one row each: how they lock, and where the data are.
+//! The table of PostgreSQL clients, with the algorithm and data placement of each.
 
 use fencepost_checker::history::CheckDepth;
 
-use super::kept::What;
-use super::lease::Habit;
+use super::kept::LockKind;
+use super::lease::LeaseVariant;
 use crate::client::lock::{Data, LockInfo, Slip};
 use crate::systems::postgres::{FAMILY, replicated};
 
-/// How a client locks.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Algorithm {
-    Kept(What),
-    /// The same, through a pooler.
-    Pooled(What),
-    Lease(Habit),
+    Kept(LockKind),
+    /// A server-managed lock, acquired through PgBouncer.
+    Pooled(LockKind),
+    Lease(LeaseVariant),
 }
 
 use Algorithm::{Kept, Lease, Pooled};
 use Data::{Beside, Elsewhere, WithLock};
-use What::{Row, Session, SessionAroundTransaction, Transaction};
+use LockKind::{Row, Session, SessionAroundTransaction, Transaction};
 
 const VARIANTS: &[(LockInfo, Algorithm)] = &[
-    kept("postgres-for-update", "SELECT … FOR UPDATE, and the write in the same transaction", Row, WithLock),
-    kept("postgres-for-update-pool", "the same, but the write comes by another connection", Row, Beside),
-    kept("postgres-for-update-elsewhere", "the same, but the data are not in the database", Row, Elsewhere),
+    kept("postgres-for-update", "SELECT … FOR UPDATE; writes in the same transaction", Row, WithLock),
+    kept("postgres-for-update-pool", "SELECT … FOR UPDATE; writes on another connection", Row, Beside),
+    kept("postgres-for-update-elsewhere", "SELECT … FOR UPDATE; data outside the database", Row, Elsewhere),
     kept(
         "postgres-advisory-xact",
-        "an advisory lock for a transaction, and the write in it",
+        "transaction advisory lock; writes in the same transaction",
         Transaction,
         WithLock,
     ),
     kept(
         "postgres-advisory-xact-pool",
-        "the same, but the write comes by another connection",
+        "transaction advisory lock; writes on another connection",
         Transaction,
         Beside,
     ),
     kept(
         "postgres-advisory-xact-elsewhere",
-        "the same, but the data are not in the database",
+        "transaction advisory lock; data outside the database",
         Transaction,
         Elsewhere,
     ),
-    kept("postgres-advisory", "an advisory lock for a session, and the write in that", Session, WithLock),
-    kept("postgres-advisory-pool", "the same, but the write comes by another connection", Session, Beside),
-    kept("postgres-advisory-elsewhere", "the same, but the data are not in the database", Session, Elsewhere),
+    kept("postgres-advisory", "session advisory lock; writes in the same session", Session, WithLock),
+    kept("postgres-advisory-pool", "session advisory lock; writes on another connection", Session, Beside),
+    kept(
+        "postgres-advisory-elsewhere",
+        "session advisory lock; data outside the database",
+        Session,
+        Elsewhere,
+    ),
     unchecked(
         "postgres-advisory-unchecked",
-        "the same as that, but never looks whether its session is still there",
+        "session advisory lock; external data; never checks its session",
     ),
     kept(
         "postgres-advisory-early-unlock",
-        "gives the lock of its session back before it commits the write",
+        "session advisory lock, released before the write commits",
         SessionAroundTransaction,
         Beside,
     ),
     pooled(
         "postgres-advisory-pgbouncer",
-        "an advisory lock for a session, through a pooler that gives sessions to transactions",
+        "session advisory lock through PgBouncer transaction pooling",
         Session,
         Beside,
     ),
     pooled(
         "postgres-advisory-xact-pgbouncer",
-        "an advisory lock for a transaction, and the write in it, through the same pooler",
+        "transaction advisory lock through PgBouncer; writes in the same transaction",
         Transaction,
         WithLock,
     ),
-    lease("postgres-lease", "a row says whose the lock is, and until when", Habit::Careful, Elsewhere),
+    lease("postgres-lease", "lease row with an owner and an expiry time", LeaseVariant::Careful, Elsewhere),
     lease(
         "postgres-lease-here",
-        "the same, and the data are in the database: each write looks at that row first",
-        Habit::Careful,
+        "lease row and data in one database; each write checks the owner",
+        LeaseVariant::Careful,
         WithLock,
     ),
-    never_renews("postgres-lease-no-renewal", "the same, but nobody extends the lease, or looks at it again"),
-    lease("postgres-lease-now", "counts its lease from when it began to wait: now()", Habit::Now, Elsewhere),
+    never_renews("postgres-lease-no-renewal", "lease row, no renewal; never checks its deadline"),
+    lease(
+        "postgres-lease-now",
+        "lease row timed from the transaction start: now()",
+        LeaseVariant::Now,
+        Elsewhere,
+    ),
     lease(
         "postgres-lease-client-clock",
-        "counts its lease by the clocks of the clients",
-        Habit::ClientClock,
+        "lease row timed on the clients' clocks",
+        LeaseVariant::ClientClock,
         Elsewhere,
     ),
     lease(
         "postgres-lease-renews-any",
-        "extends whatever lease there is, whose it may be",
-        Habit::RenewsAny,
+        "lease row; renews without an owner check",
+        LeaseVariant::RenewsAny,
         Elsewhere,
     ),
     lease(
         "postgres-lease-releases-any",
-        "gives the lock back, whoever has it by then",
-        Habit::ReleasesAny,
+        "lease row; releases without an owner check",
+        LeaseVariant::ReleasesAny,
         Elsewhere,
     ),
     lease(
         "postgres-lease-hostname",
-        "writes the name of its host for the owner, and all of them run on one",
-        Habit::HostName,
+        "lease row whose owner is a hostname that all clients share",
+        LeaseVariant::HostName,
         Elsewhere,
     ),
     replicated(kept(
         "postgres-patroni-for-update",
-        "SELECT … FOR UPDATE, and the write in the same transaction, on two servers of which one copies the other",
+        "SELECT … FOR UPDATE with Patroni failover; writes in the same transaction",
         Row,
         WithLock,
     )),
     replicated(kept(
         "postgres-patroni-advisory",
-        "an advisory lock for a session there; the data are elsewhere",
+        "session advisory lock with Patroni failover; external data",
         Session,
         Elsewhere,
     )),
-    replicated(lease("postgres-patroni-lease", "a lease in a row there", Habit::Careful, Elsewhere)),
+    replicated(lease(
+        "postgres-patroni-lease",
+        "lease row with Patroni failover",
+        LeaseVariant::Careful,
+        Elsewhere,
+    )),
     replicated(lease(
         "postgres-patroni-lease-timeline",
-        "the same, but its tokens begin with the timeline of the server",
-        Habit::CarefulWithTimeline,
+        "lease row with Patroni failover; tokens start with the timeline ID",
+        LeaseVariant::CarefulWithTimeline,
         Elsewhere,
     )),
     lease(
         "postgres-lease-by-id",
-        "looks for a lease that is over, and then writes into that row, whatever it says by then",
-        Habit::TakesById,
+        "finds an expired lease row, then updates it without rechecking",
+        LeaseVariant::TakesById,
         Elsewhere,
     ),
-    reads_first("postgres-lease-reads-first", "reads the data before it takes the lease, and not again"),
-    never_ends("postgres-flag", "a row says whose the lock is, and nothing ends that but a release"),
+    reads_first("postgres-lease-reads-first", "lease row; reads the data only before acquiring"),
+    never_ends("postgres-flag", "lock row with an owner but no expiry; only a release frees it"),
 ];
 
-const fn kept(name: &'static str, summary: &'static str, what: What, data: Data) -> (LockInfo, Algorithm) {
+const fn kept(
+    name: &'static str,
+    summary: &'static str,
+    kind: LockKind,
+    data: Data,
+) -> (LockInfo, Algorithm) {
     let (tokens, check, renews, slip) = (false, CheckDepth::BeforeWrite, false, None);
-    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Kept(what))
+    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Kept(kind))
 }
 
-const fn lease(name: &'static str, summary: &'static str, habit: Habit, data: Data) -> (LockInfo, Algorithm) {
+const fn lease(
+    name: &'static str,
+    summary: &'static str,
+    variant: LeaseVariant,
+    data: Data,
+) -> (LockInfo, Algorithm) {
     let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
-    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Lease(habit))
+    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Lease(variant))
 }
 
-/// The same on servers that copy each other.
+/// Moves a variant to the Patroni family.
 const fn replicated((info, algorithm): (LockInfo, Algorithm)) -> (LockInfo, Algorithm) {
     (LockInfo { family: &replicated::FAMILY, ..info }, algorithm)
 }
 
-const fn pooled(name: &'static str, summary: &'static str, what: What, data: Data) -> (LockInfo, Algorithm) {
-    let (info, _) = kept(name, summary, what, data);
-    (info, Pooled(what))
+const fn pooled(
+    name: &'static str,
+    summary: &'static str,
+    kind: LockKind,
+    data: Data,
+) -> (LockInfo, Algorithm) {
+    let (info, _) = kept(name, summary, kind, data);
+    (info, Pooled(kind))
 }
 
 const fn unchecked(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
@@ -155,21 +184,21 @@ const fn unchecked(name: &'static str, summary: &'static str) -> (LockInfo, Algo
 }
 
 const fn never_renews(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = lease(name, summary, Habit::Careful, Elsewhere);
+    let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Elsewhere);
     (LockInfo { check: CheckDepth::None, renews: false, ..info }, algorithm)
 }
 
 const fn reads_first(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = lease(name, summary, Habit::Careful, Elsewhere);
+    let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Elsewhere);
     (LockInfo { slip: Some(Slip::ReadsFirst), ..info }, algorithm)
 }
 
 const fn never_ends(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = lease(name, summary, Habit::NeverEnds, Elsewhere);
+    let (info, algorithm) = lease(name, summary, LeaseVariant::NeverEnds, Elsewhere);
     (LockInfo { check: CheckDepth::None, renews: false, ..info }, algorithm)
 }
 
-/// What the catalogue lists.
+/// Returns the catalogue entry of every variant.
 pub(in crate::systems::postgres) const fn infos() -> [LockInfo; VARIANTS.len()] {
     let mut infos = [VARIANTS[0].0; VARIANTS.len()];
     let mut row = 1;
@@ -184,12 +213,12 @@ pub(super) fn algorithm(lock: &LockInfo) -> Algorithm {
     VARIANTS.iter().find(|(info, _)| info.name == lock.name).expect("a lock of this family").1
 }
 
-/// Whether there is a pooler between the clients of a lock and the server.
+/// Returns whether the lock's clients connect through PgBouncer.
 pub(in crate::systems::postgres) fn has_pooler(lock: &LockInfo) -> bool {
     matches!(algorithm(lock), Pooled(_))
 }
 
-/// Whether a lock is a row that says until when it is taken.
+/// Returns whether the lock is a lease row.
 pub(in crate::systems::postgres) fn is_lease(lock: &LockInfo) -> bool {
     matches!(algorithm(lock), Lease(_))
 }

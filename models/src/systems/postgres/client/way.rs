@@ -1,4 +1,4 @@
-//! How a holder reaches the ledger.
+//! Ledger access for holders of PostgreSQL locks.
 
 use std::rc::Rc;
 
@@ -8,32 +8,30 @@ use crate::resources::ledger::{Request, Response};
 use crate::systems::postgres::Value;
 use crate::systems::postgres::link::Link;
 
-/// What a transaction finds out that must not write for somebody else.
+/// The error for a failed owner check.
 const NOT_OWNER: &str = "the lock is somebody else's";
 
-/// How a holder reaches the ledger.
+/// A holder's route to the ledger.
 #[derive(Clone, Debug)]
 pub struct PostgresWay(pub(super) Route);
 
-/// By which connection.
+/// The connection that carries ledger requests.
 #[derive(Clone, Debug)]
 pub(super) enum Route {
-    /// By one of his own, to something that knows nothing of the database.
+    /// The client's own connection to an external ledger.
     Own,
-    /// By the session that has the lock.
+    /// The session that holds the lock.
     Session {
-        /// The session.
         link: Rc<Link>,
-        /// Whether the write and the lock are of one transaction.
+        /// Whether writes are in a transaction that commits on release.
         is_transaction: bool,
     },
-    /// By another session: one from a pool.
+    /// Another session from a connection pool.
     Pool(Rc<Link>),
-    /// By another session, in a transaction that first looks whose the lock is, and keeps it as it is until the end.
-    WhileMine {
-        /// The session.
+    /// Another session, in a transaction that first checks the owner and locks the lease row `FOR SHARE`.
+    OwnerChecked {
         link: Rc<Link>,
-        /// The number of the lock, and its owner.
+        /// The row ID and the expected owner.
         mine: [Value; 2],
     },
 }
@@ -47,9 +45,9 @@ impl Way for PostgresWay {
                 link.open(&request.header()).await?;
                 link.call(request).await
             }
-            Route::WhileMine { link, mine } => {
+            Route::OwnerChecked { link, mine } => {
                 link.open(&request.header()).await?;
-                let outcome = while_mine(link, mine, request).await;
+                let outcome = call_if_owner(link, mine, request).await;
                 outcome.inspect_err(|_| link.close())
             }
         }
@@ -60,11 +58,11 @@ impl Way for PostgresWay {
     }
 }
 
-async fn while_mine(link: &Link, mine: &[Value], request: Traced<Request>) -> Result<Response, NoReply> {
+async fn call_if_owner(link: &Link, mine: &[Value], request: Traced<Request>) -> Result<Response, NoReply> {
     let header = request.header();
     link.execute(&header, "BEGIN", &[]).await?;
-    let look = "SELECT id FROM lease WHERE id = $1 AND owner = $2 FOR SHARE";
-    if link.execute(&header, look, mine).await?.count == 0 {
+    let check = "SELECT id FROM lease WHERE id = $1 AND owner = $2 FOR SHARE";
+    if link.execute(&header, check, mine).await?.count == 0 {
         return Err(NoReply::Error(NOT_OWNER));
     }
     let response = link.call(request).await?;

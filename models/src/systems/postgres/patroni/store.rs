@@ -1,4 +1,5 @@
-//! What the store knows: who leads, for how long, and who has every commit. It is etcd or the like; here it is one server.
+//! Patroni's configuration store, which holds the leader key and the synchronous set. A single server stands
+//! in for etcd or its equivalent.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -11,35 +12,35 @@ use crate::base::signal::Signal;
 
 pub(super) const STORE: &str = "store";
 
-/// What a Patroni asks of it. Each is answered with what it knows then.
+/// A request to the store. The response is always the resulting state.
 #[derive(Clone, Debug)]
 pub(super) enum Request {
-    Look,
-    /// This server leads, for so long from now, unless another one does.
+    Get,
+    /// Acquires or renews the leader key, unless another server holds it.
     Lead {
         server: NodeId,
         ttl: Duration,
     },
-    /// It leads no more.
+    /// Releases the leader key if this server holds it.
     Resign(NodeId),
-    /// These have every commit.
+    /// Sets the list of servers that have every commit.
     Complete(Vec<NodeId>),
-    /// Answered once somebody else leads than this one.
+    /// Blocks until the leader differs from this one.
     Watch(Option<NodeId>),
 }
 
-/// What it knows.
+/// The contents of the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::systems::postgres) struct State {
     pub(super) leader: Option<NodeId>,
-    /// Who has every commit; nobody is named if that is not kept.
+    /// The servers that have every commit. Empty outside synchronous mode.
     pub(super) complete: Vec<NodeId>,
 }
 
 impl Message for Request {}
 impl Message for State {}
 
-/// The keys, with when the leader's runs out.
+/// The store's state and the expiry time of the leader key.
 #[derive(Debug, Default)]
 pub(in crate::systems::postgres) struct Keys {
     state: RefCell<State>,
@@ -48,7 +49,7 @@ pub(in crate::systems::postgres) struct Keys {
 }
 
 impl Keys {
-    /// This server has led since the cluster was set up.
+    /// Returns a store with `server` as the initial leader.
     pub(in crate::systems::postgres) fn led_by(server: NodeId, ttl: Duration) -> Self {
         let state = RefCell::new(State { leader: Some(server), complete: Vec::new() });
         Keys { state, until_ns: Cell::new(ttl.as_nanos() as u64), change: Signal::default() }
@@ -71,7 +72,7 @@ impl Keys {
     }
 }
 
-/// The process of the store.
+/// Runs the store process.
 pub(in crate::systems::postgres) async fn serve(node: Node, keys: Rc<Keys>) {
     node.enter_role(EVERYBODY.name);
     let listener = node.listen::<Request, State>(STORE);
@@ -79,15 +80,15 @@ pub(in crate::systems::postgres) async fn serve(node: Node, keys: Rc<Keys>) {
     node.spawn(async move { expiring.expire(&of_timer).await });
     loop {
         let connection = listener.accept().await;
-        node.spawn(answer(node.clone(), keys.clone(), connection));
+        node.spawn(serve_requests(node.clone(), keys.clone(), connection));
     }
 }
 
-async fn answer(node: Node, keys: Rc<Keys>, connection: Connection<State, Request>) {
+async fn serve_requests(node: Node, keys: Rc<Keys>, connection: Connection<State, Request>) {
     while let Ok(request) = connection.recv().await {
         let leader = keys.state.borrow().leader;
         match request {
-            Request::Look => {}
+            Request::Get => {}
             Request::Lead { server, ttl } if leader.is_none_or(|leader| leader == server) => {
                 keys.until_ns.set(node.monotonic_ns() + ttl.as_nanos() as u64);
                 keys.set_leader(Some(server));

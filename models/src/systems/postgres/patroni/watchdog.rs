@@ -1,6 +1,6 @@
-//! The watchdog of a host: unless it is poked in time, it switches the host off and on again.
+//! A watchdog that resets its host unless it receives a keepalive in time.
 //!
-//! Source: patroni.readthedocs.io, `watchdog`. Patroni pokes it when it has refreshed the leader key.
+//! Source: patroni.readthedocs.io, `watchdog`. Patroni sends a keepalive after renewing the leader key.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -12,44 +12,42 @@ use crate::base::aims::EVERYBODY;
 
 pub(super) const WATCHDOG: &str = "watchdog";
 
-/// How long a host takes to boot.
+/// The boot time of a host.
 const BOOT: Duration = Duration::from_secs(30);
 
-/// What it is told.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Poke {
-    /// It must hear the next one within this time.
+pub(super) enum Keepalive {
+    /// Arms the watchdog with this timeout.
     Within(Duration),
-    /// It has nothing to do any more.
+    /// Disarms the watchdog.
     Off,
 }
 
-/// It was.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Heard;
+pub(super) struct Ack;
 
-impl Message for Poke {}
-impl Message for Heard {}
+impl Message for Keepalive {}
+impl Message for Ack {}
 
-/// The watchdog itself, a timer of the kernel.
+/// Runs the watchdog, which stands in for a kernel timer.
 pub(in crate::systems::postgres) async fn guard(node: Node) {
     node.enter_role(EVERYBODY.name);
-    let pokes = node.bind::<Poke, Heard>(WATCHDOG).ignoring_endings();
+    let inbox = node.bind::<Keepalive, Ack>(WATCHDOG).ignoring_endings();
     let mut within = None;
     loop {
-        let poked = match within {
-            None => pokes.recv().await,
-            Some(within) => match select(pin!(pokes.recv()), pin!(node.idle(within))).await {
-                Either::Left((poked, _)) => poked,
+        let received = match within {
+            None => inbox.recv().await,
+            Some(within) => match select(pin!(inbox.recv()), pin!(node.idle(within))).await {
+                Either::Left((received, _)) => received,
                 Either::Right(_) => return node.reset_host(BOOT),
             },
         };
-        if let (patroni, Incoming::Message(poke)) = poked {
-            within = match poke {
-                Poke::Within(within) => Some(within),
-                Poke::Off => None,
+        if let (patroni, Incoming::Message(keepalive)) = received {
+            within = match keepalive {
+                Keepalive::Within(within) => Some(within),
+                Keepalive::Off => None,
             };
-            patroni.send(Heard);
+            patroni.send(Ack);
         }
     }
 }

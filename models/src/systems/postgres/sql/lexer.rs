@@ -1,8 +1,8 @@
-//! Text to words, numbers and signs.
+//! The SQL lexer.
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
-    /// In small letters.
+    /// A keyword or identifier, in lowercase.
     Word(String),
     Number(i64),
     Text(String),
@@ -11,10 +11,10 @@ pub(super) enum Token {
     Sign(&'static str),
 }
 
-/// The longer ones first.
+/// Operators and punctuation, ordered so that the longest match wins.
 const SIGNS: [&str; 15] = ["<=", ">=", "<>", "!=", "=", "<", ">", "+", "-", "*", "(", ")", ",", ".", ";"];
 
-/// Nothing comes out if it cannot be read.
+/// Tokenizes `sql`. Returns `None` on invalid input.
 pub(super) fn tokens(sql: &str) -> Option<Vec<Token>> {
     let (mut rest, mut tokens) = (sql.trim_start(), Vec::new());
     while let Some(first) = rest.chars().next() {

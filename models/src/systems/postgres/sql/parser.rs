@@ -1,4 +1,4 @@
-//! Words to commands, by recursive descent. What cannot be read gives nothing.
+//! A recursive-descent SQL parser. Its functions return `None` on a syntax error.
 
 use super::lexer::{Token, tokens};
 use super::{
@@ -8,7 +8,7 @@ use super::{
 use crate::systems::postgres::locks::Strength;
 use crate::systems::postgres::value::Value;
 
-/// A command, without its semicolon or with it.
+/// Parses one statement with an optional trailing semicolon.
 pub(in crate::systems::postgres) fn parse(sql: &str) -> Option<Statement> {
     let mut parser = Parser { tokens: tokens(sql)?, at: 0 };
     let statement = parser.statement()?;
@@ -21,7 +21,7 @@ struct Parser {
     at: usize,
 }
 
-/// What is there.
+/// Token helpers.
 impl Parser {
     fn next(&mut self) -> Option<Token> {
         let token = self.tokens.get(self.at).cloned();
@@ -43,10 +43,10 @@ impl Parser {
         }
     }
 
-    /// Goes on if these words come next.
+    /// Consumes the space-separated `words` if they come next, and returns whether it did.
     fn accepts(&mut self, words: &str) -> bool {
         let words: Vec<&str> = words.split(' ').collect();
-        let is_word = |(place, word): (usize, &&str)| matches!(self.tokens.get(self.at + place), Some(Token::Word(found)) if found == word);
+        let is_word = |(index, word): (usize, &&str)| matches!(self.tokens.get(self.at + index), Some(Token::Word(found)) if found == word);
         let is_there = words.iter().enumerate().all(is_word);
         self.at += if is_there { words.len() } else { 0 };
         is_there
@@ -66,7 +66,7 @@ impl Parser {
         self.accepts_sign(sign).then_some(())
     }
 
-    /// Things between commas.
+    /// Parses a non-empty comma-separated list.
     fn list<T>(&mut self, mut one: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         let mut all = vec![one(self)?];
         while self.accepts_sign(",") {
@@ -83,7 +83,7 @@ impl Parser {
     }
 }
 
-/// Commands.
+/// Statements.
 impl Parser {
     fn statement(&mut self) -> Option<Statement> {
         Some(if self.accepts("begin") {
@@ -136,7 +136,7 @@ impl Parser {
         }
     }
 
-    /// Numbers are milliseconds where a setting is a time; `'2s'` says it with its unit.
+    /// Parses a setting value. A duration is in milliseconds unless it has a unit, as in `'2s'`.
     fn setting(&mut self) -> Option<Value> {
         Some(match self.next()? {
             Token::Number(number) => Value::Int(number),
@@ -243,14 +243,14 @@ impl Parser {
             ("key share", Strength::KeyShare),
         ];
         let (_, strength) = strengths.into_iter().find(|(words, _)| self.accepts(words))?;
-        let patience = if self.accepts("nowait") {
+        let wait_policy = if self.accepts("nowait") {
             WaitPolicy::Fails
         } else if self.accepts("skip locked") {
             WaitPolicy::Skips
         } else {
             WaitPolicy::Waits
         };
-        Some(Locking { strength, patience })
+        Some(Locking { strength, wait_policy })
     }
 
     fn item(&mut self) -> Option<Item> {
@@ -268,7 +268,7 @@ impl Parser {
     }
 }
 
-/// Expressions. What binds less comes first.
+/// Expressions, from lowest to highest precedence.
 impl Parser {
     fn expr(&mut self) -> Option<Expr> {
         self.left_to_right(Self::conjunction, |it| it.accepts("or").then_some(Operator::Or))
@@ -381,7 +381,7 @@ impl Parser {
     }
 }
 
-/// A time as in `'2 s'`, in nanoseconds.
+/// Parses an interval such as `'2 s'` into nanoseconds.
 fn interval(text: &str) -> Option<i64> {
     let unit_at = text.find(|it: char| !it.is_ascii_digit())?;
     let (number, unit) = text.split_at(unit_at);

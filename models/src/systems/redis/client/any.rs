@@ -1,4 +1,4 @@
-//! The client of a variant, whichever it is.
+//! Dispatch over the Redis client variants.
 
 use fencepost_checker::history::LockId;
 use fencepost_sim::Node;
@@ -16,18 +16,19 @@ use crate::resources::access::OwnConnection;
 use crate::systems::redis::command::Copies;
 use crate::systems::redis::primary::PrimaryLocator;
 
-/// A client's lock, whatever the client.
+/// Any single-server Redis lock client.
 #[derive(Debug)]
 pub enum AnyRedisLock {
-    /// The documentation's.
+    /// The client from the Redis documentation.
     Documented(RedisLock),
-    /// One that departs from it.
+    /// The documented client with one deviation.
+    #[doc(alias = "deviating")]
     Departing(DepartingLock),
     /// `SETNX`, then `EXPIRE`.
     Setnx(SetnxLock),
-    /// The value is the deadline.
+    /// A lock that stores its deadline as the value.
     Getset(GetsetLock),
-    /// The lock counts how often it was entered.
+    /// A re-entrant lock with a hold count.
     Reentrant(ReentrantLock),
 }
 
@@ -52,7 +53,7 @@ impl AnyRedisLock {
     }
 }
 
-/// Does the same with whatever lock it is.
+/// Evaluates an expression on the wrapped client.
 macro_rules! with {
     ($any:expr, $lock:ident => $do:expr) => {
         match $any {

@@ -1,11 +1,11 @@
-//! The documentation's client, with one thing done otherwise. Each is somebody's library, or was.
+//! Variants of the documented client with one deviation each, taken from current or past libraries.
 
 use std::cell::Cell;
 use std::time::Duration;
 
 use fencepost_checker::history::Decider;
 
-use super::polling::{Polls, granted, renew_for_ever};
+use super::polling::{PollingLock, granted, renew_forever};
 use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Ask, Grant, NotGranted, Renewed};
@@ -13,76 +13,79 @@ use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reply, Script, Text};
 
-/// What a client does otherwise.
+/// A deviation from the documented algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Departure {
-    // How it gives the lock back.
-    /// By the script that compares and deletes: what the documentation says for servers before 8.4.
+    // Release.
+    /// Releases with the compare-and-delete script, as documented for servers before 8.4.
     Script,
-    /// By the digest of that script. A server that was restarted does not know it, and the client does not send the
-    /// script again (leandromoreira/redlock-rb#27).
+    /// Releases with `EVALSHA`. A restart clears the script cache, and the client does not resend the script
+    /// (leandromoreira/redlock-rb#27).
     EvalSha,
-    /// By `DEL`, without a look at whose lock it is (laravel/framework#26213).
+    /// Releases with `DEL`, without an owner check (laravel/framework#26213).
     PlainDel,
-    /// By `DEL`, which the library below it sends again if it got no reply, as go-redis does with every command
-    /// (`MaxRetries`). By then somebody else may have the lock.
+    /// Releases with `DEL`, which the driver resends if it gets no response, as go-redis does for every
+    /// command (`MaxRetries`). Another client may hold the lock by then.
     DelRetry,
-    /// All clients write the same value, so that whoever compares finds its own (redis/redis-py, `thread_local=False`).
+    /// All clients write the same value, so every owner check passes (redis/redis-py, `thread_local=False`).
     SharedValue,
-    /// Not at all, if the request on whose behalf it has the lock was cancelled meanwhile (googleforges/open-match#1578).
+    /// Skips the release if the request that acquired the lock has been cancelled
+    /// (googleforges/open-match#1578).
     CancelledRelease,
 
-    // How it extends the lock.
-    /// By `PEXPIRE`, without a look at whose lock it is.
+    // Renewal.
+    /// Renews with `PEXPIRE`, without an owner check.
     Pexpire,
-    /// By `GET`, a comparison of its own, and `SET PX`: what redisson/redisson#84 does when it is entered again.
+    /// Renews with `GET`, a client-side comparison and `SET PX`, as redisson/redisson#84 does on re-entry.
     GetThenSet,
-    /// By a script that takes the lock if it is free (go-redsync/redsync#147).
+    /// Renews with a script that acquires the lock if it is free (go-redsync/redsync#147).
     ExtendCreates,
-    /// By as many seconds as it should be milliseconds (leandromoreira/redlock-rb#44).
+    /// Renews with a TTL in milliseconds that is interpreted as seconds (leandromoreira/redlock-rb#44).
     ExtendSeconds,
 
-    // How it takes the lock.
-    /// The fencing token is from a counter that it increments afterwards.
+    // Acquisition.
+    /// Gets the fencing token from a separate `INCR` after acquiring.
     TokenApart,
-    /// The fencing token is what its own clock shows.
+    /// Uses the client's wall-clock time as the fencing token.
     TokenClock,
-    /// Its counter gets the lease of the lock, so that no key is left for ever of each lock that there was: of 75 million
-    /// keys, redisson/redisson#6510 counts 25 million such counters. When the lease runs out, the count begins anew.
+    /// Gives the token counter the lock's TTL, so tokens restart when it expires. This avoids leaking a key
+    /// per lock: redisson/redisson#6510 reports 25 million such counters among 75 million keys.
     TokenExpires,
-    /// The library below it sends each command again that got no reply, and `SET NX` then finds its own key
+    /// The driver resends commands that get no response, so `SET NX` fails on the client's own key
     /// (redis/go-redis#2985).
     CommandRetry,
-    /// An attempt that got no reply is forgotten, though the server may still execute it (redis/lettuce#1426).
+    /// Does not clean up after an acquire with no response, which the server may still execute
+    /// (redis/lettuce#1426).
     NoCleanup,
-    /// The same, but for the renewal, which was set up already and is never cancelled (redisson/redisson#1966).
+    /// After an acquire with no response, neither cleans up nor cancels the scheduled renewal
+    /// (redisson/redisson#1966).
     OrphanRenewal,
     /// The lease counts from the first attempt (mike-marcacci/node-redlock#169).
     FirstTry,
-    /// For twice as long as it is ready to wait. Only then it gives the key its lease, by `PEXPIRE`, and does not look
-    /// what comes of that (`RedissonMultiLock.tryLock`).
+    /// Acquires with a TTL of twice the wait time, then sets the real lease with `PEXPIRE` and ignores the
+    /// result (`RedissonMultiLock.tryLock`).
     Provisional,
-    /// For ever: `timeout` is `None` unless somebody sets it (redis/redis-py#962).
+    /// Acquires without a TTL, because `timeout` defaults to `None` (redis/redis-py#962).
     NoTtl,
 }
 
-/// What [`Departure::SharedValue`] writes.
+/// The value that [`Departure::SharedValue`] writes.
 const SHARED: &str = "locked";
 
-/// How often go-redis sends a command again, and how long it waits before (`MaxRetries`, `MinRetryBackoff`).
+/// The retry count and initial backoff of go-redis (`MaxRetries`, `MinRetryBackoff`).
 const RETRIES: u32 = 3;
 const BACKOFF: Duration = Duration::from_millis(8);
 
-/// A client's lock.
+/// The documented client with one deviation.
 #[derive(Clone, Debug)]
 pub struct DepartingLock {
     documented: RedisLock,
     departure: Departure,
-    /// How long it waits for a reply, and its user for the whole.
+    /// The timeout of a single command, and of the application request that uses the lock.
     wait: Duration,
-    /// Whether it has sent the script that releases.
+    /// Whether the release script has been sent with `EVAL`.
     has_sent_script: Cell<bool>,
-    /// When the request is cancelled on whose behalf it has the lock.
+    /// The monotonic time at which the application request is cancelled.
     cancelled_ns: Cell<u64>,
 }
 
@@ -101,27 +104,27 @@ impl DepartingLock {
         self.documented.resource_name.clone()
     }
 
-    /// What the client writes, and compares with.
+    /// Returns the value that identifies this client as the owner.
     fn value(&self, ask: &Ask) -> Text {
         if self.departure == Departure::SharedValue { SHARED.into() } else { random_value(ask.hold) }
     }
 
-    /// `SET NX PX`, then `INCR`: in between, somebody else may take a later lock and an earlier token.
-    async fn take_then_count(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    /// Sends `SET NX PX`, then `INCR`. In between, another client can get a later grant with a smaller token.
+    async fn acquire_then_incr(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let Replied { reply, sent_ns } = lock.take(ask, Command::SetNxPx { key, value, px }).await?;
         if reply != Reply::Ok {
             return Ok(None);
         }
-        lock.is_taken().await;
+        lock.after_acquire().await;
         let counted = lock.send(ask, Command::Incr { key: lock.counter.clone() }).await?;
         let Reply::Integer(token) = counted.reply else { return Ok(None) };
         Ok(Some(granted(Some(token.unsigned_abs()), sent_ns)))
     }
 
-    /// `SET NX PX`, then a look at its own clock.
-    async fn take_and_look_at_the_clock(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    /// Sends `SET NX PX`, then reads the wall clock for a token.
+    async fn acquire_with_clock_token(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let Replied { reply, sent_ns } =
             self.documented.take(ask, Command::SetNxPx { key, value, px }).await?;
@@ -130,40 +133,47 @@ impl DepartingLock {
     }
 
     /// `if SET NX PX then return INCR end`, then `PEXPIRE` for the counter.
-    async fn take_and_count_for_a_while(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
-        let Some(grant) = self.take_and_count(ask).await? else { return Ok(None) };
+    async fn acquire_with_expiring_counter(
+        &self,
+        ask: &Ask,
+    ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+        let Some(grant) = self.acquire_with_token(ask).await? else { return Ok(None) };
         let (key, px) = (self.documented.counter.clone(), milliseconds(ask.lease));
-        // Without an answer it has the lock all the same.
+        // The client holds the lock even if this fails.
         let _ = self.documented.send(ask, Command::Pexpire { key, px }).await;
         Ok(Some(grant))
     }
 
-    /// `SET NX PX` for a short while, then `PEXPIRE`, whatever the answer.
-    async fn take_provisionally(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    /// Acquires with a provisional TTL, then sends `PEXPIRE` without checking that the key still existed.
+    async fn acquire_provisionally(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let mut short = ask.clone();
         short.lease = self.wait * 2;
-        let Some(grant) = self.take_and_count(&short).await? else { return Ok(None) };
+        let Some(grant) = self.acquire_with_token(&short).await? else { return Ok(None) };
         let (key, px) = (self.key(), milliseconds(ask.lease));
         let Replied { sent_ns, .. } = lock.send(ask, Command::Pexpire { key, px }).await?;
         Ok(Some(Grant { sent_ns, decided_by: Decider::Client, ..grant }))
     }
 
-    /// `if SET NX PX then return INCR end`, as the documentation's client does it.
-    async fn take_and_count(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    /// `if SET NX PX then return INCR end`, as in the documented client.
+    async fn acquire_with_token(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let script = Script::Acquire { key, value, px, counter: lock.counter.clone() };
         let Replied { reply, sent_ns } = lock.take(ask, Command::Eval(script)).await?;
         let Reply::Integer(token) = reply else { return Ok(None) };
-        lock.is_taken().await;
+        lock.after_acquire().await;
         Ok(Some(granted(Some(token.unsigned_abs()), sent_ns)))
     }
 
-    /// Sends a command, and again if there is no reply and the library below it does that. Says whether it was sent again.
-    async fn insist<T>(&self, send: impl AsyncFn() -> Result<T, NoReply>) -> Result<(T, bool), NoReply> {
-        let does_that = matches!(self.departure, Departure::CommandRetry | Departure::DelRetry);
-        let retries = if does_that { RETRIES } else { 0 };
+    /// Sends a command, and resends it after a missing response if this variant's driver retries. Also
+    /// returns whether it was resent.
+    async fn with_retries<T>(
+        &self,
+        send: impl AsyncFn() -> Result<T, NoReply>,
+    ) -> Result<(T, bool), NoReply> {
+        let retries_enabled = matches!(self.departure, Departure::CommandRetry | Departure::DelRetry);
+        let retries = if retries_enabled { RETRIES } else { 0 };
         for retry in 0..retries {
             match send().await {
                 Err(no_reply) if no_reply.is_silence() => {
@@ -172,11 +182,11 @@ impl DepartingLock {
                 outcome => return Ok((outcome?, retry > 0)),
             }
         }
-        Ok((send().await?, does_that))
+        Ok((send().await?, retries_enabled))
     }
 }
 
-impl Polls for DepartingLock {
+impl PollingLock for DepartingLock {
     fn documented(&self) -> &RedisLock {
         &self.documented
     }
@@ -188,23 +198,23 @@ impl Polls for DepartingLock {
     async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         match self.departure {
-            Departure::TokenApart => self.take_then_count(ask).await,
-            Departure::TokenClock => self.take_and_look_at_the_clock(ask).await,
-            Departure::TokenExpires => self.take_and_count_for_a_while(ask).await,
-            Departure::Provisional => self.take_provisionally(ask).await,
+            Departure::TokenApart => self.acquire_then_incr(ask).await,
+            Departure::TokenClock => self.acquire_with_clock_token(ask).await,
+            Departure::TokenExpires => self.acquire_with_expiring_counter(ask).await,
+            Departure::Provisional => self.acquire_provisionally(ask).await,
             Departure::NoTtl => {
                 let (key, value) = (self.key(), self.value(ask));
                 let Replied { reply, sent_ns } = lock.take(ask, Command::SetNx { key, value }).await?;
                 Ok((reply == Reply::Integer(1)).then(|| granted(None, sent_ns)))
             }
-            _ => Ok(self.insist(async || self.take_and_count(ask).await).await?.0),
+            _ => Ok(self.with_retries(async || self.acquire_with_token(ask).await).await?.0),
         }
     }
 
     async fn undo(&self, ask: &Ask) {
         match self.departure {
             Departure::NoCleanup => {}
-            Departure::OrphanRenewal => renew_for_ever(&self.documented.node, self.clone(), ask.clone()),
+            Departure::OrphanRenewal => renew_forever(&self.documented.node, self.clone(), ask.clone()),
             _ => drop(self.release(ask).await),
         }
     }
@@ -238,7 +248,7 @@ impl Polls for DepartingLock {
             _ => Command::Eval(Script::CompareAndExtend { key, value, px }),
         };
         let extend = async || lock.extend(ask, command.clone()).await;
-        let (Replied { reply, sent_ns }, _) = self.insist(extend).await?;
+        let (Replied { reply, sent_ns }, _) = self.with_retries(extend).await?;
         let is_extended = matches!(reply, Reply::Integer(1) | Reply::Ok);
         Ok(if is_extended { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
@@ -257,9 +267,10 @@ impl Polls for DepartingLock {
             Departure::Script | Departure::EvalSha => Command::Eval(Script::CompareAndDelete { key, value }),
             _ => Command::DelexIfeq { key, value },
         };
-        let (replied, was_sent_again) = self.insist(async || lock.send(ask, command.clone()).await).await?;
+        let (replied, was_sent_again) =
+            self.with_retries(async || lock.send(ask, command.clone()).await).await?;
         let is_released = replied.reply == Reply::Integer(1);
-        // What is not there any more, the first one may have deleted.
+        // Indeterminate: an earlier attempt may have deleted the key.
         if was_sent_again && !is_released { Err(NoReply::TimedOut) } else { Ok(is_released) }
     }
 }

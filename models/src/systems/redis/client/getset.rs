@@ -1,37 +1,38 @@
-//! The lock whose value is its deadline: what the page on `SETNX` describes.
+//! The legacy lock from the `SETNX` documentation, which stores its deadline as the value.
 //!
 //! Source: <https://redis.io/docs/latest/commands/setnx/>, *Design pattern: Locking with SETNX*.
 //!
-//! 1. `SETNX resource_name deadline`, where `deadline` is the client's Unix time + the lease + 1, in whole seconds. If
-//!    it answers 1, the lock is taken.
-//! 2. If it answers 0, `GET resource_name`: the lock is somebody's as long as that deadline is not over.
-//! 3. If it is over, `GETSET resource_name deadline`. If the answer, too, is a deadline that is over, the lock is taken.
-//!    If not, somebody else was faster, and has got another deadline by this.
-//! 4. To release the lock, `DEL resource_name`, unless the deadline is over.
+//! 1. Send `SETNX resource_name deadline`, where `deadline` is the client's Unix time + the lease + 1, in
+//!    whole seconds. A reply of 1 acquires the lock.
+//! 2. Otherwise send `GET resource_name`. The lock is held until the returned deadline.
+//! 3. If that has passed, send `GETSET resource_name deadline`, which acquires the lock if the old value has
+//!    also passed. Otherwise another client won the race, and its deadline has just been overwritten.
+//! 4. To release, send `DEL resource_name` unless the deadline has passed.
 //!
-//! A client that *recognises* its own lock takes it, at step 2, if it finds the very deadline that it would write, or
-//! has written before (abelaska/jedis-lock#5): which two clients have in common that ask in the same second.
+//! With `recognises`, a client treats the lock as its own in step 2 if the value equals the deadline that it
+//! would write or last wrote (abelaska/jedis-lock#5). Clients that acquire in the same second share a
+//! deadline.
 //!
-//! All of it compares the clocks of different machines with each other.
+//! The algorithm depends on comparing the clocks of different machines.
 
 use std::cell::Cell;
 
 use fencepost_checker::history::Decider;
 
 use super::RedisLock;
-use super::polling::{Polls, granted};
+use super::polling::{PollingLock, granted};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Ask, Grant, Renewed};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::{deadline_of, timestamp};
 use crate::systems::redis::{Command, Reply, Text};
 
-/// A client's lock.
+/// A client of the `SETNX`/`GETSET` lock.
 #[derive(Clone, Debug)]
 pub struct GetsetLock {
     documented: RedisLock,
     recognises: bool,
-    /// The deadline that it wrote last, in seconds since 1970.
+    /// The last deadline that this client wrote, in Unix seconds.
     written_s: Cell<i64>,
 }
 
@@ -44,7 +45,7 @@ impl GetsetLock {
         self.documented.node.wall_ms().div_euclid(1000)
     }
 
-    fn is_over(&self, reply: &Reply) -> bool {
+    fn is_expired(&self, reply: &Reply) -> bool {
         match reply {
             Reply::Bulk(value) => deadline_of(value).is_none_or(|deadline_s| deadline_s < self.now_s()),
             _ => true,
@@ -57,7 +58,7 @@ impl GetsetLock {
     }
 }
 
-impl Polls for GetsetLock {
+impl PollingLock for GetsetLock {
     fn documented(&self) -> &RedisLock {
         &self.documented
     }
@@ -84,20 +85,20 @@ impl Polls for GetsetLock {
         if self.is_mine(&reply, &value) {
             return Ok(Some(concluded(sent_ns)));
         }
-        if !self.is_over(&reply) {
+        if !self.is_expired(&reply) {
             return Ok(None);
         }
         // 3
         self.written_s.set(deadline_s);
         let getset = Command::GetSet { key: key(), value };
         let Replied { reply, sent_ns } = lock.send(ask, getset).await?;
-        Ok(self.is_over(&reply).then(|| concluded(sent_ns)))
+        Ok(self.is_expired(&reply).then(|| concluded(sent_ns)))
     }
 
-    /// Whether the deadline in the key is its own nobody can tell, so it must run out.
+    /// Leaves the lock to expire, because a deadline does not identify its owner.
     async fn undo(&self, _: &Ask) {}
 
-    /// The page knows no way to extend the lock.
+    /// Always fails: the algorithm has no renewal.
     async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
         Ok(Renewed::NotOwner)
     }

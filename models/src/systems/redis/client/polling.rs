@@ -1,4 +1,4 @@
-//! What the other clients have in common with the documentation's.
+//! Code shared by the variants of the documented client.
 
 use fencepost_checker::history::{Decider, LockId};
 use fencepost_sim::Node;
@@ -9,19 +9,19 @@ use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::{Command, Reply};
 
-/// A client that asks for its lock again and again: what it does otherwise than the documentation's. The rest it has from
-/// there, and is a [`Lock`] by that.
-pub(super) trait Polls: Sized + 'static {
-    /// The documentation's client, of which it uses what it does in the same way.
+/// A client that polls for the lock. Implementors override the steps in which they differ from the documented
+/// client, and get a blanket [`Lock`] implementation.
+pub(super) trait PollingLock: Sized + 'static {
+    /// Returns the documented client, which provides the default behaviour.
     fn documented(&self) -> &RedisLock;
 
-    /// The same client, with another lock of the documentation's.
+    /// Returns this variant wrapped around `documented`.
     fn with(&self, documented: RedisLock) -> Self;
 
-    /// Asks for the lock. Nothing comes out if somebody has it.
+    /// Makes one acquire attempt. Returns `None` if the lock is held.
     async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply>;
 
-    /// An attempt got no reply: the lock may be taken, or be taken later.
+    /// Cleans up after an attempt with no response, which may have acquired the lock or may yet do so.
     async fn undo(&self, ask: &Ask) {
         let _ = self.release(ask).await;
     }
@@ -42,7 +42,7 @@ pub(super) trait Polls: Sized + 'static {
     }
 }
 
-impl<Client: Polls> Lock for Client {
+impl<Client: PollingLock> Lock for Client {
     type Way = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
@@ -58,49 +58,48 @@ impl<Client: Polls> Lock for Client {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
-        Polls::acquire(self, ask).await
+        PollingLock::acquire(self, ask).await
     }
 
     async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
-        Polls::renew(self, ask).await
+        PollingLock::renew(self, ask).await
     }
 
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
-        Polls::release(self, ask).await
+        PollingLock::release(self, ask).await
     }
 }
 
 impl RedisLock {
-    /// Sends a command.
     pub(super) async fn send(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
         self.redis.execute(ask, command).await
     }
 
-    /// Sends a command that may take the lock.
+    /// Sends a command that may acquire the lock.
     pub(super) async fn take(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
         self.node.point("before-acquire").await;
         self.send(ask, command).await
     }
 
-    /// Sends a command that extends the lock, beside the work.
+    /// Sends a renewal on the background connection.
     pub(super) async fn extend(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
         self.node.point("before-renew").await;
         self.watchdog.execute(ask, command).await
     }
 
-    /// The server says that the lock is taken. Whatever the client does next, it can be stopped before that.
-    pub(super) async fn is_taken(&self) {
+    /// Passes the `after-acquire` point, where a fault can fire before the client's next step.
+    pub(super) async fn after_acquire(&self) {
         self.node.point("after-acquire").await;
     }
 }
 
-/// A grant that the server has confirmed.
+/// Builds a grant that the server has confirmed.
 pub(super) fn granted(token: Option<u64>, sent_ns: u64) -> Grant<OwnConnection> {
     Grant { token, sent_ns, attempts: 1, decided_by: Decider::Server, way: OwnConnection }
 }
 
-/// A watchdog that nobody stops: it extends a lock for as long as the lock is there, whether anybody uses it or not.
-pub(super) fn renew_for_ever<L: Lock>(node: &Node, lock: L, ask: Ask) {
+/// Spawns an orphaned watchdog that renews the lock until ownership is lost, even if no worker uses it.
+pub(super) fn renew_forever<L: Lock>(node: &Node, lock: L, ask: Ask) {
     let sleeper = node.clone();
     node.spawn(async move {
         loop {

@@ -1,18 +1,19 @@
-//! The lock that its holder can enter again: what `RedissonLock` does.
+//! A re-entrant lock, modelled on `RedissonLock`.
 //!
 //! Source: `RedissonLock.java`, `RedissonBaseLock.java` of redisson/redisson.
 //!
-//! 1. To acquire the lock, one script: if nobody has it, or the caller has, count one up and give it the lease anew.
-//! 2. A command that gets no reply is sent again (`retryAttempts`).
-//! 3. To release the lock, one script: if the caller has it, count one down; at 0, delete it.
-//! 4. The watchdog extends the lock until the script of 3 says that it is deleted.
+//! 1. The acquire script increments the hold count and resets the TTL if the lock is free or the caller owns
+//!    it.
+//! 2. A command that gets no response is resent (`retryAttempts`).
+//! 3. The release script decrements the caller's hold count, and deletes the key at 0.
+//! 4. The watchdog renews the lock until a release deletes the key.
 //!
-//! A script whose reply was lost counts twice (redisson/redisson#7367). Then 3 leaves the lock behind, and 4 keeps it
-//! for as long as the process lives.
+//! An acquire whose response was lost is counted twice (redisson/redisson#7367). The release then leaves the
+//! key behind, and the watchdog renews it for the life of the process.
 //!
-//! Departure: the caller is one job, not one thread, since most users of Redisson have a pool of threads.
+//! Deviation: the caller is a job rather than a thread, because most Redisson applications use a thread pool.
 
-use super::polling::{Polls, granted, renew_for_ever};
+use super::polling::{PollingLock, granted, renew_forever};
 use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Ask, Grant, Renewed};
@@ -20,10 +21,10 @@ use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reentrance, Reply, Script};
 
-/// How often a command is sent again: `retryAttempts` was 3 for long, and is 4 today.
+/// The default `retryAttempts`. Older versions used 3.
 const RETRIES: u32 = 4;
 
-/// A client's lock.
+/// A client of the re-entrant lock.
 #[derive(Clone, Debug)]
 pub struct ReentrantLock {
     documented: RedisLock,
@@ -40,7 +41,7 @@ impl ReentrantLock {
     }
 }
 
-impl Polls for ReentrantLock {
+impl PollingLock for ReentrantLock {
     fn documented(&self) -> &RedisLock {
         &self.documented
     }
@@ -58,11 +59,11 @@ impl Polls for ReentrantLock {
             }
         }
         let Replied { reply, sent_ns } = outcome?;
-        // A number is how long the lock will still be somebody's.
+        // An integer reply is the current holder's remaining TTL.
         if reply != Reply::Nil {
             return Ok(None);
         }
-        self.documented.is_taken().await;
+        self.documented.after_acquire().await;
         Ok(Some(granted(None, sent_ns)))
     }
 
@@ -75,8 +76,8 @@ impl Polls for ReentrantLock {
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
         let reply = self.documented.send(ask, self.script(ask, Reentrance::Leave)).await?.reply;
         if reply == Reply::Integer(0) {
-            // As far as the library knows, its holder is still inside.
-            renew_for_ever(&self.documented.node, self.clone(), ask.clone());
+            // The hold count is still positive, so the library keeps renewing.
+            renew_forever(&self.documented.node, self.clone(), ask.clone());
         }
         Ok(reply != Reply::Nil)
     }

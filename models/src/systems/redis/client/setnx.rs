@@ -1,17 +1,17 @@
-//! `SETNX`, then `EXPIRE`: the lock of the years before `SET` could do both at once (Redis 2.6.12, 2013).
+//! `SETNX`, then `EXPIRE`: the usual lock until `SET` could do both atomically (Redis 2.6.12, 2013).
 //!
 //! Sources: laravel/horizon#1738, redis/redis-py#554 and many more; oaeproject/Hilary#793 for step 2.
 //!
-//! 1. `SETNX resource_name my_random_value`. If it answers 1, the lock is taken.
-//! 2. If it answers 0, the key may be without a deadline, because its client died before step 3. A client that
-//!    *repairs* looks: `PTTL resource_name`. If the answer is negative it sets the key anew, with a deadline.
-//! 3. `PEXPIRE resource_name lease`.
-//! 4. Extend and release as in the documentation of today.
+//! 1. Send `SETNX resource_name my_random_value`. A reply of 1 acquires the lock.
+//! 2. On 0, the key may lack a TTL because its client crashed before step 3. With `repairs`, the client sends
+//!    `PTTL resource_name` and, if the reply is negative, overwrites the key with one that has a TTL.
+//! 3. Send `PEXPIRE resource_name lease`.
+//! 4. Renew and release as in the current documentation.
 //!
-//! Whoever dies between 1 and 3 leaves a lock for ever. The repair brings another fault: `PTTL` is negative, too, if the
-//! lock was given back between 1 and 2.
+//! A crash between steps 1 and 3 leaves a lock that never expires. The repair has its own bug: `PTTL` is also
+//! negative if the lock was released between steps 1 and 2.
 
-use super::polling::{Polls, granted};
+use super::polling::{PollingLock, granted};
 use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Ask, Grant};
@@ -19,7 +19,7 @@ use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reply};
 
-/// A client's lock.
+/// A client of the `SETNX`/`EXPIRE` lock.
 #[derive(Clone, Debug)]
 pub struct SetnxLock {
     documented: RedisLock,
@@ -31,7 +31,7 @@ impl SetnxLock {
         SetnxLock { documented, repairs }
     }
 
-    /// Step 2: if the key has no deadline, it gets one.
+    /// Step 2: overwrites the key if `PTTL` is negative.
     async fn repair(&self, ask: &Ask) -> Result<(), NoReply> {
         let (lock, key) = (&self.documented, &self.documented.resource_name);
         let pttl = lock.send(ask, Command::Pttl { key: key.clone() }).await?.reply;
@@ -43,7 +43,7 @@ impl SetnxLock {
     }
 }
 
-impl Polls for SetnxLock {
+impl PollingLock for SetnxLock {
     fn documented(&self) -> &RedisLock {
         &self.documented
     }
@@ -62,7 +62,7 @@ impl Polls for SetnxLock {
             }
             return Ok(None);
         }
-        lock.is_taken().await;
+        lock.after_acquire().await;
         let px = milliseconds(ask.lease);
         let Replied { sent_ns, .. } = lock.send(ask, Command::Pexpire { key, px }).await?;
         Ok(Some(granted(None, sent_ns)))

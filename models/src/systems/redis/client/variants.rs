@@ -1,4 +1,4 @@
-//! The lock clients of the field: the documentation's, and those that are known for what they get wrong. One row each.
+//! The table of single-server Redis clients: the documented one, and variants with known bugs.
 
 use fencepost_checker::history::{CheckDepth, TokenOrigin};
 
@@ -6,33 +6,32 @@ use super::departures::Departure;
 use crate::client::lock::{Data, LockInfo, Slip};
 use crate::systems::redis::FAMILY;
 
-/// A client of this family.
 #[derive(Clone, Copy, Debug)]
 struct Variant {
     info: LockInfo,
     algorithm: Algorithm,
 }
 
-/// How a client takes the lock and gives it back.
+/// The way a client acquires, renews and releases the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Algorithm {
-    /// As the documentation says.
+    /// The algorithm from the Redis documentation.
     Documented,
-    /// The same, but the grant counts only once the server's log has it, and is synced (`WAITAOF 1 0`).
+    /// The documented algorithm, followed by a wait for the AOF fsync (`WAITAOF 1 0`).
     Synced,
-    /// The same, except for one thing.
+    /// The documented algorithm with one deviation.
     Departs(Departure),
     /// `SETNX`, then `EXPIRE`.
     Setnx {
-        /// Whether a client gives a key a deadline that it finds without one.
+        /// Whether the client overwrites a key that has no TTL.
         repairs: bool,
     },
     /// The value is the deadline, and `GETSET` takes the lock over.
     Getset {
-        /// Whether a client takes the lock for its own if it finds the value that it would write.
+        /// Whether the client treats a matching deadline as proof of ownership.
         recognises: bool,
     },
-    /// The lock counts how often its holder has entered it.
+    /// A re-entrant lock with a hold count.
     Reentrant,
 }
 
@@ -44,62 +43,75 @@ use Departure::{
 };
 
 const VARIANTS: &[Variant] = &[
-    // The documentation's client, in the hands of users of different care.
+    // The documented client, with different application policies.
     documented("redis", "SET NX PX with renewal; checks its deadline before each write"),
     documented("redis-unchecked", "SET NX PX with renewal; never checks its deadline")
         .checks(CheckDepth::None),
     documented("redis-timer", "SET NX PX with renewal; a timer stops the work at the deadline")
         .checks(CheckDepth::Timer),
-    documented("redis-no-renewal", "SET NX PX once; checks its deadline before each write").never_renews(),
-    documented("redis-naive", "SET NX PX once; neither renews nor checks")
+    documented("redis-no-renewal", "SET NX PX, no renewal; checks its deadline before each write")
+        .never_renews(),
+    documented("redis-naive", "SET NX PX, no renewal; never checks its deadline")
         .never_renews()
         .checks(CheckDepth::None),
-    documented("redis-renews-until-error", "one renewal that fails is the last one of that grant")
+    documented("redis-renews-until-error", "stops renewing a grant after one failed renewal")
         .slips(Slip::ErrorEndsRenewal)
         .checks(CheckDepth::None),
-    documented("redis-renews-never-again", "one renewal that fails is the last one of that client")
+    documented("redis-renews-never-again", "never renews any grant again after one failed renewal")
         .slips(Slip::ErrorEndsAllRenewals)
         .checks(CheckDepth::None),
-    documented("redis-wall-clock", "measures its deadline by the wall clock").slips(Slip::WallClock),
-    documented("redis-other-name", "one client takes a lock of another name").slips(Slip::AnotherName),
-    client("redis-waitaof", "has the lock once the server's log is synced (WAITAOF 1 0)", Synced),
-    // It gives the lock back in another way.
-    departs("redis-script", "releases by the script that compares and deletes", Script),
-    departs("redis-evalsha", "releases by EVALSHA, and knows no way on after NOSCRIPT", EvalSha),
-    departs("redis-plain-del", "releases by DEL, whoever has the lock by then", PlainDel),
-    departs("redis-del-retry", "the same; its library sends a command again that got no reply", DelRetry),
-    departs("redis-shared-value", "all clients write the same value, so each compares equal", SharedValue),
-    departs("redis-cancelled-release", "sends no release once its request was cancelled", CancelledRelease),
-    // It extends the lock in another way.
-    departs("redis-pexpire", "extends by PEXPIRE, whoever has the lock by then", Pexpire),
-    departs("redis-get-then-set", "extends by GET, a look at the value, and SET PX", GetThenSet),
-    departs("redis-extend-creates", "an extension takes the lock again if it is free", ExtendCreates),
-    departs("redis-extend-seconds", "extends by 1000 times the lease: ms taken for seconds", ExtendSeconds),
-    // It takes the lock in another way.
-    departs("redis-token-apart", "takes its token from a counter after it has the lock", TokenApart)
+    documented("redis-wall-clock", "measures its deadline on the wall clock").slips(Slip::WallClock),
+    documented("redis-other-name", "one client uses a different lock name").slips(Slip::AnotherName),
+    client("redis-waitaof", "waits until the grant is fsynced (WAITAOF 1 0)", Synced),
+    // Release variants.
+    departs("redis-script", "releases with a compare-and-delete script", Script),
+    departs("redis-evalsha", "releases with EVALSHA; does not handle NOSCRIPT", EvalSha),
+    departs("redis-plain-del", "releases with DEL, without an owner check", PlainDel),
+    departs("redis-del-retry", "releases with DEL; resends commands that get no response", DelRetry),
+    departs("redis-shared-value", "all clients write one value, which defeats the owner check", SharedValue),
+    departs("redis-cancelled-release", "skips the release if its request was cancelled", CancelledRelease),
+    // Renewal variants.
+    departs("redis-pexpire", "renews with PEXPIRE, without an owner check", Pexpire),
+    departs("redis-get-then-set", "renews with a non-atomic GET, compare and SET PX", GetThenSet),
+    departs("redis-extend-creates", "a renewal reacquires the lock if it is free", ExtendCreates),
+    departs("redis-extend-seconds", "renews for 1000 times the lease: ms used as seconds", ExtendSeconds),
+    // Acquire variants.
+    departs("redis-token-apart", "gets its token from a separate INCR after acquiring", TokenApart)
         .checks(CheckDepth::None),
-    departs("redis-token-clock", "takes the time of its own clock for a token", TokenClock),
-    departs("redis-token-expires", "the counter of its tokens expires with the lock", TokenExpires),
-    departs("redis-command-retry", "its library sends a command again that got no reply", CommandRetry),
-    departs("redis-no-cleanup", "forgets an attempt that got no reply", NoCleanup),
-    departs("redis-orphan-renewal", "renews what an attempt without a reply may have taken", OrphanRenewal),
-    departs("redis-first-try", "counts its lease from its first attempt", FirstTry),
-    departs("redis-provisional", "gives the lock its lease by PEXPIRE, once it has it", Provisional),
+    departs("redis-token-clock", "uses its wall-clock time as the fencing token", TokenClock),
+    departs("redis-token-expires", "its token counter expires with the lease", TokenExpires),
+    departs("redis-command-retry", "resends commands that get no response", CommandRetry),
+    departs("redis-no-cleanup", "does not clean up after an acquire with no response", NoCleanup),
+    departs("redis-orphan-renewal", "keeps renewing after an acquire with no response", OrphanRenewal),
+    departs("redis-first-try", "counts its lease from its first acquire attempt", FirstTry),
+    departs("redis-provisional", "acquires with a provisional TTL, then an unchecked PEXPIRE", Provisional),
     departs("redis-no-ttl", "SET NX without PX: the lock never expires", NoTtl)
         .never_renews()
         .checks(CheckDepth::None)
         .has_no_token(),
-    // Older algorithms, and one with more to it.
+    // Legacy and re-entrant algorithms.
     client("redis-setnx", "SETNX, then PEXPIRE", Setnx { repairs: false }).has_no_token(),
-    client("redis-setnx-repair", "the same; repairs a key that has no deadline", Setnx { repairs: true })
-        .has_no_token(),
-    client("redis-getset", "the value is the deadline; GETSET takes over", Getset { recognises: false })
-        .has_no_token()
-        .never_renews(),
-    client("redis-getset-mine", "the same; knows its lock by that deadline", Getset { recognises: true })
-        .has_no_token()
-        .never_renews(),
-    client("redis-reentrant", "counts how often its holder has entered it", Reentrant).has_no_token(),
+    client(
+        "redis-setnx-repair",
+        "SETNX, then PEXPIRE; overwrites a key with no TTL",
+        Setnx { repairs: true },
+    )
+    .has_no_token(),
+    client(
+        "redis-getset",
+        "stores its deadline as the value; GETSET takes over",
+        Getset { recognises: false },
+    )
+    .has_no_token()
+    .never_renews(),
+    client(
+        "redis-getset-mine",
+        "GETSET lock that treats a matching deadline as its own",
+        Getset { recognises: true },
+    )
+    .has_no_token()
+    .never_renews(),
+    client("redis-reentrant", "re-entrant lock with a hold count, as in Redisson", Reentrant).has_no_token(),
 ];
 
 const fn documented(name: &'static str, summary: &'static str) -> Variant {
@@ -110,7 +122,7 @@ const fn departs(name: &'static str, summary: &'static str, departure: Departure
     client(name, summary, Departs(departure))
 }
 
-/// A client whose user renews the lease and checks its deadline before each write.
+/// Builds a variant that renews its lease and checks its deadline before each write.
 const fn client(name: &'static str, summary: &'static str, algorithm: Algorithm) -> Variant {
     let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
     Variant {
@@ -141,7 +153,7 @@ impl Variant {
     }
 }
 
-/// What the catalogue lists.
+/// Returns the catalogue entry of every variant.
 pub(in crate::systems::redis) const fn infos() -> [LockInfo; VARIANTS.len()] {
     let mut infos = [VARIANTS[0].info; VARIANTS.len()];
     let mut row = 1;
@@ -152,13 +164,11 @@ pub(in crate::systems::redis) const fn infos() -> [LockInfo; VARIANTS.len()] {
     infos
 }
 
-/// The algorithm of a lock of this family.
 pub(super) fn algorithm(lock: &LockInfo) -> Algorithm {
     let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.name);
     variant.map_or(Documented, |variant| variant.algorithm)
 }
 
-/// Where the fencing tokens of a lock come from.
 pub(in crate::systems::redis) fn token_origin(lock: &LockInfo) -> TokenOrigin {
     match algorithm(lock) {
         _ if !lock.tokens => TokenOrigin::None,

@@ -1,18 +1,18 @@
-//! The append-only file: a line for each command that has changed something, with all that it changed.
+//! The append-only file (AOF). Each line holds all changes of one command.
 //!
-//! Source: `flushAppendOnlyFile` in `aof.c` and `bio.c` of redis/redis, 7.4. Before the event loop sleeps, it writes
-//! what is in its buffer; what was written survives the end of the process. When the disk gets it, is up to
-//! `appendfsync`:
+//! Source: `flushAppendOnlyFile` in `aof.c`, and `bio.c`, of redis/redis 7.4. The event loop writes the
+//! buffer before it sleeps, and written data survives a process crash. `appendfsync` determines when it is
+//! fsynced:
 //!
-//! - `always`: now, and nobody gets a reply before. All that one turn has changed shares one fsync. If that fails, the
-//!   server ends itself.
-//! - `everysec`: in the background, if the last one began a second ago **by the wall clock**: after a step back by 20 s
-//!   there is none for 21 s. While one is under way, nothing is even written, for up to 2 s, though replies go out: who
-//!   kills the process then, takes what was acknowledged.
-//! - `no`: when the kernel likes.
+//! - `always`: before any reply is sent. The changes of one iteration share an fsync. If it fails, the server
+//!   exits.
+//! - `everysec`: in the background, a second after the previous fsync began **on the wall clock**, so a
+//!   backward step of 20 s suspends fsyncs for 21 s. During an fsync, writes are postponed for up to 2 s
+//!   while replies still go out. A process crash in that window loses acknowledged writes.
+//! - `no`: never. The kernel writes the data back eventually.
 //!
-//! Departures: the lines are JSON. A log whose last line is not whole is cut off there, as `aof-load-truncated` does;
-//! so is one that ends in zeros, where a real server waits for somebody to run `redis-check-aof --fix`.
+//! Deviations: lines are JSON. A torn last line is truncated, as with `aof-load-truncated`. So is a
+//! zero-filled tail, for which a real server requires `redis-check-aof --fix`.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -26,14 +26,14 @@ use crate::systems::redis::keyspace::{Change, Keyspace};
 
 pub(super) const FILE: &str = "appendonly.aof";
 
-/// How long after the beginning of an fsync the next one begins.
+/// The interval between the starts of background fsyncs.
 const SECOND_MS: i64 = 1_000;
-/// How long a write waits for an fsync that is under way.
+/// The longest time that a write is postponed by a running fsync.
 const POSTPONED_MS_MAX: i64 = 2_000;
-/// How long it waits after a new log that failed.
+/// The delay before retrying a failed rewrite.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// When the log is synced.
+/// The fsync policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Appendfsync {
     No,
@@ -42,7 +42,7 @@ pub(super) enum Appendfsync {
 }
 
 impl Appendfsync {
-    /// Of a server that writes a log.
+    /// Returns the configured policy, or `None` if the AOF is disabled.
     pub(super) fn chosen(settings: &Settings) -> Option<Self> {
         match settings.choice(&PERSISTENCE) {
             "no" => Some(Appendfsync::No),
@@ -53,32 +53,33 @@ impl Appendfsync {
     }
 }
 
-/// The log of a server's process.
+/// The AOF state of a server process.
 #[derive(Debug)]
 pub(in crate::systems::redis) struct Aof {
     node: Node,
     disk: Disk,
     policy: Appendfsync,
-    /// `aof_buf`: what is not written yet, in the memory of the process.
+    /// `aof_buf`: data that has not been written to the file.
     buffer: RefCell<Vec<u8>>,
-    /// Since when it waits there for an fsync to end.
+    /// The time at which a running fsync first postponed the pending write.
     postponed_since_ms: Cell<Option<i64>>,
     /// Whether anything was written since the last fsync began.
     has_unsynced: Cell<bool>,
     last_fsync_ms: Cell<i64>,
     background: Rc<Background>,
     write_has_failed: Cell<bool>,
-    /// How many changes this process has made, how many of them it has written, and how many are durable, as it believes.
+    /// The number of changes by this process. Of these, `written` are in the file and `synced` are considered
+    /// durable.
     fed: Cell<u64>,
     written: Cell<u64>,
     synced: Rc<Cell<u64>>,
-    /// The bug of 7.4: what need not be synced yet is taken for synced.
-    believes_too_early: bool,
-    /// Writes a new log in the place of this one, if that is under way.
+    /// Enables the 7.4 bug that reports data as synced when its fsync is not yet due.
+    reports_sync_early: bool,
+    /// The rewrite in progress, if any.
     rewrite: Rc<RefCell<Option<Task>>>,
 }
 
-/// The thread that syncs in the background.
+/// The state of the background fsync thread.
 #[derive(Debug, Default)]
 struct Background {
     is_syncing: Cell<bool>,
@@ -86,12 +87,12 @@ struct Background {
 }
 
 impl Aof {
-    /// Goes on with the log that is there, without a last line that is not whole. Tells what it makes.
-    pub(super) fn open(node: &Node, policy: Appendfsync, believes_too_early: bool) -> (Self, Keyspace) {
+    /// Opens the AOF, truncates a torn last line, and returns the replayed keyspace.
+    pub(super) fn open(node: &Node, policy: Appendfsync, reports_sync_early: bool) -> (Self, Keyspace) {
         let disk = node.disk();
         let (keys, length) = replay(&disk);
         if disk.length(FILE) > Some(length) {
-            disk.truncate(FILE, length).expect("there is room for less");
+            disk.truncate(FILE, length).expect("truncation needs no free space");
         }
         let aof = Aof {
             node: node.clone(),
@@ -106,18 +107,18 @@ impl Aof {
             fed: Cell::new(0),
             written: Cell::new(0),
             synced: Rc::default(),
-            believes_too_early,
+            reports_sync_early,
             rewrite: Rc::default(),
         };
         (aof, keys)
     }
 
-    /// All that the log has: what has expired meanwhile, expires afterwards.
+    /// Replays the AOF. Expired keys are loaded too, and deleted later.
     pub(super) fn load(&self) -> Keyspace {
         replay(&self.disk).0
     }
 
-    /// `feedAppendOnlyFile`: what a script changes is there as a whole after a restart, or not at all.
+    /// `feedAppendOnlyFile`. A script's changes share a line, so they are recovered atomically.
     pub(super) fn feed(&self, changes: &[Change]) {
         if !changes.is_empty() {
             self.buffer.borrow_mut().extend(line(changes));
@@ -133,9 +134,9 @@ impl Aof {
         self.rewrite.borrow().is_none().then(|| self.synced.get())
     }
 
-    /// `restartAOFAfterSYNC`: the log begins anew with a copy of `keys`. What comes after that waits in the buffer until
-    /// the new log is there; until then, the disk has the old one.
-    pub(super) fn begin_anew(&self, keys: &Keyspace) {
+    /// `restartAOFAfterSYNC`: rewrites the AOF from `keys`. Until that completes, the old file stays on disk
+    /// and new changes stay in the buffer.
+    pub(super) fn reset_to(&self, keys: &Keyspace) {
         self.buffer.borrow_mut().clear();
         self.has_unsynced.set(false);
         self.written.set(self.fed.get());
@@ -153,7 +154,7 @@ impl Aof {
         }
     }
 
-    /// What a process does last. If the disk does not let it, it ends all the same.
+    /// Flushes the AOF at shutdown, ignoring disk errors.
     pub(super) async fn write_and_sync(&self) {
         if self.rewrite.borrow().is_none() && self.write().is_ok() {
             let _ = self.disk.fsync(FILE).await;
@@ -189,11 +190,11 @@ impl Aof {
                     self.sync_in_background();
                     self.last_fsync_ms.set(now_ms);
                 } else if has_more {
-                    // One that takes too long lets the next one skip its turn.
+                    // The previous fsync is still running, so this one is skipped.
                     self.last_fsync_ms.set(now_ms);
                 }
             }
-            Appendfsync::Everysec if self.believes_too_early && !has_more => {
+            Appendfsync::Everysec if self.reports_sync_early && !has_more => {
                 self.synced.set(self.written.get());
             }
             Appendfsync::Everysec => {}
@@ -201,8 +202,7 @@ impl Aof {
         Ok(())
     }
 
-    /// Whether what is in the buffer must stay there for now: a write would wait for the disk as long as an fsync is
-    /// under way.
+    /// Postpones the write if it would block on a running fsync. Returns `true` if it is postponed.
     fn must_wait(&self, now_ms: i64) -> bool {
         let is_syncing = self.policy == Appendfsync::Everysec && self.background.is_syncing.get();
         let since_ms = self.postponed_since_ms.get().unwrap_or(now_ms);
@@ -223,7 +223,7 @@ impl Aof {
                 Ok(())
             }
             Err(error) if self.policy == Appendfsync::Always => Err(error),
-            // It stays in the buffer, and is tried again.
+            // The data stays in the buffer for a retry.
             Err(_) => Ok(()),
         }
     }
@@ -257,12 +257,12 @@ impl Aof {
 }
 
 fn line(changes: &[Change]) -> Vec<u8> {
-    let mut line = serde_json::to_vec(changes).expect("plain data");
+    let mut line = serde_json::to_vec(changes).expect("changes serialize to JSON");
     line.push(b'\n');
     line
 }
 
-/// What a log makes, and how long it is without a last line that is not whole.
+/// Returns the replayed keyspace, and the length of the file's valid prefix in bytes.
 fn replay(disk: &Disk) -> (Keyspace, usize) {
     let (log, mut keys, mut length) = (disk.read(FILE), Keyspace::default(), 0);
     for line in log.split_inclusive(|byte| *byte == b'\n') {

@@ -1,12 +1,11 @@
-//! Snapshots.
+//! RDB snapshots.
 //!
-//! Source: `serverCron` in `server.c`, `rdbSaveBackground` and `rdbLoadRio` in `rdb.c` of redis/redis; the save points
-//! of its `redis.conf`. A copy of the process writes all keys as they were when it was forked; the file takes the place
-//! of the last one when it is durable. A restarted server has all that the last one has, but for what has expired, and
-//! nothing that came later.
+//! Source: `serverCron` in `server.c`, `rdbSaveBackground` and `rdbLoadRio` in `rdb.c` of redis/redis, and
+//! the save points in `redis.conf`. A child process writes the keys as of the fork, and its file replaces the
+//! previous one once it is durable. A restarted server recovers only the unexpired keys of the last snapshot.
 //!
-//! Departures: the file is JSON. It does not say at which place of the common history it was made, so that a server that
-//! comes back always gets a copy of its primary; and a replica, too, drops what has expired.
+//! Deviations: the file is JSON. It has no replication offset, so a restarted replica always needs a full
+//! resynchronization. Replicas also drop expired keys on load.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -18,12 +17,12 @@ use crate::systems::redis::keyspace::{Change, Deletion, Keyspace};
 
 const FILE: &str = "dump.rdb";
 
-/// `save 3600 1 300 100 60 10000`: after so many seconds, if there were so many changes.
+/// `save 3600 1 300 100 60 10000`, as (seconds, minimum changes).
 const SAVE_POINTS: [(i64, u64); 3] = [(3_600, 1), (300, 100), (60, 10_000)];
-/// How long it waits after a snapshot that failed.
+/// The delay before retrying a failed snapshot.
 const RETRY_MS: i64 = 5_000;
 
-/// What a server's process knows of its snapshots.
+/// The snapshot state of a server process.
 #[derive(Debug)]
 pub(in crate::systems::redis) struct Rdb {
     node: Node,
@@ -36,9 +35,9 @@ struct State {
     /// Changes since the last snapshot.
     dirty: Cell<u64>,
     last_save_ms: Cell<i64>,
-    /// The copy of the process that writes, if there is one.
+    /// The running `BGSAVE` child, if any.
     child: RefCell<Option<Task>>,
-    /// When the last one failed, if it did.
+    /// The time at which the last snapshot failed, or `None` if it did not.
     failed_ms: Cell<Option<i64>>,
 }
 
@@ -53,7 +52,7 @@ impl Rdb {
         Rdb { node: node.clone(), disk: node.disk(), state: Rc::new(state) }
     }
 
-    /// What the last snapshot has of keys that have not expired.
+    /// Loads the unexpired keys of the last snapshot.
     pub(super) fn load(&self, now_ms: i64) -> Keyspace {
         let mut keys = Keyspace::default();
         let snapshot: Vec<Change> = serde_json::from_slice(&self.disk.read(FILE)).unwrap_or_default();
@@ -99,17 +98,18 @@ impl Rdb {
     }
 
     fn write(&self, keys: &Keyspace) -> impl Future<Output = Result<(), DiskError>> + use<> {
-        let (disk, snapshot) = (self.disk.clone(), serde_json::to_vec(&keys.snapshot()).expect("plain data"));
+        let (disk, snapshot) =
+            (self.disk.clone(), serde_json::to_vec(&keys.snapshot()).expect("changes serialize to JSON"));
         async move { disk.replace(FILE, snapshot).await }
     }
 
-    /// A replica keeps the copy that it got as its snapshot.
-    pub(super) fn begin_anew(&self, keys: &Keyspace) {
+    /// Saves the result of a full resynchronization as the replica's snapshot.
+    pub(super) fn reset_to(&self, keys: &Keyspace) {
         self.kill_child();
         self.save(keys);
     }
 
-    /// `SAVE`, the last thing that a process does.
+    /// Runs `SAVE` at shutdown.
     pub(super) fn save_and_wait(
         &self,
         keys: &Keyspace,

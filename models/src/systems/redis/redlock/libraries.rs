@@ -1,11 +1,12 @@
-//! Libraries that implement Redlock, and where they depart from its documentation.
+//! Redlock libraries and their deviations from the documented algorithm.
 //!
-//! Sources, as they were in 2025: SPSCommerce/redlock-py `redlock/__init__.py`; antirez/redlock-rb `redlock.rb`;
-//! mike-marcacci/node-redlock `src/index.ts`. What is the same in all of them, such as the drift, is no column here.
+//! Sources, as of 2025: SPSCommerce/redlock-py `redlock/__init__.py`; antirez/redlock-rb `redlock.rb`;
+//! mike-marcacci/node-redlock `src/index.ts`. Behaviour common to all, such as the drift allowance, is not
+//! listed.
 //!
-//! Departures: node-redlock goes on as soon as a majority has answered; here it waits for everybody, or for its time-out.
-//! It counts the validity from its first try, here from the last one. Libraries that try a number of times and then give
-//! up are called again at once.
+//! Deviations: node-redlock proceeds once a majority has responded, and counts validity from its first
+//! attempt. The model waits for every response or timeout, and counts from the last attempt. A library that
+//! exhausts its retries is called again immediately.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -17,79 +18,71 @@ use super::servers::{FAMILY, NODE_TIMEOUT};
 use crate::client::lock::{Data, LockInfo};
 use crate::harness::config::RunConfig;
 
-/// What one library does.
+/// The behaviour of one library.
 #[derive(Debug)]
 pub(super) struct Library {
     lock: LockInfo,
-    /// Whether it sends to all servers at once, or to one after the other.
-    pub(super) asks_all_at_once: bool,
-    /// Whether it waits for a server only `redlock_timeout`, or as long as for any other service.
-    waits_little: bool,
-    /// What it takes `t1` and `t2` from.
+    /// Whether requests go to the servers in parallel rather than sequentially.
+    pub(super) is_parallel: bool,
+    /// Whether the per-server timeout is `redlock_timeout` rather than the general `timeout`.
+    has_node_timeout: bool,
+    /// The source of `t1` and `t2`.
     pub(super) clock: Clock,
-    /// Whether it takes `t2` at all.
-    pub(super) looks_at_the_clock_again: bool,
-    /// After how many tries it deletes the keys that it did get.
-    pub(super) tries_before_it_frees: u32,
-    /// Whether it throws an exception, with the lock in its hands, because one server did not answer.
+    /// Whether the elapsed time is checked against the TTL.
+    pub(super) checks_validity: bool,
+    /// The number of failed attempts after which partially acquired keys are deleted.
+    pub(super) tries_before_cleanup: u32,
+    /// Whether one failed server causes an exception, even though a quorum granted the lock.
     pub(super) raises_if_one_fails: bool,
-    /// How long it waits between two tries; as long as the scenario says if it leaves that to its user.
+    /// The delay between attempts. `None` uses the scenario's.
     retry_delay: Option<RangeInclusive<Duration>>,
 }
 
 /// The clock that a library reads.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Clock {
-    /// Only counts on.
     Monotonic,
-    /// Can be set.
     Wall,
 }
 
-/// All of them, with the care of a user of `redis`.
+/// The Redlock variants. Like `redis`, each renews its lease and checks its deadline before each write.
 pub const LOCKS: &[LockInfo] = &[DOCUMENTATION.lock, REDLOCK_RB.lock, REDLOCK_PY.lock, NODE_REDLOCK.lock];
 
 const LIBRARIES: &[Library] = &[DOCUMENTATION, REDLOCK_RB, REDLOCK_PY, NODE_REDLOCK];
 
 const DOCUMENTATION: Library = Library {
-    lock: lock("redlock", "SET NX PX on a majority of five servers, as the Redis documentation has it"),
-    asks_all_at_once: true,
-    waits_little: true,
+    lock: lock("redlock", "SET NX PX on a majority of five servers, as documented by Redis"),
+    is_parallel: true,
+    has_node_timeout: true,
     clock: Clock::Monotonic,
-    looks_at_the_clock_again: true,
-    tries_before_it_frees: 1,
+    checks_validity: true,
+    tries_before_cleanup: 1,
     raises_if_one_fails: false,
     retry_delay: None,
 };
 
 const REDLOCK_RB: Library = Library {
-    lock: lock("redlock-rb", "the same, one server after the other, timed by the wall clock"),
-    asks_all_at_once: false,
-    waits_little: false,
+    lock: lock("redlock-rb", "Redlock with sequential requests, timed on the wall clock"),
+    is_parallel: false,
+    has_node_timeout: false,
     clock: Clock::Wall,
     retry_delay: Some(ms(0)..=ms(199)),
     ..DOCUMENTATION
 };
 
 const REDLOCK_PY: Library = Library {
-    lock: lock(
-        "redlock-py",
-        "like redlock-rb; throws the lock away, but not its keys, if one server is down",
-    ),
+    lock: lock("redlock-py", "sequential Redlock; fails and leaves its keys if one server is down"),
     raises_if_one_fails: true,
     retry_delay: Some(ms(200)..=ms(200)),
     ..REDLOCK_RB
 };
 
 const NODE_REDLOCK: Library = Library {
-    lock: lock(
-        "redlock-node",
-        "does not look how long it took; keeps the keys of a failed try for the next one",
-    ),
-    waits_little: false,
+    lock: lock("redlock-node", "Redlock without the elapsed-time check; keeps keys between attempts"),
+    has_node_timeout: false,
     clock: Clock::Wall,
-    looks_at_the_clock_again: false,
-    tries_before_it_frees: 11,
+    checks_validity: false,
+    tries_before_cleanup: 11,
     retry_delay: Some(ms(100)..=ms(300)),
     ..DOCUMENTATION
 };
@@ -104,25 +97,22 @@ const fn ms(ms: u64) -> Duration {
 }
 
 impl Library {
-    /// The library behind a lock of this family.
     pub(super) fn of(lock: &LockInfo) -> &'static Library {
         let library = LIBRARIES.iter().find(|library| library.lock == *lock);
-        library.expect("each lock of the family is a library's")
+        library.expect("every Redlock variant has a library entry")
     }
 
-    /// How long it waits for one server.
+    /// Returns the per-server timeout.
     pub(super) fn timeout(&self, config: &RunConfig) -> Duration {
-        if self.waits_little { config.settings.duration(&NODE_TIMEOUT) } else { config.timeout }
+        if self.has_node_timeout { config.settings.duration(&NODE_TIMEOUT) } else { config.timeout }
     }
 
-    /// How long it waits between two tries.
     pub(super) fn retry_delay(&self, config: &RunConfig) -> RangeInclusive<Duration> {
         self.retry_delay.clone().unwrap_or_else(|| config.retry.clone())
     }
 }
 
 impl Clock {
-    /// What it shows, in nanoseconds.
     pub(super) fn now_ns(self, node: &Node) -> i64 {
         match self {
             Clock::Monotonic => node.monotonic_ns() as i64,

@@ -1,4 +1,4 @@
-//! The servers of Redlock: as many Redis servers as one likes, none of which knows of the others.
+//! The Redlock service: a configurable number of independent Redis servers.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(super) const FAMILY: Family = Family {
         nodes: &[NodeInfo {
             name: "redis",
             count: NodeCount::These(5),
-            meaning: "a lock server of its own",
+            meaning: "an independent lock server",
             has_disk: true,
         }],
         all: Some(SERVERS),
@@ -37,7 +37,7 @@ pub(super) const FAMILY: Family = Family {
             COMMAND,
             Point {
                 name: "second-look",
-                meaning: "when the answers of a Redlock's servers are there, before the client looks at its clock again",
+                meaning: "after a Redlock client collects the responses, before it rereads its clock",
                 by: "waiter",
             },
         ],
@@ -47,17 +47,16 @@ pub(super) const FAMILY: Family = Family {
     run: run_with::<Servers>,
 };
 
-const COUNT: Setting =
-    Setting::count("redlock_servers", 5, (1, 5), "how many Redis servers there are for a Redlock");
+const COUNT: Setting = Setting::count("redlock_servers", 5, (1, 5), "number of Redlock servers");
 
 pub(super) const NODE_TIMEOUT: Setting = Setting::duration(
     "redlock_timeout",
     Duration::from_millis(50),
-    "how long a Redlock client waits for one of its servers",
+    "per-server timeout of a Redlock client",
 )
 .with_detail(
-    "It should be small against the lease. Libraries that have no such time-out wait for `timeout`: redlock-rb, \
-     redlock-py, redlock-node.",
+    "Should be much shorter than the lease. redlock-rb, redlock-py and redlock-node have no such setting \
+     and use `timeout`.",
 );
 
 /// N independent Redis servers.

@@ -1,7 +1,8 @@
-//! What a primary knows of its replicas, and what it sends them.
+//! The primary's side of replication.
 //!
-//! Sources: `syncCommand`, `replicationCron`, `refreshGoodSlavesCount`, `replicaPutOnline` in `replication.c` of
-//! redis/redis 7. Nobody waits for a replica: a client has its answer when the stream has left, or before.
+//! Sources: `syncCommand`, `replicationCron`, `refreshGoodSlavesCount`, `replicaPutOnline` in `replication.c`
+//! of redis/redis 7. The primary acknowledges a write without waiting for replicas, possibly before sending
+//! it to them.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -14,9 +15,9 @@ use super::messages::{ToPrimary, ToReplica};
 use crate::systems::redis::keyspace::Change;
 use crate::systems::redis::server::Replication;
 
-/// `repl-diskless-sync-delay`: others may come who want a copy, too.
+/// `repl-diskless-sync-delay`, which lets more replicas join a full resynchronization.
 const COPY_DELAY: Duration = Duration::from_secs(5);
-/// How long a primary takes to notice that a replica has left: measured after it had been stopped.
+/// The time that a primary takes to notice a disconnected replica, as measured after a pause.
 const NOTICE: Duration = Duration::from_millis(8);
 /// `replicationCron`.
 const CRON: Duration = Duration::from_secs(1);
@@ -30,88 +31,87 @@ pub(super) struct Followers {
 struct Follower {
     peer: Peer<ToReplica>,
     stage: Stage,
-    /// How much it has said to have, and how much of that on its disk.
+    /// The offset that the replica has acknowledged. `synced` is the offset that it has fsynced.
     acknowledged: u64,
     synced: u64,
-    /// When it said so, in whole seconds of the wall clock.
-    heard_s: i64,
+    /// The wall-clock time of the last acknowledgement, in whole seconds.
+    last_ack_s: i64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// It needs a copy, and will get one.
+    /// Waiting for a full resynchronization.
     Waits,
-    /// It has a copy up to this offset. The stream goes on with its first acknowledgement, up to a second later; until
-    /// then it believes itself up to date, and is not.
+    /// Has a snapshot up to this offset. Streaming resumes on the replica's first acknowledgement, up to a
+    /// second later. Until then it wrongly considers itself up to date.
     Copied(u64),
-    /// It gets the stream.
+    /// Receiving the replication stream.
     Online,
 }
 
 impl Member {
-    /// Listens to replicas.
+    /// Handles messages from replicas.
     pub(super) async fn serve_followers(self: Rc<Self>, inbox: Inbox<ToPrimary, ToReplica>) {
         loop {
             let (peer, incoming) = inbox.recv().await;
             match incoming {
-                Incoming::Message(ToPrimary::Psync { id, offset }) => self.is_followed(peer, id, offset),
+                Incoming::Message(ToPrimary::Psync { id, offset }) => self.on_psync(peer, id, offset),
                 Incoming::Message(ToPrimary::Ack { offset, synced }) => {
-                    self.is_acknowledged(&peer, offset, synced);
+                    self.on_ack(&peer, offset, synced);
                 }
-                Incoming::Ended(_) => drop(self.node.spawn(self.clone().is_left(peer.connection()))),
+                Incoming::Ended(_) => drop(self.node.spawn(self.clone().on_disconnect(peer.connection()))),
             }
         }
     }
 
-    /// A replica has closed its connection, or is dead. What has arrived before is executed first, though there are too
-    /// few replicas already.
-    async fn is_left(self: Rc<Self>, connection: u32) {
+    /// Removes a disconnected replica. Commands that have already arrived run first, even if too few replicas
+    /// remain.
+    async fn on_disconnect(self: Rc<Self>, connection: u32) {
         self.node.idle(NOTICE).await;
         self.followers.all.borrow_mut().retain(|it| it.peer.connection() != connection);
         self.count_good_replicas();
     }
 
-    /// Waits for the next run of `replicationCron`. What has arrived meanwhile is executed first.
+    /// Waits for the next `replicationCron`, letting commands that have already arrived run first.
     async fn next_cron(&self) {
         let into_period = self.node.monotonic_ns() % CRON.as_nanos() as u64;
         self.node.idle(CRON - Duration::from_nanos(into_period)).await;
         self.node.idle(Duration::ZERO).await;
     }
 
-    fn is_followed(self: &Rc<Self>, peer: Peer<ToReplica>, id: u64, offset: u64) {
+    fn on_psync(self: &Rc<Self>, peer: Peer<ToReplica>, id: u64, offset: u64) {
         let lineage = self.lineage.borrow();
         let rest = lineage.continued(id, offset);
         let stage = if rest.is_some() { Stage::Online } else { Stage::Waits };
-        let (acknowledged, synced, heard_s) = (offset, 0, self.wall_s());
-        let follower = Follower { peer: peer.clone(), stage, acknowledged, synced, heard_s };
+        let (acknowledged, synced, last_ack_s) = (offset, 0, self.wall_s());
+        let follower = Follower { peer: peer.clone(), stage, acknowledged, synced, last_ack_s };
         self.followers.all.borrow_mut().push(follower);
         match rest {
             Some(rest) => {
                 peer.send(ToReplica::Continue { id: lineage.id });
                 peer.send(ToReplica::Changes(rest));
             }
-            None => drop(self.node.spawn(self.clone().copy_to(peer))),
+            None => drop(self.node.spawn(self.clone().full_resync(peer))),
         }
     }
 
-    /// A full synchronisation.
-    async fn copy_to(self: Rc<Self>, peer: Peer<ToReplica>) {
+    async fn full_resync(self: Rc<Self>, peer: Peer<ToReplica>) {
         self.node.idle(COPY_DELAY).await;
         self.next_cron().await;
         while self.server.is_loading() {
             self.next_cron().await;
         }
-        let (id, offset) = self.place();
+        let (id, offset) = self.position();
         let is_there = self.followers.change(&peer, |it| it.stage = Stage::Copied(offset)).is_some();
         if is_there {
             peer.send(ToReplica::Copy { id, offset, keys: self.server.keys.borrow().clone() });
         }
     }
 
-    fn is_acknowledged(self: &Rc<Self>, peer: &Peer<ToReplica>, offset: u64, synced: u64) {
-        let heard_s = self.wall_s();
+    fn on_ack(self: &Rc<Self>, peer: &Peer<ToReplica>, offset: u64, synced: u64) {
+        let last_ack_s = self.wall_s();
         let stage = self.followers.change(peer, |it| {
-            (it.acknowledged, it.synced, it.heard_s) = (offset, synced, heard_s);
+            (it.acknowledged, it.synced, it.last_ack_s) = (offset, synced, last_ack_s);
             it.stage
         });
         if let Some(Stage::Copied(copied)) = stage {
@@ -120,15 +120,15 @@ impl Member {
             self.followers.change(peer, |it| it.stage = next);
             match rest {
                 Some(rest) => peer.send(ToReplica::Changes(rest)),
-                None => drop(self.node.spawn(self.clone().copy_to(peer.clone()))),
+                None => drop(self.node.spawn(self.clone().full_resync(peer.clone()))),
             }
         }
-        self.server.answer_who_waits();
+        self.server.unblock_satisfied_waiters();
     }
 
-    /// `replicationCron`, as far as a primary needs it: only if it must refuse writes without replicas.
+    /// Runs the part of `replicationCron` that enforces `min-replicas-to-write`, if it is set.
     pub(super) async fn count_replicas(self: Rc<Self>) {
-        if self.terms.min_replicas == 0 {
+        if self.config.min_replicas == 0 {
             return;
         }
         loop {
@@ -137,14 +137,16 @@ impl Member {
         }
     }
 
-    /// `min-replicas-to-write`: enough replicas must have been heard of within `min-replicas-max-lag`, in whole seconds
-    /// of a wall clock that may have been stepped. It is counted once a second, and when a replica leaves.
+    /// Rejects writes unless `min-replicas-to-write` replicas have acknowledged within
+    /// `min-replicas-max-lag`. Lag is measured in whole seconds on the wall clock, which can step. Runs once
+    /// a second and when a replica disconnects.
     fn count_good_replicas(&self) {
         let now_s = self.wall_s();
-        let is_good =
-            |it: &&Follower| it.stage == Stage::Online && now_s - it.heard_s <= self.terms.replica_lag_max_s;
+        let is_good = |it: &&Follower| {
+            it.stage == Stage::Online && now_s - it.last_ack_s <= self.config.replica_lag_max_s
+        };
         let good = self.followers.all.borrow().iter().filter(is_good).count() as u64;
-        self.refuse_writes(good < self.terms.min_replicas);
+        self.refuse_writes(good < self.config.min_replicas);
     }
 }
 
@@ -157,10 +159,10 @@ impl Replication for Member {
     }
 
     fn offset(&self) -> u64 {
-        self.place().1
+        self.position().1
     }
 
-    fn ask_for_acks(&self) {
+    fn request_acks(&self) {
         self.followers.all.borrow().iter().for_each(|it| it.peer.send(ToReplica::GetAck));
     }
 
@@ -179,8 +181,8 @@ impl Followers {
         all.iter_mut().find(|it| it.peer.connection() == peer.connection()).map(change)
     }
 
-    /// The server is a primary no longer.
-    pub(super) fn are_dismissed(&self) {
+    /// Drops all replicas when the server is demoted.
+    pub(super) fn dismiss_all(&self) {
         self.all.borrow_mut().clear();
     }
 }

@@ -1,11 +1,11 @@
-//! How a replica follows its primary.
+//! The replica's side of replication.
 //!
-//! Sources: `replicationCron`, `connectWithMaster`, `slaveTryPartialResynchronization` in `replication.c` of redis/redis.
-//! It connects, says how far it is, and gets the rest of the stream, or else a copy that takes the place of all it has.
-//! Once a second it says how much it has done.
+//! Sources: `replicationCron`, `connectWithMaster`, `slaveTryPartialResynchronization` in `replication.c` of
+//! redis/redis. A replica connects and sends its offset, then receives either the rest of the stream or a
+//! snapshot that replaces its data. It acknowledges its offset once a second.
 //!
-//! Departure: that a primary is silent for a minute (`repl-timeout`) is left to the kernel to find out, which does not
-//! miss a process that is merely stopped.
+//! Deviation: the one-minute `repl-timeout` is modelled as a TCP user timeout, so it does not detect a paused
+//! primary.
 
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -25,13 +25,13 @@ const CRON: Duration = Duration::from_secs(1);
 /// `repl-timeout`.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A replica's link.
+/// A replica's link to its primary.
 #[derive(Debug)]
 pub(super) struct Following {
     primary: NodeId,
     task: Task,
     is_up: bool,
-    /// When it was lost; a replica that was never connected does not know.
+    /// The time at which the link went down, or `None` if it never has.
     lost_ms: Option<i64>,
 }
 
@@ -44,7 +44,7 @@ impl Following {
         self.primary == primary
     }
 
-    /// What it says of itself.
+    /// Returns the link status for `INFO`.
     pub(super) fn link(&self, now_ms: i64) -> Link {
         // In whole seconds, as `INFO` gives it.
         let lost_ms = self.lost_ms.map_or(-1_000, |lost_ms| (now_ms - lost_ms) / 1_000 * 1_000);
@@ -65,37 +65,37 @@ impl Member {
                 && let Ok(connection) = self.node.connect_idly(primary, REPLICATION).await
             {
                 self.synchronise(Rc::new(connection)).await;
-                self.link_is(false);
+                self.set_link_up(false);
             }
             self.node.idle(CRON).await;
         }
     }
 
-    fn link_is(&self, is_up: bool) {
+    fn set_link_up(&self, is_up: bool) {
         if let Some(following) = self.following.borrow_mut().as_mut() {
             following.is_up = is_up;
             following.lost_ms = (!is_up).then(|| self.node.wall_ms()).or(following.lost_ms);
         }
     }
 
-    /// Does what the primary does, until the connection is over.
+    /// Applies the replication stream until the connection closes.
     async fn synchronise(self: &Rc<Self>, connection: Rc<ToItsPrimary>) {
         connection.set_user_timeout(Some(TIMEOUT));
-        let (id, offset) = self.place();
+        let (id, offset) = self.position();
         connection.send(ToPrimary::Psync { id, offset });
         self.node.spawn(self.clone().acknowledge(Rc::downgrade(&connection)));
-        while let Ok(told) = connection.recv().await {
-            match told {
+        while let Ok(message) = connection.recv().await {
+            match message {
                 ToReplica::Continue { id } => {
-                    if id != self.place().0 {
-                        self.lineage.borrow_mut().branches(id);
+                    if id != self.position().0 {
+                        self.lineage.borrow_mut().branch(id);
                     }
-                    self.link_is(true);
+                    self.set_link_up(true);
                 }
                 ToReplica::Copy { id, offset, keys } => {
                     self.lineage.replace(Lineage::at(id, offset));
                     self.server.take_over(keys);
-                    self.link_is(true);
+                    self.set_link_up(true);
                 }
                 ToReplica::Changes(changes) => {
                     self.server.replicate(&changes).await;
@@ -106,7 +106,7 @@ impl Member {
         }
     }
 
-    /// Says once a second how far it is, for as long as the connection is there.
+    /// Acknowledges the offset once a second until the connection is dropped.
     async fn acknowledge(self: Rc<Self>, connection: Weak<ToItsPrimary>) {
         loop {
             self.node.idle(CRON).await;
@@ -118,7 +118,7 @@ impl Member {
     }
 
     fn ack(&self) -> ToPrimary {
-        ToPrimary::Ack { offset: self.place().1, synced: self.synced() }
+        ToPrimary::Ack { offset: self.position().1, synced: self.synced() }
     }
 
     fn is_linked(&self) -> bool {

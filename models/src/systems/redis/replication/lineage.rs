@@ -1,34 +1,34 @@
-//! Which history a server's data are, and how far it has come in it.
+//! Replication IDs, offsets and the backlog.
 //!
-//! Sources: `masterTryPartialResync`, `shiftReplicationId` in `replication.c` of redis/redis, and the page on
-//! replication. A history has a random id and grows by one for each change. A replica that becomes a primary begins a
-//! history of its own, and remembers from where on: whoever has the old one up to there, and nothing beyond, can go on
-//! with the new one. An old primary that took writes after that cannot.
+//! Sources: `masterTryPartialResync`, `shiftReplicationId` in `replication.c` of redis/redis, and the
+//! replication documentation. A random ID names a stream of changes. A promoted replica takes a new ID and
+//! remembers the fork point. A server with the old ID can resynchronize partially only if it has not passed
+//! that point, which excludes a former primary that accepted more writes.
 //!
-//! Departure: the offset counts changes, not bytes; pings between servers are none.
+//! Deviation: offsets count changes rather than bytes, and exclude pings.
 
 use std::collections::VecDeque;
 
 use super::super::keyspace::Change;
 
-/// How many changes the backlog holds: `repl-backlog-size` is 1 MB.
+/// The backlog capacity in changes, standing in for a `repl-backlog-size` of 1 MB.
 const BACKLOG: usize = 10_000;
 
-/// A server's place in a history.
+/// A server's position in a replication stream.
 #[derive(Clone, Debug)]
 pub(super) struct Lineage {
-    /// The history that it is in.
+    /// The replication ID.
     pub(super) id: u64,
-    /// How many changes it has.
+    /// The number of changes applied.
     pub(super) offset: u64,
-    /// The history in which it was before, and how much of it belongs to the present one.
+    /// The previous replication ID, and the offset of the fork.
     before: Option<(u64, u64)>,
-    /// The last changes.
+    /// The most recent changes.
     backlog: VecDeque<Change>,
 }
 
 impl Lineage {
-    /// At some place of a history, with nothing that could be told to others.
+    /// Starts at the given position with an empty backlog.
     pub(super) fn at(id: u64, offset: u64) -> Self {
         Lineage { id, offset, before: None, backlog: VecDeque::new() }
     }
@@ -40,22 +40,23 @@ impl Lineage {
         self.backlog.drain(..surplus);
     }
 
-    /// What comes after `offset` of the present history, if it is still known.
+    /// Returns the changes after `offset`, or `None` if the backlog does not cover it.
     pub(super) fn after(&self, offset: u64) -> Option<Vec<Change>> {
         let missing = usize::try_from(self.offset.checked_sub(offset)?).ok()?;
         let known = self.backlog.len().checked_sub(missing)?;
         Some(self.backlog.range(known..).cloned().collect())
     }
 
-    /// The same for somebody who has this much of the history `id`: nothing if he must begin anew.
+    /// Returns the changes that a replica at (`id`, `offset`) lacks, or `None` if it needs a full
+    /// resynchronization.
     pub(super) fn continued(&self, id: u64, offset: u64) -> Option<Vec<Change>> {
         let is_common =
             id == self.id || self.before.is_some_and(|(before, until)| before == id && offset <= until);
         if is_common { self.after(offset) } else { None }
     }
 
-    /// From here on it is another history.
-    pub(super) fn branches(&mut self, id: u64) {
+    /// Switches to a new replication ID at the current offset.
+    pub(super) fn branch(&mut self, id: u64) {
         self.before = Some((self.id, self.offset));
         self.id = id;
     }
@@ -75,12 +76,12 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_goes_on_where_it_was_and_a_stranger_begins_anew() {
+    fn partial_resync_requires_a_known_id_and_offset() {
         let mut primary = Lineage::at(1, 0);
         primary.append(&changes(0..5));
         assert_eq!(primary.continued(1, 3), Some(changes(3..5)));
         assert_eq!(primary.continued(1, 5), Some(Vec::new()));
-        assert_eq!(primary.continued(1, 6), None, "it has more than the primary");
+        assert_eq!(primary.continued(1, 6), None, "the replica is ahead of the primary");
         assert_eq!(primary.continued(2, 3), None);
     }
 
@@ -88,7 +89,7 @@ mod tests {
     fn an_old_primary_can_follow_the_new_one_only_if_it_has_written_nothing_since() {
         let mut promoted = Lineage::at(1, 0);
         promoted.append(&changes(0..5));
-        promoted.branches(2);
+        promoted.branch(2);
         promoted.append(&changes(5..7));
         assert_eq!(promoted.continued(1, 5), Some(changes(5..7)));
         assert_eq!(promoted.continued(1, 6), None);
@@ -96,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_left_the_backlog_cannot_be_told() {
+    fn changes_older_than_the_backlog_are_unavailable() {
         let mut primary = Lineage::at(1, 0);
         let many = BACKLOG as u64 + 10;
         primary.append(&changes(0..many));

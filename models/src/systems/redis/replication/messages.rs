@@ -1,28 +1,26 @@
-//! What a primary and its replicas tell each other.
+//! Replication protocol messages.
 
 use fencepost_sim::Message;
 
 use super::super::keyspace::{Change, Keyspace};
 
-/// What a replica sends.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ToPrimary {
-    /// `PSYNC id offset`: it has this much of this history, and wants the rest.
+    /// `PSYNC id offset`: requests the stream from this position.
     Psync { id: u64, offset: u64 },
-    /// `REPLCONF ACK offset FACK synced`: it has executed this much, and its disk has so much of that.
+    /// `REPLCONF ACK offset FACK synced`: reports the applied and fsynced offsets.
     Ack { offset: u64, synced: u64 },
 }
 
-/// What a primary sends.
 #[derive(Clone, Debug)]
 pub(super) enum ToReplica {
-    /// `+CONTINUE id`: what the replica has is the beginning of this history.
+    /// `+CONTINUE id`: accepts a partial resynchronization.
     Continue { id: u64 },
-    /// `+FULLRESYNC id offset`, and everything that the primary had when it began to copy.
+    /// `+FULLRESYNC id offset`, with a snapshot of the primary.
     Copy { id: u64, offset: u64, keys: Keyspace },
-    /// The stream: what was changed, in its order.
+    /// The next changes in the stream.
     Changes(Vec<Change>),
-    /// `REPLCONF GETACK`: somebody waits.
+    /// `REPLCONF GETACK`: requests an immediate acknowledgement for a waiting client.
     GetAck,
 }
 

@@ -1,7 +1,7 @@
-//! What a Sentinel must not forget: which epochs there were, for whom it has voted, and who the primary is.
+//! A Sentinel's durable state: its epoch, its vote and the current primary.
 //!
-//! Source: `sentinelFlushConfig`. Redis writes `sentinel.conf` anew at each change, and syncs it; here a line is added to
-//! it, and the last whole line counts.
+//! Source: `sentinelFlushConfig`. Redis rewrites and fsyncs `sentinel.conf` on every change. The model
+//! appends a line, and loads the last complete one.
 
 use std::future::Future;
 
@@ -15,21 +15,22 @@ pub(super) const FILE: &str = "sentinel.conf";
 #[derive(Debug)]
 pub(super) struct Conf {
     node: Node,
-    /// The latest epoch that it has heard of.
+    /// The highest epoch seen.
     pub(super) epoch: u64,
     /// Its last vote.
     pub(super) vote: Option<Vote>,
-    /// The primary that it watches.
+    /// The monitored primary.
     pub(super) primary: NodeId,
-    /// The primary that it tells others of. During a failover it may be the next one already.
+    /// The primary announced to peers and clients. During a failover, this may already be the promoted
+    /// replica.
     pub(super) published: NodeId,
-    /// The epoch of the failover that made it one.
+    /// The epoch of the failover that promoted `published`.
     pub(super) primary_epoch: u64,
-    /// Counts the changes: all, those in the file, and those that a power loss cannot take.
+    /// The number of changes made, written and fsynced.
     changes: [u64; 3],
 }
 
-/// The file of a Sentinel that was just set up.
+/// Returns the initial contents of the file.
 pub(super) fn first(primary: NodeId) -> String {
     line(0, None, primary, 0)
 }
@@ -41,22 +42,23 @@ fn line(epoch: u64, vote: Option<Vote>, primary: NodeId, primary_epoch: u64) -> 
 
 impl Conf {
     /// # Panics
-    /// If there is no file: whoever builds the world puts one there.
+    /// If the file is missing. It must be created before the run.
     pub(super) fn load(node: &Node) -> Self {
-        let file = String::from_utf8(node.disk().read(FILE)).expect("what it wrote was text");
+        let file = String::from_utf8(node.disk().read(FILE)).expect("the configuration is UTF-8");
         let whole = file.rfind('\n').map_or("", |end| &file[..end]);
         let last = whole.lines().next_back().expect("a Sentinel starts with a configuration");
-        let numbers: Vec<u64> = last.split(' ').map(|it| it.parse().expect("a whole line")).collect();
+        let numbers: Vec<u64> =
+            last.split(' ').map(|it| it.parse().expect("configuration fields are integers")).collect();
         let [epoch, vote_epoch, leader, primary, primary_epoch] = numbers[..] else {
-            panic!("a line of the configuration has five numbers: {last}")
+            panic!("expected five numbers in configuration line: {last}")
         };
-        let id = |number: u64| NodeId(u32::try_from(number).expect("the number of a node"));
+        let id = |number: u64| NodeId(u32::try_from(number).expect("a node ID fits in u32"));
         let vote = (vote_epoch > 0).then(|| Vote { epoch: vote_epoch, leader: id(leader) });
         let (node, primary) = (node.clone(), id(primary));
         Conf { node, epoch, vote, primary, published: primary, primary_epoch, changes: [0; 3] }
     }
 
-    pub(super) fn hear_of_epoch(&mut self, epoch: u64) {
+    pub(super) fn observe_epoch(&mut self, epoch: u64) {
         if epoch > self.epoch {
             self.epoch = epoch;
             self.changes[0] += 1;
@@ -68,14 +70,14 @@ impl Conf {
         self.changes[0] += 1;
     }
 
-    /// A failover has made another server the primary.
+    /// Announces the primary promoted in `epoch`.
     pub(super) fn publish(&mut self, primary: NodeId, epoch: u64) {
         (self.published, self.primary_epoch) = (primary, epoch);
         self.changes[0] += 1;
     }
 
-    /// Writes what has changed, if it is not durable yet; the future ends when it is, with its number for
-    /// [`saved`](Conf::saved). A Sentinel that cannot write goes on all the same, as the real one does.
+    /// Persists pending changes, or returns `None` if there are none. The future resolves after the fsync,
+    /// with the count to pass to [`saved`](Conf::saved). As in Redis, disk errors are ignored.
     pub(super) fn save(&mut self) -> Option<impl Future<Output = u64> + use<>> {
         let [all, written, saved] = self.changes;
         if saved == all {
@@ -98,7 +100,7 @@ impl Conf {
         self.changes[2] = self.changes[2].max(change);
     }
 
-    /// Whether a power loss could take nothing of it.
+    /// Returns whether every change has been fsynced.
     pub(super) fn is_saved(&self) -> bool {
         self.changes[2] == self.changes[0]
     }

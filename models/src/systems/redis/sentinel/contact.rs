@@ -1,4 +1,4 @@
-//! The line from a Sentinel to a server or to another Sentinel: who answers, and who has been silent for how long.
+//! A Sentinel's link to a server or a peer, with liveness tracking.
 //!
 //! Source: `sentinelReconnectInstance`, `sentinelSendPing` and the first half of `sentinelCheckSubjectivelyDown`.
 
@@ -8,39 +8,39 @@ use std::rc::Rc;
 
 use fencepost_sim::{Connection, Node, NodeId, Task};
 
-use super::messages::{Answer, Request};
+use super::messages::{Request, Response};
 
-/// `SENTINEL_PING_PERIOD`, which is also how often it tries to connect.
+/// `SENTINEL_PING_PERIOD`, which is also the reconnect interval.
 pub(super) const PING_MS: i64 = 1_000;
-/// `SENTINEL_MIN_LINK_RECONNECT_PERIOD`: a line that is younger gets a chance.
+/// `SENTINEL_MIN_LINK_RECONNECT_PERIOD`: the minimum age at which an unresponsive link is reopened.
 const RECONNECT_MS: i64 = 15_000;
 
-/// Takes what somebody answers.
-pub(super) type ReplyHandler = Rc<dyn Fn(NodeId, Answer)>;
+/// A callback that receives a response and its sender.
+pub(super) type ReplyHandler = Rc<dyn Fn(NodeId, Response)>;
 
-/// A line to somebody, and when it was last heard of.
+/// A monitored link to one node.
 pub(super) struct Contact {
     node: Node,
     with: NodeId,
     service: &'static str,
     on_reply: ReplyHandler,
-    line: Rc<RefCell<Line>>,
-    /// Connects and listens.
+    link: Rc<RefCell<LinkState>>,
+    /// The task that connects and receives responses.
     listener: Option<Task>,
-    /// Since when the present line is there, or is being made.
+    /// The start of the latest connection attempt.
     opened_ms: i64,
     last_ping_ms: i64,
     last_pong_ms: i64,
-    /// Since when a ping has been waiting for its answer: at first, since anybody wanted to know.
+    /// The send time of the oldest outstanding ping. Initially, the time at which monitoring began.
     silent_since_ms: Option<i64>,
 }
 
 #[derive(Default)]
-struct Line {
-    connection: Option<Rc<Connection<Request, Answer>>>,
-    /// What was asked and not answered, also before there is a connection: answers come in the order of questions.
+struct LinkState {
+    connection: Option<Rc<Connection<Request, Response>>>,
+    /// Outstanding requests, including those queued while connecting. Responses arrive in this order.
     open: Vec<Request>,
-    is_over: bool,
+    is_closed: bool,
 }
 
 impl fmt::Debug for Contact {
@@ -62,7 +62,7 @@ impl Contact {
             with,
             service,
             on_reply: on_reply.clone(),
-            line: Rc::default(),
+            link: Rc::default(),
             listener: None,
             opened_ms: i64::MIN / 2,
             last_ping_ms: i64::MIN / 2,
@@ -71,14 +71,14 @@ impl Contact {
         }
     }
 
-    /// Connects and pings, if it is time to.
-    pub(super) fn keep_in_touch(&mut self, now_ms: i64, down_after_ms: i64) {
-        let is_useless = self.silent_since_ms.is_some_and(|since_ms| {
+    /// Reconnects and pings when due.
+    pub(super) fn send_periodic(&mut self, now_ms: i64, down_after_ms: i64) {
+        let is_unresponsive = self.silent_since_ms.is_some_and(|since_ms| {
             now_ms - since_ms > down_after_ms / 2
                 && now_ms - self.last_pong_ms > down_after_ms / 2
                 && now_ms - self.opened_ms > RECONNECT_MS
         });
-        if self.listener.is_none() || self.line.borrow().is_over || is_useless {
+        if self.listener.is_none() || self.link.borrow().is_closed || is_unresponsive {
             if now_ms - self.opened_ms >= PING_MS {
                 self.open(now_ms);
                 self.ping(now_ms);
@@ -95,18 +95,18 @@ impl Contact {
         self.close();
         self.opened_ms = now_ms;
         let (node, with, service) = (self.node.clone(), self.with, self.service);
-        let (line, on_reply) = (self.line.clone(), self.on_reply.clone());
+        let (link, on_reply) = (self.link.clone(), self.on_reply.clone());
         self.listener = Some(self.node.spawn(async move {
             if let Ok(connection) = node.connect_idly(with, service).await {
                 let connection = Rc::new(connection);
-                line.borrow().open.iter().for_each(|request| connection.send(*request));
-                line.borrow_mut().connection = Some(connection.clone());
-                while let Ok(answer) = connection.recv().await {
-                    line.borrow_mut().open.remove(0);
-                    on_reply(with, answer);
+                link.borrow().open.iter().for_each(|request| connection.send(*request));
+                link.borrow_mut().connection = Some(connection.clone());
+                while let Ok(response) = connection.recv().await {
+                    link.borrow_mut().open.remove(0);
+                    on_reply(with, response);
                 }
             }
-            line.borrow_mut().is_over = true;
+            link.borrow_mut().is_closed = true;
         }));
     }
 
@@ -114,48 +114,46 @@ impl Contact {
         if let Some(listener) = self.listener.take() {
             listener.abort();
         }
-        self.line = Rc::default();
+        self.link = Rc::default();
     }
 
     fn ping(&mut self, now_ms: i64) {
-        self.ask(Request::Ping);
+        self.send(Request::Ping);
         self.last_ping_ms = now_ms;
         self.silent_since_ms.get_or_insert(now_ms);
     }
 
-    /// Asks something, unless the same question is still open. The answer comes to the ear.
-    pub(super) fn ask(&self, request: Request) {
-        let mut line = self.line.borrow_mut();
-        if self.listener.is_some() && !line.is_over && !line.open.contains(&request) {
-            line.open.push(request);
-            if let Some(connection) = &line.connection {
+    /// Sends a request unless an identical one is outstanding. The response goes to `on_reply`.
+    pub(super) fn send(&self, request: Request) {
+        let mut link = self.link.borrow_mut();
+        if self.listener.is_some() && !link.is_closed && !link.open.contains(&request) {
+            link.open.push(request);
+            if let Some(connection) = &link.connection {
                 connection.send(request);
             }
         }
     }
 
-    pub(super) fn hear(&mut self, answer: &Answer, now_ms: i64) {
-        if *answer == Answer::Pong {
+    pub(super) fn on_response(&mut self, response: &Response, now_ms: i64) {
+        if *response == Response::Pong {
             (self.last_pong_ms, self.silent_since_ms) = (now_ms, None);
         }
     }
 
-    /// Whether there is a connection.
     pub(super) fn is_connected(&self) -> bool {
-        let line = self.line.borrow();
-        line.connection.is_some() && !line.is_over
+        let link = self.link.borrow();
+        link.connection.is_some() && !link.is_closed
     }
 
-    /// When it last answered a ping.
     pub(super) fn last_pong_ms(&self) -> i64 {
         self.last_pong_ms
     }
 
-    /// For how long it has not answered.
+    /// Returns how long the node has been unresponsive.
     pub(super) fn silent_ms(&self, now_ms: i64) -> i64 {
         match self.silent_since_ms {
             Some(since_ms) => now_ms - since_ms,
-            None if self.line.borrow().is_over => now_ms - self.last_pong_ms,
+            None if self.link.borrow().is_closed => now_ms - self.last_pong_ms,
             None => 0,
         }
     }

@@ -1,8 +1,8 @@
-//! Which Sentinel replaces the primary.
+//! Election of the Sentinel that leads a failover.
 //!
-//! Source: `sentinelVoteLeader`, `sentinelGetLeader`. Each attempt has an *epoch*, a number that no attempt had before.
-//! A Sentinel has one vote an epoch, and gives it to the first who asks. Whoever gets more than half of all votes, and no
-//! fewer than the quorum, leads: so there is one leader an epoch at most, and none among those who are in a minority.
+//! Source: `sentinelVoteLeader`, `sentinelGetLeader`. Each attempt increments the *epoch*. A Sentinel votes
+//! once per epoch, for the first candidate that requests it. A leader needs both a majority and the quorum,
+//! so an epoch has at most one leader, and a minority partition elects none.
 
 use std::collections::BTreeMap;
 
@@ -11,29 +11,29 @@ use fencepost_sim::NodeId;
 use super::Sentinel;
 use super::messages::Vote;
 
-/// `SENTINEL_MAX_DESYNC`: attempts of several Sentinels begin up to this much apart.
+/// `SENTINEL_MAX_DESYNC`: the maximum jitter of failover attempts.
 const DESYNC_MS: u64 = 1_000;
 
 impl Sentinel {
-    /// Gives its vote of an epoch to a candidate, if it still has it. Returns its last vote.
+    /// Votes for `candidate` unless `epoch` is stale or its vote is already cast. Returns the latest vote.
     pub(super) fn vote(&mut self, epoch: u64, candidate: NodeId, now_ms: i64) -> Option<Vote> {
-        self.conf.hear_of_epoch(epoch);
+        self.conf.observe_epoch(epoch);
         if self.conf.vote.is_none_or(|vote| vote.epoch < epoch) && self.conf.epoch <= epoch {
             self.conf.cast(Vote { epoch, leader: candidate });
             if candidate != self.node.id() {
-                self.attempt_begins(now_ms);
+                self.record_attempt(now_ms);
             }
         }
         self.conf.vote
     }
 
-    /// Somebody tries to replace the primary: the next attempt must wait.
-    pub(super) fn attempt_begins(&mut self, now_ms: i64) {
+    /// Records the start of a failover attempt, which delays the next one.
+    pub(super) fn record_attempt(&mut self, now_ms: i64) {
         self.last_attempt_ms = now_ms + self.node.draw(0..=DESYNC_MS - 1) as i64;
     }
 
-    /// Who was elected in an epoch, as far as this Sentinel knows. Its own vote goes to whoever is ahead, or to itself,
-    /// and counts once it is on its disk.
+    /// Returns the winner of `epoch`, if known. Votes for the leading candidate, or else for itself. That
+    /// vote counts only once it is durable.
     pub(super) fn leader_of(&mut self, epoch: u64, now_ms: i64) -> Option<NodeId> {
         let mut votes = BTreeMap::<NodeId, usize>::new();
         for vote in self.others.values().filter_map(|other| other.vote).filter(|vote| vote.epoch == epoch) {
@@ -44,7 +44,7 @@ impl Sentinel {
         if let Some(own) = own.filter(|own| own.epoch == epoch && self.conf.is_saved()) {
             *votes.entry(own.leader).or_default() += 1;
         }
-        let needed = (self.others.len().div_ceil(2) + 1).max(self.terms.quorum);
+        let needed = (self.others.len().div_ceil(2) + 1).max(self.config.quorum);
         votes.into_iter().find(|(_, votes)| *votes >= needed).map(|(candidate, _)| candidate)
     }
 }

@@ -1,7 +1,7 @@
-//! How Sentinels agree on who the primary is.
+//! Configuration gossip between Sentinels.
 //!
-//! Source: `sentinelSendHello`, `sentinelProcessHelloMessage`. Each says every two seconds who it takes for the primary,
-//! with the epoch of the failover that made it one. The later failover is right, whatever was written meanwhile.
+//! Source: `sentinelSendHello`, `sentinelProcessHelloMessage`. Every 2 s, each Sentinel announces its primary
+//! and the epoch of that promotion. The higher epoch wins, regardless of which writes each server has.
 
 use super::Sentinel;
 use super::messages::Hello;
@@ -12,8 +12,8 @@ impl Sentinel {
         Hello { epoch: conf.epoch, primary: conf.published, primary_epoch: conf.primary_epoch }
     }
 
-    pub(super) fn take_hello(&mut self, hello: Hello, now_ms: i64) {
-        self.conf.hear_of_epoch(hello.epoch);
+    pub(super) fn on_hello(&mut self, hello: Hello, now_ms: i64) {
+        self.conf.observe_epoch(hello.epoch);
         if hello.primary_epoch > self.conf.primary_epoch {
             self.switch_primary(hello.primary, hello.primary_epoch, now_ms);
         }

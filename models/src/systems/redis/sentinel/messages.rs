@@ -1,58 +1,57 @@
-//! What Sentinels ask servers and each other, and what clients ask a Sentinel.
+//! Messages between Sentinels, servers and clients.
 
 use fencepost_sim::{Message, NodeId};
 
-/// What is asked.
+/// A request to a Sentinel or from one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::systems::redis) enum Request {
     /// `PING`.
     Ping,
-    /// `INFO replication`, of a server.
+    /// `INFO replication`, sent to a server.
     Info,
-    /// `REPLICAOF host`, or `REPLICAOF NO ONE`, of a server: in one transaction with `CONFIG REWRITE` and
-    /// `CLIENT KILL TYPE normal`.
+    /// `REPLICAOF host`, or `REPLICAOF NO ONE` for `None`. Sent to a server in one transaction with
+    /// `CONFIG REWRITE` and `CLIENT KILL TYPE normal`.
     ReplicaOf(Option<NodeId>),
-    /// What is published on the channel `__sentinel__:hello`.
+    /// A message on the `__sentinel__:hello` channel.
     Hello(Hello),
-    /// `SENTINEL IS-MASTER-DOWN-BY-ADDR`. With a candidate it asks for a vote, too.
+    /// `SENTINEL IS-MASTER-DOWN-BY-ADDR`, which doubles as a vote request.
     IsPrimaryDown {
-        /// Of which primary.
         primary: NodeId,
-        /// In which epoch the candidate wants to be elected.
+        /// The epoch of the election.
         epoch: u64,
-        /// Who wants to be elected.
+        /// The candidate, or `None` if no vote is requested.
         candidate: Option<NodeId>,
     },
     /// `SENTINEL GET-MASTER-ADDR-BY-NAME`.
     PrimaryAddress,
 }
 
-/// What is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::systems::redis) enum Answer {
+pub(in crate::systems::redis) enum Response {
     /// `PONG`.
     Pong,
     /// `OK`.
     Done,
-    /// What a server says of itself.
     Info(Info),
-    /// Whether the primary is down as far as the one who is asked can tell, and for whom it has voted last.
-    PrimaryIsDown { is_down: bool, vote: Option<Vote> },
-    /// Where the primary is.
+    /// Whether the responder considers the primary down, and its latest vote.
+    PrimaryIsDown {
+        is_down: bool,
+        vote: Option<Vote>,
+    },
     PrimaryAddress(NodeId),
 }
 
 impl Message for Request {}
-impl Message for Answer {}
+impl Message for Response {}
 
-/// What a server says of itself.
+/// A server's response to `INFO`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::systems::redis) struct Info {
-    /// Drawn when its process started.
+    /// A random ID chosen at process start.
     pub(in crate::systems::redis) run_id: u64,
-    /// Its primary; a primary has none.
+    /// The link to its primary, or `None` on a primary.
     pub(in crate::systems::redis) follows: Option<Link>,
-    /// How much of the replication stream it has.
+    /// The replication offset.
     pub(in crate::systems::redis) offset: u64,
 }
 
@@ -60,25 +59,22 @@ pub(in crate::systems::redis) struct Info {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::systems::redis) struct Link {
     pub(in crate::systems::redis) primary: NodeId,
-    /// For how long it has been down, in milliseconds; none if it is up. A replica that was never connected does not
-    /// know, and says −1 s.
+    /// The time since the link went down, or `None` if it is up. A replica that never connected reports −1 s.
     pub(in crate::systems::redis) down_ms: Option<i64>,
 }
 
-/// A vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::systems::redis) struct Vote {
     pub(in crate::systems::redis) epoch: u64,
     pub(in crate::systems::redis) leader: NodeId,
 }
 
-/// What a Sentinel tells the others of itself, every two seconds.
+/// The configuration that a Sentinel announces every 2 s.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::systems::redis) struct Hello {
-    /// The latest epoch that it has heard of.
+    /// The highest epoch that the sender has seen.
     pub(in crate::systems::redis) epoch: u64,
-    /// Who the primary is.
     pub(in crate::systems::redis) primary: NodeId,
-    /// The epoch of the failover that made it one: the later one is right.
+    /// The epoch in which `primary` was promoted. The higher one wins.
     pub(in crate::systems::redis) primary_epoch: u64,
 }

@@ -1,68 +1,66 @@
-//! What a Sentinel knows of another one.
+//! A Sentinel's view of a peer.
 //!
 //! Source: `sentinelAskMasterStateToOtherSentinels`, `sentinelReceiveIsMasterDownReply`.
 
 use super::Config;
 use super::contact::Contact;
-use super::messages::{Answer, Hello, Request, Vote};
+use super::messages::{Hello, Request, Response, Vote};
 
-/// `SENTINEL_PUBLISH_PERIOD`: how often it says hello.
+/// `SENTINEL_PUBLISH_PERIOD`: the interval between hello messages.
 pub(super) const HELLO_MS: i64 = 2_000;
-/// `SENTINEL_ASK_PERIOD`: how often it is asked whether the primary is down.
+/// `SENTINEL_ASK_PERIOD`: the interval between `IS-MASTER-DOWN-BY-ADDR` requests.
 const ASK_MS: i64 = 1_000;
 
-/// Another Sentinel.
 #[derive(Debug)]
 pub(super) struct PeerSentinel {
     pub(super) contact: Contact,
-    /// What it said last of the primary, and when.
-    opinion: Option<(i64, bool)>,
-    /// For whom it voted last.
+    /// The time of the peer's last report, and whether it considered the primary down.
+    down_report: Option<(i64, bool)>,
+    /// The peer's latest vote.
     pub(super) vote: Option<Vote>,
-    /// When it last got a hello.
-    greeted_ms: i64,
+    last_hello_ms: i64,
 }
 
 impl PeerSentinel {
     pub(super) fn new(contact: Contact) -> Self {
-        PeerSentinel { contact, opinion: None, vote: None, greeted_ms: i64::MIN / 2 }
+        PeerSentinel { contact, down_report: None, vote: None, last_hello_ms: i64::MIN / 2 }
     }
 
-    pub(super) fn keep_in_touch(&mut self, now_ms: i64, terms: &Config, hello: Hello) {
-        self.contact.keep_in_touch(now_ms, terms.down_after_ms);
-        if now_ms - self.greeted_ms > HELLO_MS && self.contact.is_connected() {
-            self.greeted_ms = now_ms;
-            self.contact.ask(Request::Hello(hello));
+    pub(super) fn send_periodic(&mut self, now_ms: i64, config: &Config, hello: Hello) {
+        self.contact.send_periodic(now_ms, config.down_after_ms);
+        if now_ms - self.last_hello_ms > HELLO_MS && self.contact.is_connected() {
+            self.last_hello_ms = now_ms;
+            self.contact.send(Request::Hello(hello));
         }
     }
 
-    /// It must hear the news with the next hello, and soon.
-    pub(super) fn greet_again(&mut self) {
-        self.greeted_ms = i64::MIN / 2;
+    /// Makes the next hello due immediately.
+    pub(super) fn force_hello(&mut self) {
+        self.last_hello_ms = i64::MIN / 2;
     }
 
-    /// Asks it for its opinion, unless it has just given it.
-    pub(super) fn ask_for_opinion(&self, question: Request, is_forced: bool, now_ms: i64) {
-        if is_forced || self.opinion.is_none_or(|(told_ms, _)| now_ms - told_ms >= ASK_MS) {
-            self.contact.ask(question);
+    /// Sends `request` if it is forced or there is no recent report.
+    pub(super) fn request_down_report(&self, request: Request, is_forced: bool, now_ms: i64) {
+        if is_forced || self.down_report.is_none_or(|(received_ms, _)| now_ms - received_ms >= ASK_MS) {
+            self.contact.send(request);
         }
     }
 
-    pub(super) fn hear(&mut self, answer: &Answer, now_ms: i64) {
-        self.contact.hear(answer, now_ms);
-        if let Answer::PrimaryIsDown { is_down, vote } = *answer {
-            self.opinion = Some((now_ms, is_down));
+    pub(super) fn on_response(&mut self, response: &Response, now_ms: i64) {
+        self.contact.on_response(response, now_ms);
+        if let Response::PrimaryIsDown { is_down, vote } = *response {
+            self.down_report = Some((now_ms, is_down));
             self.vote = vote.or(self.vote);
         }
     }
 
-    /// Whether it says that the primary is down. What it said five times the usual period ago does not count.
+    /// Returns whether the peer reports the primary as down. A report expires after five periods.
     pub(super) fn says_down(&self, now_ms: i64) -> bool {
-        self.opinion.is_some_and(|(told_ms, is_down)| is_down && now_ms - told_ms <= 5 * ASK_MS)
+        self.down_report.is_some_and(|(received_ms, is_down)| is_down && now_ms - received_ms <= 5 * ASK_MS)
     }
 
-    /// There is another primary: what it said was about the old one.
-    pub(super) fn forget_opinion(&mut self) {
-        (self.opinion, self.vote) = (None, None);
+    /// Discards the report and the vote when the primary changes.
+    pub(super) fn clear_down_report(&mut self) {
+        (self.down_report, self.vote) = (None, None);
     }
 }

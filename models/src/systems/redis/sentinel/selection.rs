@@ -1,8 +1,8 @@
-//! Which replica becomes the primary.
+//! Selection of the replica to promote.
 //!
-//! Source: `sentinelSelectSlave`. Of those that are there and were not cut off from the old primary for too long, the one
-//! that has most of its stream. Who has acknowledged what, to a `WAIT` for instance, is not asked: a replica that has a
-//! write does not help if it is out of reach now.
+//! Source: `sentinelSelectSlave`. The highest offset wins among reachable replicas that have not been
+//! disconnected from the primary for too long. `WAIT` acknowledgements play no part, so a write is lost if
+//! the replica that has it is unreachable.
 
 use std::cmp::Reverse;
 
@@ -14,7 +14,7 @@ use super::server::{INFO_MS, Server};
 
 impl Sentinel {
     pub(super) fn choose_replica(&self, now_ms: i64) -> Option<NodeId> {
-        let cut_off_max_ms = self.primary().down_ms(now_ms) + 10 * self.terms.down_after_ms;
+        let cut_off_max_ms = self.primary().down_ms(now_ms) + 10 * self.config.down_after_ms;
         let info_max_ms = if self.primary().is_down() { 5 * PING_MS } else { 3 * INFO_MS };
         let is_there = |server: &Server| {
             !server.is_down()
@@ -24,9 +24,9 @@ impl Sentinel {
         let replicas =
             self.servers.iter().filter(|(id, server)| **id != self.conf.primary && is_there(server));
         let candidates = replicas.filter_map(|(id, server)| {
-            let (told_ms, info) = server.info?;
+            let (received_ms, info) = server.info?;
             let cut_off_ms = info.follows.and_then(|link| link.down_ms).unwrap_or(0);
-            let is_fit = now_ms - told_ms <= info_max_ms && cut_off_ms <= cut_off_max_ms;
+            let is_fit = now_ms - received_ms <= info_max_ms && cut_off_ms <= cut_off_max_ms;
             is_fit.then_some((Reverse(info.offset), info.run_id, *id))
         });
         candidates.min().map(|(.., id)| id)

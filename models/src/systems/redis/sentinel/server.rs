@@ -1,4 +1,4 @@
-//! What a Sentinel knows of a server.
+//! A Sentinel's view of a Redis server.
 //!
 //! Source: `sentinelRefreshInstanceInfo`, `sentinelSendPeriodicCommands`.
 
@@ -8,24 +8,24 @@ use super::Config;
 use super::contact::Contact;
 use super::messages::{Info, Request};
 
-/// `sentinel_info_period`: how often a server is asked who it is.
+/// `sentinel_info_period`: the interval between `INFO` requests.
 pub(super) const INFO_MS: i64 = 10_000;
-/// The same for a replica while its primary is replaced, or out of its reach.
+/// The `INFO` interval for a replica during a failover, or while its link is down.
 const URGENT_INFO_MS: i64 = 1_000;
 
-/// A server, as a Sentinel sees it.
+/// A monitored server.
 #[derive(Debug)]
 pub(super) struct Server {
     pub(super) contact: Contact,
-    /// What it said last of itself, and when.
+    /// The last `INFO` response and its arrival time.
     pub(super) info: Option<(i64, Info)>,
-    /// Since when it has said that it is a primary, or that it is a replica.
+    /// The time at which the reported role last changed.
     pub(super) role_since_ms: i64,
-    /// Since when it has followed the same primary.
+    /// The time at which the reported primary last changed.
     pub(super) follows_since_ms: i64,
-    /// `S_DOWN`: since when this Sentinel has found it down.
+    /// The time at which the server entered `S_DOWN`, or `None` if it is up.
     down_since_ms: Option<i64>,
-    /// When it was last found down, whether it is up again or not.
+    /// The time at which it last entered `S_DOWN`, even if it has since recovered.
     last_down_ms: i64,
 }
 
@@ -41,18 +41,18 @@ impl Server {
         }
     }
 
-    pub(super) fn keep_in_touch(&mut self, now_ms: i64, terms: &Config, is_urgent: bool) {
-        self.contact.keep_in_touch(now_ms, terms.down_after_ms);
-        let is_due = self.info.is_none_or(|(told_ms, info)| {
+    pub(super) fn send_periodic(&mut self, now_ms: i64, config: &Config, is_urgent: bool) {
+        self.contact.send_periodic(now_ms, config.down_after_ms);
+        let is_due = self.info.is_none_or(|(received_ms, info)| {
             let is_cut_off = info.follows.is_some_and(|link| link.down_ms.is_some());
-            now_ms - told_ms > if is_urgent || is_cut_off { URGENT_INFO_MS } else { INFO_MS }
+            now_ms - received_ms > if is_urgent || is_cut_off { URGENT_INFO_MS } else { INFO_MS }
         });
         if is_due {
-            self.contact.ask(Request::Info);
+            self.contact.send(Request::Info);
         }
     }
 
-    /// It says who it is.
+    /// Records an `INFO` response.
     pub(super) fn report(&mut self, info: Info, now_ms: i64) {
         let before = self.info.map(|(_, before)| before.follows.map(|link| link.primary));
         let follows = info.follows.map(|link| link.primary);
@@ -65,13 +65,12 @@ impl Server {
         self.info = Some((now_ms, info));
     }
 
-    /// Whom it follows, as far as it has told.
+    /// Returns the primary that the server last reported, if any.
     pub(super) fn follows(&self) -> Option<NodeId> {
         self.info.and_then(|(_, info)| info.follows).map(|link| link.primary)
     }
 
-    /// It was found down, or not.
-    pub(super) fn is_found(&mut self, is_down: bool, now_ms: i64) {
+    pub(super) fn set_down(&mut self, is_down: bool, now_ms: i64) {
         if !is_down {
             self.down_since_ms = None;
         } else if self.down_since_ms.is_none() {
@@ -83,12 +82,12 @@ impl Server {
         self.down_since_ms.is_some()
     }
 
-    /// For how long this Sentinel has found it down.
+    /// Returns how long the server has been subjectively down.
     pub(super) fn down_ms(&self, now_ms: i64) -> i64 {
         self.down_since_ms.map_or(0, |since_ms| now_ms - since_ms)
     }
 
-    /// Whether it was not found down within the last `ms`.
+    /// Returns `true` if the server has not entered `S_DOWN` in the last `ms`.
     pub(super) fn was_up_for(&self, ms: i64, now_ms: i64) -> bool {
         now_ms - self.last_down_ms > ms
     }

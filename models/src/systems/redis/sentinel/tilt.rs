@@ -1,8 +1,8 @@
-//! Whether a Sentinel's own clock can be trusted.
+//! TILT mode, in which a Sentinel distrusts its own clock.
 //!
-//! Source: `sentinelCheckTiltCondition`. Between two ticks pass 50 to 100 ms. If its clock says that it was less than
-//! none or more than two seconds, the clock was stepped, or the process was stopped: who knows then how long the others
-//! have really been silent? For half a minute the Sentinel only watches, and says of nobody that he is down.
+//! Source: `sentinelCheckTiltCondition`. Ticks are 50 to 100 ms apart. A negative gap, or one above 2 s,
+//! indicates a clock step or a pause, which makes timeouts unreliable. For the next 30 s, the Sentinel keeps
+//! monitoring but reports no server as down.
 
 /// `sentinel_tilt_trigger`.
 const TRIGGER_MS: i64 = 2_000;
@@ -21,8 +21,8 @@ impl Tilt {
         Tilt { last_tick_ms: now_ms, since_ms: None }
     }
 
-    /// A tick begins.
-    pub(super) fn look(&mut self, now_ms: i64) {
+    /// Enters or leaves TILT mode at the start of a tick.
+    pub(super) fn update(&mut self, now_ms: i64) {
         if !(0..=TRIGGER_MS).contains(&(now_ms - self.last_tick_ms)) {
             self.since_ms = Some(now_ms);
         } else if self.since_ms.is_some_and(|since_ms| now_ms - since_ms >= PERIOD_MS) {
@@ -41,17 +41,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_either_way_or_a_pause_stops_it_for_half_a_minute() {
+    fn clock_step_or_pause_enters_tilt_for_30_seconds() {
         for jump_ms in [-1, 2_001] {
             let mut tilt = Tilt::new(0);
-            tilt.look(100);
+            tilt.update(100);
             assert!(!tilt.is_on());
-            tilt.look(100 + jump_ms);
+            tilt.update(100 + jump_ms);
             for seconds in 1..30 {
-                tilt.look(100 + jump_ms + seconds * 1_000);
+                tilt.update(100 + jump_ms + seconds * 1_000);
                 assert!(tilt.is_on(), "after {seconds} s");
             }
-            tilt.look(100 + jump_ms + PERIOD_MS);
+            tilt.update(100 + jump_ms + PERIOD_MS);
             assert!(!tilt.is_on());
         }
     }

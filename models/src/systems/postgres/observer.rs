@@ -1,4 +1,4 @@
-//! Who sees what a server does with its locks and rows, and tells the history.
+//! Hooks through which a server reports lock and row changes to the history.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +8,24 @@ use super::locks::{Lockable, RowId};
 use super::table::Row;
 use crate::base::rpc::Traced;
 
-/// Is told at the instant at which it happens.
-pub(super) trait Witness {
-    /// A session has a lock now that it had not.
+/// An observer that the server calls at the instant each change takes effect.
+pub(super) trait Observer {
+    /// Called when a session acquires a lock that it did not already hold.
     fn locked(&self, what: Lockable, by: &Traced<()>);
 
-    /// It has it no longer. `by`: what has asked for that.
+    /// Called when a session no longer holds a lock. `by` is the request responsible, or `None` if the
+    /// session ended.
     fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>);
 
-    /// Everybody sees now what a transaction has made of a row; nothing if it has deleted it.
+    /// Called when a row change commits. `new` is `None` for a deletion.
     fn written(&self, at: RowId, new: Option<&Row>, by: Option<&Traced<()>>);
 
-    /// A server begins, and has found these rows in its log.
+    /// Called with all committed rows when the server starts accepting writes.
     fn found(&self, rows: &BTreeMap<RowId, Row>);
 }
 
-/// Nobody looks.
-impl Witness for () {
+/// The no-op observer.
+impl Observer for () {
     fn locked(&self, _: Lockable, _: &Traced<()>) {}
     fn freed(&self, _: Lockable, _: EndCause, _: Option<&Traced<()>>) {}
     fn written(&self, _: RowId, _: Option<&Row>, _: Option<&Traced<()>>) {}

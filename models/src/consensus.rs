@@ -1,12 +1,10 @@
-//! Consensus: how several servers keep one log, and with it one state, though some of them fail. Nothing here knows of
-//! locks.
+//! Raft consensus and replicated state machines, independent of any lock service.
 //!
-//! - `raft.rs` is the algorithm, to be read beside its paper. It is a calculation: it neither waits nor writes.
-//! - `member.rs` is what a server's process does around it: it keeps the time, writes to the disk, sends, and applies
-//!   what is committed to a [`Machine`].
-//! - `server.rs` is how it serves clients, and `lessor.rs` how leases run out.
-//! - `invariants.rs` sees all members of a group at once, in every run, and knows at once when one of the algorithm's
-//!   invariants breaks.
+//! - `raft.rs` is the algorithm, organized like the paper. It performs no I/O.
+//! - `member.rs` drives it: it ticks, persists, sends messages and applies committed entries to a
+//!   [`Machine`].
+//! - `server.rs` serves clients, and `lessor.rs` expires leases.
+//! - `invariants.rs` checks Raft's safety invariants across all members after each step, in every run.
 
 mod flaw;
 mod group;
@@ -28,12 +26,9 @@ pub use invariants::{Breach, Invariant};
 pub use lessor::{LeaseId, Leased, Lessor, NotLeader, Terms};
 pub use member::{Member, Standing, Standing as LeaderStatus};
 
-/// The role of the server that leads the others.
-pub const LEADER: Role = Role {
-    name: "leader",
-    plural: "leaders",
-    meaning: "the server of the lock that leads the others, as far as it knows",
-};
+/// The fault-target role of the Raft leader.
+pub const LEADER: Role =
+    Role { name: "leader", plural: "leaders", meaning: "a lock server that believes it is the leader" };
 
-/// The event after which a fault can hit whoever leads from then on.
-pub const ELECTED: Named = ("elected", "a server of the lock is elected to lead the others");
+/// The event that triggers faults aimed at a newly elected leader.
+pub const ELECTED: Named = ("elected", "a lock server is elected leader");

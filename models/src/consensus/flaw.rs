@@ -1,19 +1,21 @@
-//! Mistakes of real implementations, one at a time, to see that the [invariants](super::Invariant) notice them.
+//! Bugs from real Raft implementations, injected to test that the [invariants](super::Invariant) detect them.
 
-/// What a member gets wrong. But for old releases, only tests choose one.
+/// A deliberate Raft bug. Only tests and deliberately buggy etcd variants enable one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// The leader counts the copies of an entry of an earlier term, too (bakwc/PySyncObj#169; figure 8 of the paper).
+    /// The leader commits entries from earlier terms by counting replicas (bakwc/PySyncObj#169; figure 8 of
+    /// the paper).
     CommitsOldTerms,
-    /// For whom it has voted is not written to the disk (NodeDB-Lab/nodedb#161).
+    /// The vote is not persisted (NodeDB-Lab/nodedb#161).
     ForgetsVote,
-    /// In which term it is is not written, either (bakwc/PySyncObj#202).
+    /// Neither the term nor the vote is persisted (bakwc/PySyncObj#202).
     ForgetsTerm,
     /// Entries are written, but not synced before they are acknowledged.
     AcknowledgesUnsynced,
-    /// The leader counts its own copy before it is on its disk, and applies what is committed with it (etcd-io/etcd#14370).
+    /// The leader counts its own copy of an entry before it is durable, and applies entries committed that
+    /// way (etcd-io/etcd#14370).
     CountsItselfEarly,
-    /// The term and the vote are written one after the other, so that a restart can find the last term's vote in this one;
-    /// and whoever has the vote need not have the newer log (hashicorp/raft#661).
+    /// The term and the vote are not written atomically, so a restart can pair a new term with an old vote.
+    /// That vote is then granted without comparing logs (hashicorp/raft#661).
     StoresVoteApart,
 }

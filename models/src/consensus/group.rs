@@ -1,4 +1,4 @@
-//! The members of a group, and what they keep the same.
+//! Raft groups and the state machines that they replicate.
 
 use std::cell::RefCell;
 use std::fmt::{self, Debug};
@@ -12,36 +12,36 @@ use super::invariants::{Breach, InvariantChecker};
 use super::raft::{self, Place, Rules};
 use super::storage::Storage;
 
-/// The state that every member has, and how a command changes it: by nothing else than the command and itself.
+/// A deterministic state machine: the next state depends only on the current state and the log entry.
 pub trait Machine: Clone + Default + Serialize + DeserializeOwned + 'static {
-    /// What can be asked of it.
+    /// The payload of a log entry.
     type Command: Clone + Debug + Send + Serialize + DeserializeOwned + 'static;
-    /// What it answers.
+    /// The result of applying a command.
     type Output: Clone + Debug + 'static;
 
-    /// Carries out the entry at this place.
+    /// Applies the command of the committed entry at `place`.
     fn apply(&mut self, place: Place, command: &Self::Command) -> Self::Output;
 }
 
-/// A member has applied an entry.
+/// A notification that a member applied an entry.
 #[derive(Debug)]
 pub struct Applied<'a, M: Machine> {
-    /// Who.
+    /// The member that applied the entry.
     pub member: NodeId,
-    /// Who has made the entry, as the leader of its term.
+    /// The leader that created the entry.
     pub leader: NodeId,
-    /// Whether it takes effect with that: nobody has applied it before.
+    /// Whether this member is the first to apply the entry, which is when the entry takes effect.
     pub is_first: bool,
-    /// The command, and what came out; none if it is the entry with which a leader begins, or came for the second time.
+    /// The command and its output, or `None` for a leader's no-op entry or a duplicate proposal.
+    #[doc(alias = "result")]
     pub done: Option<(&'a M::Command, &'a M::Output)>,
-    /// The state of this member now.
+    /// The member's state after applying the entry.
     pub state: &'a M,
 }
 
 type Observer<M> = Box<dyn Fn(&Applied<'_, M>)>;
 
-/// What the members of a group share: who they are, by what rules they play, and who watches them. They do not talk
-/// through it.
+/// The membership, configuration and observers of a Raft group. Members do not communicate through it.
 pub struct Group<M: Machine> {
     names: Vec<String>,
     pub(super) rules: Rules,
@@ -58,8 +58,10 @@ impl<M: Machine> Debug for Group<M> {
 impl<C: Clone + Debug + Send + 'static> Message for raft::Message<C> {}
 
 impl<M: Machine> Group<M> {
-    /// A group of the nodes with these names. If all disks can be trusted, an invariant that breaks is a mistake of ours, and
-    /// the run ends with a panic; if not, it is a [`Breach`].
+    /// Creates a group of the named nodes.
+    ///
+    /// If `trusts_disks` is set, an invariant violation is an internal error and panics. Otherwise it is
+    /// recorded as a [`Breach`].
     pub fn new(probe: &Probe, names: Vec<String>, rules: Rules, trusts_disks: bool) -> Rc<Self> {
         let invariants = RefCell::new(InvariantChecker::new(probe, names.len(), trusts_disks));
         Rc::new(Group { names, rules, invariants, observer: RefCell::default() })
@@ -70,12 +72,13 @@ impl<M: Machine> Group<M> {
         Storage::set_up(world, node);
     }
 
-    /// Is told of each entry that a member applies, at that instant.
+    /// Sets the observer, which is called synchronously whenever a member applies an entry.
     pub fn observe(&self, observer: impl Fn(&Applied<'_, M>) + 'static) {
         self.observer.replace(Some(Box::new(observer)));
     }
 
-    /// What has gone wrong, in its order; each invariant once.
+    /// Returns the first violation of each invariant, in order of detection.
+    #[doc(alias = "violations")]
     pub fn breaches(&self) -> Vec<Breach> {
         self.invariants.borrow().breaches().to_vec()
     }
@@ -84,7 +87,7 @@ impl<M: Machine> Group<M> {
         self.names.iter().map(|name| node.lookup(name)).collect()
     }
 
-    pub(super) fn tell(&self, applied: &Applied<'_, M>) {
+    pub(super) fn notify_observer(&self, applied: &Applied<'_, M>) {
         if let Some(observer) = &*self.observer.borrow() {
             observer(applied);
         }

@@ -1,11 +1,11 @@
-//! Leases: what ends by itself unless somebody asks for more time.
+//! Lease renewal and expiry.
 //!
-//! When they run out is not in the log: only the server that leads knows it, and only in its memory. A renewal costs no
-//! write, therefore; and a new leader, who cannot know when a lease was last renewed, lets all of them run anew. What has run
-//! out ends for all servers, by a command.
+//! Expiry times are not replicated: only the leader tracks them, in memory. A renewal therefore needs no
+//! write, and a new leader, which cannot know when a lease was last renewed, restarts every lease. The leader
+//! revokes an expired lease through the log.
 //!
-//! Sources: `server/lease/lessor.go` of etcd-io/etcd, `SessionTrackerImpl.java` of apache/zookeeper,
-//! `agent/consul/session_ttl.go` of hashicorp/consul: they do the same, but for the [`Terms`].
+//! Sources: `server/lease/lessor.go` of etcd-io/etcd, `SessionTrackerImpl.java` of apache/zookeeper and
+//! `agent/consul/session_ttl.go` of hashicorp/consul. [`Terms`] captures their differences.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,124 +16,130 @@ use fencepost_sim::Node;
 
 use super::{Machine, Member};
 
-/// After how long the leader proposes an end again that it has not seen.
-const PROPOSE_AGAIN: Duration = Duration::from_secs(7);
+/// Time that the leader waits for a revocation to be applied before proposing it again.
+const EXPIRE_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// The number of a lease.
+/// A lease ID.
 pub type LeaseId = u64;
 
-/// A state in which things hang on leases.
+/// A state machine that contains leases.
 pub trait Leased: Machine {
-    /// All leases that are there.
+    /// Returns the IDs of all leases.
     fn lease_ids(&self) -> impl Iterator<Item = LeaseId>;
 
-    /// How long a lease lasts from each renewal on; nothing if it is not there.
+    /// Returns the TTL of a lease, or `None` if it does not exist.
     fn ttl(&self, id: LeaseId) -> Option<Duration>;
 
-    /// What ends a lease.
+    /// Returns the command that revokes an expired lease.
     fn expire(id: LeaseId) -> Self::Command;
 }
 
-/// How exactly a leader takes it.
+/// The configuration of a [`Lessor`].
+#[doc(alias = "LessorConfig")]
 #[derive(Clone, Copy, Debug)]
 pub struct Terms {
-    /// How often it looks for leases that have run out.
+    /// Interval between scans for expired leases.
+    #[doc(alias = "check_interval")]
     pub look_every: Duration,
-    /// How much more than its TTL a lease gets when somebody new leads.
+    /// Extra time that a new leader adds to each lease.
     pub extend: Duration,
-    /// Leases end at multiples of this, after their time.
+    /// Expiry times are rounded up to a multiple of this. Zero disables rounding.
     pub round_up_to: Duration,
-    /// Whether a leader that was stopped asks if it still leads before it says anything of a lease.
+    /// Whether a leader that has missed ticks confirms its leadership before it renews or revokes a lease.
+    #[doc(alias = "confirms_leadership")]
     pub is_careful: bool,
-    /// Whether a server that was replaced, and has just not noticed it, tells its successor of leases that have run out by its
-    /// own reckoning.
+    /// Whether a deposed leader that has not yet noticed forwards its revocations to the new leader.
+    #[doc(alias = "forwards_revocations")]
     pub passes_on: bool,
 }
 
-/// The leases, as one server sees them.
+/// One server's tracker of lease expiry times.
 #[derive(Debug)]
 pub struct Lessor<M: Machine> {
     node: Node,
     member: Rc<Member<M>>,
-    terms: Terms,
-    /// In which term this server led when it last set all leases anew; nothing if it does not lead.
-    leads_in: Cell<Option<u64>>,
-    /// What the monotonic clock shows when each lease has run out.
+    config: Terms,
+    /// The term in which this server, as leader, restarted all leases. `None` if it is not the leader.
+    leader_term: Cell<Option<u64>>,
+    /// Expiry times, in nanoseconds on the monotonic clock.
     expiries: RefCell<BTreeMap<LeaseId, u64>>,
-    /// Leases whose end is proposed.
-    ending: RefCell<BTreeSet<LeaseId>>,
+    /// Leases with a revocation in flight.
+    expiring: RefCell<BTreeSet<LeaseId>>,
 }
 
 impl<M: Leased> Lessor<M> {
-    /// The leases of the group of `member`.
-    pub fn new(node: &Node, member: &Rc<Member<M>>, terms: Terms) -> Rc<Self> {
-        let (node, member, leads_in) = (node.clone(), member.clone(), Cell::new(None));
-        let (expiries, ending) = Default::default();
-        Rc::new(Lessor { node, member, terms, leads_in, expiries, ending })
+    /// Creates the lessor of `member`.
+    pub fn new(node: &Node, member: &Rc<Member<M>>, config: Terms) -> Rc<Self> {
+        let (node, member, leader_term) = (node.clone(), member.clone(), Cell::new(None));
+        let (expiries, expiring) = Default::default();
+        Rc::new(Lessor { node, member, config, leader_term, expiries, expiring })
     }
 
-    /// Does what there is to do, for ever.
+    /// Tracks and expires leases. Never returns.
     pub async fn run(self: Rc<Self>) {
-        self.node.spawn(self.clone().end_what_has_run_out());
+        self.node.spawn(self.clone().expire_leases());
         loop {
             let change = self.member.change();
-            self.follow();
+            self.sync_expiries();
             change.await;
         }
     }
 
-    /// Leases run from the moment at which a leader has them.
-    fn follow(&self) {
+    /// Starts the timer of each lease that is new to this leader, and drops obsolete timers.
+    fn sync_expiries(&self) {
         let standing = self.member.standing();
-        let leads_in = standing.leads.then_some(standing.term);
-        let is_new = self.leads_in.replace(leads_in) != leads_in;
+        let leader_term = standing.leads.then_some(standing.term);
+        let is_new = self.leader_term.replace(leader_term) != leader_term;
         let (mut expiries, state) = (self.expiries.borrow_mut(), self.member.state());
-        if leads_in.is_none() {
+        if leader_term.is_none() {
             return expiries.clear();
         }
         expiries.retain(|id, _| !is_new && state.ttl(*id).is_some());
         for id in state.lease_ids() {
-            let extend = if is_new { self.terms.extend } else { Duration::ZERO };
-            let ttl = state.ttl(id).expect("it is there") + extend;
-            expiries.entry(id).or_insert_with(|| self.after(ttl));
+            let extend = if is_new { self.config.extend } else { Duration::ZERO };
+            let ttl = state.ttl(id).expect("a listed lease has a TTL") + extend;
+            expiries.entry(id).or_insert_with(|| self.expiry_after(ttl));
         }
     }
 
-    /// What the monotonic clock shows when a lease ends that is renewed now.
-    fn after(&self, ttl: Duration) -> u64 {
+    /// Returns the monotonic expiry time of a lease that is renewed now.
+    fn expiry_after(&self, ttl: Duration) -> u64 {
         let end_ns = self.node.monotonic_ns().saturating_add(ttl.as_nanos() as u64);
-        match self.terms.round_up_to.as_nanos() as u64 {
+        match self.config.round_up_to.as_nanos() as u64 {
             0 => end_ns,
             // Strictly later.
             step_ns => (end_ns / step_ns + 1) * step_ns,
         }
     }
 
-    /// Whether this server decides about leases now, as far as it knows.
+    /// Returns `true` if this server believes that it is the leader and has taken over the leases.
+    #[doc(alias = "is_primary")]
     pub fn decides(&self) -> bool {
         let standing = self.member.standing();
-        standing.leads && self.leads_in.get() == Some(standing.term)
+        standing.leads && self.leader_term.get() == Some(standing.term)
     }
 
-    /// How much is left of a lease, as far as this server knows.
+    /// Returns the remaining time of a lease, or `None` if this server does not track it.
+    #[doc(alias = "remaining")]
     pub fn left(&self, id: LeaseId) -> Option<Duration> {
         let expiry_ns = *self.expiries.borrow().get(&id)?;
         Some(Duration::from_nanos(expiry_ns.saturating_sub(self.node.monotonic_ns())))
     }
 
-    /// Lets a lease run anew, and tells how long it lasts now. Nothing: it has run out, and was ended.
+    /// Renews a lease and returns its TTL. If the lease has expired, waits for its revocation and returns
+    /// `None`.
     ///
     /// # Errors
-    /// Somebody else decides.
+    /// Returns [`NotLeader`] if this server is not the leader.
     pub async fn renew(&self, id: LeaseId) -> Result<Option<Duration>, NotLeader> {
-        if !self.still_leads().await {
+        if !self.confirm_leadership().await {
             return Err(NotLeader);
         }
         let now_ns = self.node.monotonic_ns();
-        let runs = self.expiries.borrow().get(&id).is_some_and(|expiry| now_ns < *expiry);
-        if !runs {
+        let is_live = self.expiries.borrow().get(&id).is_some_and(|expiry| now_ns < *expiry);
+        if !is_live {
             while self.member.state().ttl(id).is_some() {
-                // Whoever leads next has let it run anew.
+                // The next leader restarts the lease, so it must not be reported as expired.
                 if !self.decides() {
                     return Err(NotLeader);
                 }
@@ -145,50 +151,51 @@ impl<M: Leased> Lessor<M> {
         Ok(self.member.state().ttl(id))
     }
 
-    /// Lets a lease run anew, if it is there and this server decides about it.
+    /// Restarts a lease without checking for expiry. Does nothing unless the lease exists and this server is
+    /// the leader.
     pub fn touch(&self, id: LeaseId) {
         if let Some(ttl) = self.member.state().ttl(id).filter(|_| self.decides()) {
-            self.expiries.borrow_mut().insert(id, self.after(ttl));
+            self.expiries.borrow_mut().insert(id, self.expiry_after(ttl));
         }
     }
 
-    async fn still_leads(&self) -> bool {
-        if self.terms.is_careful && !self.member.is_on_time() {
+    async fn confirm_leadership(&self) -> bool {
+        if self.config.is_careful && !self.member.is_on_time() {
             self.member.catch_up().await;
         }
         self.decides()
     }
 
-    async fn end_what_has_run_out(self: Rc<Self>) {
+    async fn expire_leases(self: Rc<Self>) {
         loop {
-            self.node.idle(self.terms.look_every).await;
+            self.node.idle(self.config.look_every).await;
             let now_ns = self.node.monotonic_ns();
-            let has_run_out = |(id, expiry): (&LeaseId, &u64)| (*expiry <= now_ns).then_some(*id);
-            let over: Vec<LeaseId> = self.expiries.borrow().iter().filter_map(has_run_out).collect();
-            for id in over {
-                if self.ending.borrow_mut().insert(id) {
-                    self.node.spawn(self.clone().end(id));
+            let if_expired = |(id, expiry): (&LeaseId, &u64)| (*expiry <= now_ns).then_some(*id);
+            let expired: Vec<LeaseId> = self.expiries.borrow().iter().filter_map(if_expired).collect();
+            for id in expired {
+                if self.expiring.borrow_mut().insert(id) {
+                    self.node.spawn(self.clone().expire(id));
                 }
             }
         }
     }
 
-    async fn end(self: Rc<Self>, id: LeaseId) {
+    async fn expire(self: Rc<Self>, id: LeaseId) {
         let attempt = async {
-            if !self.still_leads().await {
+            if !self.confirm_leadership().await {
                 return;
             }
-            if self.terms.passes_on {
+            if self.config.passes_on {
                 self.member.propose(M::expire(id)).await;
             } else {
                 self.member.propose_as_leader(M::expire(id)).await;
             }
         };
-        let _ = self.node.timeout(PROPOSE_AGAIN, attempt).await;
-        self.ending.borrow_mut().remove(&id);
+        let _ = self.node.timeout(EXPIRE_TIMEOUT, attempt).await;
+        self.expiring.borrow_mut().remove(&id);
     }
 }
 
-/// Somebody else decides about leases.
+/// The error for a lease operation on a server that is not the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotLeader;

@@ -1,8 +1,8 @@
-//! A member's process: what it does around the algorithm.
+//! The I/O driver of a Raft member.
 //!
-//! Source: `raftNode` in `server/etcdserver/raft.go` of etcd-io/etcd. One task listens to the others; one counts the time and
-//! does what is [`ready`](super::raft::Ready), step by step, and waits for the disk meanwhile. So a member whose disk hangs
-//! goes on to hear the others, while what it has to say, and its own knowledge that it was replaced, are stuck.
+//! Source: `raftNode` in `server/etcdserver/raft.go` of etcd-io/etcd. One task receives messages. Another
+//! ticks and handles each [`Ready`], blocking on the disk. A member with a stalled disk therefore keeps
+//! receiving, but sends nothing and does not notice that it was deposed.
 
 use std::cell::{Cell, Ref, RefCell};
 use std::collections::BTreeMap;
@@ -23,29 +23,30 @@ use crate::base::signal::Signal;
 
 const PORT: &str = "raft";
 const LINK: &str = "raft-link";
-/// After how long the first member of a new group stands for election.
-const SETTLING: Duration = Duration::from_millis(20);
-/// After how long without an answer a read asks again.
-const ASK_AGAIN: Duration = Duration::from_millis(500);
+/// Delay before the first member of a new group campaigns.
+const BOOTSTRAP_DELAY: Duration = Duration::from_millis(20);
+/// Timeout after which a ReadIndex request is retried.
+const READ_RETRY: Duration = Duration::from_millis(500);
 
-/// Nothing is ever said on a link.
+/// The message type of a connection that only detects leader failure. It is never sent.
 #[derive(Debug)]
 struct Link;
 
 impl fencepost_sim::Message for Link {}
 
-/// Who leads, as far as a process has noticed.
+/// A process's view of the leadership, which may be stale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
-    /// Its term.
+    /// The current term.
     pub term: u64,
-    /// Who leads in it.
+    /// The leader of that term, or `None` if unknown.
     pub leader: Option<NodeId>,
-    /// Whether that is the process itself, and it has applied its first entry: then it knows all that came before.
+    /// Whether this process is the leader and has applied its no-op entry, and thus all earlier entries.
+    #[doc(alias = "is_ready_leader")]
     pub leads: bool,
 }
 
-/// The process of a member. It lives and dies with it.
+/// A running Raft member. Each process start creates a new one.
 pub struct Member<M: Machine> {
     node: Node,
     group: Rc<Group<M>>,
@@ -57,16 +58,16 @@ pub struct Member<M: Machine> {
     state: RefCell<Sessions<M>>,
     applied: Cell<u64>,
     standing: Cell<Standing>,
-    /// When it last counted a tick.
+    /// Monotonic time of the last tick.
     ticked_ns: Cell<u64>,
-    /// The number of its session, and how much it has proposed.
+    /// The session ID that, with `serial`, identifies this process's proposals.
     session: u64,
     serial: Cell<u64>,
     proposals: RefCell<BTreeMap<Proposal, oneshot::Sender<M::Output>>>,
     reads: RefCell<BTreeMap<u64, oneshot::Sender<u64>>>,
-    /// The algorithm has done a step: there may be something to do.
+    /// Signalled after each Raft step, which may have produced a `Ready`.
     stepped: Signal,
-    /// Something was applied, or somebody else leads.
+    /// Signalled when the applied state or the leader status changes.
     changed: Signal,
 }
 
@@ -76,24 +77,24 @@ impl<M: Machine> fmt::Debug for Member<M> {
     }
 }
 
-/// For the process.
+/// Lifecycle.
 impl<M: Machine> Member<M> {
-    /// Starts with what the disk has.
+    /// Recovers a member from its disk.
     ///
     /// # Errors
-    /// The disk does not work.
+    /// Fails if a disk operation fails or the snapshot of a compacted log is missing.
     pub async fn start(node: &Node, group: &Rc<Group<M>>) -> Result<Rc<Self>, DiskError> {
         let nodes = group.nodes(node);
-        let me = nodes.iter().position(|it| *it == node.id()).expect("a member of its group");
-        let me = MemberId(u8::try_from(me).expect("groups are small"));
+        let me = nodes.iter().position(|it| *it == node.id()).expect("the node is a member of the group");
+        let me = MemberId(u8::try_from(me).expect("a member ID fits in a byte"));
         let storage = Storage::of(node, group.rules.flaw);
         let saved = storage.load().await?;
         group.invariants.borrow_mut().started(me, saved.hard_state, &saved.log);
         let state = saved.snapshot.as_ref().map(restore).unwrap_or_default();
         let applied = Cell::new(saved.log.start().index);
-        let dice = node.clone();
+        let random = node.clone();
         let draw = move |range: std::ops::RangeInclusive<u32>| {
-            dice.draw(u64::from(*range.start())..=u64::from(*range.end())) as u32
+            random.draw(u64::from(*range.start())..=u64::from(*range.end())) as u32
         };
         let raft = Raft::new(me, nodes.len(), group.rules, saved, Box::new(draw));
         Ok(Rc::new(Member {
@@ -117,7 +118,7 @@ impl<M: Machine> Member<M> {
         }))
     }
 
-    /// Takes part, for as long as its disk works.
+    /// Runs the member until a disk operation fails, and returns the error.
     pub async fn run(&self) -> DiskError {
         let others = async {
             if self.group.rules.keeps_links {
@@ -126,13 +127,13 @@ impl<M: Machine> Member<M> {
                 self.listen().await;
             }
         };
-        match select(pin!(self.work()), pin!(others)).await {
+        match select(pin!(self.drive()), pin!(others)).await {
             Either::Left((error, _)) => error,
-            Either::Right(_) => unreachable!("it listens for ever"),
+            Either::Right(_) => unreachable!("the receive loop never returns"),
         }
     }
 
-    /// Keeps a connection to whoever leads, and notices when it breaks: so do servers that talk over connections.
+    /// Keeps a connection to the leader and campaigns early if it closes, as connection-based servers do.
     async fn watch_leader(&self) {
         let _links: Inbox<Link, Link> = self.node.bind(LINK).ignoring_endings();
         loop {
@@ -142,17 +143,17 @@ impl<M: Machine> Member<M> {
                 continue;
             };
             if let Ok(link) = self.node.connect_idly::<Link, Link>(leader, LINK).await {
-                let is_other = async {
+                let leader_changed = async {
                     while self.standing.get().leader == Some(leader) {
                         self.changed.next().await;
                     }
                 };
-                if let Either::Left((ended, _)) = select(pin!(link.closed()), pin!(is_other)).await
+                if let Either::Left((ended, _)) = select(pin!(link.closed()), pin!(leader_changed)).await
                     && ended != Disconnected::TimedOut
                 {
-                    // Of several who notice it the one with the greatest number wins: he is the first.
-                    let patience = (self.nodes.len() - 1) as u32 - u32::from(self.me.0);
-                    self.step(|raft| raft.lose_leader(patience));
+                    // Stagger the campaigns so that the member with the highest ID goes first and wins.
+                    let delay_ticks = (self.nodes.len() - 1) as u32 - u32::from(self.me.0);
+                    self.step(|raft| raft.lose_leader(delay_ticks));
                 }
             }
             self.node.idle(self.group.rules.tick).await;
@@ -162,18 +163,19 @@ impl<M: Machine> Member<M> {
     async fn listen(&self) {
         loop {
             let (from, message) = self.datagrams.recv().await;
-            let from = self.nodes.iter().position(|node| *node == from).expect("only members speak here");
+            let from =
+                self.nodes.iter().position(|node| *node == from).expect("only members send to the Raft port");
             self.step(|raft| raft.receive(MemberId(from as u8), message));
         }
     }
 
-    /// Ticks are counted here: while it waits for the disk, there are none.
-    async fn work(&self) -> DiskError {
+    /// Ticks and handles each `Ready`. No ticks occur while it waits for the disk.
+    async fn drive(&self) -> DiskError {
         let tick = self.group.rules.tick;
         if self.raft.borrow().term() == 0 && self.me == MemberId(0) {
-            // A group that has run for long has a leader when somebody needs it.
-            self.node.idle(SETTLING).await;
-            self.step(Raft::stand);
+            // Elect a leader early, because the run models a cluster that is already up.
+            self.node.idle(BOOTSTRAP_DELAY).await;
+            self.step(Raft::campaign);
         }
         let mut next_tick = self.node.monotonic_ns();
         loop {
@@ -185,10 +187,10 @@ impl<M: Machine> Member<M> {
                 self.step(Raft::tick);
             }
             let ready = self.raft.borrow_mut().ready();
-            self.look_who_leads();
+            self.update_leader_status();
             match ready {
                 Some(ready) => {
-                    if let Err(error) = self.carry_out(ready).await {
+                    if let Err(error) = self.handle_ready(ready).await {
                         return error;
                     }
                 }
@@ -200,11 +202,11 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    async fn carry_out(&self, ready: Ready<M::Command>) -> Result<(), DiskError> {
+    async fn handle_ready(&self, ready: Ready<M::Command>) -> Result<(), DiskError> {
         let Ready { messages, snapshot, committed, hard_state, entries, reads } = ready;
-        let (at_once, after_writing): (Vec<_>, Vec<_>) =
+        let (immediate, after_writing): (Vec<_>, Vec<_>) =
             messages.into_iter().partition(|(_, message)| message.rpc.may_overtake_the_disk());
-        self.send(at_once);
+        self.send(immediate);
         if let Some(snapshot) = snapshot {
             self.install(&snapshot).await?;
         }
@@ -212,7 +214,7 @@ impl<M: Machine> Member<M> {
         let last = entries.last().map(|entry| entry.place);
         if hard_state.is_some() || last.is_some() {
             self.storage.save(hard_state, entries).await?;
-            self.tell_referee(hard_state, last.map(|place| place.index));
+            self.record_durable(hard_state, last.map(|place| place.index));
         }
         self.send(after_writing);
         if let Some(last) = last {
@@ -233,22 +235,22 @@ impl<M: Machine> Member<M> {
     }
 
     fn apply(&self, entry: &Entry<M::Command>) {
-        let is_first = self.group.invariants.borrow_mut().applies(self.me, entry);
+        let is_first = self.group.invariants.borrow_mut().record_apply(self.me, entry);
         let output = self.state.borrow_mut().apply(entry);
-        self.tell(entry, is_first, output.as_ref());
+        self.notify_observer(entry, is_first, output.as_ref());
         if let (Some(proposal), Some(output)) = (entry.proposal, output)
             && let Some(proposer) = self.proposals.borrow_mut().remove(&proposal)
         {
             let _ = proposer.send(output);
         }
         self.applied.set(entry.place.index);
-        self.look_who_leads();
+        self.update_leader_status();
         self.changed.ring();
     }
 
-    fn tell(&self, entry: &Entry<M::Command>, is_first: bool, output: Option<&M::Output>) {
+    fn notify_observer(&self, entry: &Entry<M::Command>, is_first: bool, output: Option<&M::Output>) {
         let leader = self.group.invariants.borrow().leader_of(entry.place.term).unwrap_or(self.me);
-        self.group.tell(&Applied {
+        self.group.notify_observer(&Applied {
             member: self.node.id(),
             leader: self.nodes[usize::from(leader.0)],
             is_first,
@@ -257,11 +259,11 @@ impl<M: Machine> Member<M> {
         });
     }
 
-    /// Takes the state from a snapshot that the leader has sent.
+    /// Persists a snapshot from the leader and restores the state machine from it.
     async fn install(&self, snapshot: &Snapshot) -> Result<(), DiskError> {
         let hard_state = self.raft.borrow().hard_state();
         self.storage.compact::<M::Command>(snapshot, hard_state, &[]).await?;
-        self.tell_referee(Some(hard_state), Some(snapshot.last.index));
+        self.record_durable(Some(hard_state), Some(snapshot.last.index));
         self.group.invariants.borrow_mut().installed(self.me, snapshot.last.index);
         self.state.replace(restore(snapshot));
         self.applied.set(snapshot.last.index);
@@ -269,13 +271,13 @@ impl<M: Machine> Member<M> {
         Ok(())
     }
 
-    /// Replaces the beginning of its log by a snapshot, if that is long enough.
+    /// Compacts the log if enough entries have been applied since the last snapshot.
     async fn compact(&self) -> Result<(), DiskError> {
         let applied = self.applied.get();
         if applied.saturating_sub(self.raft.borrow().log().start().index) < self.group.rules.snapshot_every {
             return Ok(());
         }
-        let state = || serde_json::to_vec(&*self.state.borrow()).expect("plain data");
+        let state = || serde_json::to_vec(&*self.state.borrow()).expect("serializable as JSON");
         let Some(snapshot) = self.raft.borrow_mut().compact(applied, state) else { return Ok(()) };
         let (hard_state, log) = {
             let raft = self.raft.borrow();
@@ -284,11 +286,11 @@ impl<M: Machine> Member<M> {
         self.storage.compact(&snapshot, hard_state, &log).await
     }
 
-    fn tell_referee(&self, hard_state: Option<HardState>, last_index: Option<u64>) {
+    fn record_durable(&self, hard_state: Option<HardState>, last_index: Option<u64>) {
         self.group.invariants.borrow_mut().written(self.me, hard_state, last_index);
     }
 
-    /// Lets the algorithm do a step.
+    /// Runs one Raft step, checks the invariants and wakes the driver.
     fn step<R>(&self, step: impl FnOnce(&mut Raft<M::Command>) -> R) -> R {
         let mut raft = self.raft.borrow_mut();
         let result = step(&mut raft);
@@ -297,7 +299,7 @@ impl<M: Machine> Member<M> {
         result
     }
 
-    fn look_who_leads(&self) {
+    fn update_leader_status(&self) {
         let raft = self.raft.borrow();
         let leader = raft.leader().map(|leader| self.nodes[usize::from(leader.0)]);
         let leads = raft.first_index().is_some_and(|first| self.applied.get() >= first);
@@ -319,16 +321,17 @@ impl<M: Machine> Member<M> {
 }
 
 fn restore<M: Machine>(snapshot: &Snapshot) -> Sessions<M> {
-    serde_json::from_slice(&snapshot.state).expect("a snapshot is written whole")
+    serde_json::from_slice(&snapshot.state).expect("snapshots are written atomically")
 }
 
-/// For the service that is built on it.
+/// The interface for services.
 impl<M: Machine> Member<M> {
-    /// Proposes a command; ends when it was applied here. That may be never, even if it was or will be applied: whoever
-    /// waits has a time-out.
+    /// Proposes a command and returns its output once this member has applied it.
+    ///
+    /// The call may never complete, even if the command commits, so callers need a timeout.
     pub async fn propose(&self, command: M::Command) -> M::Output {
-        let (proposal, (tell, told)) = (self.number(), oneshot::channel());
-        self.proposals.borrow_mut().insert(proposal, tell);
+        let (proposal, (sender, receiver)) = (self.next_proposal(), oneshot::channel());
+        self.proposals.borrow_mut().insert(proposal, sender);
         loop {
             let change = self.changed.next();
             if self.step(|raft| raft.propose(proposal, command.clone())) {
@@ -336,31 +339,35 @@ impl<M: Machine> Member<M> {
             }
             change.await;
         }
-        told.await.expect("it is kept until it is answered")
+        receiver.await.expect("the sender lives until the proposal is applied")
     }
 
-    /// The same for what only a leader may propose: nothing happens if this is none.
+    /// Proposes a command without forwarding it, and waits for its output. Returns `None` if this member is
+    /// not the leader.
     pub async fn propose_as_leader(&self, command: M::Command) -> Option<M::Output> {
-        let (proposal, (tell, told)) = (self.number(), oneshot::channel());
-        self.proposals.borrow_mut().insert(proposal, tell);
+        let (proposal, (sender, receiver)) = (self.next_proposal(), oneshot::channel());
+        self.proposals.borrow_mut().insert(proposal, sender);
         let is_proposed = self.step(|raft| raft.is_leader() && raft.propose(proposal, command));
-        if is_proposed { told.await.ok() } else { None }
+        if is_proposed { receiver.await.ok() } else { None }
     }
 
-    fn number(&self) -> Proposal {
+    fn next_proposal(&self) -> Proposal {
         self.serial.set(self.serial.get() + 1);
         Proposal { session: self.session, serial: self.serial.get() }
     }
 
-    /// Ends when the state here shows all that was done before the call, by whomever (thesis, §6.4). That may be never.
+    /// Waits until the local state reflects every entry committed before the call, so that a read is
+    /// linearizable (thesis, §6.4). May never complete.
+    #[doc(alias = "read_index")]
     pub async fn catch_up(&self) {
         let index = loop {
-            let (Proposal { serial: read, .. }, (tell, told)) = (self.number(), oneshot::channel());
-            self.reads.borrow_mut().insert(read, tell);
+            let (Proposal { serial: read, .. }, (sender, receiver)) =
+                (self.next_proposal(), oneshot::channel());
+            self.reads.borrow_mut().insert(read, sender);
             let change = self.changed.next();
             if !self.step(|raft| raft.read(read)) {
                 change.await;
-            } else if let Ok(Ok(index)) = self.node.timeout(ASK_AGAIN, told).await {
+            } else if let Ok(Ok(index)) = self.node.timeout(READ_RETRY, receiver).await {
                 break index;
             }
             self.reads.borrow_mut().remove(&read);
@@ -370,44 +377,47 @@ impl<M: Machine> Member<M> {
         }
     }
 
-    /// The state, as far as this member has applied the log.
+    /// Returns the local state machine, which may be stale.
     pub fn state(&self) -> Ref<'_, M> {
         Ref::map(self.state.borrow(), |sessions| &sessions.state)
     }
 
-    /// Ends when something is true of it.
-    pub async fn until(&self, is_true: impl Fn(&M) -> bool) {
+    /// Waits until the local state satisfies `predicate`.
+    pub async fn until(&self, predicate: impl Fn(&M) -> bool) {
         loop {
             let change = self.changed.next();
-            if is_true(&self.state()) {
+            if predicate(&self.state()) {
                 return;
             }
             change.await;
         }
     }
 
-    /// Up to where it has.
+    /// Returns the index of the last applied entry.
     pub fn applied(&self) -> u64 {
         self.applied.get()
     }
 
-    /// Who leads, as far as the process has noticed.
+    /// Returns the leader status that the driver last observed.
+    #[doc(alias = "leader_status")]
     pub fn standing(&self) -> Standing {
         self.standing.get()
     }
 
-    /// Whether it leads, whether the process has noticed it or not: what it proposes now goes to nobody else.
+    /// Returns `true` if Raft is in the leader role, so that proposals are not forwarded.
+    /// [`standing`](Self::standing) can lag behind this.
     pub fn is_leader(&self) -> bool {
         self.raft.borrow().is_leader()
     }
 
-    /// Whether it has counted its ticks until now. If not, it or its disk was stopped, and somebody else may lead by now.
+    /// Returns `true` if the member ticked within the last three tick intervals. Otherwise it was paused or
+    /// its disk stalled, and it may have been deposed.
     pub fn is_on_time(&self) -> bool {
         let silence_ns = self.node.monotonic_ns() - self.ticked_ns.get();
         Duration::from_nanos(silence_ns) <= 3 * self.group.rules.tick
     }
 
-    /// Ends when something was applied here, or somebody else leads.
+    /// Waits for the next change of the applied state or the leader status.
     pub fn change(&self) -> impl Future<Output = ()> + '_ {
         self.changed.next()
     }

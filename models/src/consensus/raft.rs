@@ -1,17 +1,16 @@
-//! Raft, to be read beside its paper: D. Ongaro, J. Ousterhout, "In Search of an Understandable Consensus Algorithm"
-//! (extended version), and Ongaro's thesis. Where they leave a choice, it is that of etcd-io/raft.
+//! Raft, following D. Ongaro and J. Ousterhout, "In Search of an Understandable Consensus Algorithm"
+//! (extended version), and Ongaro's thesis. Details that they leave open follow etcd-io/raft.
 //!
-//! | paper | here |
+//! | Paper | Code |
 //! |---|---|
 //! | figure 2, *State*; §5.1, terms | this file |
 //! | §5.2, leader election; §5.4.1; thesis §9.6, pre-vote | `raft/election.rs` |
-//! | §5.3, log replication; §5.4.2, what counts as committed | `raft/replication.rs` |
-//! | §7, log compaction | `raft/log.rs`, and `install_snapshot` |
-//! | thesis §6.4, reads without writing | `raft/reads.rs` |
+//! | §5.3, log replication; §5.4.2, commit rule | `raft/replication.rs` |
+//! | §7, log compaction | `raft/log.rs` and `install_snapshot` |
+//! | thesis §6.4, linearizable reads | `raft/reads.rs` |
 //!
-//! A [`Raft`] is one member, as a calculation. It is told that time passes ([`tick`](Raft::tick)), what others send
-//! ([`receive`](Raft::receive)) and what shall be in the log ([`propose`](Raft::propose)). It neither waits, sends nor
-//! writes: what is to be done it says in [`ready`](Raft::ready).
+//! [`Raft`] performs no I/O. The caller drives it with [`tick`](Raft::tick), [`receive`](Raft::receive) and
+//! [`propose`](Raft::propose), and performs the work that [`ready`](Raft::ready) returns.
 
 mod election;
 mod log;
@@ -33,76 +32,89 @@ pub use message::{MemberId, Message, Rpc, Snapshot};
 
 use super::Flaw;
 use election::Votes;
-use replication::Leadership;
+use replication::LeaderState;
 
-/// The numbers and choices that all members of a group share. Times are counted in ticks.
+/// The configuration shared by all members of a group.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
-    /// How long a tick is.
+    /// Duration of one tick.
     pub tick: Duration,
-    /// How often a leader lets everybody hear of it.
+    /// Heartbeat interval, in ticks.
+    #[doc(alias = "heartbeat_tick")]
     pub heartbeat: u32,
-    /// A follower stands for election when it has not heard of a leader for this long, and a bit more.
+    /// Minimum election timeout, in ticks.
+    #[doc(alias = "election_tick")]
     pub election: u32,
-    /// How much more at most: each time another number is drawn.
+    /// Maximum random addition to the election timeout, in ticks. Redrawn for each election.
+    #[doc(alias = "election_jitter")]
     pub spread: u32,
-    /// A leader that has not heard of a majority for this long gives up, and nobody votes against a leader that was heard
-    /// of since (check-quorum; thesis, §6.2 and §4.2.3).
+    /// Check-quorum interval in ticks, or `None` to disable it (thesis, §6.2 and §4.2.3).
+    ///
+    /// A leader steps down after an interval without responses from a majority. Members also ignore vote
+    /// requests for `election` ticks after contact with a leader.
+    #[doc(alias = "check_quorum")]
     pub quorum: Option<u32>,
-    /// Whether a candidate first asks whether it would win, so that one that was cut off disturbs nobody (thesis, §9.6).
+    /// Enables pre-vote, so that a partitioned member does not disrupt the group when it rejoins (thesis,
+    /// §9.6).
     pub pre_vote: bool,
-    /// Whether a leader answers reads without asking whether it still leads (thesis, §6.4.1). It can be wrong.
+    /// Whether the leader serves reads without confirming its leadership (thesis, §6.4.1). Such reads can be
+    /// stale.
     pub lease_reads: bool,
-    /// Whether followers notice at once when their leader's process ends.
+    /// Whether followers keep a connection to the leader, and so detect its exit immediately.
+    #[doc(alias = "watch_leader")]
     pub keeps_links: bool,
-    /// How many entries a message has room for.
+    /// Maximum number of entries per message.
     pub batch: usize,
-    /// After how many applied entries a member takes a snapshot.
+    /// Number of applied entries between snapshots.
     pub snapshot_every: u64,
-    /// What members get wrong, for tests.
+    /// The bug to inject, or `None` for correct behaviour.
     pub flaw: Option<Flaw>,
 }
 
-/// What a member must never forget, beside its log: "persistent state on all servers".
+/// The paper's "persistent state on all servers", excluding the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HardState {
-    /// The latest term that it has seen.
+    /// The latest term that the member has seen.
     pub current_term: u64,
-    /// For whom it has voted in that term.
+    /// The candidate that received the member's vote in that term, if any.
     pub voted_for: Option<MemberId>,
 }
 
-/// What a member finds on its disk.
+/// The state recovered from a member's disk.
 #[derive(Clone, Debug)]
 pub struct Saved<C> {
-    /// Its term and vote.
+    /// The term and vote.
     pub hard_state: HardState,
-    /// Its latest snapshot.
+    /// The latest snapshot, if any.
     pub snapshot: Option<Snapshot>,
-    /// Its log after that.
+    /// The entries after the snapshot.
     pub log: Log<C>,
 }
 
-/// What there is to do, in this order: send what may overtake the disk, install the snapshot, apply what is committed,
-/// write, send the rest, and say what was [`saved`](Raft::saved).
+/// A batch of work that the caller must perform in this order:
+///
+/// 1. Send the messages that [need no prior write](Rpc::may_overtake_the_disk).
+/// 2. Install the snapshot and apply the committed entries.
+/// 3. Persist the hard state and the new entries.
+/// 4. Send the remaining messages and call [`saved`](Raft::saved).
 #[derive(Clone, Debug)]
 pub struct Ready<C> {
-    /// To be sent.
+    /// Outgoing messages and their recipients.
     pub messages: Vec<(MemberId, Message<C>)>,
-    /// To be written, and to take the place of the state.
+    /// A snapshot to persist and to restore the state machine from.
     pub snapshot: Option<Snapshot>,
-    /// To be applied. It is on the disk already.
+    /// Entries to apply. They are already durable.
     pub committed: Vec<Entry<C>>,
-    /// To be written.
+    /// The hard state to persist, or `None` if unchanged.
     pub hard_state: Option<HardState>,
-    /// To be written, in the place of those with the same index.
+    /// Entries to persist, replacing any at the same or later indices.
     pub entries: Vec<Entry<C>>,
-    /// Reads that can be answered by whoever has applied the log up to this index.
+    /// Pairs of read ID and read index. A read may be served once its index is applied.
     pub reads: Vec<(u64, u64)>,
 }
 
 impl<C> Ready<C> {
-    fn is_nothing(&self) -> bool {
+    fn is_empty(&self) -> bool {
         let Ready { messages, snapshot, committed, hard_state, entries, reads } = self;
         let has_lists =
             !(messages.is_empty() && committed.is_empty() && entries.is_empty() && reads.is_empty());
@@ -110,25 +122,24 @@ impl<C> Ready<C> {
     }
 }
 
-/// What a member is in its term.
 #[derive(Debug)]
 enum Role {
     Follower,
-    /// It asks whether it would win.
+    /// Collecting pre-votes.
     PreCandidate(Votes),
     Candidate(Votes),
-    Leader(Leadership),
+    Leader(LeaderState),
 }
 
-/// Draws a number from a range.
+/// A source of random numbers in a given range.
 pub type Dice = Box<dyn FnMut(RangeInclusive<u32>) -> u32>;
 
-/// One member of a group.
+/// The protocol state of one Raft member.
 pub struct Raft<C> {
     me: MemberId,
     members: usize,
     rules: Rules,
-    dice: Dice,
+    random: Dice,
 
     current_term: u64,
     voted_for: Option<MemberId>,
@@ -136,29 +147,29 @@ pub struct Raft<C> {
 
     commit_index: u64,
     role: Role,
-    /// Who leads this term, as far as it knows.
+    /// The leader of the current term, if known.
     leader: Option<MemberId>,
-    /// Ticks since it has heard of its leader, or has looked whether a majority has heard of it.
+    /// Ticks since the election timer was reset or, on a leader, since the last quorum check.
     elapsed: u32,
-    /// After how many of them it stands for election.
+    /// The randomized election timeout, in ticks.
     election_timeout: u32,
 
     snapshot: Option<Snapshot>,
     messages: Vec<(MemberId, Message<C>)>,
     reads: Vec<(u64, u64)>,
-    given: Given,
+    cursor: ReadyCursor,
 }
 
-/// What [`Raft::ready`] has given out already.
+/// A record of the work that [`Raft::ready`] has already returned.
 #[derive(Debug, Default)]
-struct Given {
+struct ReadyCursor {
     hard_state: HardState,
-    /// Entries up to here were given out to be written.
+    /// The last index returned for persisting.
     written: u64,
-    /// And these are on the disk.
+    /// The last index confirmed as durable.
     durable: u64,
     applied: u64,
-    /// Whether the snapshot came from the leader, and the state must still be taken from it.
+    /// Whether a snapshot from the leader has yet to be returned for installation.
     must_install: bool,
 }
 
@@ -171,17 +182,18 @@ impl<C> fmt::Debug for Raft<C> {
 }
 
 impl<C: Clone> Raft<C> {
-    /// A member that is started with what its disk has.
-    pub fn new(me: MemberId, members: usize, rules: Rules, saved: Saved<C>, dice: Dice) -> Self {
+    /// Creates a follower from its recovered state.
+    pub fn new(me: MemberId, members: usize, rules: Rules, saved: Saved<C>, random: Dice) -> Self {
         let Saved { hard_state, snapshot, log } = saved;
         let covered = log.start().index;
         let last = log.last().index;
-        let given = Given { hard_state, written: last, durable: last, applied: covered, must_install: false };
+        let cursor =
+            ReadyCursor { hard_state, written: last, durable: last, applied: covered, must_install: false };
         let mut member = Raft {
             me,
             members,
             rules,
-            dice,
+            random,
             current_term: hard_state.current_term,
             voted_for: hard_state.voted_for,
             log,
@@ -193,58 +205,59 @@ impl<C: Clone> Raft<C> {
             snapshot,
             messages: Vec::new(),
             reads: Vec::new(),
-            given,
+            cursor,
         };
-        member.wait_anew();
+        member.reset_election_timer();
         member
     }
 
-    /// A tick has passed.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) {
         self.elapsed += 1;
         match &self.role {
             Role::Leader(_) => self.tick_as_leader(),
-            _ if self.elapsed >= self.election_timeout => self.stand(),
+            _ if self.elapsed >= self.election_timeout => self.campaign(),
             _ => {}
         }
     }
 
-    /// A message has arrived. "If RPC request or response contains term T > currentTerm: set currentTerm = T, convert to
-    /// follower." An older one is answered by the newer term, if it is a question.
+    /// Handles a message. A request from an earlier term is rejected with the current term.
+    ///
+    /// "If RPC request or response contains term T > currentTerm: set currentTerm = T, convert to follower."
     pub fn receive(&mut self, from: MemberId, message: Message<C>) {
         let Message { term, rpc } = message;
         match &rpc {
             _ if term <= self.current_term => {}
-            Rpc::RequestVote { .. } if self.hears_its_leader() => return,
-            // In these, the term is one that may never come.
+            Rpc::RequestVote { .. } if self.has_recent_leader() => return,
+            // Pre-vote messages carry a future term that may never start.
             Rpc::RequestVote { pre: true, .. } | Rpc::Vote { pre: true, granted: true } => {}
-            Rpc::AppendEntries { .. } | Rpc::InstallSnapshot { .. } => self.follow(term, Some(from)),
-            _ => self.follow(term, None),
+            Rpc::AppendEntries { .. } | Rpc::InstallSnapshot { .. } => self.become_follower(term, Some(from)),
+            _ => self.become_follower(term, None),
         }
         if term < self.current_term {
-            return self.answer_from_later_term(from, &rpc);
+            return self.reject_stale_request(from, &rpc);
         }
         match rpc {
-            Rpc::RequestVote { last_log, pre } => self.answer_candidate(from, term, last_log, pre),
+            Rpc::RequestVote { last_log, pre } => self.handle_vote_request(from, term, last_log, pre),
             Rpc::Vote { granted, pre } => self.count_vote(from, granted, pre),
             Rpc::AppendEntries { prev_log, entries, leader_commit, round } => {
-                self.hear_leader(from);
+                self.record_leader_contact(from);
                 let outcome = self.append_entries(prev_log, entries, leader_commit);
                 self.send(from, Rpc::Appended { outcome, round });
             }
             Rpc::InstallSnapshot { snapshot, round } => {
-                self.hear_leader(from);
+                self.record_leader_contact(from);
                 let outcome = Ok(self.install_snapshot(snapshot));
                 self.send(from, Rpc::Appended { outcome, round });
             }
-            Rpc::Appended { outcome, round } => self.hear_follower(from, outcome, round),
+            Rpc::Appended { outcome, round } => self.handle_append_response(from, outcome, round),
             Rpc::Propose { proposal, command } => drop(self.propose(proposal, command)),
             Rpc::ReadIndex { read } => self.read_for(from, read),
             Rpc::ReadAt { read, index } => self.reads.push((read, index)),
         }
     }
 
-    fn answer_from_later_term(&mut self, from: MemberId, rpc: &Rpc<C>) {
+    fn reject_stale_request(&mut self, from: MemberId, rpc: &Rpc<C>) {
         match *rpc {
             Rpc::RequestVote { pre, .. } => self.send(from, Rpc::Vote { granted: false, pre }),
             Rpc::AppendEntries { round, .. } | Rpc::InstallSnapshot { round, .. } => {
@@ -254,35 +267,33 @@ impl<C: Clone> Raft<C> {
         }
     }
 
-    /// Becomes a follower, in this term or a later one.
-    fn follow(&mut self, term: u64, leader: Option<MemberId>) {
+    fn become_follower(&mut self, term: u64, leader: Option<MemberId>) {
         if term > self.current_term {
             (self.current_term, self.voted_for) = (term, None);
         }
         (self.role, self.leader) = (Role::Follower, leader);
-        self.wait_anew();
+        self.reset_election_timer();
     }
 
-    /// Its leader, which may be new, has let it hear of it.
-    fn hear_leader(&mut self, leader: MemberId) {
+    /// Accepts `leader` for the current term and restarts the election timer.
+    fn record_leader_contact(&mut self, leader: MemberId) {
         if self.leader != Some(leader) || !matches!(self.role, Role::Follower) {
-            self.follow(self.current_term, Some(leader));
+            self.become_follower(self.current_term, Some(leader));
         }
         self.elapsed = 0;
     }
 
-    /// Draws anew how long it waits for a leader.
-    fn wait_anew(&mut self) {
+    fn reset_election_timer(&mut self) {
         self.elapsed = 0;
         let Rules { election, spread, .. } = self.rules;
-        self.election_timeout = (self.dice)(election..=election + spread);
+        self.election_timeout = (self.random)(election..=election + spread);
     }
 
-    /// Its leader is gone for certain: it stands for election at the next tick but `patience`.
-    pub fn lose_leader(&mut self, patience: u32) {
+    /// Reports that the leader is down. A follower then campaigns after `delay_ticks + 1` ticks.
+    pub fn lose_leader(&mut self, delay_ticks: u32) {
         if matches!(self.role, Role::Follower) {
             self.leader = None;
-            self.elapsed = self.election_timeout.saturating_sub(patience + 1);
+            self.elapsed = self.election_timeout.saturating_sub(delay_ticks + 1);
         }
     }
 
@@ -300,71 +311,72 @@ impl<C: Clone> Raft<C> {
     }
 }
 
-/// What a member has to do, and what it knows.
+/// Pending work and accessors.
 impl<C: Clone> Raft<C> {
-    /// What there is to do, if anything. One at a time: the next is asked for when this was done.
+    /// Returns the pending work, if any. The caller must finish each batch before requesting the next.
     pub fn ready(&mut self) -> Option<Ready<C>> {
         let hard_state = self.hard_state();
-        let snapshot = self.snapshot.clone().filter(|_| std::mem::take(&mut self.given.must_install));
+        let snapshot = self.snapshot.clone().filter(|_| std::mem::take(&mut self.cursor.must_install));
         if snapshot.is_some() {
-            self.given.applied = self.log.start().index;
+            self.cursor.applied = self.log.start().index;
         }
         let is_early = self.rules.flaw == Some(Flaw::CountsItselfEarly);
-        let on_disk = if is_early { self.log.last().index } else { self.given.durable };
-        let can_be_applied = self.commit_index.min(on_disk).saturating_sub(self.given.applied);
+        let on_disk = if is_early { self.log.last().index } else { self.cursor.durable };
+        let can_be_applied = self.commit_index.min(on_disk).saturating_sub(self.cursor.applied);
         let ready = Ready {
             messages: std::mem::take(&mut self.messages),
-            committed: self.log.after(self.given.applied)[..can_be_applied as usize].to_vec(),
-            hard_state: Some(hard_state).filter(|it| *it != self.given.hard_state),
-            entries: self.log.after(self.given.written).to_vec(),
+            committed: self.log.after(self.cursor.applied)[..can_be_applied as usize].to_vec(),
+            hard_state: Some(hard_state).filter(|it| *it != self.cursor.hard_state),
+            entries: self.log.after(self.cursor.written).to_vec(),
             reads: std::mem::take(&mut self.reads),
             snapshot,
         };
-        self.given.hard_state = hard_state;
-        self.given.written = self.log.last().index;
-        self.given.applied += can_be_applied;
-        (!ready.is_nothing()).then_some(ready)
+        self.cursor.hard_state = hard_state;
+        self.cursor.written = self.log.last().index;
+        self.cursor.applied += can_be_applied;
+        (!ready.is_empty()).then_some(ready)
     }
 
-    /// The log is on the disk up to this entry, as it was when that was [`ready`](Raft::ready).
+    /// Reports that the entries from [`ready`](Raft::ready) are durable up to `last`. Ignored if that entry
+    /// has since been replaced.
     pub fn saved(&mut self, last: Place) {
         if self.log.term_of(last.index) == Some(last.term) {
-            self.given.durable = self.given.durable.max(last.index);
-            self.count_own_copy(self.given.durable);
+            self.cursor.durable = self.cursor.durable.max(last.index);
+            self.update_own_match(self.cursor.durable);
         }
     }
 
-    /// The state up to an index, which was applied, is written down: the log need not reach back further. Tells what is to
-    /// be written.
+    /// Replaces the log up to the applied entry `index` with a snapshot of `state`. Returns the snapshot to
+    /// persist, or `None` if `index` is outside the log.
     pub fn compact(&mut self, index: u64, state: impl FnOnce() -> Vec<u8>) -> Option<Snapshot> {
         let term = self.log.term_of(index)?;
         let snapshot = Snapshot { last: Place { term, index }, state: state().into() };
-        self.log.forget(index);
+        self.log.compact(index);
         self.snapshot = Some(snapshot.clone());
         Some(snapshot)
     }
 
-    /// Its term and its vote.
+    /// Returns the current term and vote.
     pub fn hard_state(&self) -> HardState {
         HardState { current_term: self.current_term, voted_for: self.voted_for }
     }
 
-    /// Its term.
+    /// Returns the current term.
     pub fn term(&self) -> u64 {
         self.current_term
     }
 
-    /// Who leads this term, as far as it knows.
+    /// Returns the leader of the current term, if known.
     pub fn leader(&self) -> Option<MemberId> {
         self.leader
     }
 
-    /// Whether it leads.
+    /// Returns `true` if this member is in the leader role.
     pub fn is_leader(&self) -> bool {
         self.first_index().is_some()
     }
 
-    /// The first entry that it has made as the leader that it is.
+    /// Returns the index of this leader's no-op entry, or `None` if it is not the leader.
     pub fn first_index(&self) -> Option<u64> {
         match &self.role {
             Role::Leader(leadership) => Some(leadership.first_index),
@@ -372,17 +384,17 @@ impl<C: Clone> Raft<C> {
         }
     }
 
-    /// Up to where it knows the log to be committed.
+    /// Returns the highest index known to be committed.
     pub fn commit_index(&self) -> u64 {
         self.commit_index
     }
 
-    /// Its log.
+    /// Returns the log.
     pub fn log(&self) -> &Log<C> {
         &self.log
     }
 
-    /// From which index on its log has changed since the last call.
+    /// Returns the lowest log index that changed since the last call, if any.
     pub(crate) fn take_change(&mut self) -> Option<u64> {
         self.log.take_change()
     }

@@ -1,4 +1,4 @@
-//! A server's process: a member of the group, and what it offers to clients.
+//! A server process: a Raft member with a client-facing request handler.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -9,55 +9,54 @@ use fencepost_sim::{Inbox, Incoming, Message, Node, Peer};
 use super::{Group, Machine, Member};
 use crate::base::rpc::{Rpc, Traced};
 
-/// What a server offers. Each request has a task of its own.
-pub(crate) trait Serves: 'static {
-    /// What the servers keep the same.
+/// The service-specific part of a server. Each request runs in its own task.
+pub(crate) trait RequestHandler: 'static {
+    /// The replicated state machine.
     type State: Machine;
-    /// What clients ask.
     type Request: Send + 'static;
-    /// What they are answered.
     type Response: Message;
 
-    /// Answers a request, when it can.
-    fn answer(
+    /// Handles one client request.
+    fn handle(
         self: Rc<Self>,
         header: Traced<()>,
         request: Self::Request,
     ) -> impl Future<Output = Self::Response>;
 
-    /// What it does besides, for as long as it lives.
-    fn look_after(self: Rc<Self>) -> impl Future<Output = ()>;
+    /// Runs background work, such as lease expiry. Spawned once per process.
+    fn run_background(self: Rc<Self>) -> impl Future<Output = ()>;
 }
 
-/// Runs a server under a name that clients know. When its disk lets it down, its process ends, and is started again after a
-/// while.
-pub(crate) async fn run<S: Serves>(
+/// Runs a server that listens on `service`. After a disk error the process exits, and restarts once `restart`
+/// has elapsed.
+pub(crate) async fn run<S: RequestHandler>(
     node: Node,
     group: Rc<Group<S::State>>,
     service: &'static str,
     restart: Duration,
-    begin: impl FnOnce(&Rc<Member<S::State>>) -> Rc<S>,
+    new_handler: impl FnOnce(&Rc<Member<S::State>>) -> Rc<S>,
 ) {
     if let Ok(member) = Member::start(&node, &group).await {
-        let server = begin(&member);
+        let server = new_handler(&member);
         node.spawn(serve(node.clone(), service, server.clone()));
-        node.spawn(server.look_after());
+        node.spawn(server.run_background());
         member.run().await;
     }
     node.exit(Some(restart));
 }
 
-async fn serve<S: Serves>(node: Node, service: &'static str, server: Rc<S>) {
+async fn serve<S: RequestHandler>(node: Node, service: &'static str, server: Rc<S>) {
     let inbox: Inbox<Traced<S::Request>, S::Response> = node.bind(service).ignoring_endings();
     loop {
         if let (client, Incoming::Message(traced)) = inbox.recv().await {
-            node.spawn(answer(node.clone(), server.clone(), client, traced));
+            node.spawn(handle(node.clone(), server.clone(), client, traced));
         }
     }
 }
 
-/// Asks whoever leads, as a server does that cannot answer by itself. Nothing: there is nobody else, or no answer.
-pub(crate) async fn ask_leader<S: Serves>(
+/// Forwards a request to the leader. Returns `None` if no other server is known to be leader or the call
+/// fails.
+pub(crate) async fn forward_to_leader<S: RequestHandler>(
     node: &Node,
     member: &Member<S::State>,
     service: &'static str,
@@ -72,8 +71,13 @@ where
     connection.call(traced).await.ok().map(|replied| replied.reply)
 }
 
-async fn answer<S: Serves>(node: Node, server: Rc<S>, client: Peer<S::Response>, traced: Traced<S::Request>) {
+async fn handle<S: RequestHandler>(
+    node: Node,
+    server: Rc<S>,
+    client: Peer<S::Response>,
+    traced: Traced<S::Request>,
+) {
     node.point("request").await;
     let Traced { op, worker, hold, request } = traced;
-    client.send(server.answer(Traced { op, worker, hold, request: () }, request).await);
+    client.send(server.handle(Traced { op, worker, hold, request: () }, request).await);
 }

@@ -1,8 +1,9 @@
-//! Nothing is done twice (thesis, §6.3).
+//! Proposal deduplication (thesis, §6.3).
 //!
-//! A proposal that is passed on can arrive twice, and both copies get into the log. The state has a session for each
-//! process that proposes, with the numbers of its latest proposals that were carried out: what comes with such a number
-//! again is skipped, by every member alike. So is what is older than these: nobody waits for it any more.
+//! The network can duplicate a forwarded proposal, and both copies then enter the log. The replicated state
+//! keeps a window of recently applied serial numbers for each proposing process, so every member skips the
+//! same duplicates. Proposals older than the window are also skipped, on the assumption that their callers
+//! have timed out.
 
 use std::collections::BTreeMap;
 
@@ -11,24 +12,24 @@ use serde::{Deserialize, Serialize};
 use super::Machine;
 use super::raft::{Entry, Proposal};
 
-/// A state, and what was done to it.
+/// A state machine with its deduplication table.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Sessions<M> {
     pub(super) state: M,
-    done: BTreeMap<u64, Done>,
+    done: BTreeMap<u64, SerialWindow>,
 }
 
-/// What was carried out of one session.
+/// The applied serial numbers of one session, in a sliding window of 64.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-struct Done {
+struct SerialWindow {
     last: u64,
-    /// A bit for each of the numbers before that, the lowest for the last one itself.
+    /// Bit `n` is set if serial `last - n` was applied.
     latest: u64,
 }
 
-impl Done {
-    /// Notes a number down, and tells whether it is a new one.
-    fn is_new(&mut self, serial: u64) -> bool {
+impl SerialWindow {
+    /// Records `serial`. Returns `false` if it is a duplicate or older than the window.
+    fn insert(&mut self, serial: u64) -> bool {
         if serial > self.last {
             self.latest = self.latest.checked_shl((serial - self.last) as u32).unwrap_or(0) | 1;
             self.last = serial;
@@ -42,10 +43,10 @@ impl Done {
 }
 
 impl<M: Machine> Sessions<M> {
-    /// Carries out an entry, unless it says nothing or was carried out before.
+    /// Applies an entry. Returns `None` for a no-op or a skipped proposal.
     pub(super) fn apply(&mut self, entry: &Entry<M::Command>) -> Option<M::Output> {
         let (Proposal { session, serial }, command) = (entry.proposal?, entry.command.as_ref()?);
-        let is_new = self.done.entry(session).or_default().is_new(serial);
+        let is_new = self.done.entry(session).or_default().insert(serial);
         is_new.then(|| self.state.apply(entry.place, command))
     }
 }
@@ -55,14 +56,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_number_counts_once_in_any_order() {
-        let mut done = Done::default();
+    fn each_serial_is_accepted_once_in_any_order() {
+        let mut done = SerialWindow::default();
         let serials = [1, 3, 2, 3, 1, 70, 69, 6, 7, 70, 200, 70];
         let expected = [true, true, true, false, false, true, true, false, true, false, true, false];
         assert_eq!(
-            serials.map(|serial| done.is_new(serial)),
+            serials.map(|serial| done.insert(serial)),
             expected,
-            "what is 64 older than the last is too old"
+            "a serial 64 below the highest is outside the window"
         );
     }
 }

@@ -1,6 +1,6 @@
-//! What a member keeps on its disk: a log of records, each a line, and the latest snapshot.
+//! A member's stable storage: a write-ahead log (WAL) with one record per line, and the latest snapshot.
 //!
-//! A member answers nobody before what it says is durable. Source: the write-ahead log of etcd, `server/storage/wal`.
+//! Votes and entries are durable before they are acknowledged. Source: `server/storage/wal` of etcd-io/etcd.
 
 use fencepost_sim::{Disk, DiskError, Node, NodeId, World};
 use serde::de::DeserializeOwned;
@@ -12,7 +12,7 @@ use super::raft::{Entry, HardState, Log, Place, Saved, Snapshot};
 const LOG: &str = "raft.wal";
 const SNAPSHOT: &str = "raft.snap";
 
-/// A line of the log. What comes later counts, and an entry takes the place of those with its index or a greater one.
+/// A WAL record. Later records win, and an entry replaces all entries at or after its index.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Record<C> {
     /// The log begins after this entry.
@@ -22,7 +22,6 @@ enum Record<C> {
     Entry(Entry<C>),
 }
 
-/// The disk of a member.
 #[derive(Debug)]
 pub(super) struct Storage {
     disk: Disk,
@@ -39,25 +38,25 @@ impl Storage {
         Storage { disk: node.disk(), flaw }
     }
 
-    /// What earlier processes have left. The last of them may have died before it was synced: that is made up for, since
-    /// whoever reads it will rely on it.
+    /// Recovers the saved state, discarding a torn tail. Syncs the WAL, because the previous process may have
+    /// crashed before syncing records that this one will rely on.
     pub(super) async fn load<C: DeserializeOwned>(&self) -> Result<Saved<C>, DiskError> {
         let content = self.disk.read(LOG);
-        let (mut whole, mut records) = (0, Vec::new());
+        let (mut valid_len, mut records) = (0, Vec::new());
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             let Ok(record) = serde_json::from_slice(line) else { break };
             records.push(record);
-            whole += line.len();
+            valid_len += line.len();
         }
-        self.disk.truncate(LOG, whole)?;
+        self.disk.truncate(LOG, valid_len)?;
         self.disk.fsync(LOG).await?;
         let snapshot = serde_json::from_slice(&self.disk.read(SNAPSHOT)).ok();
         let saved = replay(records, snapshot);
-        let is_whole = saved.snapshot.is_some() || saved.log.start() == Place::default();
-        is_whole.then_some(saved).ok_or(DiskError::Missing)
+        let is_complete = saved.snapshot.is_some() || saved.log.start() == Place::default();
+        is_complete.then_some(saved).ok_or(DiskError::Missing)
     }
 
-    /// Adds what is new, and returns once it is durable.
+    /// Appends the hard state and entries, and waits until they are durable.
     pub(super) async fn save<C: Serialize>(
         &self,
         state: Option<HardState>,
@@ -85,14 +84,14 @@ impl Storage {
         }
     }
 
-    /// Writes a snapshot, and begins a new log after it.
+    /// Writes a snapshot, then replaces the WAL with one that starts after it.
     pub(super) async fn compact<C: Serialize + Clone>(
         &self,
         snapshot: &Snapshot,
         state: HardState,
         log: &[Entry<C>],
     ) -> Result<(), DiskError> {
-        self.disk.replace(SNAPSHOT, serde_json::to_vec(snapshot).expect("plain data")).await?;
+        self.disk.replace(SNAPSHOT, serde_json::to_vec(snapshot).expect("serializable as JSON")).await?;
         let mut content = line::<C>(&Record::Start(snapshot.last));
         let state = self.records_of(Some(state));
         let entries = log.iter().cloned().map(Record::Entry);
@@ -102,7 +101,7 @@ impl Storage {
 }
 
 fn line<C: Serialize>(record: &Record<C>) -> Vec<u8> {
-    let mut line = serde_json::to_vec(record).expect("plain data");
+    let mut line = serde_json::to_vec(record).expect("serializable as JSON");
     line.push(b'\n');
     line
 }
@@ -122,9 +121,9 @@ fn replay<C>(records: Vec<Record<C>>, snapshot: Option<Snapshot>) -> Saved<C> {
     }
     let mut log = Log::new(start, entries);
     if let Some(last) = snapshot.as_ref().map(|snapshot: &Snapshot| snapshot.last) {
-        // The process may have died before it could begin a new log.
+        // The process may have crashed between writing the snapshot and replacing the WAL.
         if log.term_of(last.index) == Some(last.term) {
-            log.forget(last.index);
+            log.compact(last.index);
         } else {
             log = Log::new(last, Vec::new());
         }

@@ -1,10 +1,10 @@
-//! Chubby: a lock service for coarse locks, as its paper describes it.
+//! Chubby, a service for coarse-grained locks, modelled from its paper.
 //!
-//! `chubby/client.rs` is the lock, and `chubby/client/session.rs` the session that its client keeps alive. The cell's server
-//! is in `chubby/server.rs`, and `chubby/cell.rs` is what all of its replicas have.
+//! `chubby/client.rs` implements the lock and `chubby/client/session.rs` its session. `chubby/server.rs` is a
+//! replica, and `chubby/cell.rs` the replicated state.
 //!
-//! Source: M. Burrows, "The Chubby lock service for loosely-coupled distributed systems" (OSDI 2006). The replicas agree by
-//! Paxos, and here by Raft: the master is the one who leads.
+//! Source: M. Burrows, "The Chubby lock service for loosely-coupled distributed systems" (OSDI 2006). The
+//! model uses Raft instead of Paxos, with the leader as master.
 
 pub mod api;
 pub mod cell;
@@ -27,13 +27,12 @@ use crate::consensus::raft::Rules;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, Plan, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, aims};
 use server::Server;
 
 const SERVICE: &str = "chubby";
 
-/// The paper: a master is there for "a few seconds" before its lease must be renewed, and fail-overs take 4 to 6 s in the
-/// usual case.
+/// In the paper, the master lease lasts "a few seconds" and a typical failover takes 4 to 6 s.
 const RULES: Rules = Rules {
     tick: Duration::from_millis(500),
     heartbeat: 1,
@@ -51,7 +50,7 @@ const RULES: Rules = Rules {
 const LOCK_DELAY: Setting = Setting::duration(
     "chubby_lock_delay",
     Duration::from_secs(60),
-    "for how long nobody gets a lock whose holder was lost, up to a minute",
+    "how long a lock is withheld after its holder's session expires, up to a minute",
 );
 
 const FAMILY: Family =
@@ -59,12 +58,12 @@ const FAMILY: Family =
 
 const NO_DELAY: &str = "chubby-no-delay";
 
-/// Its lock.
+/// The Chubby lock variants.
 pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: "chubby",
         family: &FAMILY,
-        summary: "its sequencer is the token; a lock whose holder was lost is kept back for a while",
+        summary: "Chubby lock with a lock-delay after session expiry; the token is the sequencer",
         tokens: true,
         check: CheckDepth::BeforeWrite,
         renews: true,
@@ -74,7 +73,7 @@ pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: NO_DELAY,
         family: &FAMILY,
-        summary: "the same with a lock-delay of nothing",
+        summary: "Chubby lock with no lock-delay",
         tokens: true,
         check: CheckDepth::BeforeWrite,
         renews: true,
@@ -83,7 +82,7 @@ pub const LOCKS: &[LockInfo] = &[
     },
 ];
 
-/// What a fault can aim at.
+/// Fault targets.
 const AIMS: Aims = aims(&[NodeInfo {
     name: "chubby",
     count: NodeCount::These(5),
@@ -109,8 +108,11 @@ impl Service for Chubby {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let fsync = Duration::from_millis(1)..=Duration::from_millis(10);
-        let plan = Plan { restart: Duration::from_secs(5), ..Plan::new(SERVICE, &AIMS, RULES, 5, fsync) };
-        Chubby { cluster: Cluster::found(world, recorder, config, &plan, Server::new) }
+        let plan = ClusterConfig {
+            restart: Duration::from_secs(5),
+            ..ClusterConfig::new(SERVICE, &AIMS, RULES, 5, fsync)
+        };
+        Chubby { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> ChubbyLock {

@@ -1,9 +1,8 @@
-//! Servers that keep one state together, put into a world: what etcd, ZooKeeper, Consul, Chubby and Kubernetes have in
-//! common.
+//! Consensus cluster setup shared by etcd, ZooKeeper, Consul, Chubby and Kubernetes.
 
-mod agreed;
 pub(super) mod lock_delay;
 pub(super) mod registry;
+mod tenures;
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -13,20 +12,17 @@ use fencepost_sim::{Node, NodeId, Notice, World};
 
 use crate::base::aims::{Aims, NodeInfo, Point, SERVERS};
 use crate::consensus::raft::Rules;
-use crate::consensus::server::{self, Serves};
+use crate::consensus::server::{self, RequestHandler};
 use crate::consensus::{ELECTED, Group, LEADER, Member};
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
-use registry::{Deeds, Registry};
+use registry::{LockState, Registry};
 
-/// The point that every request passes.
-pub(crate) const REQUEST: Point = Point {
-    name: "request",
-    meaning: "in a server of the lock, before it does anything for a request",
-    by: "server",
-};
+/// The fault injection point that every request passes.
+pub(crate) const REQUEST: Point =
+    Point { name: "request", meaning: "in a lock server, before it handles a request", by: "server" };
 
-/// What a fault can aim at in such a group.
+/// Returns the fault targets of a cluster of `nodes`.
 pub(crate) const fn aims(nodes: &'static [NodeInfo]) -> Aims {
     Aims { nodes, all: Some(SERVERS), roles: &[LEADER], points: &[REQUEST], events: &[ELECTED] }
 }
@@ -34,25 +30,24 @@ pub(crate) const fn aims(nodes: &'static [NodeInfo]) -> Aims {
 /// Default restart delay. `RestartSec` of a systemd unit is 100 ms; a container takes about a second.
 const RESTART: Duration = Duration::from_secs(1);
 
-/// What a group of servers is like.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
-    /// What their names begin with.
+pub(crate) struct ClusterConfig {
+    /// Prefix of the node names.
     pub(crate) name: &'static str,
-    /// How many there are.
+    /// Number of servers.
     pub(crate) servers: u64,
-    /// The name under which clients find them.
+    /// The service name that clients connect to.
     pub(crate) service: &'static str,
     pub(crate) aims: &'static Aims,
     pub(crate) rules: Rules,
-    /// How long their disks take to make something durable.
+    /// Range of fsync latencies.
     pub(crate) fsync: RangeInclusive<Duration>,
-    /// After how long a server is started again that has ended itself.
+    /// Delay before a server restarts after exiting on a disk error.
     pub(crate) restart: Duration,
 }
 
-impl Plan {
-    /// Creates the plan of a cluster whose servers are named after the first node of `aims`.
+impl ClusterConfig {
+    /// Configures a cluster whose servers are named after the first node of `aims`.
     pub(crate) fn new(
         service: &'static str,
         aims: &'static Aims,
@@ -60,11 +55,11 @@ impl Plan {
         servers: u64,
         fsync: RangeInclusive<Duration>,
     ) -> Self {
-        Plan { name: aims.nodes[0].name, servers, service, aims, rules, fsync, restart: RESTART }
+        ClusterConfig { name: aims.nodes[0].name, servers, service, aims, rules, fsync, restart: RESTART }
     }
 }
 
-/// The servers, and the records of what they grant.
+/// The servers of a cluster and the recorder of their grants.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) servers: Vec<NodeId>,
@@ -72,29 +67,30 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Adds the servers to the world. `begin` makes what one of them offers, each time that its process starts.
-    pub(crate) fn found<S: Serves>(
+    /// Adds the servers to `world`. Each server calls `new_handler` whenever its process starts.
+    pub(crate) fn start<S: RequestHandler>(
         world: &mut World,
         recorder: &Rc<Recorder>,
         config: &RunConfig,
-        plan: &Plan,
-        begin: impl Fn(&Node, &Rc<Member<S::State>>, &Rc<Registry>) -> Rc<S> + Clone + 'static,
+        plan: &ClusterConfig,
+        new_handler: impl Fn(&Node, &Rc<Member<S::State>>, &Rc<Registry>) -> Rc<S> + Clone + 'static,
     ) -> Self
     where
-        S::State: Deeds,
+        S::State: LockState,
     {
         let names: Vec<String> = (1..=plan.servers).map(|number| format!("{}-{number}", plan.name)).collect();
         let can_trust = config.trusts_disks() && plan.rules.flaw.is_none();
         let group = Group::new(recorder.probe(), names.clone(), plan.rules, can_trust);
         let registry = Registry::new(recorder);
         let add = |name: &String| {
-            let (plan, group, registry, begin) =
-                (plan.clone(), group.clone(), registry.clone(), begin.clone());
+            let (plan, group, registry, new_handler) =
+                (plan.clone(), group.clone(), registry.clone(), new_handler.clone());
             world.add_node(name, move |node| {
                 plan.aims.join(&node);
-                let (of_server, registry, begin) = (node.clone(), registry.clone(), begin.clone());
-                let begin = move |member: &_| begin(&of_server, member, &registry);
-                server::run(node, group.clone(), plan.service, plan.restart, begin)
+                let (server_node, registry, new_handler) =
+                    (node.clone(), registry.clone(), new_handler.clone());
+                let new_handler = move |member: &_| new_handler(&server_node, member, &registry);
+                server::run(node, group.clone(), plan.service, plan.restart, new_handler)
             })
         };
         let servers: Vec<NodeId> = names.iter().map(add).collect();
@@ -112,7 +108,7 @@ impl Cluster {
         &self.servers
     }
 
-    /// A fault began or ended.
+    /// Records the start or end of a fault.
     pub(crate) fn on_fault(&self, notice: &Notice) {
         self.registry.on_fault(notice);
     }

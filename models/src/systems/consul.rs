@@ -1,7 +1,7 @@
-//! Consul: a key-value store on several servers, sessions, and the lock of its Go client.
+//! Consul: a replicated key-value store with sessions, and the lock of its Go client.
 //!
-//! `consul/client.rs` is the lock, step by step. The server is in `consul/server.rs`, and `consul/catalog.rs` is what all
-//! servers have. A lock whose holder was lost is kept back for a while (`cluster/lock_delay.rs`).
+//! `consul/client.rs` implements the lock, `consul/server.rs` the server and `consul/catalog.rs` the
+//! replicated state. The lock-delay is in `cluster/lock_delay.rs`.
 
 pub mod api;
 pub mod catalog;
@@ -25,12 +25,12 @@ use crate::consensus::raft::Rules;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, Plan, REQUEST, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, REQUEST, aims};
 use server::Server;
 
 const SERVICE: &str = "consul";
 
-/// `raft_multiplier` is 5: heartbeat and election time-outs of 5 s, and 2.5 s for the leader's lease.
+/// `raft_multiplier` is 5: heartbeat and election timeouts of 5 s, and a leader lease of 2.5 s.
 const RULES: Rules = Rules {
     tick: Duration::from_millis(100),
     heartbeat: 5,
@@ -45,18 +45,17 @@ const RULES: Rules = Rules {
     flaw: None,
 };
 
-const COUNT: Setting = Setting::count("consul_servers", 3, (1, 5), "how many servers of Consul there are");
-const FSYNC: Setting =
-    Setting::fsync("consul_fsync", "how long the disk of a server of Consul takes to make something durable");
+const COUNT: Setting = Setting::count("consul_servers", 3, (1, 5), "number of Consul servers");
+const FSYNC: Setting = Setting::fsync("consul_fsync", "fsync latency of a Consul server");
 const LOCK_DELAY: Setting = Setting::duration(
     "consul_lock_delay",
     Duration::from_secs(15),
-    "for how long nobody gets a lock whose holder was lost (LockDelay), up to a minute",
+    "how long a lock is withheld after its holder's session ends (LockDelay), up to a minute",
 );
 const CHECK_FAILS_AFTER: Setting = Setting::duration(
     "consul_check_fails_after",
     Duration::ZERO,
-    "after how long without an answer the health check of a client's process fails, which ends its session",
+    "time without a response after which a client's health check fails, invalidating its session",
 )
 .with_detail("0s: sessions have no health check, only their TTL.");
 
@@ -72,45 +71,52 @@ const LOCK_INDEX: &str = "consul-lock-index";
 const LATE_INDEX: &str = "consul-late-index";
 const MONITOR_RETRY: &str = "consul-monitor-retry";
 
-/// Its lock, used in different ways.
+/// The Consul lock variants.
 pub const LOCKS: &[LockInfo] = &[
-    used("consul", "api.Lock of the Go client; its token is the key's ModifyIndex"),
-    used(NO_DELAY, "the same with a lock-delay of nothing"),
-    used(
+    lock("consul", "api.Lock of Consul's Go client; the token is the key's ModifyIndex"),
+    lock(NO_DELAY, "Consul lock with no lock-delay"),
+    lock(
         LOCK_INDEX,
-        "its sessions delete their keys, and its token is the LockIndex, which then begins anew",
+        "Consul lock whose token is the LockIndex, which resets when an ended session's key is deleted",
     ),
-    used(LATE_INDEX, "reads the ModifyIndex once it has the lock, and does not look whose key it is by then"),
-    used(MONITOR_RETRY, "the same as consul; its monitor tries again when nobody answers (MonitorRetries)"),
-    slips(
+    lock(
+        LATE_INDEX,
+        "Consul lock that reads its token after acquiring, without checking that it still holds the key",
+    ),
+    lock(MONITOR_RETRY, "Consul lock whose monitor retries failed reads (MonitorRetries)"),
+    misused_lock(
         "consul-monitor-only",
-        "hears of a loss from its monitor alone, and never looks at the time",
+        "Consul lock that relies on its monitor to detect loss and never checks its deadline",
         Slip::OnlyListens,
     ),
-    slips("consul-slow-stop", "finishes its job when it is told that the lock is lost", Slip::FinishesFirst),
+    misused_lock(
+        "consul-slow-stop",
+        "Consul lock whose holder finishes its job after learning that the lock is lost",
+        Slip::FinishesFirst,
+    ),
 ];
 
-const fn used(name: &'static str, summary: &'static str) -> LockInfo {
+const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);
     LockInfo { name, family, summary, tokens: true, check, renews: true, slip: None, data: Data::Elsewhere }
 }
 
-const fn slips(name: &'static str, summary: &'static str, slip: Slip) -> LockInfo {
-    LockInfo { slip: Some(slip), ..used(name, summary) }
+const fn misused_lock(name: &'static str, summary: &'static str, slip: Slip) -> LockInfo {
+    LockInfo { slip: Some(slip), ..lock(name, summary) }
 }
 
-/// What a fault can aim at.
+/// Fault targets.
 const AIMS: Aims = Aims {
     points: &[REQUEST, AFTER_ACQUIRE],
     ..aims(&[NodeInfo {
         name: "consul",
         count: NodeCount::These(5),
-        meaning: "a server of Consul; there are 3 unless `consul_servers` says otherwise",
+        meaning: "a Consul server; `consul_servers` sets the number (default 3)",
         has_disk: true,
     }])
 };
 
-/// A session lasts between 10 s and a day.
+/// Clamps `lease` to the session TTLs that Consul allows.
 fn session_ttl(lease: Duration) -> Duration {
     lease.clamp(Duration::from_secs(10), Duration::from_secs(86_400))
 }
@@ -126,7 +132,7 @@ fn check_fails_after(config: &RunConfig) -> Option<Duration> {
     Some(config.settings.duration(&CHECK_FAILS_AFTER)).filter(|fails_after| !fails_after.is_zero())
 }
 
-/// Servers of Consul.
+/// A Consul cluster.
 #[derive(Debug)]
 pub struct Consul {
     cluster: Cluster,
@@ -137,16 +143,16 @@ impl Service for Consul {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let fsync = config.settings.durations(&FSYNC);
-        let plan = Plan::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
+        let plan = ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
         let fails_after = check_fails_after(config);
-        let begin =
+        let new_handler =
             move |node: &_, member: &_, registry: &_| Server::new(node, member, registry, fails_after);
-        Consul { cluster: Cluster::found(world, recorder, config, &plan, begin) }
+        Consul { cluster: Cluster::start(world, recorder, config, &plan, new_handler) }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> ConsulLock {
         if check_fails_after(config).is_some() {
-            node.spawn(health::answer(node.clone()));
+            node.spawn(health::respond(node.clone()));
         }
         ConsulLock::new(node, self.cluster.add_client(node), lock, config)
     }

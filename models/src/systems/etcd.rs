@@ -1,7 +1,8 @@
-//! etcd: keys on several servers that agree by Raft, leases, and the lock that its client library makes of them.
+//! etcd: a Raft-replicated key-value store with leases, and the lock of its client library.
 //!
-//! `etcd/client/mutex.rs` is the lock, step by step; `etcd/client/session.rs` keeps its lease alive. The server is in
-//! `etcd/server.rs`: `etcd/store.rs` is what all servers have. When a lease runs out, only the leader knows (`consensus/lessor.rs`).
+//! `etcd/client/mutex.rs` implements the lock, and `etcd/client/session.rs` renews its lease.
+//! `etcd/server.rs` is the server and `etcd/store.rs` the replicated state. Only the leader tracks lease
+//! expiry (`consensus/lessor.rs`).
 
 pub mod api;
 mod client;
@@ -27,8 +28,8 @@ use crate::consensus::raft::Rules;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, Plan, aims};
-use client::mutex::Waits;
+use crate::systems::cluster::{Cluster, ClusterConfig, aims};
+use client::mutex::WaitPolicy;
 use server::Server;
 
 const SERVICE: &str = "etcd";
@@ -36,7 +37,7 @@ const SERVICE: &str = "etcd";
 /// `--election-timeout`.
 const ELECTION: Duration = Duration::from_secs(1);
 
-/// What all servers go by: `--heartbeat-interval`, and what follows from it.
+/// etcd's Raft configuration. One tick is `--heartbeat-interval`.
 pub(crate) const RULES: Rules = Rules {
     tick: Duration::from_millis(100),
     heartbeat: 1,
@@ -51,51 +52,52 @@ pub(crate) const RULES: Rules = Rules {
     flaw: None,
 };
 
-const COUNT: Setting = Setting::count("etcd_servers", 3, (1, 5), "how many servers of etcd there are");
-const FSYNC: Setting =
-    Setting::fsync("etcd_fsync", "how long the disk of a server of etcd takes to make something durable")
-        .with_detail("etcd's documentation asks for less than 10 ms in 99 of 100 cases.");
+const COUNT: Setting = Setting::count("etcd_servers", 3, (1, 5), "number of etcd servers");
+const FSYNC: Setting = Setting::fsync("etcd_fsync", "fsync latency of an etcd server")
+    .with_detail("etcd's documentation recommends a p99 below 10 ms.");
 
 const BATCH: Setting = Setting::count(
     "etcd_batch",
     64,
     (1, 1_000),
-    "how many entries of its log a leader of etcd sends at once",
+    "maximum number of log entries that an etcd leader sends per message",
 )
 .with_detail("etcd itself counts bytes: 1 MiB (`maxSizePerMsg` in server/etcdserver/raft.go).");
 
-const RELEASE: Setting =
-    Setting::choice("etcd_version", &["current", "3.4.3"], "which release of etcd the servers and the Go client are")
-        .with_detail(
-            "`3.4.3`: a server that was stopped goes on as if it still led (etcd-io/etcd#15247), a single one answers before \
-             its disk has anything (#14370), and a waiter may have lost its lease (#11456).",
-        );
+const RELEASE: Setting = Setting::choice(
+    "etcd_version",
+    &["current", "3.4.3"],
+    "etcd release of the servers and the Go client",
+)
+.with_detail(
+    "`3.4.3`: a deposed leader acts as leader after a pause (etcd-io/etcd#15247), a single server responds \
+             before fsync (#14370), and a waiter can acquire with an expired lease (#11456).",
+);
 
 const FAMILY: Family =
     Family { name: "etcd", aims: &AIMS, settings: &[COUNT, FSYNC, BATCH, RELEASE], run: run_with::<Etcd> };
 
-/// Its locks.
+/// The etcd lock variants.
 pub const LOCKS: &[LockInfo] = &client::infos();
 
-/// What a fault can aim at.
+/// Fault targets.
 const AIMS: Aims = aims(&[NodeInfo {
     name: "etcd",
     count: NodeCount::These(5),
-    meaning: "a server of etcd; there are 3 unless `etcd_servers` says otherwise",
+    meaning: "an etcd server; `etcd_servers` sets the number (default 3)",
     has_disk: true,
 }]);
 
-/// Which release it is.
+/// The modelled etcd release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Version {
-    /// Of October 2019. A waiter is told that it has the lock though its own lease may be gone; a server that was stopped
-    /// answers keepalives and revokes leases as if it still led; a single server answers before its disk has anything; and
-    /// there is no pre-vote.
+    /// The release of October 2019. A waiter can acquire with an expired lease. A deposed leader that resumes
+    /// from a pause still renews and revokes leases. A single server responds before fsync. Pre-vote is off.
     V3_4_3,
-    /// None of these.
+    /// A release without the bugs of 3.4.3.
     Current,
-    /// No release: its leader takes an entry of an earlier term for committed once most servers have it. Figure 8 of the paper
-    /// about Raft shows why it must not; bakwc/PySyncObj#169 did.
+    /// Not a real release: the leader commits an entry from an earlier term once a majority has it, as in
+    /// bakwc/PySyncObj#169. Figure 8 of the Raft paper shows why that is unsafe.
     CountsOldTerms,
 }
 
@@ -105,8 +107,8 @@ impl Version {
         client::version(config.lock).unwrap_or(if is_old { Version::V3_4_3 } else { Version::Current })
     }
 
-    fn waits(self) -> Waits {
-        if self == Version::V3_4_3 { Waits::WithoutLook } else { Waits::Carefully }
+    fn waits(self) -> WaitPolicy {
+        if self == Version::V3_4_3 { WaitPolicy::SkipVerification } else { WaitPolicy::VerifyOwnKey }
     }
 
     fn rules(self, servers: u64, batch: u64) -> Rules {
@@ -114,7 +116,8 @@ impl Version {
         match self {
             Version::Current => rules,
             Version::CountsOldTerms => Rules { flaw: Some(Flaw::CommitsOldTerms), ..rules },
-            // With others, nothing is committed before one of them has it on its disk, and so has the leader.
+            // In a larger cluster, a commit waits for a follower's fsync, by which time the leader has synced
+            // too.
             Version::V3_4_3 => {
                 let flaw = (servers == 1).then_some(Flaw::CountsItselfEarly);
                 Rules { pre_vote: false, flaw, ..rules }
@@ -123,7 +126,7 @@ impl Version {
     }
 }
 
-/// Servers of etcd.
+/// An etcd cluster.
 #[derive(Debug)]
 pub struct Etcd {
     cluster: Cluster,
@@ -137,8 +140,8 @@ impl Service for Etcd {
         let (version, servers) = (Version::of(config), config.settings.count(&COUNT));
         let rules = version.rules(servers, config.settings.count(&BATCH));
         let fsync = config.settings.durations(&FSYNC);
-        let plan = Plan::new(SERVICE, &AIMS, rules, servers, fsync);
-        let cluster = Cluster::found(world, recorder, config, &plan, move |node, member, registry| {
+        let plan = ClusterConfig::new(SERVICE, &AIMS, rules, servers, fsync);
+        let cluster = Cluster::start(world, recorder, config, &plan, move |node, member, registry| {
             Server::new(node, member, version, registry)
         });
         Etcd { cluster, version }
@@ -150,7 +153,7 @@ impl Service for Etcd {
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
         history::Lock {
-            // Whose turn it is when his lease has just run out has the lock for a nanosecond: there are no shorter leases.
+            // A waiter whose lease has just expired is granted the lock for 1 ns, the shortest valid lease.
             granularity_ns: 1,
             ..lease_declaration(&names::lock_name(lock), config.lease)
         }

@@ -1,7 +1,7 @@
-//! Kubernetes: the leader election of client-go, by a Lease object that everybody writes and nobody guards.
+//! Kubernetes: client-go leader election on a Lease object.
 //!
-//! `kubernetes/client.rs` is the election, step by step. The servers (`kubernetes/server.rs`) only keep objects
-//! (`kubernetes/objects.rs`): that a lease has run out is decided by those who want it, each by his own clock.
+//! `kubernetes/client.rs` implements the election. The servers (`kubernetes/server.rs`) only store objects
+//! (`kubernetes/objects.rs`) and do not enforce leases: each candidate judges expiry by its own clock.
 
 pub mod api;
 mod client;
@@ -23,42 +23,40 @@ use crate::consensus::raft::Rules;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, Plan, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, aims};
 use server::Server;
 
 const SERVICE: &str = "kubernetes";
 
-const FSYNC: Setting = Setting::fsync(
-    "kubernetes_fsync",
-    "how long the disk of a control plane's etcd takes to make something durable",
-);
+const FSYNC: Setting = Setting::fsync("kubernetes_fsync", "fsync latency of the control plane's etcd");
 
 const FAMILY: Family =
     Family { name: "kubernetes", aims: &AIMS, settings: &[FSYNC], run: run_with::<Kubernetes> };
 
 const UNBOUNDED: &str = "kubernetes-2017";
 
-/// The election, as it is, as it was, and as some use it.
+/// The leader election variants.
 pub const LOCKS: &[LockInfo] = &[
-    elects(
+    election(
         "kubernetes",
-        "client-go's leader election; it stops when it could not renew for two thirds of the lease",
+        "client-go leader election; steps down after failing to renew for two thirds of the lease",
         None,
     ),
-    elects(
+    election(
         UNBOUNDED,
-        "the same as of 2017: while its call for more time hangs, it does not look at the time",
+        "client-go leader election of 2017; ignores its deadline while a renewal hangs",
         Some(Slip::WaitsForRenewal),
     ),
-    elects(
+    election(
         "kubernetes-slow-stop",
-        "finishes its job when OnStoppedLeading is called",
+        "client-go leader election whose leader finishes its job after OnStoppedLeading",
         Some(Slip::FinishesFirst),
     ),
 ];
 
-/// `OnStoppedLeading` comes by itself, in the middle of the work.
-const fn elects(name: &'static str, summary: &'static str, slip: Option<Slip>) -> LockInfo {
+/// Builds a variant. The check is a timer, because `OnStoppedLeading` is called asynchronously during the
+/// work.
+const fn election(name: &'static str, summary: &'static str, slip: Option<Slip>) -> LockInfo {
     LockInfo {
         name,
         family: &FAMILY,
@@ -71,11 +69,11 @@ const fn elects(name: &'static str, summary: &'static str, slip: Option<Slip>) -
     }
 }
 
-/// What a fault can aim at.
+/// Fault targets.
 const AIMS: Aims = aims(&[NodeInfo {
     name: "control-plane",
     count: NodeCount::These(3),
-    meaning: "a server of Kubernetes: the API server with its etcd",
+    meaning: "a Kubernetes API server with its etcd member",
     has_disk: true,
 }]);
 
@@ -91,8 +89,8 @@ impl Service for Kubernetes {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let rules = Rules { snapshot_every: 10_000, ..crate::systems::etcd::RULES };
         let fsync = config.settings.durations(&FSYNC);
-        let plan = Plan::new(SERVICE, &AIMS, rules, 3, fsync);
-        Kubernetes { cluster: Cluster::found(world, recorder, config, &plan, Server::new) }
+        let plan = ClusterConfig::new(SERVICE, &AIMS, rules, 3, fsync);
+        Kubernetes { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> LeaseLock {

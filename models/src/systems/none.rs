@@ -1,4 +1,4 @@
-//! No lock at all: the baseline. Everybody may always enter.
+//! The unlocked baseline: every acquire succeeds immediately.
 
 use std::rc::Rc;
 
@@ -13,7 +13,7 @@ use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
 use crate::resources::access::OwnConnection;
 
-/// Nobody, who lets everybody in.
+/// A family without servers, settings or fault targets.
 const FAMILY: Family =
     Family { name: "none", aims: &Aims::NOTHING, settings: &[], run: run_with::<NoService> };
 
@@ -29,7 +29,7 @@ pub const LOCKS: &[LockInfo] = &[LockInfo {
     data: Data::Elsewhere,
 }];
 
-/// The service that is not there.
+/// A lock service without servers.
 #[derive(Debug)]
 pub struct NoService;
 

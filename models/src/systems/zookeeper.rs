@@ -1,12 +1,12 @@
-//! ZooKeeper: a tree of small files on several servers, sessions, and the lock that Curator makes of them.
+//! ZooKeeper: a replicated tree of znodes with sessions, and Curator's lock recipe.
 //!
-//! `zookeeper/client/lock.rs` is the lock, step by step; `zookeeper/client/session.rs` is what its client knows of its
-//! session; `zookeeper/variants.rs` lists who uses them, and how. The server is in `zookeeper/server.rs`, and
-//! `zookeeper/tree.rs` is what all servers have.
+//! `zookeeper/client/lock.rs` implements the lock and `zookeeper/client/session.rs` its session.
+//! `zookeeper/variants.rs` lists the variants. `zookeeper/server.rs` is the server and `zookeeper/tree.rs`
+//! the replicated state.
 //!
-//! The servers agree by Zab, and here by Raft under Zab's names: an epoch is a term, and the greatest log wins the election.
-//! Where the two differ, no lock can see it: a new leader of Zab makes sure that enough servers have all of its log before
-//! it takes requests, and one of Raft that they have its first entry, which comes after all of it.
+//! The model uses Raft instead of Zab: an epoch is a term, and the most up-to-date log wins an election. A
+//! lock cannot observe the difference. A new Zab leader synchronizes its log to a quorum before serving
+//! requests, and a Raft leader achieves the same by committing its no-op entry.
 
 pub mod api;
 mod client;
@@ -31,7 +31,7 @@ use crate::consensus::raft::Rules;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::{Cluster, Plan, aims};
+use crate::systems::cluster::{Cluster, ClusterConfig, aims};
 use server::Server;
 
 const SERVICE: &str = "zookeeper";
@@ -39,7 +39,7 @@ const SERVICE: &str = "zookeeper";
 /// `tickTime` of the sample configuration.
 const TICK: Duration = Duration::from_secs(2);
 
-/// `syncLimit` is 5 ticks: so long servers put up with each other's silence. The leader lets itself be heard twice a tick.
+/// Peers time out after `syncLimit`, which is 5 × `tickTime`. The leader sends two heartbeats per `tickTime`.
 const RULES: Rules = Rules {
     tick: Duration::from_millis(100),
     heartbeat: 10,
@@ -54,25 +54,21 @@ const RULES: Rules = Rules {
     flaw: None,
 };
 
-const COUNT: Setting =
-    Setting::count("zookeeper_servers", 3, (1, 5), "how many servers of ZooKeeper there are");
-const FSYNC: Setting = Setting::fsync(
-    "zookeeper_fsync",
-    "how long the disk of a server of ZooKeeper takes to make something durable",
-);
+const COUNT: Setting = Setting::count("zookeeper_servers", 3, (1, 5), "number of ZooKeeper servers");
+const FSYNC: Setting = Setting::fsync("zookeeper_fsync", "fsync latency of a ZooKeeper server");
 
 const FAMILY: Family =
     Family { name: "zookeeper", aims: &AIMS, settings: &[COUNT, FSYNC], run: run_with::<ZooKeeper> };
 
-/// What a fault can aim at.
+/// Fault targets.
 const AIMS: Aims = aims(&[NodeInfo {
     name: "zookeeper",
     count: NodeCount::These(5),
-    meaning: "a server of ZooKeeper; there are 3 unless `zookeeper_servers` says otherwise",
+    meaning: "a ZooKeeper server; `zookeeper_servers` sets the number (default 3)",
     has_disk: true,
 }]);
 
-/// Servers of ZooKeeper.
+/// A ZooKeeper ensemble.
 #[derive(Debug)]
 pub struct ZooKeeper {
     cluster: Cluster,
@@ -83,8 +79,8 @@ impl Service for ZooKeeper {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let fsync = config.settings.durations(&FSYNC);
-        let plan = Plan::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
-        ZooKeeper { cluster: Cluster::found(world, recorder, config, &plan, Server::new) }
+        let plan = ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
+        ZooKeeper { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }
 
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> ZooKeeperLock {

@@ -1,33 +1,33 @@
-//! Leader election (§5.2), and who may be elected (§5.4.1).
+//! Leader election (§5.2) and the election restriction (§5.4.1).
 
 use std::collections::BTreeMap;
 
 use super::{MemberId, Message, Place, Raft, Role, Rpc};
 use crate::consensus::Flaw;
 
-/// Who has answered a candidate, and how.
+/// The responses to a candidate: `true` if the vote was granted.
 pub(super) type Votes = BTreeMap<MemberId, bool>;
 
 impl<C: Clone> Raft<C> {
     /// "If election timeout elapses without receiving AppendEntries RPC from current leader or granting vote to candidate:
     /// convert to candidate."
-    pub(crate) fn stand(&mut self) {
+    pub(crate) fn campaign(&mut self) {
         self.leader = None;
-        self.wait_anew();
+        self.reset_election_timer();
         if self.rules.pre_vote {
             self.role = Role::PreCandidate(Votes::new());
             self.request_votes(self.current_term + 1, true);
         } else {
-            self.begin_term();
+            self.become_candidate();
         }
     }
 
     /// "Increment currentTerm; vote for self; reset election timer; send RequestVote RPCs to all other servers."
-    fn begin_term(&mut self) {
+    fn become_candidate(&mut self) {
         self.current_term += 1;
         self.voted_for = Some(self.me);
         self.role = Role::Candidate(Votes::new());
-        self.wait_anew();
+        self.reset_election_timer();
         self.request_votes(self.current_term, false);
     }
 
@@ -40,12 +40,12 @@ impl<C: Clone> Raft<C> {
     }
 
     /// "If votedFor is null or candidateId, and candidate's log is at least as up-to-date as receiver's log, grant vote."
-    pub(super) fn answer_candidate(&mut self, candidate: MemberId, term: u64, last_log: Place, pre: bool) {
+    pub(super) fn handle_vote_request(&mut self, candidate: MemberId, term: u64, last_log: Place, pre: bool) {
         let has_voted_for_it = self.voted_for == Some(candidate);
         let is_free = self.voted_for.is_none() && self.leader.is_none();
         let is_up_to_date = last_log >= self.log.last();
-        let asks_of_the_future = pre && term > self.current_term;
-        let granted = (has_voted_for_it || is_free || asks_of_the_future) && is_up_to_date
+        let is_future_pre_vote = pre && term > self.current_term;
+        let granted = (has_voted_for_it || is_free || is_future_pre_vote) && is_up_to_date
             || has_voted_for_it && self.rules.flaw == Some(Flaw::StoresVoteApart);
         if granted && !pre {
             self.voted_for = Some(candidate);
@@ -55,7 +55,8 @@ impl<C: Clone> Raft<C> {
         self.messages.push((candidate, Message { term, rpc: Rpc::Vote { granted, pre } }));
     }
 
-    /// "If votes received from majority of servers: become leader." Or, after a pre-vote, a candidate.
+    /// "If votes received from majority of servers: become leader." The winner of a pre-vote becomes a
+    /// candidate.
     pub(super) fn count_vote(&mut self, from: MemberId, granted: bool, pre: bool) {
         let majority = self.majority();
         let votes = match &mut self.role {
@@ -64,17 +65,18 @@ impl<C: Clone> Raft<C> {
             _ => return,
         };
         votes.insert(from, granted);
-        let having = |what| votes.values().filter(|granted| **granted == what).count();
-        let (in_favour, against) = (having(true), having(false));
+        let tally = |vote| votes.values().filter(|granted| **granted == vote).count();
+        let (in_favour, against) = (tally(true), tally(false));
         if in_favour >= majority {
-            if pre { self.begin_term() } else { self.lead() }
+            if pre { self.become_candidate() } else { self.become_leader() }
         } else if against >= majority {
-            self.follow(self.current_term, None);
+            self.become_follower(self.current_term, None);
         }
     }
 
-    /// Whether it has heard of a leader not long ago: then it takes no part in an election against it.
-    pub(super) fn hears_its_leader(&self) -> bool {
+    /// Returns `true` if check-quorum is enabled and a leader was active within the minimum election timeout.
+    /// Vote requests for later terms are then ignored.
+    pub(super) fn has_recent_leader(&self) -> bool {
         self.rules.quorum.is_some() && self.leader.is_some() && self.elapsed < self.rules.election
     }
 }

@@ -1,64 +1,65 @@
-//! The log of one member (§5.3), whose beginning a snapshot may have replaced (§7).
+//! The Raft log (§5.3) and its compaction (§7).
 
 use serde::{Deserialize, Serialize};
 
-/// The place of an entry. Of two logs the one with the greater last place is more up to date (§5.4.1): the later term
-/// wins, and in the same term the longer log.
+/// The position of a log entry. Positions are ordered by term, then index, so the log with the greater last
+/// position is more up to date (§5.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
-    /// The term of the leader that has made the entry.
+    /// The term in which the entry was created.
     pub term: u64,
-    /// Its number in the log, from 1.
+    /// The log index, starting at 1.
     pub index: u64,
 }
 
-/// Who has proposed something, and how much before it.
+/// A proposal ID, used for deduplication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Proposal {
-    /// A number of the process that proposes, which no other one has.
+    /// The unique ID of the proposing process.
     pub session: u64,
-    /// Its proposals are numbered, from 1.
+    /// The sequence number within the session, starting at 1.
     pub serial: u64,
 }
 
-/// An entry.
+/// A log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry<C> {
-    /// Where it stands.
+    /// The term and index.
+    #[doc(alias = "position")]
     pub place: Place,
-    /// Which proposal it comes from; none for the entry with which a leader begins.
+    /// The proposal ID, or `None` for a leader's no-op entry.
     pub proposal: Option<Proposal>,
-    /// What is to be done; a leader's first entry says nothing.
+    /// The command, or `None` for a leader's no-op entry.
     pub command: Option<C>,
 }
 
-/// The entries after a snapshot, or from the first one on.
+/// The entries that have not been compacted into a snapshot.
 #[derive(Clone, Debug)]
 pub struct Log<C> {
     /// The last entry that the snapshot covers.
     start: Place,
     entries: Vec<Entry<C>>,
-    /// From which index on it is another log than when somebody last asked.
+    /// The lowest index that changed since the last `take_change`.
     changed_from: Option<u64>,
 }
 
 impl<C> Log<C> {
-    /// A log that begins after `start`.
+    /// Creates a log whose entries follow `start`.
     pub fn new(start: Place, entries: Vec<Entry<C>>) -> Self {
         Log { start, entries, changed_from: None }
     }
 
-    /// The last entry that is there no longer.
+    /// Returns the position of the last compacted entry, or zero if there is none.
     pub fn start(&self) -> Place {
         self.start
     }
 
-    /// The last entry.
+    /// Returns the position of the last entry, or [`start`](Self::start) if the log is empty.
     pub fn last(&self) -> Place {
         self.entries.last().map_or(self.start, |entry| entry.place)
     }
 
-    /// The term of an entry, if it is there, or is the last that is not.
+    /// Returns the term at `index`, or `None` if `index` is before [`start`](Self::start) or past the end.
     pub fn term_of(&self, index: u64) -> Option<u64> {
         if index == self.start.index {
             return Some(self.start.term);
@@ -66,13 +67,14 @@ impl<C> Log<C> {
         self.after(index.checked_sub(1)?).first().map(|entry| entry.place.term)
     }
 
-    /// The entries after an index that the log still reaches back to; nothing otherwise.
+    /// Returns the entries after `index`, or an empty slice if `index` is outside the log.
     pub fn after(&self, index: u64) -> &[Entry<C>] {
         let skipped = index.checked_sub(self.start.index).map(|skipped| skipped as usize);
         skipped.and_then(|skipped| self.entries.get(skipped..)).unwrap_or_default()
     }
 
-    /// The last entry up to an index whose term is not later than this: nothing after it can be in both logs.
+    /// Returns the last position at which this log can match a log that contains `other`: the last whose
+    /// index and term do not exceed those of `other`.
     pub fn last_common_with(&self, other: Place) -> Place {
         let upto = self.entries.partition_point(|entry| entry.place.index <= other.index);
         let common = self.entries[..upto].iter().rev().find(|entry| entry.place.term <= other.term);
@@ -80,35 +82,35 @@ impl<C> Log<C> {
     }
 
     pub(super) fn push(&mut self, entry: Entry<C>) {
-        assert_eq!(entry.place.index, self.last().index + 1, "a log has no gaps");
-        self.change(entry.place.index);
+        assert_eq!(entry.place.index, self.last().index + 1, "log indices must be contiguous");
+        self.mark_changed(entry.place.index);
         self.entries.push(entry);
     }
 
-    /// Removes an entry, and all after it.
-    pub(super) fn cut(&mut self, index: u64) {
-        self.change(index);
+    /// Removes the entry at `index` and all later entries.
+    pub(super) fn truncate(&mut self, index: u64) {
+        self.mark_changed(index);
         self.entries.truncate((index - self.start.index - 1) as usize);
     }
 
-    /// Removes the entries up to an index, which a snapshot covers.
-    pub(crate) fn forget(&mut self, index: u64) {
+    /// Removes the entries up to and including `index`, which a snapshot covers.
+    pub(crate) fn compact(&mut self, index: u64) {
         if let Some(term) = self.term_of(index) {
             self.entries.drain(..(index - self.start.index) as usize);
             self.start = Place { term, index };
         }
     }
 
-    /// Begins anew after a snapshot.
-    pub(super) fn restart(&mut self, start: Place) {
+    /// Discards all entries and continues after a snapshot that ends at `start`.
+    pub(super) fn reset(&mut self, start: Place) {
         *self = Log { start, entries: Vec::new(), changed_from: Some(1) };
     }
 
-    fn change(&mut self, index: u64) {
+    fn mark_changed(&mut self, index: u64) {
         self.changed_from = Some(self.changed_from.map_or(index, |before| before.min(index)));
     }
 
-    /// From which index on it has changed since the last call.
+    /// Returns the lowest index that changed since the last call, if any.
     pub(crate) fn take_change(&mut self) -> Option<u64> {
         self.changed_from.take()
     }
@@ -129,15 +131,15 @@ mod tests {
     }
 
     #[test]
-    fn the_later_term_is_more_up_to_date_than_the_longer_log() {
+    fn later_term_is_more_up_to_date_than_longer_log() {
         assert!(log((0, 0), &[1, 1, 3]).last() > log((0, 0), &[1, 1, 2, 2, 2]).last());
         assert!(log((0, 0), &[1, 2, 2]).last() > log((0, 0), &[1, 2]).last());
     }
 
     #[test]
-    fn what_a_snapshot_covers_is_not_there_but_for_its_last_term() {
+    fn compaction_keeps_only_the_term_of_the_last_removed_entry() {
         let mut log = log((0, 0), &[1, 1, 2, 3]);
-        log.forget(3);
+        log.compact(3);
         assert_eq!(
             (log.term_of(2), log.term_of(3), log.term_of(4), log.term_of(5)),
             (None, Some(2), Some(3), None)
@@ -146,10 +148,10 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_with_other_terms_is_asked_where_both_logs_can_be_the_same() {
-        let of_leader = log((0, 0), &[1, 1, 1, 5, 5]);
-        assert_eq!(of_leader.last_common_with(Place { term: 3, index: 9 }), Place { term: 1, index: 3 });
-        assert_eq!(of_leader.last_common_with(Place { term: 5, index: 4 }), Place { term: 5, index: 4 });
+    fn conflict_hint_skips_entries_of_later_terms() {
+        let leader_log = log((0, 0), &[1, 1, 1, 5, 5]);
+        assert_eq!(leader_log.last_common_with(Place { term: 3, index: 9 }), Place { term: 1, index: 3 });
+        assert_eq!(leader_log.last_common_with(Place { term: 5, index: 4 }), Place { term: 5, index: 4 });
         assert_eq!(
             log((2, 7), &[3]).last_common_with(Place { term: 1, index: 8 }),
             Place { term: 2, index: 7 }

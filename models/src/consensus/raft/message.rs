@@ -1,4 +1,4 @@
-//! What members send each other.
+//! Messages between Raft members.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::log::{Entry, Place, Proposal};
 
-/// A member of a group, by its number from 0.
+/// The zero-based index of a member in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct MemberId(pub u8);
 
@@ -16,92 +16,93 @@ impl MemberId {
     }
 }
 
-/// A message, with the term of its sender; of a pre-vote, the term that it would have.
+/// A Raft message.
 #[derive(Clone, Debug)]
 pub struct Message<C> {
-    /// The term.
+    /// The sender's term or, in a pre-vote request or grant, the candidate's next term.
     pub term: u64,
-    /// What is asked or answered.
+    /// The request or response.
     pub rpc: Rpc<C>,
 }
 
-/// The remote procedure calls of the paper (figures 2 and 13), and their answers.
+/// The RPCs of the paper (figures 2 and 13), forwarded requests, and their responses.
 #[derive(Clone, Debug)]
 pub enum Rpc<C> {
-    /// A candidate wants a vote, or asks whether it would get it.
+    /// A candidate's request for a vote or pre-vote.
     RequestVote {
-        /// The last entry of its log.
+        /// The position of the candidate's last entry.
         last_log: Place,
-        /// Whether it only asks (thesis, §9.6).
+        /// Whether this is a pre-vote (thesis, §9.6).
         pre: bool,
     },
-    /// It gets it, or not.
+    /// The response to `RequestVote`.
     Vote {
-        /// Whether it does.
+        /// Whether the vote was granted.
         granted: bool,
-        /// Whether it had only asked.
+        /// Whether this is a pre-vote.
         pre: bool,
     },
-    /// A leader has new entries, or only wants to be heard.
+    /// New entries or a heartbeat from the leader.
     AppendEntries {
-        /// The entry before them.
+        /// The position immediately before `entries`.
         prev_log: Place,
-        /// The entries, if there are any.
+        /// The entries to append. Empty for a heartbeat.
         entries: Vec<Entry<C>>,
-        /// Up to where the leader knows the log to be committed.
+        /// The leader's commit index.
         leader_commit: u64,
-        /// How many times the leader has asked everybody whether it still leads.
+        /// The leader's current ReadIndex round.
         round: u64,
     },
-    /// The beginning of the log is there no longer: this is what has come of it.
+    /// A snapshot for a follower that needs compacted entries.
     InstallSnapshot {
-        /// The state.
+        /// The leader's latest snapshot.
         snapshot: Snapshot,
-        /// As above.
+        /// The leader's current ReadIndex round.
         round: u64,
     },
-    /// The follower's log is the leader's up to this index; or else it is another one, and may be the same up to that
-    /// place.
+    /// The response to `AppendEntries` or `InstallSnapshot`.
     Appended {
-        /// Which of the two.
+        /// The follower's match index or, on rejection, the last position at which the logs can match.
         outcome: Result<u64, Place>,
-        /// The last round that the follower has heard of.
+        /// The ReadIndex round of the request.
         round: u64,
     },
-    /// Somebody has asked a follower to propose something.
+    /// A proposal that a follower forwards to the leader.
     Propose {
-        /// Which proposal it is.
+        /// The proposal ID.
         proposal: Proposal,
-        /// What it is.
+        /// The proposed command.
         command: C,
     },
-    /// Somebody has asked a follower for a read that must not be stale.
+    /// A follower's request for the index at which it can serve a linearizable read.
     ReadIndex {
-        /// The number of the question.
+        /// The read ID.
         read: u64,
     },
-    /// Whoever has applied the log up to this index may answer it.
+    /// The response to `ReadIndex`.
+    #[doc(alias = "ReadIndexResponse")]
     ReadAt {
-        /// The number of the question.
+        /// The read ID.
         read: u64,
-        /// The index.
+        /// The index that the follower must apply before serving the read.
         index: u64,
     },
 }
 
 impl<C> Rpc<C> {
-    /// Whether it speaks of nothing that must be on the sender's disk first. A leader replicates while it writes (thesis,
-    /// §10.2.1).
+    /// Returns `true` if the message may be sent before pending writes are durable. This lets a leader
+    /// replicate and write in parallel (thesis, §10.2.1).
+    #[doc(alias = "can_send_before_persist")]
     pub fn may_overtake_the_disk(&self) -> bool {
         !matches!(self, Rpc::RequestVote { .. } | Rpc::Vote { .. } | Rpc::Appended { .. })
     }
 }
 
-/// All that the log has brought about up to a place (§7).
+/// A snapshot of the state machine (§7).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The last entry that is in it.
+    /// The position of the last included entry.
     pub last: Place,
-    /// The state, as its machine writes it down.
+    /// The serialized state machine.
     pub state: Arc<[u8]>,
 }

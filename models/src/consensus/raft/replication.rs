@@ -1,4 +1,4 @@
-//! Log replication (§5.3), what counts as committed (§5.4.2), and snapshots for those who are far behind (§7).
+//! Log replication (§5.3), the commit rule (§5.4.2) and snapshots for lagging followers (§7).
 
 use super::reads::Reads;
 use super::{Entry, MemberId, Place, Proposal, Raft, Role, Rpc, Snapshot};
@@ -6,46 +6,51 @@ use crate::consensus::Flaw;
 
 /// "Volatile state on leaders."
 #[derive(Debug)]
-pub(super) struct Leadership {
+pub(super) struct LeaderState {
     followers: Vec<Progress>,
-    /// Its first entry, which says nothing: once that is committed, all before it are.
+    /// Index of the leader's no-op entry. Committing it commits all earlier entries.
     pub(super) first_index: u64,
-    /// How many times it has asked everybody whether it still leads.
+    /// The number of ReadIndex rounds started in this term.
     pub(super) round: u64,
     pub(super) reads: Reads,
-    /// Ticks since it let everybody hear of it.
-    silent: u32,
+    /// Ticks since the last broadcast.
+    heartbeat_elapsed: u32,
 }
 
-/// How far a follower is; the leader's own copy is followed in the same way.
+/// The replication progress of a follower, or of the leader's own disk.
 #[derive(Clone, Copy, Debug)]
 struct Progress {
     next_index: u64,
     match_index: u64,
-    /// The last round that it has answered.
+    /// The latest ReadIndex round that the follower acknowledged.
     round: u64,
-    /// Whether the leader has heard of it since it last looked for its majority.
+    /// Whether the follower has responded since the last quorum check.
     is_active: bool,
 }
 
-/// As a leader.
+/// Leader behaviour.
 impl<C: Clone> Raft<C> {
-    /// Leads its term. Its first entry says nothing: entries of earlier terms become committed with it (§8).
-    pub(super) fn lead(&mut self) {
+    /// Becomes leader and appends a no-op entry to commit the entries of earlier terms (§8).
+    pub(super) fn become_leader(&mut self) {
         let next_index = self.log.last().index + 1;
         let unknown = Progress { next_index, match_index: 0, round: 0, is_active: false };
         let followers = vec![unknown; self.members];
         let reads = Reads::default();
-        self.role =
-            Role::Leader(Leadership { followers, first_index: next_index, round: 0, reads, silent: 0 });
+        self.role = Role::Leader(LeaderState {
+            followers,
+            first_index: next_index,
+            round: 0,
+            reads,
+            heartbeat_elapsed: 0,
+        });
         self.leader = Some(self.me);
         self.elapsed = 0;
-        self.count_own_copy(self.given.durable);
+        self.update_own_match(self.cursor.durable);
         self.append(None, None);
     }
 
-    /// "If command received from client: append entry to local log." A follower passes it on to its leader. Where there is
-    /// none nothing happens, and it returns false.
+    /// "If command received from client: append entry to local log." A follower forwards the proposal to its
+    /// leader. Does nothing and returns `false` if no leader is known.
     #[must_use]
     pub fn propose(&mut self, proposal: Proposal, command: C) -> bool {
         match self.leader {
@@ -60,9 +65,9 @@ impl<C: Clone> Raft<C> {
         let place = Place { term: self.current_term, index: self.log.last().index + 1 };
         self.log.push(Entry { place, proposal, command });
         if self.rules.flaw == Some(Flaw::CountsItselfEarly) {
-            self.count_own_copy(place.index);
+            self.update_own_match(place.index);
         }
-        self.tell_everybody();
+        self.broadcast_append();
     }
 
     /// "Upon election: send initial empty AppendEntries RPCs to each server; repeat during idle periods to prevent election
@@ -75,24 +80,24 @@ impl<C: Clone> Raft<C> {
             leadership.followers[me].is_active = true;
             let active = leadership.followers.iter_mut().map(|it| std::mem::take(&mut it.is_active));
             if active.filter(|is_active| *is_active).count() < majority {
-                return self.follow(self.current_term, None);
+                return self.become_follower(self.current_term, None);
             }
         }
-        leadership.silent += 1;
-        if leadership.silent >= self.rules.heartbeat {
-            self.tell_everybody();
+        leadership.heartbeat_elapsed += 1;
+        if leadership.heartbeat_elapsed >= self.rules.heartbeat {
+            self.broadcast_append();
         }
     }
 
-    pub(super) fn tell_everybody(&mut self) {
+    pub(super) fn broadcast_append(&mut self) {
         if let Role::Leader(leadership) = &mut self.role {
-            leadership.silent = 0;
+            leadership.heartbeat_elapsed = 0;
         }
         self.others().for_each(|follower| self.replicate_to(follower));
     }
 
-    /// "If last log index ≥ nextIndex for a follower: send AppendEntries RPC with log entries starting at nextIndex." The
-    /// next ones follow without waiting for the answer (thesis, §10.2.1).
+    /// "If last log index ≥ nextIndex for a follower: send AppendEntries RPC with log entries starting at
+    /// nextIndex." Requests are pipelined (thesis, §10.2.1).
     fn replicate_to(&mut self, follower: MemberId) {
         let Role::Leader(leadership) = &mut self.role else { return };
         let (round, progress) = (leadership.round, &mut leadership.followers[follower.index()]);
@@ -103,7 +108,7 @@ impl<C: Clone> Raft<C> {
                 Rpc::InstallSnapshot { snapshot: snapshot.clone(), round }
             }
             (term, _) => {
-                let term = term.expect("the log reaches back to its beginning, or to a snapshot");
+                let term = term.expect("a compacted log has a snapshot");
                 let entries: Vec<_> =
                     self.log.after(prev_index).iter().take(self.rules.batch).cloned().collect();
                 progress.next_index += entries.len() as u64;
@@ -116,7 +121,7 @@ impl<C: Clone> Raft<C> {
 
     /// "If successful: update nextIndex and matchIndex for follower. If AppendEntries fails because of log inconsistency:
     /// decrement nextIndex and retry."
-    pub(super) fn hear_follower(&mut self, from: MemberId, outcome: Result<u64, Place>, round: u64) {
+    pub(super) fn handle_append_response(&mut self, from: MemberId, outcome: Result<u64, Place>, round: u64) {
         let last_index = self.log.last().index;
         let Role::Leader(leadership) = &mut self.role else { return };
         let progress = &mut leadership.followers[from.index()];
@@ -134,7 +139,8 @@ impl<C: Clone> Raft<C> {
                 } else if common.index >= progress.match_index {
                     progress.next_index = common.index + 1;
                 }
-                // Or else it is old, or from somebody who has lost what he had confirmed: he is out until somebody else leads.
+                // Otherwise the rejection is stale, or the follower lost entries that it had acknowledged.
+                // Such a follower cannot catch up until the leader changes.
             }
         }
         let has_more = progress.next_index <= last_index;
@@ -142,43 +148,43 @@ impl<C: Clone> Raft<C> {
         if has_more {
             self.replicate_to(from);
         }
-        self.answer_reads();
+        self.advance_reads();
     }
 
-    /// The leader's own log is on its disk up to here.
-    pub(super) fn count_own_copy(&mut self, index: u64) {
+    /// Records that the leader's own log is durable up to `index`.
+    pub(super) fn update_own_match(&mut self, index: u64) {
         if let Role::Leader(leadership) = &mut self.role {
             leadership.followers[self.me.index()].match_index = index;
             self.advance_commit_index();
-            self.answer_reads();
+            self.advance_reads();
         }
     }
 
-    /// "If there exists an N such that N > commitIndex, a majority of matchIndex\[i\] ≥ N, and log\[N\].term == currentTerm:
-    /// set commitIndex = N." Everybody hears of it at once.
+    /// "If there exists an N such that N > commitIndex, a majority of matchIndex\[i\] ≥ N, and log\[N\].term
+    /// == currentTerm: set commitIndex = N." The new index is broadcast immediately.
     fn advance_commit_index(&mut self) {
         let majority = self.majority();
         let Role::Leader(leadership) = &self.role else { return };
         let mut copies: Vec<u64> = leadership.followers.iter().map(|it| it.match_index).collect();
         copies.sort_unstable_by(|one, other| other.cmp(one));
-        let on_majority = copies[majority - 1];
-        let is_of_this_term = self.log.term_of(on_majority) == Some(self.current_term);
-        if on_majority > self.commit_index
+        let quorum_index = copies[majority - 1];
+        let is_of_this_term = self.log.term_of(quorum_index) == Some(self.current_term);
+        if quorum_index > self.commit_index
             && (is_of_this_term || self.rules.flaw == Some(Flaw::CommitsOldTerms))
         {
-            self.commit_index = on_majority;
-            self.tell_everybody();
+            self.commit_index = quorum_index;
+            self.broadcast_append();
         }
     }
 
-    /// Of how many members, itself included, it has an answer to this round.
-    pub(super) fn answers_to(&self, round: u64) -> usize {
+    /// Counts the members that have acknowledged `round`, including the leader.
+    pub(super) fn ack_count(&self, round: u64) -> usize {
         let Role::Leader(leadership) = &self.role else { return 0 };
         1 + self.others().filter(|other| leadership.followers[other.index()].round >= round).count()
     }
 }
 
-/// As a follower.
+/// Follower behaviour.
 impl<C: Clone> Raft<C> {
     /// "Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm. If an existing entry
     /// conflicts with a new one, delete the existing entry and all that follow it. Append any new entries not already in the
@@ -190,7 +196,7 @@ impl<C: Clone> Raft<C> {
         leader_commit: u64,
     ) -> Result<u64, Place> {
         if prev_log.index < self.commit_index {
-            // An old message. What is committed is the same in both logs.
+            // A stale message. The logs match up to the commit index.
             return Ok(self.commit_index);
         }
         if self.log.term_of(prev_log.index) != Some(prev_log.term) {
@@ -201,7 +207,7 @@ impl<C: Clone> Raft<C> {
             let index = entry.place.index;
             match self.log.term_of(index) {
                 Some(term) if term == entry.place.term => continue,
-                Some(_) => self.cut(index),
+                Some(_) => self.truncate(index),
                 None => {}
             }
             self.log.push(entry);
@@ -210,15 +216,16 @@ impl<C: Clone> Raft<C> {
         Ok(last_new)
     }
 
-    fn cut(&mut self, index: u64) {
-        assert!(index > self.commit_index, "what is committed stays");
-        self.log.cut(index);
-        self.given.written = self.given.written.min(index - 1);
-        self.given.durable = self.given.durable.min(index - 1);
+    fn truncate(&mut self, index: u64) {
+        assert!(index > self.commit_index, "committed entries must not be truncated");
+        self.log.truncate(index);
+        self.cursor.written = self.cursor.written.min(index - 1);
+        self.cursor.durable = self.cursor.durable.min(index - 1);
     }
 
-    /// "If existing log entry has same index and term as snapshot's last included entry, retain log entries following it and
-    /// reply. Discard the entire log. Reset state machine using snapshot contents." Tells up to where its log is the leader's.
+    /// "If existing log entry has same index and term as snapshot's last included entry, retain log entries
+    /// following it and reply. Discard the entire log. Reset state machine using snapshot contents." Returns
+    /// the match index.
     pub(super) fn install_snapshot(&mut self, snapshot: Snapshot) -> u64 {
         let Place { term, index } = snapshot.last;
         if index <= self.commit_index {
@@ -226,9 +233,9 @@ impl<C: Clone> Raft<C> {
         }
         self.commit_index = index;
         if self.log.term_of(index) != Some(term) {
-            self.log.restart(snapshot.last);
+            self.log.reset(snapshot.last);
             self.snapshot = Some(snapshot);
-            (self.given.written, self.given.durable, self.given.must_install) = (index, index, true);
+            (self.cursor.written, self.cursor.durable, self.cursor.must_install) = (index, index, true);
         }
         index
     }

@@ -1,4 +1,4 @@
-//! Schedules of the paper, message by message.
+//! Scripted message schedules that expose Raft bugs.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use super::*;
 use crate::consensus::Invariant;
 use crate::consensus::invariants::InvariantChecker;
 
-/// Members who only hear each other when they are told to.
-struct Table {
+/// A group whose message delivery is controlled by the test.
+struct Network {
     invariants: InvariantChecker,
     members: Vec<Raft<&'static str>>,
-    on_their_way: Vec<(MemberId, MemberId, Message<&'static str>)>,
+    in_flight: Vec<(MemberId, MemberId, Message<&'static str>)>,
 }
 
-impl Table {
-    fn of(members: usize, flaw: Option<Flaw>) -> Self {
+impl Network {
+    fn new(members: usize, flaw: Option<Flaw>) -> Self {
         let rules = Rules {
             tick: Duration::from_millis(100),
             heartbeat: 1,
@@ -32,16 +32,16 @@ impl Table {
         };
         let member = |me| start(MemberId(me as u8), members, rules, HardState::default(), Vec::new());
         let invariants = InvariantChecker::new(&World::new(0).probe(), members, false);
-        Table { invariants, members: (0..members).map(member).collect(), on_their_way: Vec::new() }
+        Network { invariants, members: (0..members).map(member).collect(), in_flight: Vec::new() }
     }
 
-    /// Everybody writes, and sends.
+    /// Completes all pending writes and queues all outgoing messages.
     fn settle(&mut self) {
         for (from, member) in self.members.iter_mut().enumerate() {
             let from = MemberId(from as u8);
             self.invariants.watch(from, member);
             while let Some(ready) = member.ready() {
-                self.on_their_way.extend(ready.messages.into_iter().map(|(to, message)| (from, to, message)));
+                self.in_flight.extend(ready.messages.into_iter().map(|(to, message)| (from, to, message)));
                 if let Some(last) = ready.entries.last() {
                     self.invariants.written(from, ready.hard_state, Some(last.place.index));
                     member.saved(last.place);
@@ -51,12 +51,12 @@ impl Table {
         }
     }
 
-    /// Lets some of them talk until nothing is left to say, but for what `may_pass` does not let through. All other
-    /// messages are lost.
-    fn talk(&mut self, among: &[u8], may_pass: impl Fn(MemberId, &Message<&'static str>) -> bool) {
+    /// Delivers messages between the members in `among` until none remain. Drops all other messages, and
+    /// those that `may_pass` rejects.
+    fn deliver(&mut self, among: &[u8], may_pass: impl Fn(MemberId, &Message<&'static str>) -> bool) {
         self.settle();
-        while !self.on_their_way.is_empty() {
-            for (from, to, message) in std::mem::take(&mut self.on_their_way) {
+        while !self.in_flight.is_empty() {
+            for (from, to, message) in std::mem::take(&mut self.in_flight) {
                 if among.contains(&from.0) && among.contains(&to.0) && may_pass(to, &message) {
                     self.members[to.index()].receive(from, message);
                 }
@@ -65,16 +65,16 @@ impl Table {
         }
     }
 
-    /// A member stands until it is elected by these others. Nobody hears anything else from it.
+    /// Makes `candidate` campaign until `voters` elect it. Only election messages are delivered.
     fn elect(&mut self, candidate: u8, voters: &[u8]) {
-        let is_of_election =
+        let is_vote =
             |_, message: &Message<_>| matches!(message.rpc, Rpc::RequestVote { .. } | Rpc::Vote { .. });
         let mut attempts = 0;
         while !self.members[usize::from(candidate)].is_leader() || attempts == 0 {
-            self.members[usize::from(candidate)].stand();
-            self.talk(&[&[candidate], voters].concat(), is_of_election);
+            self.members[usize::from(candidate)].campaign();
+            self.deliver(&[&[candidate], voters].concat(), is_vote);
             attempts += 1;
-            assert!(attempts < 5, "nobody elects it");
+            assert!(attempts < 5, "the candidate was not elected");
         }
     }
 
@@ -102,20 +102,20 @@ fn start(
 }
 
 /// Figure 8: "a time sequence showing why a leader cannot determine commitment using log entries from older terms".
-fn figure_8(flaw: Option<Flaw>) -> Table {
-    let mut table = Table::of(5, flaw);
+fn figure_8(flaw: Option<Flaw>) -> Network {
+    let mut network = Network::new(5, flaw);
     // (a) S1 leads, and replicates its entry to S2 only.
-    table.elect(0, &[1, 2]);
-    table.propose(0, 1, "two");
-    table.talk(&[0, 1], |_, _| true);
-    // (b) S1 crashes. S5 is elected by S3 and S4, and takes another entry at the same index.
-    table.elect(4, &[2, 3]);
-    table.propose(4, 1, "three");
-    table.settle();
-    // (c) S5 crashes. S1 is elected again and goes on with its old entry: S3 gets it, but nothing of the new term.
-    table.elect(0, &[1, 2, 3]);
-    table.propose(0, 2, "four");
-    let old = table.members[1].log().last().index;
+    network.elect(0, &[1, 2]);
+    network.propose(0, 1, "two");
+    network.deliver(&[0, 1], |_, _| true);
+    // (b) S1 crashes. S5 is elected by S3 and S4, and appends a different entry at the same index.
+    network.elect(4, &[2, 3]);
+    network.propose(4, 1, "three");
+    network.settle();
+    // (c) S5 crashes. S1 is re-elected and replicates its old entry to S3, but no entry of the new term.
+    network.elect(0, &[1, 2, 3]);
+    network.propose(0, 2, "four");
+    let old = network.members[1].log().last().index;
     let is_old_for_s3 = |to, message: &Message<_>| match &message.rpc {
         Rpc::AppendEntries { entries, .. } if to == MemberId(2) => {
             entries.iter().all(|it| it.place.index <= old)
@@ -123,57 +123,57 @@ fn figure_8(flaw: Option<Flaw>) -> Table {
         _ => true,
     };
     for _ in 0..6 {
-        table.members[0].tick();
-        table.talk(&[0, 1, 2], is_old_for_s3);
+        network.members[0].tick();
+        network.deliver(&[0, 1, 2], is_old_for_s3);
     }
-    table
+    network
 }
 
 #[test]
-fn the_entry_of_an_old_term_is_not_committed_by_counting_copies() {
-    let table = figure_8(None);
+fn old_term_entry_is_not_committed_by_counting_replicas() {
+    let network = figure_8(None);
     assert!(
-        table.members[2].log().after(0).iter().any(|entry| entry.command == Some("two")),
+        network.members[2].log().after(0).iter().any(|entry| entry.command == Some("two")),
         "a majority has it"
     );
-    assert_eq!(table.committed(0), Vec::<&str>::new());
+    assert_eq!(network.committed(0), Vec::<&str>::new());
 }
 
 #[test]
-fn whoever_counts_them_commits_what_is_overwritten() {
-    let mut table = figure_8(Some(Flaw::CommitsOldTerms));
-    assert_eq!(table.committed(0), ["two"]);
+fn counting_old_term_replicas_loses_a_committed_entry() {
+    let mut network = figure_8(Some(Flaw::CommitsOldTerms));
+    assert_eq!(network.committed(0), ["two"]);
     // (d) S1 crashes. S5 can be elected without it.
-    table.elect(4, &[1, 2, 3]);
-    let first = table.invariants.breaches()[0];
+    network.elect(4, &[1, 2, 3]);
+    let first = network.invariants.breaches()[0];
     assert_eq!((first.invariant, first.member), (Invariant::LeaderCompleteness, MemberId(4)));
     for _ in 0..6 {
-        table.members[4].tick();
-        table.talk(&[1, 2, 3, 4], |_, _| true);
+        network.members[4].tick();
+        network.deliver(&[1, 2, 3, 4], |_, _| true);
     }
-    assert_eq!(table.committed(4), ["three"], "and what was committed is gone");
+    assert_eq!(network.committed(4), ["three"], "the committed entry was overwritten");
 }
 
 #[test]
-fn a_vote_that_is_stored_apart_from_its_term_can_elect_an_old_log() {
+fn torn_term_and_vote_can_elect_a_stale_candidate() {
     let elects = |flaw| {
-        let mut table = Table::of(3, flaw);
-        // S1 gets the vote of S2 in term 1, but not to keep anything: S3 leads term 2, and S2 has its entry.
-        table.elect(0, &[1]);
-        table.elect(2, &[1]);
-        table.propose(2, 1, "one");
-        table.talk(&[1, 2], |_, _| true);
-        // Somebody stands in term 3. S2 writes the new term, and dies before it writes its vote.
+        let mut network = Network::new(3, flaw);
+        // S2 votes for S1 in term 1, but S1 replicates nothing. S3 wins term 2 and replicates an entry to S2.
+        network.elect(0, &[1]);
+        network.elect(2, &[1]);
+        network.propose(2, 1, "one");
+        network.deliver(&[1, 2], |_, _| true);
+        // An election starts in term 3. S2 persists the new term and crashes before persisting its vote.
         let torn = HardState { current_term: 3, voted_for: Some(MemberId(0)) };
-        let (rules, entries) = (table.members[1].rules, table.members[1].log().after(0).to_vec());
-        table.members[1] = start(MemberId(1), 3, rules, torn, entries);
-        table.invariants.started(MemberId(1), torn, table.members[1].log());
-        // S1 stands, too, without that entry: in term 2, in which nobody hears it, and in term 3.
-        for hearers in [&[0][..], &[0, 1]] {
-            table.members[0].stand();
-            table.talk(hearers, |_, message| !matches!(message.rpc, Rpc::AppendEntries { .. }));
+        let (rules, entries) = (network.members[1].rules, network.members[1].log().after(0).to_vec());
+        network.members[1] = start(MemberId(1), 3, rules, torn, entries);
+        network.invariants.started(MemberId(1), torn, network.members[1].log());
+        // S1, which lacks the entry, campaigns in term 2 while partitioned, and then in term 3.
+        for reachable in [&[0][..], &[0, 1]] {
+            network.members[0].campaign();
+            network.deliver(reachable, |_, message| !matches!(message.rpc, Rpc::AppendEntries { .. }));
         }
-        table.invariants.breaches().first().map(|breach| breach.invariant)
+        network.invariants.breaches().first().map(|breach| breach.invariant)
     };
     assert_eq!(elects(Some(Flaw::StoresVoteApart)), Some(Invariant::LeaderCompleteness));
     assert_eq!(elects(None), None);

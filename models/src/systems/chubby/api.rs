@@ -1,4 +1,4 @@
-//! What clients ask of a Chubby cell, and what it answers. Only the master answers.
+//! The Chubby client protocol. Only the master serves requests.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::client::endpoints::Answer;
 /// A request.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// A new session, with a lease of this length.
+    /// Opens a session with the given lease duration.
     OpenSession(Duration),
-    /// Answered only when the session's lease is almost over, with a new one.
+    /// Blocks until the session's lease is close to expiry, then renews it.
     KeepAlive(SessionId),
-    /// `Acquire`: answered when the lock is had, or else after a while. The lock-delay is what the client wants.
+    /// `Acquire` with the given lock-delay. Blocks until the lock is granted or the long poll times out.
     Acquire(Text, SessionId, Duration),
     /// `TryAcquire`.
     TryAcquire(Text, SessionId, Duration),
@@ -23,22 +23,22 @@ pub enum Request {
     Release(Text, SessionId),
 }
 
-/// An answer.
+/// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// A session, whose lease runs from now on. How long the request was held before.
+    /// The session whose lease starts now, and the time for which the master held the request.
     Lease(SessionId, Duration),
     /// The session has ended.
     Expired,
-    /// The client has the lock, with this sequencer.
+    /// The lock was granted with this sequencer.
     Sequencer(u64),
-    /// It has not, so far.
+    /// The lock has not been granted yet.
     NotYet,
-    /// Whether it was given back.
+    /// Whether the request released the lock.
     Released(bool),
-    /// Somebody else is the master.
+    /// This replica is not the master.
     NotMaster,
-    /// It took too long. It may be done, now or later.
+    /// The request timed out. Its outcome is indeterminate.
     Unknown,
 }
 
@@ -49,7 +49,7 @@ impl Message for Response {}
 impl Answer for Response {
     fn no_reply(&self) -> Option<NoReply> {
         match self {
-            // The client looks for the master.
+            // Makes the client try another replica.
             Response::NotMaster => Some(NoReply::Disconnected),
             Response::Unknown => Some(NoReply::TimedOut),
             _ => None,

@@ -1,4 +1,4 @@
-//! What every replica of a Chubby cell has: files that can be locked, and the sessions that lock them.
+//! The replicated state of a Chubby cell: lockable files and sessions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use serde::{Deserialize, Serialize};
 use super::names::{file_name, lock_of};
 use crate::consensus::raft::Place;
 use crate::consensus::{LeaseId, Leased, Machine};
-use crate::systems::cluster::lock_delay::Losses;
-use crate::systems::cluster::registry::{Deed, Deeds};
+use crate::systems::cluster::lock_delay::LostLocks;
+use crate::systems::cluster::registry::{LockState, Ownership};
 
 /// The name of a file.
 pub(super) type Text = Arc<str>;
-/// A session is a lease: its locks end with it.
+/// A session is a lease to which locks are attached.
 pub(super) type SessionId = LeaseId;
 
 /// The state of a replica.
@@ -23,35 +23,34 @@ pub(super) type SessionId = LeaseId;
 pub struct Cell {
     files: BTreeMap<Text, File>,
     sessions: BTreeMap<SessionId, Duration>,
-    /// Which locks were lost with a session, and for how long they are to be kept back: the latest ones, each with its index
-    /// in the log.
+    /// Locks recently lost to session expiry, as (log index, lock, lock-delay).
     lost: Vec<(u64, LockId, Duration)>,
 }
 
-/// A file, as far as it is a lock.
+/// The lock state of a file.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct File {
     holder: Option<Holder>,
-    /// How often it went from free to held.
+    /// The number of transitions from free to held.
     generation: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Holder {
     session: SessionId,
-    /// For how long nobody gets the lock if he is lost.
+    /// Time for which the lock is withheld if the session expires.
     lock_delay: Duration,
     by: By,
 }
 
-/// What changes the state.
+/// A replicated command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A session begins, with a lease of this length.
+    /// Opens a session with the given lease duration.
     OpenSession(SessionId, Duration),
-    /// A session ends.
+    /// Ends a session and frees its locks.
     EndSession(SessionId),
-    /// `Acquire(file)`, with the lock-delay that the holder wants.
+    /// `Acquire(file)`, with the requested lock-delay.
     Acquire(Text, SessionId, Duration, By),
     /// `Release(file)`.
     Release(Text, SessionId, By),
@@ -59,16 +58,16 @@ pub enum Command {
 
 impl Machine for Cell {
     type Command = Command;
-    /// Of an acquire, the lock's generation if it was granted; of all others, 1 if it was done.
+    /// The lock generation for an acquire, 1 for any other command, or `None` on failure.
     type Output = Option<u64>;
 
-    fn apply(&mut self, place: Place, command: &Command) -> Option<u64> {
+    fn apply(&mut self, position: Place, command: &Command) -> Option<u64> {
         match command {
             Command::OpenSession(id, lease) => {
                 self.sessions.insert(*id, *lease);
                 Some(1)
             }
-            Command::EndSession(id) => self.end_session(place.index, *id),
+            Command::EndSession(id) => self.end_session(position.index, *id),
             Command::Acquire(name, session, lock_delay, by) => {
                 self.sessions.get(session)?;
                 let file = self.files.entry(name.clone()).or_default();
@@ -102,14 +101,15 @@ impl Cell {
         Some(1)
     }
 
-    /// Whether nobody holds a file, or the session itself does: it may not have heard that it was granted.
+    /// Returns `true` if the file is free or already held by session `id`, whose grant response may have been
+    /// lost.
     pub(super) fn is_free_for(&self, name: &str, id: SessionId) -> bool {
         let holder = self.files.get(name).and_then(|file| file.holder);
         holder.is_none_or(|holder| holder.session == id)
     }
 }
 
-impl Losses for Cell {
+impl LostLocks for Cell {
     fn lost_after(&self, index: u64) -> impl Iterator<Item = (u64, LockId, Duration)> {
         self.lost.iter().copied().filter(move |(at, ..)| *at > index)
     }
@@ -129,26 +129,26 @@ impl Leased for Cell {
     }
 }
 
-/// Whoever holds the file has the lock. Its generation is what a sequencer says.
-impl Deeds for Cell {
+/// The file's holder owns the lock, and the generation is its sequencer.
+impl LockState for Cell {
     fn locks(&self) -> impl Iterator<Item = LockId> {
         self.files.keys().filter_map(|name| lock_of(name))
     }
 
-    fn deed(&self, lock: LockId) -> Option<Deed> {
+    fn ownership(&self, lock: LockId) -> Option<Ownership> {
         let file = self.files.get(&file_name(lock))?;
         let holder = file.holder?;
-        Some(Deed { token: Some(file.generation), lease: holder.session, by: holder.by })
+        Some(Ownership { token: Some(file.generation), lease: holder.session, by: holder.by })
     }
 
-    fn runs(command: &Command) -> Option<(u64, Duration)> {
+    fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::OpenSession(id, lease) => Some((*id, *lease)),
             _ => None,
         }
     }
 
-    fn why(command: &Command, hold: Hold) -> (EndCause, By) {
+    fn end_cause(command: &Command, hold: Hold) -> (EndCause, By) {
         match command {
             Command::EndSession(_) => (EndCause::Expired, By::default()),
             Command::Release(_, _, by) if by.hold == Some(hold) => (EndCause::Released, *by),

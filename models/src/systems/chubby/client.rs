@@ -1,11 +1,11 @@
 //! Chubby's client library.
 //!
-//! 1. It opens a session, and keeps a *KeepAlive* waiting at the master all the time.
-//! 2. `Acquire` waits at the master until the lock is free.
-//! 3. The *sequencer* of the lock says how often it was taken: a resource that compares them can refuse what comes too late.
-//!    For one that cannot there is the lock-delay.
-//! 4. When the session's lease is over by the client's clock, all calls wait until it knows more (`chubby/client/session.rs`).
-//!    A master that fails ends neither session nor call: what was not answered is asked again.
+//! 1. The client opens a session and always keeps a *KeepAlive* pending at the master.
+//! 2. `Acquire` blocks at the master until the lock is free.
+//! 3. The *sequencer* counts the lock's grants, so a resource can use it to reject stale requests. The
+//!    lock-delay protects resources that cannot.
+//! 4. When the lease expires on the client's clock, calls block until the session is confirmed or expires
+//!    (`chubby/client/session.rs`). Sessions survive a master failover, and calls are retried.
 
 mod session;
 
@@ -27,9 +27,9 @@ use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
-use session::{Open, Session};
+use session::{OpenSession, Session};
 
-/// A client's lock.
+/// A client's handle to a Chubby lock.
 #[derive(Clone, Debug)]
 pub struct ChubbyLock {
     node: Node,
@@ -38,7 +38,7 @@ pub struct ChubbyLock {
     file: Text,
     lock_delay: Duration,
     retry: RangeInclusive<Duration>,
-    patience: Duration,
+    give_up_after: Duration,
 }
 
 impl ChubbyLock {
@@ -50,11 +50,11 @@ impl ChubbyLock {
             file: file_name(lock),
             lock_delay: lock_delay(config),
             retry: config.retry.clone(),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
         }
     }
 
-    async fn ask_for_file(
+    async fn request_lock(
         &self,
         header: &Traced<()>,
         id: SessionId,
@@ -68,14 +68,14 @@ impl ChubbyLock {
         loop {
             match self.endpoints.wait(header, acquire.clone()).await {
                 Ok(Response::NotYet) => {}
-                Err(_) if self.is_safe(id).await => self.random_delay().await,
+                Err(_) if self.confirm_session(id).await => self.random_delay().await,
                 response => return response,
             }
         }
     }
 
-    async fn is_safe(&self, id: SessionId) -> bool {
-        self.session.safe().await.is_some_and(|open| open.id == id)
+    async fn confirm_session(&self, id: SessionId) -> bool {
+        self.session.wait_until_safe().await.is_some_and(|open| open.id == id)
     }
 
     async fn random_delay(&self) {
@@ -85,13 +85,13 @@ impl ChubbyLock {
     async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let header = ask.header();
         let id = self.session.open(&header).await?;
-        let response = self.ask_for_file(&header, id, waits).await;
-        // Without an answer it may have the lock, and not know it: that ends with the session.
+        let response = self.request_lock(&header, id, waits).await;
+        // Without a response the client may own the lock unknowingly. Letting the session expire frees it.
         if matches!(response, Err(_) | Ok(Response::Expired)) {
-            self.session.forget();
+            self.session.abandon();
         }
         let Response::Sequencer(generation) = response? else { return Ok(None) };
-        if !self.is_safe(id).await {
+        if !self.confirm_session(id).await {
             ask.use_another_hold();
             return Ok(None);
         }
@@ -112,14 +112,14 @@ impl Lock for ChubbyLock {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry.clone(), self.patience);
+        let attempts = Attempts::new(&self.node, self.retry.clone(), self.give_up_after);
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
-        outcome.inspect_err(|_| self.session.forget())
+        outcome.inspect_err(|_| self.session.abandon())
     }
 
-    /// Nothing has to be asked: a *KeepAlive* is waiting at the master already.
+    /// Sends no request, because a *KeepAlive* is already pending at the master.
     async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
-        let safe = self.session.safe().await;
+        let safe = self.session.wait_until_safe().await;
         Ok(safe.map_or(Renewed::NotOwner, |open| Renewed::Extended { sent_ns: open.since_ns }))
     }
 
@@ -128,16 +128,16 @@ impl Lock for ChubbyLock {
     }
 
     fn abandon(&self) {
-        self.session.forget();
+        self.session.abandon();
     }
 
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
         let mut is_repeated = false;
-        while let Some(Open { id, .. }) = self.session.safe().await {
+        while let Some(OpenSession { id, .. }) = self.session.wait_until_safe().await {
             let release = Request::Release(self.file.clone(), id);
             if let Ok(released) = self.endpoints.ask(&ask.header(), release).await {
-                self.session.let_go();
-                // What is not held any more, an earlier request has released.
+                self.session.mark_released();
+                // If a retry finds the lock not held, an earlier attempt released it.
                 return Ok(is_repeated || released.reply == Response::Released(true));
             }
             is_repeated = true;
@@ -146,7 +146,7 @@ impl Lock for ChubbyLock {
         Ok(false)
     }
 
-    /// The lease has run for a while when the lock is had, and the master's clock may be a bit faster.
+    /// The lease starts before the grant, and the master's clock may run slightly fast.
     fn margin(&self, lease: Duration) -> Option<Duration> {
         Some(lease / 1000)
     }

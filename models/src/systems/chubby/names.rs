@@ -1,4 +1,4 @@
-//! How locks are written as names of files.
+//! The mapping between lock IDs and file names.
 
 use fencepost_checker::history::LockId;
 
@@ -6,12 +6,10 @@ use super::cell::Text;
 
 const FILE: &str = "/ls/local/account-";
 
-/// The file that is a lock.
 pub(super) fn file_name(lock: LockId) -> Text {
     format!("{FILE}{}", lock.0 + 1).into()
 }
 
-/// The lock that a file is.
 pub(super) fn lock_of(name: &str) -> Option<LockId> {
     name.strip_prefix(FILE)?.parse::<u32>().ok()?.checked_sub(1).map(LockId)
 }

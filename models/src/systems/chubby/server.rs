@@ -1,8 +1,7 @@
-//! The process of a replica of a Chubby cell.
+//! A Chubby replica (§2.8 and §2.9 of the paper).
 //!
-//! The paper, §2.8 and §2.9: the master holds a *KeepAlive* back until the lease of its session is almost over, and answers it
-//! with a new one, so that nearly always one is waiting. A new master lets all leases run anew: no time passes for them while
-//! there is no master.
+//! The master holds each *KeepAlive* until the lease is close to expiry and then renews it, so one is almost
+//! always pending. A new master restarts all leases, so time without a master does not count against them.
 
 use std::pin::pin;
 use std::rc::Rc;
@@ -16,15 +15,15 @@ use super::cell::{Cell, Command, SessionId, Text};
 use super::names::lock_of;
 use crate::base::rpc::Traced;
 use crate::client::endpoints::PROGRESS;
-use crate::consensus::server::Serves;
+use crate::consensus::server::RequestHandler;
 use crate::consensus::{Ids, Leased, Lessor, Member, Terms};
 use crate::systems::cluster::lock_delay::LockDelay;
 use crate::systems::cluster::registry::Registry;
 
-/// How long a client waits at most for what has to be written.
+/// Maximum wait for a proposal to be applied.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The process of a replica. What is in here lives and dies with it.
+/// The in-memory state of a replica process.
 #[derive(Debug)]
 pub(super) struct Server {
     node: Node,
@@ -55,12 +54,12 @@ impl Server {
     }
 }
 
-impl Serves for Server {
+impl RequestHandler for Server {
     type State = Cell;
     type Request = Request;
     type Response = Response;
 
-    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
         if !self.member.standing().leads {
             return Response::NotMaster;
         }
@@ -75,7 +74,7 @@ impl Serves for Server {
                 let id = self.ids.next();
                 self.write(Command::OpenSession(id, lease), |_| Response::Lease(id, Duration::ZERO)).await
             }
-            Request::TryAcquire(file, id, _) if !self.is_available(&file, id) => Response::NotYet,
+            Request::TryAcquire(file, id, _) if !self.check_available(&file, id) => Response::NotYet,
             Request::TryAcquire(file, id, delay) => {
                 self.write(Command::Acquire(file, id, delay, by), sequencer).await
             }
@@ -85,7 +84,7 @@ impl Serves for Server {
         }
     }
 
-    async fn look_after(self: Rc<Self>) {
+    async fn run_background(self: Rc<Self>) {
         self.node.spawn(self.lessor.clone().run());
         self.lock_delay.run(&self.member, &self.registry).await;
     }
@@ -96,11 +95,14 @@ fn sequencer(generation: Option<u64>) -> Response {
 }
 
 impl Server {
-    async fn write(&self, command: Command, answer: impl FnOnce(Option<u64>) -> Response) -> Response {
-        self.node.timeout(WRITE_TIMEOUT, self.member.propose(command)).await.map_or(Response::Unknown, answer)
+    async fn write(&self, command: Command, to_response: impl FnOnce(Option<u64>) -> Response) -> Response {
+        self.node
+            .timeout(WRITE_TIMEOUT, self.member.propose(command))
+            .await
+            .map_or(Response::Unknown, to_response)
     }
 
-    /// Answers when no more than a third of the lease is left.
+    /// Renews the lease and responds once at most a third of it remains.
     async fn keep_alive(&self, header: &Traced<()>, id: SessionId) -> Response {
         let Some(lease) = self.member.state().ttl(id) else { return Response::Expired };
         let held = self.lessor.left(id).unwrap_or(lease).saturating_sub(lease / 3);
@@ -115,10 +117,10 @@ impl Server {
         }
     }
 
-    fn is_available(&self, file: &Text, id: SessionId) -> bool {
-        self.lock_delay.follow(&*self.member.state());
-        let is_kept_back = lock_of(file).is_some_and(|lock| self.lock_delay.holds_back(lock));
-        !is_kept_back && self.member.state().is_free_for(file, id)
+    fn check_available(&self, file: &Text, id: SessionId) -> bool {
+        self.lock_delay.sync(&*self.member.state());
+        let is_delayed = lock_of(file).is_some_and(|lock| self.lock_delay.is_delayed(lock));
+        !is_delayed && self.member.state().is_free_for(file, id)
     }
 
     async fn acquire(&self, header: &Traced<()>, file: &Text, id: SessionId, delay: Duration) -> Response {
@@ -127,7 +129,7 @@ impl Server {
             if self.member.state().ttl(id).is_none() {
                 return Response::Expired;
             }
-            if self.is_available(file, id) {
+            if self.check_available(file, id) {
                 let acquire = Command::Acquire(file.clone(), id, delay, header.by());
                 let generation = self.member.propose(acquire).await;
                 if generation.is_some() {

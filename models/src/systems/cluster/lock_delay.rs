@@ -1,9 +1,8 @@
-//! Lock-delay: a lock whose holder was lost is given to nobody for a while, so that what he had sent arrives before others
-//! begin.
+//! Lock-delay: after a holder's session fails, its lock is withheld so that its in-flight requests can drain.
 //!
-//! Sources: M. Burrows, "The Chubby lock service", §2.4; `agent/consul/state/delay.go` of hashicorp/consul. Each server notes,
-//! by its own clock and in its own memory, until when that is. It is not in the log: a restart forgets it, and a step of the
-//! clock moves it.
+//! Sources: M. Burrows, "The Chubby lock service", §2.4; `agent/consul/state/delay.go` of hashicorp/consul.
+//! Each server tracks the deadline in memory, on its own wall clock. The deadline is not replicated, and a clock
+//! step moves it. A restart loses it, but replaying the loss from the log starts a new delay.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -17,42 +16,43 @@ use futures_util::future::select;
 use crate::consensus::{Machine, Member};
 use crate::systems::cluster::registry::Registry;
 
-/// The locks that a server keeps back.
+/// One server's lock-delay deadlines.
 #[derive(Debug)]
 pub(crate) struct LockDelay {
     node: Node,
-    /// Until when, on its wall clock.
+    /// The end of each delay, on the wall clock.
     until_ns: RefCell<BTreeMap<LockId, i64>>,
-    /// Up to which index of the log it has looked.
+    /// The last log index processed.
     seen: Cell<u64>,
 }
 
-/// A state that knows which locks were lost, since which index of the log, and for how long each is to be kept back.
-pub(crate) trait Losses {
-    /// Those after an index.
+/// A state machine that remembers the locks recently lost with their sessions.
+pub(crate) trait LostLocks {
+    /// Returns the losses after `index`, as (log index, lock, lock-delay).
     fn lost_after(&self, index: u64) -> impl Iterator<Item = (u64, LockId, Duration)>;
 }
 
 impl LockDelay {
-    /// Of a server that has applied the log up to this index.
+    /// Creates a tracker that ignores losses up to log index `applied`.
     pub(crate) fn new(node: &Node, applied: u64) -> Self {
         LockDelay { node: node.clone(), until_ns: RefCell::default(), seen: Cell::new(applied) }
     }
 
-    /// Keeps back what is lost, for ever. The records hear of it from the one who leads.
-    pub(crate) async fn run<M: Machine + Losses>(&self, member: &Member<M>, registry: &Registry) {
+    /// Tracks lock-delays and, on the leader, records them in the history. Never returns.
+    pub(crate) async fn run<M: Machine + LostLocks>(&self, member: &Member<M>, registry: &Registry) {
         loop {
             let change = member.change();
-            self.follow(&*member.state());
+            self.sync(&*member.state());
             if member.standing().leads {
-                registry.delays(self.holds_back_any());
+                registry.set_delayed(self.is_any_delayed());
             }
             select(pin!(change), pin!(self.next_end())).await;
         }
     }
 
-    /// Keeps back what was lost meanwhile. Whoever asks for a lock must do this first: he may have been woken by the loss.
-    pub(crate) fn follow(&self, state: &impl Losses) {
+    /// Starts a delay for each newly lost lock. An acquire handler must call this first, because the loss may
+    /// wake it before `run`.
+    pub(crate) fn sync(&self, state: &impl LostLocks) {
         for (index, lock, delay) in state.lost_after(self.seen.get()) {
             self.seen.set(self.seen.get().max(index));
             let until_ns = self.node.wall_ns().saturating_add(delay.as_nanos() as i64);
@@ -60,18 +60,16 @@ impl LockDelay {
         }
     }
 
-    /// Whether a lock is kept back now.
-    pub(crate) fn holds_back(&self, lock: LockId) -> bool {
+    pub(crate) fn is_delayed(&self, lock: LockId) -> bool {
         self.until_ns.borrow().get(&lock).is_some_and(|until_ns| self.node.wall_ns() < *until_ns)
     }
 
-    /// Whether any lock is kept back now.
-    fn holds_back_any(&self) -> bool {
+    fn is_any_delayed(&self) -> bool {
         let now_ns = self.node.wall_ns();
         self.until_ns.borrow().values().any(|until_ns| now_ns < *until_ns)
     }
 
-    /// Ends when the next lock is given free.
+    /// Waits until the earliest active delay ends, or forever if there is none.
     pub(crate) async fn next_end(&self) {
         let now_ns = self.node.wall_ns();
         let next = self.until_ns.borrow().values().copied().filter(|until_ns| *until_ns > now_ns).min();

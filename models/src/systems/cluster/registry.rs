@@ -1,4 +1,4 @@
-//! Reads off a replicated state who owns which lock.
+//! Derives history events from a replicated state machine.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,61 +8,61 @@ use std::time::Duration;
 use fencepost_checker::history::{By, EndCause, Event, Hold, LockId};
 use fencepost_sim::{NodeId, Notice};
 
-use super::agreed::{Agreed, Owner};
+use super::tenures::{Owner, TenureRecorder};
 use crate::base::rpc::Traced;
 use crate::consensus::{Applied, Group, Machine};
 use crate::recording::recorder::Recorder;
 use crate::resources::ledger::LedgerRecorder;
 
-/// A state from which it follows who owns a lock.
-pub(crate) trait Deeds: Machine {
-    /// The locks that somebody has or wants.
+/// A state machine that determines lock ownership.
+pub(crate) trait LockState: Machine {
+    /// Returns the locks present in the state, possibly with duplicates.
     fn locks(&self) -> impl Iterator<Item = LockId>;
 
-    /// Who owns a lock.
-    fn deed(&self, lock: LockId) -> Option<Deed>;
+    /// Returns the ownership of `lock`, or `None` if it is free.
+    fn ownership(&self, lock: LockId) -> Option<Ownership>;
 
-    /// If a command begins a lease, or lets it run anew: which, and for how long.
-    fn runs(_command: &Self::Command) -> Option<(u64, Duration)> {
+    /// Returns the ID and TTL of the lease that `command` creates or renews, if any.
+    fn started_lease(_command: &Self::Command) -> Option<(u64, Duration)> {
         None
     }
 
-    /// Why this grant has ended with a command.
-    fn why(command: &Self::Command, hold: Hold) -> (EndCause, By);
+    /// Returns the cause and the responsible operation, given that `command` ended the grant `hold`.
+    fn end_cause(command: &Self::Command, hold: Hold) -> (EndCause, By);
 
-    /// If a command was for a ledger that is kept beside the locks: with what that began, if it was not there, and what came
-    /// of the request.
-    fn dealings(_output: &Self::Output) -> Option<(Option<&Event>, &Event)> {
+    /// Returns the events of a request to a co-located ledger: the initial state if the request created the
+    /// ledger, and the request's effect. Returns `None` for other outputs.
+    fn ledger_events(_output: &Self::Output) -> Option<(Option<&Event>, &Event)> {
         None
     }
 
-    /// Where that ledger stands.
-    fn ledger_store(&self) -> Option<Event> {
+    /// Returns an event with the current state of the co-located ledger, if there is one.
+    fn ledger_state(&self) -> Option<Event> {
         None
     }
 }
 
-/// What the state says of a lock's owner.
+/// The ownership of a lock according to the state machine.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Deed {
+pub(crate) struct Ownership {
     /// The fencing token, if there is one.
     pub(crate) token: Option<u64>,
-    /// The lease on which the lock hangs.
+    /// The lease to which the lock is attached.
     pub(crate) lease: u64,
-    /// What has asked for it.
+    /// The operation that requested the lock.
     pub(crate) by: By,
 }
 
-/// The records of a service that keeps one state on several servers.
+/// The observer that records a cluster's lock and ledger events.
 #[derive(Debug)]
 pub(crate) struct Registry {
     recorder: Rc<Recorder>,
-    agreed: OnceCell<Agreed>,
+    tenures: OnceCell<TenureRecorder>,
     leases: RefCell<BTreeMap<u64, Lease>>,
     ledger_recorder: LedgerRecorder,
 }
 
-/// When a lease last began to run, in true time.
+/// The latest grant or renewal of a lease, in true time.
 #[derive(Clone, Copy, Debug)]
 struct Lease {
     since_ns: u64,
@@ -71,80 +71,84 @@ struct Lease {
 
 impl Registry {
     pub(crate) fn new(recorder: &Rc<Recorder>) -> Rc<Self> {
-        let (agreed, leases) = (OnceCell::new(), RefCell::default());
+        let (tenures, leases) = (OnceCell::new(), RefCell::default());
         let ledger_recorder = LedgerRecorder::new(recorder);
-        Rc::new(Registry { recorder: recorder.clone(), agreed, leases, ledger_recorder })
+        Rc::new(Registry { recorder: recorder.clone(), tenures, leases, ledger_recorder })
     }
 
-    /// Watches a group from now on.
-    pub(crate) fn watch<M: Deeds>(self: &Rc<Self>, group: &Group<M>, servers: &[NodeId]) {
-        self.agreed.set(Agreed::new(&self.recorder, servers)).expect("one group");
+    /// Starts observing `group`. Must be called exactly once, before the run.
+    pub(crate) fn watch<M: LockState>(self: &Rc<Self>, group: &Group<M>, servers: &[NodeId]) {
+        self.tenures.set(TenureRecorder::new(&self.recorder, servers)).expect("only one group is watched");
         let registry = self.clone();
         group.observe(move |applied| registry.applied(applied));
     }
 
-    fn agreed(&self) -> &Agreed {
-        self.agreed.get().expect("it watches a group before the run begins")
+    fn tenures(&self) -> &TenureRecorder {
+        self.tenures.get().expect("`watch` is called before the run starts")
     }
 
     pub(crate) fn add_client(&self, node: NodeId) {
-        self.agreed().add_client(node);
+        self.tenures().add_client(node);
     }
 
     pub(crate) fn on_fault(&self, notice: &Notice) {
-        self.agreed().on_fault(notice);
+        self.tenures().on_fault(notice);
     }
 
-    fn applied<M: Deeds>(&self, applied: &Applied<'_, M>) {
+    fn applied<M: LockState>(&self, applied: &Applied<'_, M>) {
         if !applied.is_first {
             return;
         }
         let command = applied.done.map(|(command, _)| command);
         if command.is_none() {
-            self.agreed().leads(applied.leader);
-            applied.state.ledger_store().into_iter().for_each(|stand| self.ledger_recorder.go_on(stand));
+            self.tenures().set_leader(applied.leader);
+            applied.state.ledger_state().into_iter().for_each(|state| self.ledger_recorder.go_on(state));
         }
-        if let Some((begun, event)) = applied.done.and_then(|(_, output)| M::dealings(output)) {
+        if let Some((begun, event)) = applied.done.and_then(|(_, output)| M::ledger_events(output)) {
             begun.into_iter().for_each(|begun| self.ledger_recorder.begin(begun.clone()));
             self.ledger_recorder.record(event.clone());
         }
-        if let Some((lease, ttl)) = command.and_then(M::runs) {
-            self.run(lease, ttl);
+        if let Some((lease, ttl)) = command.and_then(M::started_lease) {
+            self.restart_lease(lease, ttl);
         }
-        let why = |hold: Hold| match command {
-            Some(command) => M::why(command, hold),
-            // The servers have another history than before.
+        let end_cause = |hold: Hold| match command {
+            Some(command) => M::end_cause(command, hold),
+            // A no-op entry changes the owner only if the cluster lost committed entries.
             None => (EndCause::Forgotten, By::default()),
         };
-        let locks: BTreeSet<LockId> = applied.state.locks().chain(self.agreed().owned()).collect();
+        let locks: BTreeSet<LockId> = applied.state.locks().chain(self.tenures().owned()).collect();
         for lock in locks {
-            self.agreed().owns(lock, applied.state.deed(lock).and_then(|deed| self.owner(deed)), why);
+            self.tenures().set_owner(
+                lock,
+                applied.state.ownership(lock).and_then(|ownership| self.owner(ownership)),
+                end_cause,
+            );
         }
     }
 
-    fn owner(&self, deed: Deed) -> Option<Owner> {
+    fn owner(&self, ownership: Ownership) -> Option<Owner> {
         let now_ns = self.recorder.probe().now_ns();
         let left_ns = |lease: &Lease| lease.ttl_ns.saturating_sub(now_ns - lease.since_ns).max(1);
-        let ttl_ns = self.leases.borrow().get(&deed.lease).map(left_ns);
-        let Deed { token, lease, by } = deed;
+        let ttl_ns = self.leases.borrow().get(&ownership.lease).map(left_ns);
+        let Ownership { token, lease, by } = ownership;
         Some(Owner { hold: by.hold?, token, lease, ttl_ns, by })
     }
 
-    fn run(&self, lease: u64, ttl: Duration) {
+    fn restart_lease(&self, lease: u64, ttl: Duration) {
         let (since_ns, ttl_ns) = (self.recorder.probe().now_ns(), ttl.as_nanos() as u64);
         self.leases.borrow_mut().insert(lease, Lease { since_ns, ttl_ns });
     }
 
-    /// The one who leads keeps a free lock back for a while, or does so no longer.
-    pub(crate) fn delays(&self, is_delayed: bool) {
-        self.agreed().delays(is_delayed);
+    /// Records whether the leader is enforcing a lock-delay.
+    pub(crate) fn set_delayed(&self, is_delayed: bool) {
+        self.tenures().set_delayed(is_delayed);
     }
 
-    /// A server tells somebody that his lease runs anew.
+    /// Records that a server acknowledged a lease renewal.
     pub(crate) fn renewed(&self, lease: u64, ttl: Duration, header: &Traced<()>) {
-        self.run(lease, ttl);
+        self.restart_lease(lease, ttl);
         if let Some(hold) = header.hold {
-            self.agreed().renews(lease, hold, ttl.as_nanos() as u64, header.by());
+            self.tenures().record_renewal(lease, hold, ttl.as_nanos() as u64, header.by());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What clients ask of a server of Consul, and what it answers.
+//! The Consul client protocol.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::catalog::{KvPair, Session, SessionId, Text};
 use crate::base::rpc::NoReply;
 use crate::client::endpoints::Answer;
 
-/// A request. A server that does not lead passes it on.
+/// A request. Followers forward it to the leader.
 #[derive(Clone, Debug)]
 pub enum Request {
     /// `PUT /v1/session/create`.
@@ -17,13 +17,13 @@ pub enum Request {
     RenewSession(SessionId),
     /// `PUT /v1/session/destroy`.
     DestroySession(SessionId),
-    /// `GET /v1/kv/key?consistent&index=…&wait=…`: answered when the key has changed since that index, or else after a while.
+    /// `GET /v1/kv/key?consistent&index=…&wait=…`: blocks until the key changes or `wait` elapses.
     Get {
         /// The key.
         key: Text,
-        /// The index; 0 to have an answer at once.
+        /// The last ModifyIndex seen, or 0 to return immediately.
         index: u64,
-        /// How long a while is.
+        /// Maximum time to block.
         wait: Duration,
     },
     /// `PUT /v1/kv/key?acquire=session`.
@@ -32,24 +32,24 @@ pub enum Request {
     Release(Text, SessionId),
 }
 
-/// An answer.
+/// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// A session begins, or lives on.
+    /// The session was created or renewed.
     Session(SessionId),
-    /// There is no such session any more.
+    /// The session does not exist.
     NoSession,
-    /// Whether it was done.
+    /// Whether the operation succeeded.
     Done(bool),
-    /// A key.
+    /// The key's entry, or `None` if it does not exist.
     Pair(Option<KvPair>),
-    /// Nobody leads, or an answer took too long. It may be done, now or later.
+    /// There is no leader, or the request timed out. Its outcome is indeterminate.
     Unknown,
 }
 
 impl Request {
-    /// How long its answer may wait for something that has to happen first.
-    pub(super) fn waits(&self) -> Duration {
+    /// Returns the maximum wait of a blocking query, or zero for other requests.
+    pub(super) fn max_wait(&self) -> Duration {
         if let Request::Get { wait, .. } = self { *wait } else { Duration::ZERO }
     }
 }

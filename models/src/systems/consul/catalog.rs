@@ -1,4 +1,4 @@
-//! What every server of Consul has: keys, and the sessions that can hold them.
+//! Consul's replicated state: keys and the sessions that lock them.
 //!
 //! Sources: `agent/consul/state/kvs.go` and `session.go` of hashicorp/consul.
 
@@ -13,12 +13,12 @@ use serde::{Deserialize, Serialize};
 use super::names::{lock_key, lock_of};
 use crate::consensus::raft::Place;
 use crate::consensus::{LeaseId, Leased, Machine};
-use crate::systems::cluster::lock_delay::Losses;
-use crate::systems::cluster::registry::{Deed, Deeds};
+use crate::systems::cluster::lock_delay::LostLocks;
+use crate::systems::cluster::registry::{LockState, Ownership};
 
 /// A key.
 pub(super) type Text = Arc<str>;
-/// A session is a lease: it gives free what it holds when it ends.
+/// A session is a lease to which locks are attached.
 pub(super) type SessionId = LeaseId;
 
 /// The state of a server.
@@ -26,67 +26,68 @@ pub(super) type SessionId = LeaseId;
 pub struct Catalog {
     keys: BTreeMap<Text, KvPair>,
     sessions: BTreeMap<SessionId, Session>,
-    /// Which locks a session has lost with its end, and how long they are to be kept back: the latest ones, each with its
-    /// index in the log.
+    /// Locks recently lost to session invalidation, as (log index, lock, lock-delay).
     lost: Vec<(u64, LockId, Duration)>,
 }
 
 /// A session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
-    /// What it asked for.
+    /// The requested TTL.
     pub ttl: Duration,
-    /// For how long nobody gets what it loses.
+    /// Time for which the session's locks are withheld after invalidation.
     pub lock_delay: Duration,
-    /// Whether the keys that it holds are deleted with it (`Behavior: delete`), or only given free.
+    /// Whether invalidation deletes the session's keys (`Behavior: delete`) instead of releasing them.
     pub deletes: bool,
-    /// What its client takes for a fencing token, for the records.
+    /// The client's token source. Used only to record the history.
+    #[doc(alias = "token_source")]
     pub index: Index,
-    /// The client whose health check it has.
+    /// The node ID of the health-checked client, or `None` without a health check.
+    #[doc(alias = "health_check")]
     pub checked: Option<u32>,
 }
 
-/// What a client takes for its fencing token.
+/// The index that a client uses as its fencing token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Index {
-    /// The ModifyIndex that the key has while it is the client's.
+    /// The key's ModifyIndex while the client holds it.
     Modify,
-    /// The one that it has when the client comes to read it, whoever has the key by then.
+    /// The key's ModifyIndex when the client reads it, even if the holder has changed.
     ModifyLate,
     /// The LockIndex.
     Lock,
 }
 
-/// Why a session ends.
+/// The reason for a session's invalidation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// Nobody has renewed it.
+    /// The TTL expired.
     Expired,
-    /// Its health check has failed.
+    /// The health check failed.
     CheckFailed,
-    /// A client has ended it.
+    /// A client destroyed the session.
     Destroyed(By),
 }
 
-/// A key.
+/// The metadata of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KvPair {
-    /// The session that holds it.
+    /// The session that holds the key, if any.
     pub session: Option<u64>,
-    /// How often it was taken since it was created.
+    /// The number of acquisitions since the key was created.
     pub lock_index: u64,
-    /// The index of its last change in the log.
+    /// The log index of the last modification.
     pub modify_index: u64,
-    /// What has taken it, for the records.
+    /// The operation that acquired the key. Used only to record the history.
     pub by: By,
 }
 
-/// What changes the state.
+/// A replicated command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A session begins.
+    /// Creates a session.
     CreateSession(SessionId, Session),
-    /// A session ends. What it holds is lost.
+    /// Invalidates a session and frees its locks.
     Invalidate(SessionId, Reason),
     /// `PUT key?acquire=session`.
     Acquire(Text, SessionId, By),
@@ -96,20 +97,20 @@ pub enum Command {
 
 impl Machine for Catalog {
     type Command = Command;
-    /// Whether it was done.
+    /// Whether the command succeeded.
     type Output = bool;
 
-    fn apply(&mut self, place: Place, command: &Command) -> bool {
+    fn apply(&mut self, position: Place, command: &Command) -> bool {
         match command {
             Command::CreateSession(id, session) => {
                 self.sessions.insert(*id, *session);
                 true
             }
-            Command::Invalidate(id, _) => self.invalidate(place.index, *id),
-            Command::Acquire(key, session, by) => self.acquire(place.index, key, *session, *by),
+            Command::Invalidate(id, _) => self.invalidate(position.index, *id),
+            Command::Acquire(key, session, by) => self.acquire(position.index, key, *session, *by),
             Command::Release(key, session, _) => match self.keys.get_mut(key) {
                 Some(pair) if pair.session == Some(*session) => {
-                    (pair.session, pair.modify_index) = (None, place.index);
+                    (pair.session, pair.modify_index) = (None, position.index);
                     true
                 }
                 _ => false,
@@ -119,7 +120,7 @@ impl Machine for Catalog {
 }
 
 impl Catalog {
-    /// Whoever holds a key already may take it again: then only its value changes.
+    /// Acquires `key`. A repeated acquire by the holder succeeds and changes only the ModifyIndex.
     fn acquire(&mut self, index: u64, key: &Text, session: SessionId, by: By) -> bool {
         if !self.sessions.contains_key(&session) {
             return false;
@@ -150,18 +151,17 @@ impl Catalog {
         true
     }
 
-    /// A key.
     pub(super) fn get(&self, key: &str) -> Option<&KvPair> {
         self.keys.get(key)
     }
 
-    /// The sessions that have a health check, and whose it is.
+    /// Returns each session that has a health check, with its client.
     pub(super) fn checked_sessions(&self) -> impl Iterator<Item = (SessionId, NodeId)> {
         self.sessions.iter().filter_map(|(id, session)| Some((*id, NodeId(session.checked?))))
     }
 }
 
-impl Losses for Catalog {
+impl LostLocks for Catalog {
     fn lost_after(&self, index: u64) -> impl Iterator<Item = (u64, LockId, Duration)> {
         self.lost.iter().copied().filter(move |(at, ..)| *at > index)
     }
@@ -172,7 +172,7 @@ impl Leased for Catalog {
         self.sessions.keys().copied()
     }
 
-    /// Servers wait for twice the TTL: a session may be ended after its TTL, but not before.
+    /// Returns twice the requested TTL, which Consul treats only as a lower bound.
     fn ttl(&self, id: SessionId) -> Option<Duration> {
         self.sessions.get(&id).map(|session| 2 * session.ttl)
     }
@@ -182,13 +182,13 @@ impl Leased for Catalog {
     }
 }
 
-/// Whoever's session holds the key has the lock.
-impl Deeds for Catalog {
+/// The session that holds the key owns the lock.
+impl LockState for Catalog {
     fn locks(&self) -> impl Iterator<Item = LockId> {
         self.keys.keys().filter_map(|key| lock_of(key))
     }
 
-    fn deed(&self, lock: LockId) -> Option<Deed> {
+    fn ownership(&self, lock: LockId) -> Option<Ownership> {
         let pair = self.get(&lock_key(lock))?;
         let lease = pair.session?;
         let token = match self.sessions.get(&lease)?.index {
@@ -196,17 +196,17 @@ impl Deeds for Catalog {
             Index::ModifyLate => None,
             Index::Lock => Some(pair.lock_index),
         };
-        Some(Deed { token, lease, by: pair.by })
+        Some(Ownership { token, lease, by: pair.by })
     }
 
-    fn runs(command: &Command) -> Option<(u64, Duration)> {
+    fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::CreateSession(id, session) => Some((*id, session.ttl)),
             _ => None,
         }
     }
 
-    fn why(command: &Command, hold: Hold) -> (EndCause, By) {
+    fn end_cause(command: &Command, hold: Hold) -> (EndCause, By) {
         match command {
             Command::Invalidate(_, Reason::Expired) => (EndCause::Expired, By::default()),
             Command::Invalidate(_, Reason::CheckFailed) => (EndCause::Evicted, By::default()),

@@ -1,18 +1,19 @@
 //! The lock of Consul's Go client.
 //!
-//! Source: `api/lock.go` of hashicorp/consul. To take the lock, a client
+//! Source: `api/lock.go` of hashicorp/consul. To acquire the lock, a client:
 //!
-//! 1. creates a session (`consul/client/session.rs`);
-//! 2. reads the key, and waits for as long as somebody else's session holds it;
-//! 3. asks for the key;
-//! 4. has the lock if the answer is yes. If it is no, it reads the key again. If nobody holds it, the lock is kept back
-//!    (*lock-delay*), and it asks again after 5 s. If its session has ended meanwhile, it begins anew;
-//! 5. watches the key from then on (`monitorLock`): a read that is answered only when the key has changed. If it is somebody
-//!    else's, or the read fails, the lock is lost.
+//! 1. Creates a session (`consul/client/session.rs`).
+//! 2. Reads the key, blocking while another session holds it.
+//! 3. Tries to acquire the key.
+//! 4. On failure, reads the key again. If the key is free, a *lock-delay* is in force and the client retries
+//!    after 5 s. If its session has ended, it starts over.
+//! 5. On success, monitors the key with blocking queries (`monitorLock`). The lock is lost if the session no
+//!    longer holds the key or a query fails.
 //!
-//! To give the lock back it releases the key, and ends the session. Departures: a read waits for five seconds at a time in
-//! step 2, and not for 15. And the library has no fencing token: here a client reads the key once more when it has it, for the
-//! index of the change by which it got it.
+//! To unlock, the client releases the key and destroys the session.
+//!
+//! Differences from the library: each query in step 2 blocks for 5 s instead of 15 s. The library has no
+//! fencing token, so the model reads the key after acquiring it and uses the index of that modification.
 
 mod session;
 
@@ -38,33 +39,31 @@ use session::Session;
 const RETRY_TIME: Duration = Duration::from_secs(5);
 /// `DefaultMonitorRetryTime`.
 const MONITOR_RETRY_TIME: Duration = Duration::from_secs(2);
-/// How long a server waits for a change when nobody says how long.
+/// The server's default wait for a blocking query.
 const WAIT_TIME: Duration = Duration::from_secs(300);
 
-/// A client's lock.
+/// A client's handle to a Consul lock.
 #[derive(Clone, Debug)]
 pub struct ConsulLock {
     node: Node,
     endpoints: Rc<Endpoints<Request, Response>>,
-    /// For reads that wait for a change, at whose end nothing else hurries.
+    /// A connection with a long timeout, for the monitor's blocking queries.
     monitor: Rc<Endpoints<Request, Response>>,
     key: Text,
     session: Rc<Session>,
-    /// What it takes for the token.
+    /// The source of the fencing token.
     index: Index,
-    /// `MonitorRetries`: how often in a row the monitor's read may fail.
+    /// `MonitorRetries`: the number of consecutive failed queries that the monitor tolerates.
     monitor_retries: u32,
-    patience: Duration,
+    give_up_after: Duration,
 }
 
-/// What became of a request for the key.
-enum Asked {
-    /// It is the client's.
-    Mine(KvPair),
-    /// Somebody else's session holds it, since this index.
-    Theirs(u64),
-    /// Nobody has it, and nobody gets it for a while.
-    KeptBack,
+enum AcquireOutcome {
+    Acquired(KvPair),
+    /// Another session holds the key, which has this ModifyIndex.
+    HeldByOther(u64),
+    /// The key is free, but under a lock-delay.
+    Delayed,
     /// The client's session has ended.
     NoSession,
 }
@@ -86,7 +85,7 @@ impl ConsulLock {
             key: lock_key(lock),
             index,
             monitor_retries: if config.lock.name == MONITOR_RETRY { 5 } else { 0 },
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
         }
     }
 
@@ -96,16 +95,16 @@ impl ConsulLock {
         loop {
             let pair = self.get(header, index).await?;
             let holder = pair.filter(|pair| pair.session.is_some_and(|holder| holder != id));
-            let asked = match holder {
-                Some(pair) => Asked::Theirs(pair.modify_index),
-                None => self.ask_for_key(header, id).await?,
+            let outcome = match holder {
+                Some(pair) => AcquireOutcome::HeldByOther(pair.modify_index),
+                None => self.acquire_key(header, id).await?,
             };
-            match asked {
-                Asked::Mine(pair) => return Ok(Some(pair)),
-                Asked::NoSession => return Ok(None),
+            match outcome {
+                AcquireOutcome::Acquired(pair) => return Ok(Some(pair)),
+                AcquireOutcome::NoSession => return Ok(None),
                 _ if !waits => return Ok(None),
-                Asked::Theirs(since) => index = since,
-                Asked::KeptBack => {
+                AcquireOutcome::HeldByOther(since) => index = since,
+                AcquireOutcome::Delayed => {
                     self.node.sleep(RETRY_TIME).await;
                     index = 0;
                 }
@@ -113,21 +112,21 @@ impl ConsulLock {
         }
     }
 
-    async fn ask_for_key(&self, header: &Traced<()>, id: SessionId) -> Result<Asked, NoReply> {
+    async fn acquire_key(&self, header: &Traced<()>, id: SessionId) -> Result<AcquireOutcome, NoReply> {
         let acquire = Request::Acquire(self.key.clone(), id);
         let reply = self.endpoints.ask(header, acquire).await?.reply;
         if reply == Response::NoSession {
-            return Ok(Asked::NoSession);
+            return Ok(AcquireOutcome::NoSession);
         }
         let is_acquired = reply == Response::Done(true);
         if is_acquired {
             self.node.point("after-acquire").await;
         }
         Ok(match self.get(header, 0).await? {
-            Some(pair) if is_acquired && self.index == Index::ModifyLate => Asked::Mine(pair),
-            Some(pair) if pair.session == Some(id) => Asked::Mine(pair),
-            Some(pair) if pair.session.is_some() => Asked::Theirs(pair.modify_index),
-            _ => Asked::KeptBack,
+            Some(pair) if is_acquired && self.index == Index::ModifyLate => AcquireOutcome::Acquired(pair),
+            Some(pair) if pair.session == Some(id) => AcquireOutcome::Acquired(pair),
+            Some(pair) if pair.session.is_some() => AcquireOutcome::HeldByOther(pair.modify_index),
+            _ => AcquireOutcome::Delayed,
         })
     }
 
@@ -184,7 +183,7 @@ impl Lock for ConsulLock {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
-        let attempts = Attempts::new(&self.node, RETRY_TIME..=RETRY_TIME, self.patience);
+        let attempts = Attempts::new(&self.node, RETRY_TIME..=RETRY_TIME, self.give_up_after);
         attempts.until(ask, async |ask| self.attempt(ask, true).await).await
     }
 
@@ -208,7 +207,7 @@ impl Lock for ConsulLock {
         self.session.abandon();
     }
 
-    /// The session has run for a while when the lock is had.
+    /// The session's TTL starts before the grant.
     fn margin(&self, _: Duration) -> Option<Duration> {
         Some(Duration::ZERO)
     }

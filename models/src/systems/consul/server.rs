@@ -1,8 +1,8 @@
-//! The process of a Consul server.
+//! A Consul server.
 //!
-//! Sources: `agent/consul/session_ttl.go`, `kvs_endpoint.go` and `session_endpoint.go` of hashicorp/consul. Whoever leads
-//! answers; the others pass on what they are asked. Only the one who leads knows when a session is over, and it looks at its
-//! own lock-delay before it lets anybody take a key.
+//! Sources: `agent/consul/session_ttl.go`, `kvs_endpoint.go` and `session_endpoint.go` of hashicorp/consul.
+//! Followers forward all requests. The leader alone tracks session expiry, and checks its local lock-delay
+//! before it proposes an acquire.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use super::catalog::{Catalog, Command, Reason, SessionId, Text};
 use super::health::Checks;
 use super::names::lock_of;
 use crate::base::rpc::Traced;
-use crate::consensus::server::{Serves, ask_leader};
+use crate::consensus::server::{RequestHandler, forward_to_leader};
 use crate::consensus::{Ids, Leased, Lessor, Member, Terms};
 use crate::systems::cluster::lock_delay::LockDelay;
 use crate::systems::cluster::registry::Registry;
 
-/// `RPCHoldTimeout`: how long a request waits for somebody to lead.
+/// `RPCHoldTimeout`: the maximum time that a request waits for a leader.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// The process of a server. What is in here lives and dies with it.
+/// The in-memory state of a server process.
 #[derive(Debug)]
 pub(super) struct Server {
     node: Node,
@@ -32,7 +32,7 @@ pub(super) struct Server {
     lock_delay: LockDelay,
     ids: Ids,
     registry: Rc<Registry>,
-    /// After how long without an answer a client's health check fails, if there are any.
+    /// The health-check timeout, or `None` if checks are disabled.
     check_fails_after: Option<Duration>,
 }
 
@@ -62,19 +62,20 @@ impl Server {
     }
 }
 
-impl Serves for Server {
+impl RequestHandler for Server {
     type State = Catalog;
     type Request = Request;
     type Response = Response;
 
-    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
-        let (begun_ns, timeout) = (self.node.monotonic_ns(), request.waits() + HOLD_TIMEOUT);
-        let answer = async {
+    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        let (begun_ns, timeout) = (self.node.monotonic_ns(), request.max_wait() + HOLD_TIMEOUT);
+        let respond = async {
             while !self.member.standing().leads {
-                let (change, passed_on) = (self.member.change(), header.before(request.clone()));
-                match ask_leader::<Server>(&self.node, &self.member, SERVICE, timeout, passed_on).await {
+                let (change, forwarded) = (self.member.change(), header.before(request.clone()));
+                match forward_to_leader::<Server>(&self.node, &self.member, SERVICE, timeout, forwarded).await
+                {
                     Some(response) => return response,
-                    // `canRetry`: whoever has waited for so long already is told that something went wrong.
+                    // `canRetry`: a request older than the hold timeout fails instead of being retried.
                     None if self.node.monotonic_ns() - begun_ns > HOLD_TIMEOUT.as_nanos() as u64 => break,
                     None => change.await,
                 }
@@ -82,24 +83,24 @@ impl Serves for Server {
             if !self.member.standing().leads {
                 return Response::Unknown;
             }
-            self.answer_as_leader(&header, request.clone()).await
+            self.handle_as_leader(&header, request.clone()).await
         };
-        self.node.timeout(timeout, answer).await.unwrap_or(Response::Unknown)
+        self.node.timeout(timeout, respond).await.unwrap_or(Response::Unknown)
     }
 
-    async fn look_after(self: Rc<Self>) {
+    async fn run_background(self: Rc<Self>) {
         self.node.spawn(self.lessor.clone().run());
         if let Some(fails_after) = self.check_fails_after {
             let checks = Checks::new(&self.node, &self.member, fails_after);
             self.node.spawn(checks.clone().listen());
-            self.node.spawn(checks.ask());
+            self.node.spawn(checks.probe());
         }
         self.lock_delay.run(&self.member, &self.registry).await;
     }
 }
 
 impl Server {
-    async fn answer_as_leader(&self, header: &Traced<()>, request: Request) -> Response {
+    async fn handle_as_leader(&self, header: &Traced<()>, request: Request) -> Response {
         let by = header.by();
         match request {
             Request::CreateSession(session) => {
@@ -114,10 +115,10 @@ impl Server {
             }
             Request::Get { key, index, wait } => {
                 self.member.catch_up().await;
-                let _ = self.node.timeout(wait, self.has_changed(&key, index)).await;
+                let _ = self.node.timeout(wait, self.wait_for_change(&key, index)).await;
                 Response::Pair(self.member.state().get(&key).cloned())
             }
-            Request::Acquire(key, _) if self.is_kept_back(&key) => Response::Done(false),
+            Request::Acquire(key, _) if self.check_lock_delay(&key) => Response::Done(false),
             Request::Acquire(_, session) if self.member.state().ttl(session).is_none() => Response::NoSession,
             Request::Acquire(key, session) => {
                 Response::Done(self.member.propose(Command::Acquire(key, session, by)).await)
@@ -128,19 +129,19 @@ impl Server {
         }
     }
 
-    fn is_kept_back(&self, key: &Text) -> bool {
-        self.lock_delay.follow(&*self.member.state());
-        lock_of(key).is_some_and(|lock| self.lock_delay.holds_back(lock))
+    fn check_lock_delay(&self, key: &Text) -> bool {
+        self.lock_delay.sync(&*self.member.state());
+        lock_of(key).is_some_and(|lock| self.lock_delay.is_delayed(lock))
     }
 
     fn renew(&self, header: &Traced<()>, id: SessionId) -> Response {
-        let Some(twice) = self.member.state().ttl(id) else { return Response::NoSession };
+        let Some(doubled_ttl) = self.member.state().ttl(id) else { return Response::NoSession };
         self.lessor.touch(id);
-        self.registry.renewed(id, twice / 2, header);
+        self.registry.renewed(id, doubled_ttl / 2, header);
         Response::Session(id)
     }
 
-    async fn has_changed(&self, key: &Text, index: u64) {
+    async fn wait_for_change(&self, key: &Text, index: u64) {
         let modify_index = |catalog: &Catalog| catalog.get(key).map_or(0, |pair| pair.modify_index);
         self.member.until(|catalog| index == 0 || modify_index(catalog) != index).await;
     }

@@ -1,4 +1,4 @@
-//! What clients ask of a server of etcd, and what it answers.
+//! The etcd client protocol.
 
 use std::time::Duration;
 
@@ -11,89 +11,91 @@ use crate::client::endpoints::Answer;
 use crate::consensus::LeaseId;
 use crate::resources::ledger;
 
-/// What a server says of a lease that is gone.
+/// The error for an unknown or revoked lease.
 pub(super) const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
 
-/// What a client makes of a transaction whose condition was not true.
+/// The error for a transaction whose `IsOwner` comparison failed.
 pub(super) const NOT_OWNER: &str = "the key of the lock is gone";
 
 /// A request. Each may be sent to any server.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// A new lease.
+    /// Creates a lease.
     LeaseGrant {
-        /// How long it shall last, in seconds.
+        /// The requested TTL, in seconds.
         ttl_s: u64,
     },
-    /// The lease shall run anew.
+    /// Renews a lease.
     LeaseKeepAlive {
-        /// Its number.
+        /// The lease ID.
         id: LeaseId,
     },
-    /// The lease shall end, and all keys with it.
+    /// Revokes a lease and deletes its keys.
     LeaseRevoke {
-        /// Its number.
+        /// The lease ID.
         id: LeaseId,
     },
-    /// Something is done to keys.
+    /// Executes a transaction.
     Txn(Txn),
-    /// Something is done to the ledger, if that is in etcd and the lock is still there.
+    /// Executes a request on the ledger stored in etcd, if the lock key still exists.
     IfOwner(Guarded),
     /// A linearizable read of one key.
     Get(Text),
-    /// A linearizable read: the key with this prefix that was created last, but not after this revision.
+    /// A linearizable read of the most recently created key that matches.
     GetLastCreate {
-        /// The prefix.
+        /// The key prefix.
         prefix: Text,
-        /// The revision.
+        /// Inclusive upper bound on the create revision.
         max_create_revision: u64,
     },
-    /// Answered when the key that existed at this revision is deleted, or else after a while: `Watch(key, WithRev(revision),
-    /// WithProgressNotify())`.
+    /// `Watch(key, WithRev(revision), WithProgressNotify())`: blocks until the key is deleted or a progress
+    /// notification is due.
     WatchDelete {
         /// The key.
         key: Text,
-        /// The revision.
+        /// A revision at which the key existed.
         revision: u64,
     },
-    /// The server itself waits for a lock, on behalf of a lease of the client: the `Lock` service.
+    /// The `Lock` service: the server acquires the lock on the client's behalf.
     Lock {
         /// The lock's name.
         name: Text,
         /// The client's lease, which the client keeps alive.
         lease: LeaseId,
-        /// After how long the server gives up and says so; a real one waits for as long as the lock is taken.
+        /// Maximum wait, or `None` to wait indefinitely as a real server does.
+        #[doc(alias = "timeout")]
         within: Option<Duration>,
     },
 }
 
-/// An answer.
+/// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// A lease began, or runs anew.
+    /// The result of a lease grant or keepalive.
     Lease {
-        /// Its number.
+        /// The lease ID.
         id: LeaseId,
-        /// How long it lasts, in seconds; 0 if there is none any more.
+        /// The TTL in seconds, or 0 if the lease no longer exists.
         ttl_s: u64,
     },
-    /// What came of a transaction.
+    /// The result of a transaction or revocation.
     Output(Output),
-    /// The answer of the ledger.
+    /// The ledger's response.
     Ledger(ledger::Response),
-    /// What a read has found, and the revision at which it was made.
+    /// The key that a read found, if any, and the store revision.
     Found(Option<KeyValue>, u64),
     /// The key was deleted.
     Deleted,
-    /// It was not, so far.
+    /// The wait ended before the key was deleted or the lock acquired.
     Progress,
-    /// This server does not hear of anybody who leads: another one may.
+    /// This server has no leader. The client should try another.
     NoLeader,
-    /// The client's lease has the lock, by this key.
+    /// The lock was acquired with this key.
     Locked(KeyValue),
-    /// `etcdserver: request timed out`. It may be done, now or later.
+    /// `etcdserver: request timed out`. The outcome is indeterminate.
     TimedOut,
-    /// It was certainly not done.
+    /// The request was rejected and had no effect.
+    #[doc(alias = "Rejected")]
     Refused(&'static str),
 }
 

@@ -1,9 +1,10 @@
-//! The Go client of etcd: `clientv3`, with its package `concurrency`. Others are in `client/variants.rs`.
+//! etcd's Go client: `clientv3` and its `concurrency` package. `client/variants.rs` lists the variants.
 //!
-//! A client keeps one session, and with it one lease, for all locks that it takes one after the other. Departures: after a
-//! lock that it could not give back, or in which it has stopped to believe, and after a request without an answer, it begins a
-//! new session, and lets the old lease run out; and it speaks on several connections where the real one has several streams
-//! on one.
+//! A client reuses one session, and thus one lease, for successive locks. Differences from the library:
+//!
+//! - After a failed release, an abandoned lock or an indeterminate request, the model opens a new session and
+//!   lets the old lease expire.
+//! - It uses several connections instead of several streams on one connection.
 
 pub(super) mod mutex;
 mod session;
@@ -27,13 +28,13 @@ use crate::client::lock::{Ask, Data, Grant, Lock, NotGranted, Renewed};
 use crate::client::retry::Attempts;
 use crate::consensus::LeaseId;
 use crate::harness::config::RunConfig;
-use mutex::{Mutex, NotLocked, Waits};
+use mutex::{Mutex, NotLocked, WaitPolicy};
 use session::Session;
-use variants::Departure;
+use variants::Deviation;
 pub(super) use variants::{infos, version};
-use way::{EtcdWay, Opening};
+use way::{EtcdWay, LedgerConfig};
 
-/// A client's lock.
+/// A client's handle to an etcd lock.
 #[derive(Clone, Debug)]
 pub struct EtcdLock {
     node: Node,
@@ -41,12 +42,12 @@ pub struct EtcdLock {
     session: Rc<Session>,
     name: Text,
     mutex: Rc<Mutex>,
-    waits: Waits,
-    departure: Option<Departure>,
-    /// How the ledger begins, if that is in etcd.
-    ledger_store: Option<Opening>,
+    waits: WaitPolicy,
+    deviation: Option<Deviation>,
+    /// The configuration of the ledger, or `None` if it is not stored in etcd.
+    ledger_store: Option<LedgerConfig>,
     retry_delay: RangeInclusive<Duration>,
-    patience: Duration,
+    give_up_after: Duration,
 }
 
 impl EtcdLock {
@@ -57,43 +58,47 @@ impl EtcdLock {
         version: Version,
         config: &RunConfig,
     ) -> Self {
-        let departure = variants::departure(config.lock);
-        let waits = if departure == Some(Departure::WaitsForOne) { Waits::ForOne } else { version.waits() };
+        let deviation = variants::deviation(config.lock);
+        let waits = if deviation == Some(Deviation::WaitsForOne) {
+            WaitPolicy::PredecessorOnly
+        } else {
+            version.waits()
+        };
         let endpoints = Rc::new(Endpoints::new(node, servers, SERVICE, config.timeout));
-        let of_session = Endpoints::new(node, servers, SERVICE, config.timeout);
+        let session_endpoints = Endpoints::new(node, servers, SERVICE, config.timeout);
         let name = lock_name(lock);
         EtcdLock {
             node: node.clone(),
-            session: Session::new(node, of_session, departure == Some(Departure::Java), config),
+            session: Session::new(node, session_endpoints, deviation == Some(Deviation::Java), config),
             mutex: Rc::new(Mutex::new(&endpoints, name.clone(), waits)),
             endpoints,
             name,
             waits,
-            departure,
-            ledger_store: (config.lock.data == Data::WithLock).then(|| Opening::of(config)),
+            deviation,
+            ledger_store: (config.lock.data == Data::WithLock).then(|| LedgerConfig::of(config)),
             retry_delay: config.retry.clone(),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
         }
     }
 
     async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
         let header = ask.header();
         let lease = self.session.open(&header).await?;
-        let by_server = waits && self.departure == Some(Departure::Java);
+        let by_server = waits && self.deviation == Some(Deviation::Java);
         let locked = match waits {
-            true if by_server => self.let_server_lock(&header, lease).await,
+            true if by_server => self.lock_on_server(&header, lease).await,
             true => self.mutex.lock(&header, lease).await.map(Some),
             false => self.mutex.try_lock(&header, lease).await,
         };
         match locked {
-            Ok(Some(_)) if self.waits == Waits::Carefully && self.session.is_over() => {
-                // `<-session.Done()`: the server has not noticed yet.
+            Ok(Some(_)) if self.waits == WaitPolicy::VerifyOwnKey && self.session.is_over() => {
+                // `<-session.Done()`: the lease has expired, but the server has not revoked it yet.
                 self.session.abandon();
                 ask.use_another_hold();
                 Ok(None)
             }
             Ok(Some(key_value)) => {
-                // After a request without an answer it may be the key of the last try.
+                // The key may come from an earlier attempt whose response was lost.
                 ask.hold = key_value.by.hold.unwrap_or(ask.hold);
                 let (token, sent_ns) = (Some(key_value.create_revision), self.session.sent_ns());
                 let decided_by = if by_server { Decider::Server } else { Decider::Client };
@@ -106,23 +111,23 @@ impl EtcdLock {
                 if locked.is_err() {
                     self.session.abandon();
                 }
-                // What it had asked for may have been granted for a moment.
+                // The failed attempt may briefly have owned the lock, so its grant ID cannot be reused.
                 ask.use_another_hold();
                 Ok(None)
             }
             Err(NotLocked::NoReply(no_reply)) => {
-                self.session.doubt();
+                self.session.mark_in_doubt();
                 Err(no_reply.into())
             }
-            Err(NotLocked::StillThere(no_reply)) => {
+            Err(NotLocked::MaybeQueued(no_reply)) => {
                 self.session.abandon();
                 Err(no_reply.into())
             }
         }
     }
 
-    /// The `Lock` service: a server waits in the client's place, for a while.
-    async fn let_server_lock(
+    /// Acquires through the `Lock` service. Returns `None` if the server's wait times out.
+    async fn lock_on_server(
         &self,
         header: &Traced<()>,
         lease: LeaseId,
@@ -132,7 +137,7 @@ impl EtcdLock {
             Ok(Response::Locked(key_value)) => Ok(Some(key_value)),
             Ok(_) => Ok(None),
             Err(NoReply::Error(LEASE_NOT_FOUND)) => Err(NotLocked::SessionExpired),
-            Err(no_reply) => Err(NotLocked::StillThere(no_reply)),
+            Err(no_reply) => Err(NotLocked::MaybeQueued(no_reply)),
         }
     }
 }
@@ -152,7 +157,7 @@ impl Lock for EtcdLock {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<EtcdWay>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.patience);
+        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
@@ -167,11 +172,11 @@ impl Lock for EtcdLock {
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
         let Some(lease) = self.session.lease() else { return Ok(false) };
         let mut unlocked = self.mutex.unlock(&ask.header(), lease).await;
-        if unlocked.is_err() && self.departure == Some(Departure::UnlockRetry) {
+        if unlocked.is_err() && self.deviation == Some(Deviation::UnlockRetry) {
             unlocked = self.mutex.unlock(&ask.header(), lease).await;
         }
         match unlocked {
-            Ok(_) => self.session.let_go(),
+            Ok(_) => self.session.mark_released(),
             Err(_) => self.session.abandon(),
         }
         unlocked
@@ -181,7 +186,7 @@ impl Lock for EtcdLock {
         self.session.abandon();
     }
 
-    /// The lease may have run for a while when the lock is had: the client knows how much is left of it.
+    /// The lease may start before the grant, and the client knows how much remains.
     fn margin(&self, _: Duration) -> Option<Duration> {
         Some(Duration::ZERO)
     }

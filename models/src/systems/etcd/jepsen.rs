@@ -1,18 +1,14 @@
-//! The client of Jepsen's test of etcd 3.4.3, and the Java library jetcd in its hands.
+//! The jetcd-based client from Jepsen's test of etcd 3.4.3.
 //!
-//! Sources: `src/jepsen/etcd/lock.clj` of jepsen-io/etcd, `LeaseImpl.java` of etcd-io/jetcd. Each client speaks to a server of
-//! its own, and to no other. To take the lock, it
+//! Sources: `src/jepsen/etcd/lock.clj` of jepsen-io/etcd, `LeaseImpl.java` of etcd-io/jetcd. Each client is
+//! pinned to one server. To acquire the lock, it:
 //!
-//! 1. asks for a new lease,
-//! 2. lets the library keep it alive,
-//! 3. and asks the server to wait for the lock in its place.
+//! 1. Requests a new lease.
+//! 2. Starts the library's keepalives.
+//! 3. Calls the server's `Lock` service.
 //!
-//! If there is no answer in time, it revokes the lease and goes without the lock. To give the lock back, it
-//!
-//! 4. lets the library keep the lease alive no longer,
-//! 5. deletes its key, and revokes the lease.
-//!
-//! It never looks whether it still has the lock.
+//! On a timeout it revokes the lease, and the acquire fails. To release the lock, it stops the keepalives,
+//! deletes its key and revokes the lease. It never checks whether it still holds the lock.
 
 mod lease;
 
@@ -24,7 +20,7 @@ use fencepost_checker::history::{self, CheckDepth, Decider, LockId};
 use fencepost_sim::{Node, NodeId, Notice, World};
 
 use super::api::{Request, Response};
-use super::client::mutex::{Mutex, NotLocked, Waits};
+use super::client::mutex::{Mutex, NotLocked, WaitPolicy};
 use super::names::lock_name;
 use super::store::{KeyValue, Text};
 use super::{AIMS, COUNT, Etcd, FSYNC, SERVICE, Version};
@@ -42,7 +38,7 @@ const WITHOUT_KEEPALIVE: Setting = Setting::count(
     "etcd_without_keepalive",
     0,
     (0, 1_000),
-    "how many clients have a library that keeps no lease alive, and does not say so",
+    "number of clients whose library silently fails to send keepalives",
 );
 
 const FAMILY: Family = Family {
@@ -54,12 +50,12 @@ const FAMILY: Family = Family {
 
 pub(super) const V3_4_3: &str = "etcd-jepsen-3.4.3";
 
-/// With the servers of today, and with those that Jepsen has tested.
+/// Jepsen's client against current servers and against etcd 3.4.3.
 pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: "etcd-jepsen",
         family: &FAMILY,
-        summary: "the client of Jepsen's test: a new lease for each lock, one server for each client, no check",
+        summary: "Jepsen's etcd test client: one lease per acquire, one server per client, no lease check",
         tokens: true,
         check: CheckDepth::None,
         renews: true,
@@ -69,7 +65,7 @@ pub const LOCKS: &[LockInfo] = &[
     LockInfo {
         name: V3_4_3,
         family: &FAMILY,
-        summary: "the same, with servers of 2019, which do not look whether a waiter's lease is still there (#11456)",
+        summary: "Jepsen's client on etcd 3.4.3, where a waiter can acquire with an expired lease (etcd#11456)",
         tokens: true,
         check: CheckDepth::None,
         renews: true,
@@ -78,7 +74,7 @@ pub const LOCKS: &[LockInfo] = &[
     },
 ];
 
-/// Servers of etcd, each with clients of its own.
+/// An etcd cluster in which each client is pinned to one server.
 #[derive(Debug)]
 pub struct OneServerEach(Etcd);
 
@@ -104,16 +100,16 @@ impl Service for OneServerEach {
     }
 }
 
-/// A client's lock.
+/// The lock handle of Jepsen's client.
 #[derive(Clone, Debug)]
 pub struct JepsenLock {
     node: Node,
     server: Rc<Endpoints<Request, Response>>,
-    /// The library has a stream of its own for what keeps leases alive.
+    /// The library's separate keepalive stream.
     stream: Rc<Endpoints<Request, Response>>,
     name: Text,
     mutex: Rc<Mutex>,
-    waits: Waits,
+    waits: WaitPolicy,
     ttl: Duration,
     is_kept_alive: bool,
     lease: Rc<RefCell<Option<Rc<Lease>>>>,
@@ -121,10 +117,10 @@ pub struct JepsenLock {
 
 impl JepsenLock {
     fn new(node: &Node, servers: &[NodeId], lock: LockId, version: Version, config: &RunConfig) -> Self {
-        let place = node.id().0 - node.lookup("client-1").0;
-        let own = [servers[place as usize % servers.len()]];
+        let index = node.id().0 - node.lookup("client-1").0;
+        let own = [servers[index as usize % servers.len()]];
         let server = Rc::new(Endpoints::new(node, &own, SERVICE, config.timeout));
-        let stream = Rc::new(Endpoints::new(node, &own, SERVICE, lease::silence_max(config.lease)));
+        let stream = Rc::new(Endpoints::new(node, &own, SERVICE, lease::max_response_wait(config.lease)));
         JepsenLock {
             node: node.clone(),
             name: lock_name(lock),
@@ -133,12 +129,12 @@ impl JepsenLock {
             stream,
             waits: version.waits(),
             ttl: config.lease,
-            is_kept_alive: u64::from(place) >= config.settings.count(&WITHOUT_KEEPALIVE),
+            is_kept_alive: u64::from(index) >= config.settings.count(&WITHOUT_KEEPALIVE),
             lease: Rc::default(),
         }
     }
 
-    /// Steps 1 to 3; `try_lock` in the place of the third if it shall not wait.
+    /// Performs steps 1 to 3. If `waits` is false, `try_lock` replaces step 3.
     async fn lock(&self, ask: &Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let header = ask.header();
         let lease = Lease::grant(&self.node, &self.server, &self.stream, self.ttl, &header).await?;
@@ -148,10 +144,10 @@ impl JepsenLock {
             lease.close();
         }
         let locked = if waits {
-            self.let_server_lock(&header, &lease).await.map(Some)
+            self.lock_on_server(&header, &lease).await.map(Some)
         } else {
             self.mutex.try_lock(&header, lease.id()).await.map_err(|not_locked| match not_locked {
-                NotLocked::NoReply(no_reply) | NotLocked::StillThere(no_reply) => no_reply,
+                NotLocked::NoReply(no_reply) | NotLocked::MaybeQueued(no_reply) => no_reply,
                 NotLocked::SessionExpired => NoReply::Error("the lease has run out"),
             })
         };
@@ -166,7 +162,7 @@ impl JepsenLock {
         Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way: OwnConnection }))
     }
 
-    async fn let_server_lock(&self, header: &Traced<()>, lease: &Lease) -> Result<KeyValue, NoReply> {
+    async fn lock_on_server(&self, header: &Traced<()>, lease: &Lease) -> Result<KeyValue, NoReply> {
         let request = Request::Lock { name: self.name.clone(), lease: lease.id(), within: None };
         match self.server.ask(header, request).await?.reply {
             Response::Locked(key) => Ok(key),
@@ -187,15 +183,15 @@ impl Lock for JepsenLock {
         self.lock(ask, false).await
     }
 
-    /// Once: the next try belongs to the next job.
+    /// Makes a single attempt per job.
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
-        Ok(self.lock(ask, true).await?.expect("who waits has the lock, or an error"))
+        Ok(self.lock(ask, true).await?.expect("a blocking acquire returns a grant or an error"))
     }
 
     async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
         let lease = self.lease.borrow().clone();
         let Some(lease) = lease else { return Ok(Renewed::NotOwner) };
-        let sent_ns = lease.ask_for_time(&ask.header()).await?;
+        let sent_ns = lease.send_keep_alive(&ask.header()).await?;
         Ok(sent_ns.map_or(Renewed::NotOwner, |sent_ns| Renewed::Extended { sent_ns }))
     }
 
@@ -203,12 +199,12 @@ impl Lock for JepsenLock {
         let Some(lease) = self.lease.take() else { return Ok(false) };
         lease.close();
         let header = ask.header();
-        let was_there = self.mutex.unlock(&header, lease.id()).await?;
+        let existed = self.mutex.unlock(&header, lease.id()).await?;
         let _ = lease.revoke(&self.server, &header).await;
-        Ok(was_there)
+        Ok(existed)
     }
 
-    /// The lease may have run for a while when the lock is had.
+    /// The lease starts before the grant.
     fn margin(&self, _: Duration) -> Option<Duration> {
         Some(Duration::ZERO)
     }

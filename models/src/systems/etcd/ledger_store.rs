@@ -1,8 +1,9 @@
-//! Data that are in etcd itself. Who holds the lock changes them in a transaction that looks whether the key of the lock is
-//! still there: `Txn().If(mutex.IsOwner()).Then(…)`.
+//! A ledger stored in etcd, accessed by transactions that require the lock key to exist:
+//! `Txn().If(mutex.IsOwner()).Then(…)`.
 //!
-//! Departure: etcd has no functions. A real client would keep the ledger in some keys, and would compare their revisions, too.
-//! Here the servers do with it what the ledger does elsewhere. Reads are entries of the log as well: etcd's own need none.
+//! etcd has no stored procedures, so a real client would keep the ledger in keys and compare their revisions
+//! too. The model instead runs the ledger's logic on the servers. Unlike etcd, it also sends reads through
+//! the log.
 
 use fencepost_checker::history::{Event, FenceMode};
 use serde::{Deserialize, Serialize};
@@ -12,38 +13,37 @@ use crate::base::rpc::Traced;
 use crate::resources::fence::fence;
 use crate::resources::ledger::{Ledger, Request, Response, State};
 
-/// Something that is done to the ledger if the lock is still there.
+/// A ledger request that executes only if the lock key still exists.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Guarded {
-    /// The key that is the lock.
+    /// The lock key.
     pub key: Text,
-    /// The revision at which it was created.
+    /// The expected create revision of the key.
     pub create_revision: u64,
-    /// What the ledger is asked.
+    /// The ledger request.
     pub request: Traced<Request>,
-    /// What the ledger checks besides.
+    /// The fence that the ledger applies in addition.
     pub fence: FenceMode,
-    /// What the ledger begins with, if there is none yet.
+    /// The opening balance, used if the ledger does not exist yet.
     pub balance: i64,
 }
 
-/// What came of it.
+/// The result of a guarded request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Done {
-    /// How the ledger began, if there was none.
+    /// The ledger's initial state, if this request created it.
     pub(crate) begun: Option<Event>,
     /// The entry for the history.
     pub(crate) event: Event,
-    /// The answer.
     pub(super) response: Response,
 }
 
-/// The ledger, once there is one.
+/// The ledger state, or `None` before the first request.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct LedgerStore(Option<State>);
 
 impl LedgerStore {
-    pub(super) fn carry_out(&mut self, guarded: &Guarded) -> Done {
+    pub(super) fn execute(&mut self, guarded: &Guarded) -> Done {
         let mut ledger = Ledger::new(fence(guarded.fence), guarded.balance);
         let begun = match self.0.take() {
             Some(state) => {
@@ -57,8 +57,8 @@ impl LedgerStore {
         Done { begun, event, response }
     }
 
-    /// The entry that says where it stands.
-    pub(super) fn stand(&self) -> Option<Event> {
+    /// Returns a history event with the ledger's current state, if the ledger exists.
+    pub(super) fn recovered_event(&self) -> Option<Event> {
         self.0.as_ref().map(State::recovered)
     }
 }

@@ -1,4 +1,4 @@
-//! How locks are written as keys.
+//! The mapping between lock IDs and keys.
 
 use fencepost_checker::history::LockId;
 
@@ -7,17 +7,16 @@ use crate::consensus::LeaseId;
 
 const LOCK: &str = "/locks/account-";
 
-/// The name of a lock: all keys of those who want it begin with it.
+/// Returns the key prefix shared by all contenders for `lock`.
 pub(super) fn lock_name(lock: LockId) -> Text {
     format!("{LOCK}{}/", lock.0 + 1).into()
 }
 
-/// The key of somebody who wants it.
+/// Returns the key of the contender that has `lease`.
 pub(super) fn key(name: &str, lease: LeaseId) -> Text {
     format!("{name}{lease:x}").into()
 }
 
-/// The lock that a key belongs to.
 pub(super) fn lock_of(key: &str) -> Option<LockId> {
     let (number, _) = key.strip_prefix(LOCK)?.split_once('/')?;
     number.parse::<u32>().ok()?.checked_sub(1).map(LockId)

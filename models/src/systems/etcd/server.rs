@@ -1,7 +1,7 @@
-//! The process of an etcd server.
+//! An etcd server.
 //!
-//! Sources: `server/etcdserver/v3_server.go` and `api/v3rpc` of etcd-io/etcd. Every server takes requests. What changes
-//! something goes into the log, and is answered when this server has applied it. A keepalive goes to whoever leads.
+//! Sources: `server/etcdserver/v3_server.go` and `api/v3rpc` of etcd-io/etcd. Every server accepts requests.
+//! It proposes each write and responds after applying it locally. It forwards keepalives to the leader.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,18 +14,18 @@ use super::store::{Command, Output, Store, Text};
 use super::{ELECTION, SERVICE, Version};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::{Endpoints, PROGRESS};
-use crate::consensus::server::{Serves, ask_leader};
+use crate::consensus::server::{RequestHandler, forward_to_leader};
 use crate::consensus::{Ids, LeaseId, Lessor, Member, NotLeader, Terms};
 use crate::systems::cluster::registry::Registry;
 
 /// `ReqTimeout`: 5 s and two election timeouts.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
-/// How long a server waits before it asks the leader for a keepalive again.
-const ASK_LEADER_AGAIN: Duration = Duration::from_millis(50);
-/// A lease lasts one and a half election timeouts at least: two whole seconds.
+/// Delay between attempts to forward a keepalive.
+const FORWARD_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// One and a half election timeouts, rounded up to whole seconds.
 const MIN_TTL_S: u64 = 2;
 
-/// The process of a server. What is in here lives and dies with it.
+/// The in-memory state of a server process.
 #[derive(Debug)]
 pub(super) struct Server {
     node: Node,
@@ -49,7 +49,7 @@ impl Server {
             round_up_to: Duration::ZERO,
             // Since 3.5.13 (etcd-io/etcd#15247).
             is_careful: version != Version::V3_4_3,
-            // In reality a moment is left in which one that was just woken up still does it.
+            // Real current releases still have a short window for this just after a pause.
             passes_on: version == Version::V3_4_3,
         };
         Rc::new(Server {
@@ -63,16 +63,16 @@ impl Server {
     }
 }
 
-impl Serves for Server {
+impl RequestHandler for Server {
     type State = Store;
     type Request = Request;
     type Response = Response;
 
-    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
         match request {
             // These wait for other clients.
             Request::WatchDelete { key, revision } => {
-                match self.node.timeout(PROGRESS, self.is_deleted(&key, revision)).await {
+                match self.node.timeout(PROGRESS, self.wait_for_delete(&key, revision)).await {
                     Ok(()) => Response::Deleted,
                     Err(_) if self.member.standing().leader.is_none() => Response::NoLeader,
                     Err(_) => Response::Progress,
@@ -80,19 +80,20 @@ impl Serves for Server {
             }
             Request::Lock { name, lease, within } => self.lock(&header, name, lease, within).await,
             request => {
-                let answer = self.node.timeout(REQUEST_TIMEOUT, self.answer_soon(&header, request)).await;
-                answer.unwrap_or(Response::TimedOut)
+                let result =
+                    self.node.timeout(REQUEST_TIMEOUT, self.handle_non_blocking(&header, request)).await;
+                result.unwrap_or(Response::TimedOut)
             }
         }
     }
 
-    async fn look_after(self: Rc<Self>) {
+    async fn run_background(self: Rc<Self>) {
         self.lessor.clone().run().await;
     }
 }
 
 impl Server {
-    async fn answer_soon(&self, header: &Traced<()>, request: Request) -> Response {
+    async fn handle_non_blocking(&self, header: &Traced<()>, request: Request) -> Response {
         match request {
             Request::LeaseGrant { ttl_s } => {
                 let (id, ttl_s) = (self.lease_ids.next(), ttl_s.max(MIN_TTL_S));
@@ -122,19 +123,21 @@ impl Server {
                 let store = self.member.state();
                 Response::Found(store.last_created(&prefix, max_create_revision).cloned(), store.revision())
             }
-            Request::WatchDelete { .. } | Request::Lock { .. } => unreachable!("these take their time"),
+            Request::WatchDelete { .. } | Request::Lock { .. } => {
+                unreachable!("`handle` serves blocking requests")
+            }
         }
     }
 
-    /// Waits until a key that existed at a revision is gone, or was created anew.
-    async fn is_deleted(&self, key: &str, revision: u64) {
-        let is_there = |store: &Store| store.get(key).is_some_and(|it| it.create_revision <= revision);
-        // A server that is behind does not know of the key yet.
-        self.member.until(|store| store.revision() >= revision && !is_there(store)).await;
+    /// Waits until the key that existed at `revision` is deleted or recreated.
+    async fn wait_for_delete(&self, key: &str, revision: u64) {
+        let exists = |store: &Store| store.get(key).is_some_and(|it| it.create_revision <= revision);
+        // A lagging server may not have the key yet.
+        self.member.until(|store| store.revision() >= revision && !exists(store)).await;
     }
 
-    /// The server is the client of a lock itself: the code is that of the client library. It takes its key back when the
-    /// client waits no longer, which is after a few seconds.
+    /// Implements the `Lock` service by running the client library's mutex against this server. Deletes the
+    /// key if `within` elapses first.
     async fn lock(
         &self,
         header: &Traced<()>,
@@ -164,12 +167,13 @@ impl Server {
     async fn keep_alive(&self, header: &Traced<()>, id: LeaseId) -> Response {
         while !self.lessor.decides() {
             let request = header.before(Request::LeaseKeepAlive { id });
-            let answer =
-                ask_leader::<Server>(&self.node, &self.member, SERVICE, REQUEST_TIMEOUT, request).await;
-            if let Some(response @ Response::Lease { .. }) = answer {
+            let result =
+                forward_to_leader::<Server>(&self.node, &self.member, SERVICE, REQUEST_TIMEOUT, request)
+                    .await;
+            if let Some(response @ Response::Lease { .. }) = result {
                 return response;
             }
-            self.node.sleep(ASK_LEADER_AGAIN).await;
+            self.node.sleep(FORWARD_RETRY_DELAY).await;
         }
         match self.lessor.renew(id).await {
             Ok(Some(ttl)) => {
@@ -177,7 +181,7 @@ impl Server {
                 Response::Lease { id, ttl_s: ttl.as_secs() }
             }
             Ok(None) => Response::Lease { id, ttl_s: 0 },
-            // The client shall ask another server.
+            // Makes the client try another server.
             Err(NotLeader) => Response::NoLeader,
         }
     }

@@ -1,7 +1,7 @@
-//! What every server of etcd has: keys with their revisions, and the leases that some of them hang on.
+//! etcd's replicated state: keys, revisions and leases.
 //!
-//! Sources: `server/storage/mvcc`, `server/lease` and `api/etcdserverpb/rpc.proto` of etcd-io/etcd. A change of any key makes
-//! the revision of the whole store greater by one, and so a key's create revision is a number that no other key ever gets.
+//! Sources: `server/storage/mvcc`, `server/lease` and `api/etcdserverpb/rpc.proto` of etcd-io/etcd. Each
+//! modifying transaction increments the store's revision, so every lock key has a unique create revision.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::ledger_store::{Done, Guarded, LedgerStore};
 use super::names::{lock_name, lock_of};
 use crate::consensus::raft::Place;
 use crate::consensus::{LeaseId, Leased, Machine};
-use crate::systems::cluster::registry::{Deed, Deeds};
+use crate::systems::cluster::registry::{LockState, Ownership};
 
 /// A key.
 pub(super) type Text = Arc<str>;
@@ -34,65 +34,65 @@ struct Lease {
     keys: BTreeSet<Text>,
 }
 
-/// A key, as a client sees it.
+/// A key and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyValue {
-    /// Its name.
+    /// The key.
     pub key: Text,
     /// The revision at which it was created.
     pub create_revision: u64,
-    /// The lease with which it ends; 0 if none.
+    /// The attached lease, or 0 for none.
     pub lease: u64,
-    /// What has written it, for the records.
+    /// The operation that wrote the key. Used only to record the history.
     pub by: By,
 }
 
-/// What changes the state.
+/// A replicated command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A lease begins.
+    /// Creates a lease.
     LeaseGrant {
-        /// Its number.
+        /// The lease ID.
         id: u64,
-        /// How long it lasts.
+        /// The TTL, in seconds.
         ttl_s: u64,
     },
-    /// A lease ends, and all of its keys with it.
+    /// Revokes a lease and deletes its keys.
     LeaseRevoke {
-        /// Its number.
+        /// The lease ID.
         id: u64,
-        /// The client that gives it back; nobody if it has run out.
+        /// The revoking operation, or the default value if the lease expired.
         by: By,
     },
-    /// Something is done to keys, depending on one of them.
+    /// Executes a transaction.
     Txn(Txn),
-    /// Something is done to the ledger, if the lock is still there.
+    /// Executes a ledger request if the lock key still exists.
     IfOwner(Guarded),
 }
 
 /// `If(CreateRevision(key) == create_revision).Then(then…).Else(otherwise…)`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Txn {
-    /// The key that is looked at.
+    /// The key to compare.
     pub key: Text,
-    /// Its create revision, if that is so; 0 if there is no such key.
+    /// The expected create revision, or 0 to require that the key is absent.
     pub create_revision: u64,
-    /// What is done then.
+    /// The operations to execute if the comparison succeeds.
     pub then: Vec<Op>,
-    /// What is done otherwise.
+    /// The operations to execute if it fails.
     pub otherwise: Vec<Op>,
-    /// What does it, for the records.
+    /// The client operation. Used only to record the history.
     pub by: By,
 }
 
-/// A step of a transaction.
+/// An operation in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Op {
     /// Writes a key.
     Put {
-        /// Which.
+        /// The key.
         key: Text,
-        /// The lease with which it ends.
+        /// The lease to attach, or 0 for none.
         lease: u64,
     },
     /// Reads a key.
@@ -103,24 +103,24 @@ pub enum Op {
     Delete(Text),
 }
 
-/// What came of a command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// It was done.
+    /// The command succeeded.
     Done,
     /// There is no such lease.
     LeaseNotFound,
-    /// The lock is not there any more: nothing was done.
+    /// The lock key no longer exists, so the request had no effect.
     NotOwner,
-    /// Something was done to the ledger.
+    /// The ledger handled the request.
     Ledger(Box<Done>),
-    /// A transaction was carried out.
+    /// A transaction was executed.
     Txn {
         /// Whether the condition was true.
         succeeded: bool,
         /// The revision of the store after it.
         revision: u64,
-        /// What its steps have read, or deleted.
+        /// For each operation, the key that it read or deleted, if any.
         found: Vec<Option<KeyValue>>,
     },
 }
@@ -136,10 +136,10 @@ impl Machine for Store {
                 Output::Done
             }
             Command::LeaseRevoke { id, .. } => self.revoke(*id),
-            Command::Txn(txn) => self.carry_out(txn),
+            Command::Txn(txn) => self.execute(txn),
             Command::IfOwner(guarded) if self.create_revision(&guarded.key) == guarded.create_revision => {
                 self.revision += 1;
-                Output::Ledger(Box::new(self.ledger_store.carry_out(guarded)))
+                Output::Ledger(Box::new(self.ledger_store.execute(guarded)))
             }
             Command::IfOwner(_) => Output::NotOwner,
         }
@@ -156,7 +156,7 @@ impl Store {
         Output::Done
     }
 
-    fn carry_out(&mut self, txn: &Txn) -> Output {
+    fn execute(&mut self, txn: &Txn) -> Output {
         let succeeded = self.create_revision(&txn.key) == txn.create_revision;
         let ops = if succeeded { &txn.then } else { &txn.otherwise };
         let mut writes = ops.iter().filter_map(|op| match op {
@@ -201,22 +201,21 @@ impl Store {
         }
     }
 
-    /// 0 if there is no such key.
+    /// Returns 0 if the key does not exist.
     fn create_revision(&self, key: &str) -> u64 {
         self.get(key).map_or(0, |key_value| key_value.create_revision)
     }
 
-    /// A key.
     pub(super) fn get(&self, key: &str) -> Option<&KeyValue> {
         self.keys.get(key)
     }
 
-    /// The key with this prefix that was created first.
+    /// Returns the oldest key with `prefix`.
     pub(super) fn first_created(&self, prefix: &str) -> Option<&KeyValue> {
         self.with_prefix(prefix).min_by_key(|key_value| key_value.create_revision)
     }
 
-    /// The key with this prefix that was created last, but not after this revision.
+    /// Returns the newest key with `prefix` that was created at or before `max_create_revision`.
     pub(super) fn last_created(&self, prefix: &str, max_create_revision: u64) -> Option<&KeyValue> {
         let old =
             self.with_prefix(prefix).filter(|key_value| key_value.create_revision <= max_create_revision);
@@ -228,7 +227,6 @@ impl Store {
         from.take_while(move |(key, _)| key.starts_with(prefix)).map(|(_, key_value)| key_value)
     }
 
-    /// The revision of the latest change.
     pub(super) fn revision(&self) -> u64 {
         self.revision
     }
@@ -248,25 +246,25 @@ impl Leased for Store {
     }
 }
 
-/// Whoever has the oldest key under the name of a lock has the lock.
-impl Deeds for Store {
+/// The oldest key under a lock's prefix owns the lock.
+impl LockState for Store {
     fn locks(&self) -> impl Iterator<Item = LockId> {
         self.keys.keys().filter_map(|key| lock_of(key))
     }
 
-    fn deed(&self, lock: LockId) -> Option<Deed> {
+    fn ownership(&self, lock: LockId) -> Option<Ownership> {
         let key = self.first_created(&lock_name(lock))?;
-        Some(Deed { token: Some(key.create_revision), lease: key.lease, by: key.by })
+        Some(Ownership { token: Some(key.create_revision), lease: key.lease, by: key.by })
     }
 
-    fn runs(command: &Command) -> Option<(u64, Duration)> {
+    fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::LeaseGrant { id, ttl_s } => Some((*id, Duration::from_secs(*ttl_s))),
             _ => None,
         }
     }
 
-    fn why(command: &Command, hold: Hold) -> (EndCause, By) {
+    fn end_cause(command: &Command, hold: Hold) -> (EndCause, By) {
         match command {
             Command::LeaseRevoke { by, .. } if by.hold == Some(hold) => (EndCause::Released, *by),
             Command::LeaseRevoke { .. } => (EndCause::Expired, By::default()),
@@ -276,14 +274,14 @@ impl Deeds for Store {
         }
     }
 
-    fn dealings(output: &Output) -> Option<(Option<&Event>, &Event)> {
+    fn ledger_events(output: &Output) -> Option<(Option<&Event>, &Event)> {
         match output {
             Output::Ledger(done) => Some((done.begun.as_ref(), &done.event)),
             _ => None,
         }
     }
 
-    fn ledger_store(&self) -> Option<Event> {
-        self.ledger_store.stand()
+    fn ledger_state(&self) -> Option<Event> {
+        self.ledger_store.recovered_event()
     }
 }

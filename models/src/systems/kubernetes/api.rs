@@ -1,4 +1,4 @@
-//! What clients ask of an API server, and what it answers.
+//! The client protocol of the API server.
 
 use fencepost_sim::Message;
 
@@ -15,14 +15,14 @@ pub enum Request {
     Update(Update),
 }
 
-/// An answer.
+/// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// An object, if there is one.
     Found(Option<Lease>),
-    /// The object as it is now; none if it had another version (`409 Conflict`).
+    /// The updated object, or `None` on a version mismatch (`409 Conflict`).
     Updated(Option<Lease>),
-    /// `504 Gateway Timeout`. It may be done, now or later.
+    /// `504 Gateway Timeout`. The outcome is indeterminate.
     Timeout,
 }
 

@@ -1,17 +1,18 @@
-//! The leader election of client-go.
+//! client-go leader election.
 //!
-//! Source: `tools/leaderelection/leaderelection.go` of kubernetes/client-go. Everybody who wants to lead
+//! Source: `tools/leaderelection/leaderelection.go` of kubernetes/client-go. A candidate:
 //!
-//! 1. reads the Lease object, and notes when he first saw it as it is, by his own clock;
-//! 2. waits while it has a holder and he has not seen it unchanged for *LeaseDuration*. The times in the object, written by
-//!    others, he never compares with his clock;
-//! 3. writes himself into it, if nobody else has changed it meanwhile.
+//! 1. Reads the Lease object and records, on its own clock, when it first observed that version.
+//! 2. Waits until the object has no holder or has been unchanged for *LeaseDuration*. It never compares the
+//!    timestamps in the object with its own clock.
+//! 3. Writes itself as holder, provided that the version is unchanged.
 //!
-//! The holder writes it anew after each *RetryPeriod*. If that fails he tries again until *RenewDeadline* is over, and stops. By
-//! default the three are 15, 2 and 10 s, and here the same shares of the lease (with `renewals = 7`). So a holder stops 12 s
-//! after his last success, and 3 s before anybody can take his place; unless he was stopped between two renewals. Then
-//! *RenewDeadline* begins when he runs again, and until it is over he leads beside the next one: nothing keeps him from it, as
-//! the package says itself.
+//! The holder renews every *RetryPeriod*. On failure it retries until *RenewDeadline* and then steps down.
+//! The three durations default to 15, 2 and 10 s, and the model scales them with the lease (given
+//! `renewals = 7`). A holder thus steps down 12 s after its last renewal, 3 s before it can be replaced.
+//!
+//! If the holder is paused between renewals, *RenewDeadline* starts only when it resumes, so there can be two
+//! leaders until it elapses. The package documents that it provides no fencing.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -33,7 +34,7 @@ use crate::resources::access::OwnConnection;
 
 const AN_HOUR: Duration = Duration::from_secs(3600);
 
-/// A client's lock.
+/// A client's handle to a Lease-based election.
 #[derive(Clone, Debug)]
 pub struct LeaseLock {
     node: Node,
@@ -42,27 +43,28 @@ pub struct LeaseLock {
     lease_duration: Duration,
     retry_period: Duration,
     renew_deadline: Option<Duration>,
-    patience: Duration,
+    give_up_after: Duration,
     observed: Rc<Observed>,
 }
 
-/// What a client has seen of the object.
+/// The client's view of the Lease object.
 #[derive(Debug, Default)]
 struct Observed {
     /// `observedRecord` and `observedTime`.
     record: RefCell<Option<Lease>>,
     time_ns: Cell<u64>,
-    /// The names under which he may have written himself into it, without an answer.
-    unanswered: RefCell<Vec<Hold>>,
+    /// The holder identities of writes that got no response.
+    indeterminate: RefCell<Vec<Hold>>,
 }
 
-/// An object that the client has written, and what his clock showed when he sent it.
+/// A successfully written object and the monotonic send time of the write, in nanoseconds.
 type Written = (Lease, u64);
 
 impl LeaseLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
         let renew_deadline = config.lease * 2 / 3;
-        // Since Kubernetes 1.20. Before, a client waited for as long as the connection stood, and looked at the time afterwards.
+        // Requests have had a timeout since Kubernetes 1.20. Older clients waited for as long as the
+        // connection stayed open, and only then checked the deadline.
         let is_bounded = config.lock.name != UNBOUNDED;
         let timeout = if is_bounded { renew_deadline / 2 } else { AN_HOUR };
         LeaseLock {
@@ -72,17 +74,17 @@ impl LeaseLock {
             lease_duration: config.lease,
             retry_period: config.lease * 2 / 15,
             renew_deadline: is_bounded.then_some(renew_deadline),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
             observed: Rc::default(),
         }
     }
 
-    /// `tryAcquireOrRenew`, of one who does not lead.
+    /// `tryAcquireOrRenew` for a candidate.
     async fn try_lead(&self, ask: &mut Ask) -> Result<Option<Written>, NoReply> {
         let lease = self.get(&ask.header()).await?;
         if let Some(Lease { spec: Spec { holder: Some(holder), duration, .. }, .. }) = lease {
-            if self.observed.unanswered.borrow().contains(&holder) {
-                // `IsLeader`: he is it, and has not heard of it.
+            if self.observed.indeterminate.borrow().contains(&holder) {
+                // `IsLeader`: an earlier write succeeded, but its response was lost.
                 ask.hold = holder;
             } else if self.node.monotonic_ns() < self.observed.time_ns.get() + duration.as_nanos() as u64 {
                 return Ok(None);
@@ -91,23 +93,24 @@ impl LeaseLock {
         let resource_version = lease.map_or(0, |lease| lease.resource_version);
         let written = self.update(&ask.header(), resource_version, Some(ask.hold), self.lease_duration).await;
         match written {
-            Ok(Some(_)) => self.observed.unanswered.borrow_mut().clear(),
+            Ok(Some(_)) => self.observed.indeterminate.borrow_mut().clear(),
             Ok(None) => {}
-            Err(_) => self.observed.unanswered.borrow_mut().push(ask.hold),
+            Err(_) => self.observed.indeterminate.borrow_mut().push(ask.hold),
         }
         written
     }
 
-    /// Writes the object anew for as long as it is the client's. If another request of his was faster, he begins again.
+    /// Updates the object, retrying on conflicts with the client's own requests. Returns `None` if the client
+    /// is no longer the holder.
     async fn rewrite(
         &self,
         ask: &Ask,
         holder: Option<Hold>,
-        lasts: Duration,
+        duration: Duration,
     ) -> Result<Option<Written>, NoReply> {
         let header = ask.header();
         while let Some(lease) = self.get(&header).await?.filter(|lease| lease.spec.holder == header.hold) {
-            let written = self.update(&header, lease.resource_version, holder, lasts).await?;
+            let written = self.update(&header, lease.resource_version, holder, duration).await?;
             if written.is_some() {
                 return Ok(written);
             }
@@ -122,7 +125,7 @@ impl LeaseLock {
         Ok(lease)
     }
 
-    /// Replaces the object, if nobody has changed it since it had this version.
+    /// Replaces the object. Returns `None` if its version is no longer `resource_version`.
     async fn update(
         &self,
         header: &Traced<()>,
@@ -164,10 +167,10 @@ impl Lock for LeaseLock {
     /// `wait.JitterUntil(…, RetryPeriod, JitterFactor)`: up to 2.2 times the period.
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
         let retry = self.retry_period..=self.retry_period * 11 / 5;
-        Attempts::new(&self.node, retry, self.patience).until_granted(self, ask).await
+        Attempts::new(&self.node, retry, self.give_up_after).until_granted(self, ask).await
     }
 
-    /// `tryAcquireOrRenew`, of one who leads. That somebody else does is to him an error like any other.
+    /// `tryAcquireOrRenew` for the leader, which treats finding another holder like any other error.
     async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
         let written = self.rewrite(ask, Some(ask.hold), self.lease_duration).await?;
         let (_, sent_ns) = written.ok_or(NoReply::Error("somebody else is its holder"))?;
@@ -178,12 +181,12 @@ impl Lock for LeaseLock {
         self.renew_deadline
     }
 
-    /// `tryRelease`: an object without a holder, which lasts a second.
+    /// `tryRelease`: clears the holder and sets the duration to one second.
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
         Ok(self.rewrite(ask, None, Duration::from_secs(1)).await?.is_some())
     }
 
-    /// What *RetryPeriod* and *RenewDeadline* leave of it.
+    /// The part of the lease that remains after *RetryPeriod* and *RenewDeadline*.
     fn margin(&self, lease: Duration) -> Option<Duration> {
         Some(lease / 5)
     }

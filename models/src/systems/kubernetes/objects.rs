@@ -1,4 +1,4 @@
-//! What every server of Kubernetes has: objects, each of which can only be replaced by whoever knows its latest version.
+//! The replicated state of Kubernetes: objects under optimistic concurrency control.
 //!
 //! Source: the Kubernetes API conventions, "Concurrency Control and Consistency".
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::names::{lease_name, lock_of};
 use crate::consensus::Machine;
 use crate::consensus::raft::Place;
-use crate::systems::cluster::registry::{Deed, Deeds};
+use crate::systems::cluster::registry::{LockState, Ownership};
 
 /// The name of an object.
 pub(super) type Text = Arc<str>;
@@ -26,11 +26,11 @@ pub struct Objects {
 /// A Lease object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease {
-    /// `metadata.resourceVersion`: greater with each change of whatever object.
+    /// `metadata.resourceVersion`, from a counter shared by all objects.
     pub resource_version: u64,
     /// `spec`.
     pub spec: Spec,
-    /// The version with which its holder became holder: the fencing token that one could make of it.
+    /// The version at which the current holder took over. The model uses it as the fencing token.
     pub since_version: u64,
 }
 
@@ -41,67 +41,66 @@ pub struct Spec {
     pub holder: Option<Hold>,
     /// `leaseDurationSeconds`.
     pub duration: Duration,
-    /// What has written it, for the records.
+    /// The operation that set the holder. Used only to record the history.
     pub by: By,
 }
 
-/// `PUT`: replaces a Lease object that has this version; 0 if there is none.
+/// `PUT`: a conditional replacement of a Lease object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Update {
-    /// Which.
+    /// The object's name.
     pub name: Text,
-    /// Its version.
+    /// The expected version, or 0 to create the object.
     pub resource_version: u64,
-    /// What it shall be.
+    /// The new spec.
     pub spec: Spec,
 }
 
 impl Machine for Objects {
     type Command = Update;
-    /// The object as it is now; none if it had another version.
+    /// The updated object, or `None` on a version mismatch.
     type Output = Option<Lease>;
 
-    fn apply(&mut self, place: Place, update: &Update) -> Option<Lease> {
+    fn apply(&mut self, position: Place, update: &Update) -> Option<Lease> {
         let before = self.leases.get(&update.name);
         if before.map_or(0, |lease| lease.resource_version) != update.resource_version {
             return None;
         }
         let is_same_holder = before.is_some_and(|lease| lease.spec.holder == update.spec.holder);
         let since_version =
-            before.filter(|_| is_same_holder).map_or(place.index, |lease| lease.since_version);
-        // A renewal is written by another request than the one that has made him holder.
+            before.filter(|_| is_same_holder).map_or(position.index, |lease| lease.since_version);
+        // Across renewals, the grant stays attributed to the operation that acquired it.
         let by = before.filter(|_| is_same_holder).map_or(update.spec.by, |lease| lease.spec.by);
         let spec = Spec { by, ..update.spec.clone() };
-        let lease = Lease { resource_version: place.index, spec, since_version };
+        let lease = Lease { resource_version: position.index, spec, since_version };
         self.leases.insert(update.name.clone(), lease.clone());
         Some(lease)
     }
 }
 
 impl Objects {
-    /// An object.
     pub(super) fn get(&self, name: &str) -> Option<&Lease> {
         self.leases.get(name)
     }
 }
 
-/// Whoever is the holder of the Lease object has the lock, until somebody takes his place.
-impl Deeds for Objects {
+/// The holder named in the Lease object owns the lock until it is replaced or cleared.
+impl LockState for Objects {
     fn locks(&self) -> impl Iterator<Item = LockId> {
         self.leases.keys().filter_map(|name| lock_of(name))
     }
 
-    fn deed(&self, lock: LockId) -> Option<Deed> {
+    fn ownership(&self, lock: LockId) -> Option<Ownership> {
         let lease = self.get(&lease_name(lock))?;
         lease.spec.holder?;
-        Some(Deed { token: Some(lease.since_version), lease: lock.0.into(), by: lease.spec.by })
+        Some(Ownership { token: Some(lease.since_version), lease: lock.0.into(), by: lease.spec.by })
     }
 
-    fn runs(update: &Update) -> Option<(u64, Duration)> {
+    fn started_lease(update: &Update) -> Option<(u64, Duration)> {
         lock_of(&update.name).map(|lock| (lock.0.into(), update.spec.duration))
     }
 
-    fn why(update: &Update, hold: Hold) -> (EndCause, By) {
+    fn end_cause(update: &Update, hold: Hold) -> (EndCause, By) {
         let by = update.spec.by;
         (if by.hold == Some(hold) { EndCause::Released } else { EndCause::Extended }, by)
     }

@@ -1,4 +1,4 @@
-//! The process of an API server, with the etcd beside it.
+//! An API server and its etcd member, modelled as one process.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use super::names::lock_of;
 use super::objects::Objects;
 use crate::base::rpc::Traced;
 use crate::consensus::Member;
-use crate::consensus::server::Serves;
+use crate::consensus::server::RequestHandler;
 use crate::systems::cluster::registry::Registry;
 
-/// `--request-timeout` is a minute: so long a call can hang.
+/// The default `--request-timeout`.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The process of a server. What is in here lives and dies with it.
+/// The in-memory state of a server process.
 #[derive(Debug)]
 pub(super) struct Server {
     node: Node,
@@ -30,13 +30,13 @@ impl Server {
     }
 }
 
-impl Serves for Server {
+impl RequestHandler for Server {
     type State = Objects;
     type Request = Request;
     type Response = Response;
 
-    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
-        let answer = async {
+    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        let respond = async {
             match request {
                 Request::Get(name) => {
                     self.member.catch_up().await;
@@ -52,8 +52,8 @@ impl Serves for Server {
                 }
             }
         };
-        self.node.timeout(REQUEST_TIMEOUT, answer).await.unwrap_or(Response::Timeout)
+        self.node.timeout(REQUEST_TIMEOUT, respond).await.unwrap_or(Response::Timeout)
     }
 
-    async fn look_after(self: Rc<Self>) {}
+    async fn run_background(self: Rc<Self>) {}
 }

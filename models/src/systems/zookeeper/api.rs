@@ -1,5 +1,4 @@
-//! What clients ask of a server of ZooKeeper, and what it answers. Reads are answered from what that server has, which may
-//! be old.
+//! The ZooKeeper client protocol. Reads are served locally and may be stale.
 
 use std::time::Duration;
 
@@ -13,61 +12,63 @@ use crate::client::endpoints::Answer;
 /// A request.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// A new session; or an old one, at a server that the client has not spoken to before.
+    /// Opens a session, or resumes one on a new connection.
     Connect {
-        /// The old one.
+        /// The session to resume, or `None` to open one.
         session: Option<SessionId>,
-        /// After how much silence a new one shall end.
+        /// The requested timeout of a new session.
         timeout: Duration,
     },
-    /// A server asks the leader whether a session lives. It runs anew then.
+    /// A follower's request that the leader validate and renew a session.
     Revalidate(SessionId),
-    /// A request within a session. It is a sign of life, too.
+    /// A call within a session, which also counts as a heartbeat.
     In(SessionId, Call),
 }
 
-/// What can be asked within a session.
+/// An operation within a session.
 #[derive(Clone, Debug)]
 pub enum Call {
-    /// Nothing: only a sign of life.
+    /// A heartbeat.
     Ping,
     /// `create(directory/_c_protection-lock-, EPHEMERAL_SEQUENTIAL)`.
     Create {
         /// The directory.
         directory: Text,
-        /// What makes the name the client's own.
+        /// The unique name prefix of Curator's protected mode.
         protection: Hold,
-        /// What the client takes for its fencing token, for the records.
+        /// The client's token source. Used only to record the history.
         token: Token,
     },
     /// `getChildren(directory)`.
     GetChildren(Text),
-    /// `exists(path, watch)`: answered when it does not exist, or else after a while.
+    /// `exists(path, watch)`: blocks until the znode is absent or the long poll times out.
     WatchDelete(Text),
-    /// `getChildren(directory, watch)`: answered when it has other nodes than these, or else after a while.
+    /// `getChildren(directory, watch)`: blocks until the children differ from these or the long poll times
+    /// out.
     WatchChildren(Text, Vec<Znode>),
     /// `delete(path)`.
     Delete(Text),
 }
 
-/// An answer.
+/// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// The session is alive, and ends after so much silence.
+    /// A live session and its negotiated timeout.
     Session(SessionId, Duration),
-    /// A ping has arrived.
+    /// The response to a ping.
     Alive,
     /// `SessionExpired`: there is no such session any more.
     Expired,
-    /// What came of a change.
+    /// The result of a write.
     Output(Output),
-    /// The nodes of a directory, in their order.
+    /// The children of a directory, in sequence order.
     Children(Vec<Znode>),
-    /// What was watched has happened.
+    /// The watch fired.
+    #[doc(alias = "WatchFired")]
     Happened,
-    /// It has not, so far.
+    /// The watch has not fired yet.
     Progress,
-    /// `ConnectionLoss`. It may be done, now or later.
+    /// `ConnectionLoss`. The outcome is indeterminate.
     ConnectionLoss,
 }
 

@@ -1,6 +1,7 @@
-//! A client of ZooKeeper: the Java client, and Curator's lock on top of it.
+//! ZooKeeper's Java client with Curator's lock.
 //!
-//! Departure: a connection that breaks and is made anew at once is no reason to stop. Curator says SUSPENDED then, too.
+//! Unlike Curator, the model does not report SUSPENDED to the holder if a broken connection is re-established
+//! immediately.
 
 mod lock;
 mod session;
@@ -15,7 +16,7 @@ use fencepost_sim::{Node, NodeId};
 
 use super::names::lock_path;
 use super::server::negotiated;
-use super::variants::departure;
+use super::variants::deviation;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
 use crate::client::retry::Attempts;
@@ -24,38 +25,38 @@ use crate::resources::access::OwnConnection;
 use lock::{Acquired, InterProcessMutex, NotLocked};
 use session::Session;
 
-/// A client's lock.
+/// A client's handle to a ZooKeeper lock.
 #[derive(Clone, Debug)]
 pub struct ZooKeeperLock {
     node: Node,
     session: Rc<Session>,
     mutex: Rc<InterProcessMutex>,
     retry_delay: RangeInclusive<Duration>,
-    patience: Duration,
+    give_up_after: Duration,
 }
 
 impl ZooKeeperLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
         let session = Session::new(node, servers, config);
-        let mutex = InterProcessMutex::new(&session, lock_path(lock), departure(config.lock));
+        let mutex = InterProcessMutex::new(&session, lock_path(lock), deviation(config.lock));
         ZooKeeperLock {
             node: node.clone(),
             session,
             mutex: Rc::new(mutex),
             retry_delay: config.retry.clone(),
-            patience: config.give_up_after,
+            give_up_after: config.give_up_after,
         }
     }
 
     async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         match self.mutex.acquire(&ask.header(), waits).await {
-            Ok(Some(Acquired { protection, node, looks })) => {
-                // After a request without an answer it may be the node of the last try.
+            Ok(Some(Acquired { protection, node, checks })) => {
+                // The znode may come from an earlier attempt whose response was lost.
                 ask.hold = protection;
                 self.session.hold(true);
-                let (token, sent_ns) = (Some(node.fencing_token()), self.session.heard_ns());
+                let (token, sent_ns) = (Some(node.fencing_token()), self.session.last_acked_ns());
                 let (decided_by, way) = (Decider::Client, OwnConnection);
-                Ok(Some(Grant { token, sent_ns, attempts: looks, decided_by, way }))
+                Ok(Some(Grant { token, sent_ns, attempts: checks, decided_by, way }))
             }
             Ok(None) | Err(NotLocked::SessionExpired) => Ok(None),
             Err(NotLocked::NoReply(no_reply)) => Err(no_reply.into()),
@@ -76,21 +77,21 @@ impl Lock for ZooKeeperLock {
     }
 
     async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.patience);
+        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
         outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
     }
 
-    /// Nothing has to be done: the session lasts as long as the client pings. This asks how the connection is.
+    /// Pings to check the connection. ZooKeeper has no explicit renewal: pings keep the session alive.
     async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
         if !self.session.ping(&ask.header()).await? {
             return Ok(Renewed::NotOwner);
         }
         if !self.session.is_held() {
-            // Curator has said LOST meanwhile: this was another session.
+            // Curator reported LOST in the meantime, so the ping belonged to another session.
             return Err(NoReply::NotSent);
         }
-        Ok(Renewed::Extended { sent_ns: self.session.heard_ns() })
+        Ok(Renewed::Extended { sent_ns: self.session.last_acked_ns() })
     }
 
     async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
@@ -98,9 +99,9 @@ impl Lock for ZooKeeperLock {
         self.mutex.release(&ask.header()).await
     }
 
-    /// A listener, that hears of LOST.
+    /// Listens for the LOST state.
     fn monitor(&self, _ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
-        Some(self.session.is_over())
+        Some(self.session.ended())
     }
 
     fn abandon(&self) {
@@ -108,7 +109,7 @@ impl Lock for ZooKeeperLock {
         self.session.abandon();
     }
 
-    /// The connection is SUSPENDED after two thirds of the session's time without a sign of life from a server.
+    /// The connection is SUSPENDED after two thirds of the session timeout without a response.
     fn margin(&self, lease: Duration) -> Option<Duration> {
         Some(lease.saturating_sub(negotiated(lease) * 2 / 3))
     }

@@ -1,4 +1,4 @@
-//! How locks are written as paths.
+//! The mapping between lock IDs and paths.
 
 use fencepost_checker::history::{Hold, LockId};
 
@@ -6,17 +6,16 @@ use super::tree::Text;
 
 const LOCK: &str = "/locks/account-";
 
-/// The directory of a lock: whoever wants it has a node in it.
+/// Returns the directory in which each contender for `lock` creates a znode.
 pub(super) fn lock_path(lock: LockId) -> Text {
     format!("{LOCK}{}/", lock.0 + 1).into()
 }
 
-/// How the path of a node in a directory begins, up to its number, that somebody finds again by this.
+/// Returns the path of a protected znode without its sequence number.
 pub(super) fn protected(directory: &str, protection: Hold) -> String {
     format!("{directory}_c_{:x}-lock-", protection.0)
 }
 
-/// The lock that a path belongs to.
 pub(super) fn lock_of(path: &str) -> Option<LockId> {
     let (number, _) = path.strip_prefix(LOCK)?.split_once('/')?;
     number.parse::<u32>().ok()?.checked_sub(1).map(LockId)

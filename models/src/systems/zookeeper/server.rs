@@ -1,9 +1,9 @@
-//! The process of a ZooKeeper server.
+//! A ZooKeeper server.
 //!
-//! Sources: `LearnerSessionTracker.java`, `SessionTrackerImpl.java`, `FinalRequestProcessor.java` and `ContainerManager.java`
-//! of apache/zookeeper. A server answers reads from what it has, and passes changes on. It tells the leader twice a tick
-//! which sessions it has heard of: who is cut off from the leader goes on to serve its clients for `syncLimit` ticks, and
-//! their sessions end nevertheless.
+//! Sources: `LearnerSessionTracker.java`, `SessionTrackerImpl.java`, `FinalRequestProcessor.java` and
+//! `ContainerManager.java` of apache/zookeeper. A server serves reads locally, forwards writes, and reports
+//! active sessions to the leader twice per tick. A follower partitioned from the leader keeps serving its
+//! clients for `syncLimit` ticks, during which their sessions can expire.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -17,29 +17,29 @@ use super::tree::{Command, Origin, Output, SessionId, Tree};
 use super::{SERVICE, TICK};
 use crate::base::rpc::Traced;
 use crate::client::endpoints::PROGRESS;
-use crate::consensus::server::{Serves, ask_leader};
+use crate::consensus::server::{RequestHandler, forward_to_leader};
 use crate::consensus::{Ids, Leased, Lessor, Member, NotLeader, Terms};
 use crate::systems::cluster::registry::Registry;
 
-/// So long servers put up with each other's silence, and clients with theirs.
+/// `syncLimit`: the timeout between servers, which also bounds client requests.
 const SYNC_LIMIT: Duration = Duration::from_secs(5 * TICK.as_secs());
-/// `znode.container.checkIntervalMs`: how often the leader deletes directories in which nothing is.
+/// `znode.container.checkIntervalMs`: the interval at which the leader deletes empty containers.
 const CONTAINER_CHECK: Duration = Duration::from_secs(60);
-/// The port at which the leader hears of sessions.
+/// The port on which the leader receives session activity.
 const PORT: &str = "sessions";
 
-/// The sessions that a server has heard of.
+/// The sessions that were active on a follower since its last report.
 #[derive(Clone, Debug)]
 struct Touched(Vec<SessionId>);
 
 impl Message for Touched {}
 
-/// How long a session lasts that is asked for: between 2 and 20 ticks.
+/// Returns the negotiated session timeout: between 2 and 20 ticks.
 pub(super) fn negotiated(timeout: Duration) -> Duration {
     timeout.clamp(2 * TICK, 20 * TICK)
 }
 
-/// The process of a server. What is in here lives and dies with it.
+/// The in-memory state of a server process.
 pub(super) struct Server {
     node: Node,
     member: Rc<Member<Tree>>,
@@ -52,7 +52,7 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) fn new(node: &Node, member: &Rc<Member<Tree>>, registry: &Rc<Registry>) -> Rc<Self> {
-        // `ExpiryQueue`: sessions end together, at the next tick after their time.
+        // `ExpiryQueue`: sessions expire in batches, at the first tick after their timeout.
         let terms = Terms {
             look_every: TICK / 20,
             extend: Duration::ZERO,
@@ -72,17 +72,17 @@ impl Server {
     }
 }
 
-impl Serves for Server {
+impl RequestHandler for Server {
     type State = Tree;
     type Request = Request;
     type Response = Response;
 
-    async fn answer(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
-        // A server without a leader speaks to nobody.
+    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+        // A server without a leader rejects all clients.
         if self.member.standing().leader.is_none() {
             return Response::ConnectionLoss;
         }
-        let answer = async {
+        let response = async {
             match request {
                 Request::Connect { session: None, timeout } => {
                     let (id, timeout) = (self.ids.next(), negotiated(timeout));
@@ -98,12 +98,12 @@ impl Serves for Server {
                 Request::In(..) => Response::Expired,
             }
         };
-        self.node.timeout(SYNC_LIMIT, answer).await.unwrap_or(Response::ConnectionLoss)
+        self.node.timeout(SYNC_LIMIT, response).await.unwrap_or(Response::ConnectionLoss)
     }
 
-    async fn look_after(self: Rc<Self>) {
+    async fn run_background(self: Rc<Self>) {
         self.node.spawn(self.lessor.clone().run());
-        self.node.spawn(self.clone().hear_of_sessions());
+        self.node.spawn(self.clone().receive_touches());
         self.node.spawn(self.clone().delete_containers());
         loop {
             self.node.idle(TICK / 2).await;
@@ -116,23 +116,23 @@ impl Serves for Server {
 }
 
 impl Server {
-    /// A client was connected to another server before. What it has asked there and is still on its way counts no more; and
-    /// it is shown nothing older than what it has seen there.
+    /// Moves a session to this server. Writes still in flight through the old server are then rejected, and
+    /// the client reads nothing older than it has already seen.
     async fn reconnect(&self, header: &Traced<()>, id: SessionId) -> Response {
-        let answer = match self.revalidate(header, id).await {
+        let response = match self.revalidate(header, id).await {
             Response::ConnectionLoss => {
                 let request = header.before(Request::Revalidate(id));
-                ask_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request).await
+                forward_to_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request).await
             }
-            answer => Some(answer),
+            response => Some(response),
         };
-        if let Some(Response::Session(..)) = answer {
+        if let Some(Response::Session(..)) = response {
             self.member.propose(Command::MoveSession(self.origin(id))).await;
         }
-        answer.unwrap_or(Response::ConnectionLoss)
+        response.unwrap_or(Response::ConnectionLoss)
     }
 
-    /// `revalidateSession`: the leader knows whether a session lives, and lets it run anew.
+    /// `revalidateSession`: on the leader, renews the session unless it has expired.
     async fn revalidate(&self, header: &Traced<()>, id: SessionId) -> Response {
         match self.lessor.renew(id).await {
             Ok(Some(timeout)) => {
@@ -148,7 +148,7 @@ impl Server {
         Origin { session, server: self.node.id().0 }
     }
 
-    /// The client of a session lives. Tells whether there is such a session, as far as this server knows.
+    /// Records activity on a session. Returns `false` if the session is not in the local state.
     fn touch(&self, header: &Traced<()>, session: SessionId) -> bool {
         let Some(timeout) = self.member.state().ttl(session) else { return false };
         if self.lessor.decides() {
@@ -160,7 +160,7 @@ impl Server {
         true
     }
 
-    async fn hear_of_sessions(self: Rc<Self>) {
+    async fn receive_touches(self: Rc<Self>) {
         loop {
             let (_, Touched(sessions)) = self.sessions.recv().await;
             sessions.into_iter().for_each(|session| self.lessor.touch(session));

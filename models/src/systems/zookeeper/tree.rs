@@ -1,7 +1,8 @@
-//! What every server of ZooKeeper has: a tree of nodes, and the sessions on which some of them hang.
+//! ZooKeeper's replicated state: znodes and sessions.
 //!
-//! Sources: `DataTree.java` and `PrepRequestProcessor.java` of apache/zookeeper. Each change has a *zxid*: the epoch of its
-//! leader, and a count within that. The zxid at which a node was created is greater than that of all older nodes.
+//! Sources: `DataTree.java` and `PrepRequestProcessor.java` of apache/zookeeper. Each change has a *zxid*,
+//! which consists of the leader's epoch and a counter. A znode's creation zxid exceeds that of every older
+//! znode.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,63 +14,61 @@ use serde::{Deserialize, Serialize};
 use super::names::{lock_of, lock_path, protected};
 use crate::consensus::raft::Place;
 use crate::consensus::{LeaseId, Leased, Machine};
-use crate::systems::cluster::registry::{Deed, Deeds};
+use crate::systems::cluster::registry::{LockState, Ownership};
 
 /// A path.
 pub(super) type Text = Arc<str>;
-/// A session is a lease: what hangs on it ends with it.
+/// A session is a lease to which ephemeral znodes are attached.
 pub(super) type SessionId = LeaseId;
 
-/// The state of a server. A path that ends with `/` is a directory. Curator makes it a *container*: when nothing is in it for a
-/// while, it is deleted.
+/// The state of a server. A path that ends with `/` is a directory. Curator creates directories as
+/// *containers*, which are eventually deleted once empty.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Tree {
     nodes: BTreeMap<Text, Znode>,
     sessions: BTreeMap<SessionId, Session>,
-    /// How many nodes were created in each directory since that was created itself.
+    /// The next sequence number of each directory.
     directories: BTreeMap<Text, u64>,
     epoch: u64,
     /// The index of the last entry before this epoch.
     epoch_began: u64,
 }
 
-/// A session.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Session {
-    /// After how much silence it ends.
     timeout: Duration,
     /// The server to which its client is connected.
     server: u32,
 }
 
-/// Who asks for a change.
+/// The session and server that submitted a write.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Origin {
     /// The session of the client.
     pub session: u64,
-    /// The server that the client has asked.
+    /// The server that received the request.
     pub server: u32,
 }
 
-/// A node.
+/// An ephemeral sequential znode.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Znode {
-    /// Its path.
+    /// The full path.
     pub path: Text,
     /// The zxid at which it was created.
     pub czxid: u64,
-    /// Its place among all that were created in its directory: the last ten digits of its path.
+    /// The sequence number within the directory: the last ten digits of the path.
     pub sequence: u64,
-    /// The session with which it ends.
+    /// The owning session.
     pub session: u64,
-    /// Which of its numbers is the fencing token, for the records.
+    /// The source of the fencing token.
     token: Token,
-    /// What has created it, for the records.
+    /// The operation that created the znode. Used only to record the history.
     by: By,
 }
 
 impl Znode {
-    /// The fencing token of whoever has the lock by this node.
+    /// Returns the fencing token of the grant that this znode represents.
     pub fn fencing_token(&self) -> u64 {
         match self.token {
             Token::Czxid => self.czxid,
@@ -78,73 +77,73 @@ impl Znode {
     }
 }
 
-/// What a client takes for its fencing token.
+/// The source of a client's fencing token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Token {
-    /// The zxid at which its node was created.
+    /// The znode's creation zxid.
     Czxid,
-    /// The number at the end of its node's path.
+    /// The znode's sequence number.
     Sequence,
 }
 
-/// What changes the state.
+/// A replicated command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A session begins.
+    /// Creates a session.
     CreateSession {
-        /// Its number.
+        /// The session ID.
         id: u64,
-        /// After how much silence it ends.
+        /// The negotiated session timeout.
         timeout: Duration,
         /// The server to which its client is connected.
         server: u32,
     },
-    /// `setOwner`: the client of a session is connected to another server.
+    /// `setOwner`: moves a session to another server.
     MoveSession(Origin),
-    /// A session ends, and all of its nodes with it.
+    /// Closes a session and deletes its znodes.
     CloseSession {
-        /// Its number.
+        /// The session ID.
         id: u64,
     },
     /// `create(path, EPHEMERAL_SEQUENTIAL)`.
     Create {
         /// The directory.
         directory: Text,
-        /// How its name begins: no other client's does so.
+        /// The unique name prefix of Curator's protected mode.
         protection: Hold,
-        /// It ends with this session.
+        /// The requester, whose session will own the znode.
         from: Origin,
-        /// What the client takes for its fencing token, for the records.
+        /// The source of the fencing token.
         token: Token,
-        /// What does it, for the records.
+        /// The client operation. Used only to record the history.
         by: By,
     },
     /// `delete(path)`.
     Delete {
-        /// Which.
+        /// The znode to delete.
         path: Text,
-        /// Who asks for it.
+        /// The requester.
         from: Origin,
-        /// What does it, for the records.
+        /// The client operation. Used only to record the history.
         by: By,
     },
-    /// `deleteContainer`: a directory goes if nothing is in it.
+    /// `deleteContainer`: deletes a directory if it is empty.
     DeleteContainer {
-        /// Which.
+        /// The directory to delete.
         directory: Text,
     },
 }
 
-/// What came of a command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// It was done.
+    /// The command succeeded.
     Done,
-    /// `NoNode`: there is none to delete.
+    /// `NoNode`: the znode does not exist.
     NoNode,
     /// `SessionExpired`.
     SessionExpired,
-    /// `SessionMoved`: the client has turned to another server since. It has given this request up.
+    /// `SessionMoved`: the client has reconnected to another server and abandoned this request.
     SessionMoved,
     /// A node was created.
     Created(Znode),
@@ -154,9 +153,9 @@ impl Machine for Tree {
     type Command = Command;
     type Output = Output;
 
-    fn apply(&mut self, place: Place, command: &Command) -> Output {
+    fn apply(&mut self, position: Place, command: &Command) -> Output {
         if let Command::Create { from, .. } | Command::Delete { from, .. } = command
-            && let Some(refusal) = self.refuses(*from)
+            && let Some(refusal) = self.check_session(*from)
         {
             return refusal;
         }
@@ -175,7 +174,7 @@ impl Machine for Tree {
                 Output::Done
             }
             Command::Create { directory, protection, from, token, by } => {
-                let czxid = self.zxid(place);
+                let czxid = self.zxid(position);
                 let created = self.directories.entry(directory.clone()).or_default();
                 let sequence = *created;
                 *created += 1;
@@ -197,8 +196,8 @@ impl Machine for Tree {
 }
 
 impl Tree {
-    /// `checkSession`.
-    fn refuses(&self, from: Origin) -> Option<Output> {
+    /// `checkSession`: returns the error for a write from `from`, or `None` if it is allowed.
+    fn check_session(&self, from: Origin) -> Option<Output> {
         match self.sessions.get(&from.session) {
             None => Some(Output::SessionExpired),
             Some(session) if session.server != from.server => Some(Output::SessionMoved),
@@ -206,20 +205,19 @@ impl Tree {
         }
     }
 
-    /// The epoch, and the number of the change within it.
-    fn zxid(&mut self, place: Place) -> u64 {
-        if place.term != self.epoch {
-            (self.epoch, self.epoch_began) = (place.term, place.index - 1);
+    /// Returns the zxid of the entry at `place`, starting a new epoch if the term changed.
+    fn zxid(&mut self, position: Place) -> u64 {
+        if position.term != self.epoch {
+            (self.epoch, self.epoch_began) = (position.term, position.index - 1);
         }
-        place.term << 32 | (place.index - self.epoch_began)
+        position.term << 32 | (position.index - self.epoch_began)
     }
 
-    /// Whether a node is there.
     pub(super) fn exists(&self, path: &str) -> bool {
         self.nodes.contains_key(path)
     }
 
-    /// The nodes of a directory, in the order of their sequence.
+    /// Returns the children of `directory` in sequence order.
     pub(super) fn children(&self, directory: &str) -> Vec<Znode> {
         let from = (std::ops::Bound::Included(directory), std::ops::Bound::Unbounded);
         let nodes = self.nodes.range::<str, _>(from).take_while(|(path, _)| path.starts_with(directory));
@@ -228,7 +226,6 @@ impl Tree {
         children
     }
 
-    /// The directories in which nothing is.
     pub(super) fn empty_directories(&self) -> Vec<Text> {
         let is_empty = |directory: &&Text| self.children(directory).is_empty();
         self.directories.keys().filter(is_empty).cloned().collect()
@@ -249,25 +246,25 @@ impl Leased for Tree {
     }
 }
 
-/// Whoever has the first node in the directory of a lock has the lock.
-impl Deeds for Tree {
+/// The znode with the lowest sequence number in a lock's directory owns the lock.
+impl LockState for Tree {
     fn locks(&self) -> impl Iterator<Item = LockId> {
         self.nodes.keys().filter_map(|path| lock_of(path))
     }
 
-    fn deed(&self, lock: LockId) -> Option<Deed> {
+    fn ownership(&self, lock: LockId) -> Option<Ownership> {
         let first = self.children(&lock_path(lock)).into_iter().next()?;
-        Some(Deed { token: Some(first.fencing_token()), lease: first.session, by: first.by })
+        Some(Ownership { token: Some(first.fencing_token()), lease: first.session, by: first.by })
     }
 
-    fn runs(command: &Command) -> Option<(u64, Duration)> {
+    fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::CreateSession { id, timeout, .. } => Some((*id, *timeout)),
             _ => None,
         }
     }
 
-    fn why(command: &Command, hold: Hold) -> (EndCause, By) {
+    fn end_cause(command: &Command, hold: Hold) -> (EndCause, By) {
         match command {
             Command::CloseSession { .. } => (EndCause::Expired, By::default()),
             Command::Delete { by, .. } if by.hold == Some(hold) => (EndCause::Released, *by),

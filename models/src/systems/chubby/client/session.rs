@@ -1,11 +1,11 @@
-//! A session, as the client sees it.
+//! The client side of a Chubby session (§2.8 of the paper).
 //!
-//! The paper, §2.8: the client's idea of when its lease ends must be on the safe side. The master has let it run anew at the
-//! moment at which it answered, which was at least as long after the client's question as it says that it held it back.
+//! The client must estimate its lease conservatively. The master renews the lease when it responds, which is
+//! no earlier than the send time plus the time for which it reports having held the request.
 //!
-//! When the lease is over by the client's clock, the session is in *jeopardy*: the master may have ended it, or there may be no
-//! master. The library blocks all calls then. If a master answers within the *grace period*, it goes on as if nothing had
-//! happened (*safe*); if none does, the session has *expired*.
+//! When the lease expires on the client's clock, the session is in *jeopardy*: the master may have ended it,
+//! or there may be no master. The library then blocks all calls. The session is *safe* again if a master
+//! responds within the *grace period*, and *expired* otherwise.
 
 use std::cell::Cell;
 use std::pin::pin;
@@ -23,37 +23,36 @@ use crate::systems::chubby::SERVICE;
 use crate::systems::chubby::api::{Request, Response};
 use crate::systems::chubby::cell::SessionId;
 
-/// How long it waits before it looks for the master again.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+/// Delay between attempts to reach the master.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// "The client waits a further interval called the grace period, 45s by default."
 const GRACE_PERIOD: Duration = Duration::from_secs(45);
 
-/// A client's session.
 #[derive(Debug)]
 pub(super) struct Session {
     node: Node,
     endpoints: Endpoints<Request, Response>,
-    /// One request is waiting here all the time, whether anybody needs the session or not.
+    /// The connection on which a *KeepAlive* is always pending, even while the session is unused.
     keep_alives: Endpoints<Request, Response>,
     lease: Duration,
-    now: Cell<Option<Open>>,
-    /// Whether a lock is held under it.
+    current: Cell<Option<OpenSession>>,
+    /// Whether the session holds a lock.
     is_held: Cell<bool>,
-    /// There is news of it.
+    /// Signalled when the session is renewed or abandoned.
     changed: Signal,
 }
 
-/// A session that lives, as far as the client knows.
+/// A session that the client believes is alive.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Open {
+pub(super) struct OpenSession {
     pub(super) id: SessionId,
-    /// From when on the lease runs, on the client's monotonic clock.
+    /// Start of the current lease, on the client's monotonic clock.
     pub(super) since_ns: u64,
 }
 
 impl Session {
     pub(super) fn new(node: &Node, servers: &[NodeId], config: &RunConfig) -> Rc<Self> {
-        let (now, is_held, changed) = Default::default();
+        let (current, is_held, changed) = Default::default();
         let endpoints = || Endpoints::new(node, servers, SERVICE, config.lease + config.timeout);
         let (endpoints, keep_alives) = (endpoints(), endpoints().idly());
         Rc::new(Session {
@@ -61,80 +60,79 @@ impl Session {
             endpoints,
             keep_alives,
             lease: config.lease,
-            now,
+            current,
             is_held,
             changed,
         })
     }
 
-    /// The session, once it is certain that it is not in jeopardy; nothing if it has expired.
-    pub(super) async fn safe(&self) -> Option<Open> {
+    /// Blocks while the session is in jeopardy. Returns `None` if it has expired or none is open.
+    pub(super) async fn wait_until_safe(&self) -> Option<OpenSession> {
         loop {
-            let news = self.changed.next();
-            let open = self.now.get()?;
+            let change = self.changed.next();
+            let open = self.current.get()?;
             let (now_ns, end_ns) = (self.node.monotonic_ns(), open.since_ns + self.lease.as_nanos() as u64);
             if now_ns < end_ns {
                 return Some(open);
             }
             let grace_ns = (end_ns + GRACE_PERIOD.as_nanos() as u64).saturating_sub(now_ns);
-            // Who was stopped for longer than that hears the master first.
-            let grace = Duration::from_nanos(grace_ns).max(LOOK_AGAIN);
-            if let Either::Right(_) = select(pin!(news), pin!(self.node.sleep(grace))).await {
-                self.forget();
+            // A client that was paused past the grace period first processes any pending response.
+            let grace = Duration::from_nanos(grace_ns).max(RETRY_DELAY);
+            if let Either::Right(_) = select(pin!(change), pin!(self.node.sleep(grace))).await {
+                self.abandon();
             }
         }
     }
 
-    /// The session; a new one if there is none, or if a lock was held under it that was never given back.
+    /// Returns the current session, or opens a new one if it is missing, overdue or holds an unreleased lock.
     pub(super) async fn open(self: &Rc<Self>, header: &Traced<()>) -> Result<SessionId, NoReply> {
         if !self.is_held.get()
-            && let Some(open) = self.safe().await
+            && let Some(open) = self.wait_until_safe().await
             && self.is_fresh(&open)
         {
             return Ok(open.id);
         }
-        self.forget();
+        self.abandon();
         let Replied { reply, sent_ns } = self.endpoints.ask(header, Request::OpenSession(self.lease)).await?;
         let Response::Lease(id, _) = reply else { return Err(NoReply::TimedOut) };
-        self.now.set(Some(Open { id, since_ns: sent_ns }));
+        self.current.set(Some(OpenSession { id, since_ns: sent_ns }));
         self.node.spawn(self.clone().keep_alive(id, header.clone()));
         Ok(id)
     }
 
-    /// A *KeepAlive* is answered when two thirds of the lease are over. If it was not, something is wrong.
-    fn is_fresh(&self, open: &Open) -> bool {
+    /// Returns `false` if the *KeepAlive* response, expected after two thirds of the lease, is overdue.
+    fn is_fresh(&self, open: &OpenSession) -> bool {
         Duration::from_nanos(self.node.monotonic_ns().saturating_sub(open.since_ns)) < self.lease * 3 / 4
     }
 
-    /// A lock is held under it from now on. Tells from when on its lease runs.
+    /// Marks the session as holding a lock and returns the start of its lease.
     pub(super) fn hold(&self) -> u64 {
         self.is_held.set(true);
-        self.now.get().map_or(0, |open| open.since_ns)
+        self.current.get().map_or(0, |open| open.since_ns)
     }
 
-    /// The lock was given back.
-    pub(super) fn let_go(&self) {
+    pub(super) fn mark_released(&self) {
         self.is_held.set(false);
     }
 
-    /// Lets it run out.
-    pub(super) fn forget(&self) {
-        self.now.set(None);
+    /// Stops renewing the session, so that it expires.
+    pub(super) fn abandon(&self) {
+        self.current.set(None);
         self.is_held.set(false);
         self.changed.ring();
     }
 
     async fn keep_alive(self: Rc<Self>, id: SessionId, header: Traced<()>) {
-        let lives = || self.now.get().is_some_and(|open| open.id == id);
-        while lives() {
+        let is_current = || self.current.get().is_some_and(|open| open.id == id);
+        while is_current() {
             match self.keep_alives.ask(&header, Request::KeepAlive(id)).await {
-                _ if !lives() => return,
+                _ if !is_current() => return,
                 Ok(Replied { reply: Response::Lease(_, held), sent_ns }) => {
-                    self.now.set(Some(Open { id, since_ns: sent_ns + held.as_nanos() as u64 }));
+                    self.current.set(Some(OpenSession { id, since_ns: sent_ns + held.as_nanos() as u64 }));
                     self.changed.ring();
                 }
-                Ok(_) => return self.forget(),
-                Err(_) => self.node.idle(LOOK_AGAIN).await,
+                Ok(_) => return self.abandon(),
+                Err(_) => self.node.idle(RETRY_DELAY).await,
             }
         }
     }

@@ -1,7 +1,8 @@
-//! A session, as the client sees it.
+//! The client side of a Consul session.
 //!
-//! Source: `api/session.go` of hashicorp/consul. While a client waits for a lock, the session is renewed whenever half of its
-//! TTL is over, and after an error each second until a whole TTL has passed. Whoever holds a lock renews it himself.
+//! Source: `api/session.go` of hashicorp/consul. While the client waits for a lock, a background task renews
+//! the session every half TTL, and after an error every second until a full TTL has passed. Once the lock is
+//! acquired, the holder takes over renewal.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -23,16 +24,16 @@ pub(super) struct Session {
     node: Node,
     endpoints: Rc<Endpoints<Request, Response>>,
     entry: catalog::Session,
-    open: Cell<Option<Open>>,
+    open: Cell<Option<OpenSession>>,
 }
 
-/// A session that lives, as far as the client knows.
+/// A session that the client believes is alive.
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct OpenSession {
     id: SessionId,
-    /// What the monotonic clock showed when it last asked for time, and got it.
+    /// Monotonic send time of the last acknowledged create or renewal.
     sent_ns: u64,
-    /// Whether a lock is held under it.
+    /// Whether the session holds a lock.
     is_held: bool,
 }
 
@@ -49,7 +50,7 @@ impl Session {
         Rc::new(Session { node: node.clone(), endpoints: endpoints.clone(), entry, open: Cell::default() })
     }
 
-    /// One for another lock.
+    /// Returns an unopened session with the same settings, for another lock.
     pub(super) fn another(&self) -> Rc<Self> {
         let (node, endpoints) = (self.node.clone(), self.endpoints.clone());
         Rc::new(Session { node, endpoints, entry: self.entry, open: Cell::default() })
@@ -63,7 +64,7 @@ impl Session {
         let create = Request::CreateSession(self.entry);
         let Replied { reply, sent_ns } = self.endpoints.ask(header, create).await?;
         let Response::Session(id) = reply else { return Err(NoReply::TimedOut) };
-        self.open.set(Some(Open { id, sent_ns, is_held: false }));
+        self.open.set(Some(OpenSession { id, sent_ns, is_held: false }));
         self.node.spawn(self.clone().renew_periodic(id, header.clone()));
         Ok(id)
     }
@@ -87,32 +88,32 @@ impl Session {
     }
 
     pub(super) async fn renew(&self, header: &Traced<()>) -> Result<Renewed, NoReply> {
-        let Some(Open { id, .. }) = self.open.get() else { return Ok(Renewed::NotOwner) };
+        let Some(OpenSession { id, .. }) = self.open.get() else { return Ok(Renewed::NotOwner) };
         let Replied { reply, sent_ns } = self.endpoints.ask(header, Request::RenewSession(id)).await?;
         if reply == Response::NoSession {
             return Ok(Renewed::NotOwner);
         }
         if let Some(open) = self.open.get().filter(|open| open.id == id) {
-            self.open.set(Some(Open { sent_ns, ..open }));
+            self.open.set(Some(OpenSession { sent_ns, ..open }));
         }
         Ok(Renewed::Extended { sent_ns })
     }
 
-    /// A lock is held under it from now on. Tells when it was last renewed.
+    /// Marks the session as holding a lock and returns the send time of its last renewal.
     pub(super) fn hold(&self) -> u64 {
-        let open = self.open.get().map(|open| Open { is_held: true, ..open });
+        let open = self.open.get().map(|open| OpenSession { is_held: true, ..open });
         self.open.set(open);
         open.map_or(0, |open| open.sent_ns)
     }
 
-    /// `PUT /v1/session/destroy`. If nobody answers, it will run out.
+    /// `PUT /v1/session/destroy`. If the request fails, the session expires instead.
     pub(super) async fn end(&self, header: &Traced<()>) {
-        if let Some(Open { id, .. }) = self.open.take() {
+        if let Some(OpenSession { id, .. }) = self.open.take() {
             let _ = self.endpoints.ask(header, Request::DestroySession(id)).await;
         }
     }
 
-    /// Lets it run out.
+    /// Stops renewing the session, so that it expires.
     pub(super) fn abandon(&self) {
         self.open.set(None);
     }

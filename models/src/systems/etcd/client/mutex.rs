@@ -1,17 +1,16 @@
 //! The lock of etcd's client library.
 //!
-//! Source: `client/v3/concurrency/mutex.go` and `key.go` of etcd-io/etcd. Whoever wants the lock
+//! Source: `client/v3/concurrency/mutex.go` and `key.go` of etcd-io/etcd. To acquire the lock, a client:
 //!
-//! 1. writes a key of his own under the lock's name, which ends with his lease: *name*/*lease*. The revision at which it was
-//!    created is his number in the queue, and his fencing token;
-//! 2. has the lock if no older key is there;
-//! 3. waits until the key just before his own is deleted, and looks again, until there is none;
-//! 4. looks whether his own key is still there: his lease may have run out meanwhile.
+//! 1. Creates the key *name*/*lease*, attached to its lease. The create revision is both its queue position
+//!    and its fencing token.
+//! 2. Holds the lock if no older key exists.
+//! 3. Otherwise waits for the deletion of the preceding key, and repeats until none is left.
+//! 4. Verifies that its own key still exists, because its lease may have expired during the wait.
 //!
-//! To give the lock back, he deletes his key.
+//! To release the lock, the client deletes its key.
 //!
-//! A watch for a deletion goes on at another server when one does not answer, or does not hear of a leader
-//! (`WithRequireLeader`).
+//! A watch moves to another server if the current one is unresponsive or has no leader (`WithRequireLeader`).
 
 use std::rc::Rc;
 
@@ -22,26 +21,26 @@ use crate::systems::etcd::api::{LEASE_NOT_FOUND, Request, Response};
 use crate::systems::etcd::names::key;
 use crate::systems::etcd::store::{KeyValue, Op, Output, Text, Txn};
 
-/// How far somebody goes who waits.
+/// The steps that a waiter performs before it considers the lock acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::systems::etcd) enum Waits {
-    /// Up to step 4.
-    Carefully,
-    /// Up to step 3, as everybody did before 3.5.0 (etcd-io/etcd#11456).
-    WithoutLook,
-    /// Until the key just before his own is deleted.
-    ForOne,
+pub(in crate::systems::etcd) enum WaitPolicy {
+    /// Performs all four steps.
+    VerifyOwnKey,
+    /// Skips step 4, as releases before 3.5.0 did (etcd-io/etcd#11456).
+    SkipVerification,
+    /// Waits only for the deletion of the immediately preceding key.
+    PredecessorOnly,
 }
 
-/// Why somebody does not have the lock.
+/// The reason that an acquire failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::systems::etcd) enum NotLocked {
-    /// `ErrSessionExpired`: his lease has run out while he waited.
+    /// `ErrSessionExpired`: the lease expired during the wait.
     SessionExpired,
-    /// A server did not answer.
+    /// A request failed.
     NoReply(NoReply),
-    /// The same, and his key may still be in the queue.
-    StillThere(NoReply),
+    /// A request failed, and the client's key could not be removed from the queue.
+    MaybeQueued(NoReply),
 }
 
 impl From<NoReply> for NotLocked {
@@ -50,30 +49,30 @@ impl From<NoReply> for NotLocked {
     }
 }
 
-/// A lock, as a client sees it.
+/// `concurrency.Mutex`.
 #[derive(Debug)]
 pub(in crate::systems::etcd) struct Mutex {
     endpoints: Rc<Endpoints<Request, Response>>,
     name: Text,
-    waits: Waits,
+    waits: WaitPolicy,
 }
 
 impl Mutex {
     pub(in crate::systems::etcd) fn new(
         endpoints: &Rc<Endpoints<Request, Response>>,
         name: Text,
-        waits: Waits,
+        waits: WaitPolicy,
     ) -> Self {
         Mutex { endpoints: endpoints.clone(), name, waits }
     }
 
-    /// `Lock`: waits until nobody is before it.
+    /// `Lock`: waits until the client's key is first in the queue.
     pub(in crate::systems::etcd) async fn lock(
         &self,
         header: &Traced<()>,
         lease: LeaseId,
     ) -> Result<KeyValue, NotLocked> {
-        let (mine, is_owner) = self.enter(header, lease).await?;
+        let (mine, is_owner) = self.enqueue(header, lease).await?;
         if is_owner {
             return Ok(mine);
         }
@@ -81,37 +80,37 @@ impl Mutex {
             Ok(true) => Ok(mine),
             Ok(false) => Err(NotLocked::SessionExpired),
             Err(no_reply) => {
-                self.unlock(header, lease).await.map_err(NotLocked::StillThere)?;
+                self.unlock(header, lease).await.map_err(NotLocked::MaybeQueued)?;
                 Err(no_reply.into())
             }
         }
     }
 
-    /// Waits for its turn. Tells whether its key is still there.
+    /// Waits for older keys to be deleted. Returns `false` if it then finds its own key missing.
     async fn wait(&self, header: &Traced<()>, mine: &KeyValue) -> Result<bool, NoReply> {
         self.wait_deletes(header, mine.create_revision - 1).await?;
-        if self.waits != Waits::Carefully {
+        if self.waits != WaitPolicy::VerifyOwnKey {
             return Ok(true);
         }
         let still_there = self.endpoints.ask_any(header, Request::Get(mine.key.clone())).await?;
         Ok(matches!(still_there, Response::Found(Some(_), _)))
     }
 
-    /// `TryLock`: does not wait.
+    /// `TryLock`: returns `None` instead of waiting.
     pub(in crate::systems::etcd) async fn try_lock(
         &self,
         header: &Traced<()>,
         lease: LeaseId,
     ) -> Result<Option<KeyValue>, NotLocked> {
-        let (mine, is_owner) = self.enter(header, lease).await?;
+        let (mine, is_owner) = self.enqueue(header, lease).await?;
         if !is_owner {
-            self.unlock(header, lease).await.map_err(NotLocked::StillThere)?;
+            self.unlock(header, lease).await.map_err(NotLocked::MaybeQueued)?;
         }
         Ok(is_owner.then_some(mine))
     }
 
-    /// Writes its key, unless it is there from an earlier call. Tells whether it is the oldest one.
-    async fn enter(&self, header: &Traced<()>, lease: LeaseId) -> Result<(KeyValue, bool), NotLocked> {
+    /// Creates the client's key unless it exists. Returns the key and whether it is the oldest.
+    async fn enqueue(&self, header: &Traced<()>, lease: LeaseId) -> Result<(KeyValue, bool), NotLocked> {
         let (key, by) = (key(&self.name, lease), header.by());
         let get_owner = Op::GetFirstCreate(self.name.clone());
         let txn = Txn {
@@ -129,7 +128,7 @@ impl Mutex {
         let Response::Output(Output::Txn { succeeded, revision, found }) = reply.reply else {
             return Err(NoReply::TimedOut.into());
         };
-        let [existing, owner] = <[_; 2]>::try_from(found).expect("each branch has two steps");
+        let [existing, owner] = <[_; 2]>::try_from(found).expect("each branch has two operations");
         let mine = match existing {
             Some(existing) if !succeeded => existing,
             _ => KeyValue { key, create_revision: revision, lease, by },
@@ -138,7 +137,7 @@ impl Mutex {
         Ok((mine, is_owner))
     }
 
-    /// `waitDeletes`: waits until no key of this lock is left that was created up to a revision.
+    /// `waitDeletes`: waits for the deletion of this lock's keys created up to `max_create_revision`.
     async fn wait_deletes(&self, header: &Traced<()>, max_create_revision: u64) -> Result<(), NoReply> {
         loop {
             let prefix = self.name.clone();
@@ -146,13 +145,13 @@ impl Mutex {
             let Response::Found(Some(KeyValue { key, .. }), revision) = last.await? else { return Ok(()) };
             let watch = Request::WatchDelete { key, revision };
             while self.endpoints.wait_at_any(header, watch.clone()).await? != Response::Deleted {}
-            if self.waits == Waits::ForOne {
+            if self.waits == WaitPolicy::PredecessorOnly {
                 return Ok(());
             }
         }
     }
 
-    /// `Unlock`: deletes its key; says whether it was there.
+    /// `Unlock`: deletes the client's key. Returns `true` if it existed.
     pub(in crate::systems::etcd) async fn unlock(
         &self,
         header: &Traced<()>,

@@ -1,10 +1,10 @@
-//! A session: a lease that is kept alive for as long as the client lives.
+//! An etcd session: a lease that is renewed for the lifetime of the client.
 //!
-//! Sources: `client/v3/concurrency/session.go` and `client/v3/lease.go` of etcd-io/etcd, `LeaseImpl.java` of etcd-io/jetcd.
-//! The library asks for more time once a third of the TTL is over. When none has come for a whole TTL, it gives the lease up,
-//! and asks no more. The Go library measures that by the monotonic clock, jetcd by the wall clock.
+//! Sources: `client/v3/concurrency/session.go` and `client/v3/lease.go` of etcd-io/etcd, `LeaseImpl.java` of
+//! etcd-io/jetcd. The library sends a keepalive after a third of the TTL, and abandons the lease after a full
+//! TTL without a response. The Go library uses the monotonic clock for this, and jetcd the wall clock.
 //!
-//! Whoever holds a lock asks besides, to hear how long it is his.
+//! A holder also sends its own keepalives, to learn its deadline.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -18,48 +18,46 @@ use crate::consensus::LeaseId;
 use crate::harness::config::RunConfig;
 use crate::systems::etcd::api::{Request, Response};
 
-/// How often the library looks whether a lease wants more time.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Interval between checks for a due keepalive.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Why the library does not ask for more time: it keeps the lease alive no longer.
+/// The renewal error after the library has abandoned the lease.
 const OVER: &str = "the session is over";
-/// Or it sees no need, which by the wall clock can be wrong.
+/// The renewal error when the wall clock, which may be wrong, shows that no keepalive is due.
 const NOT_DUE: &str = "no keepalive is due";
 
-/// A client's session.
 #[derive(Debug)]
 pub(super) struct Session {
     node: Node,
     endpoints: Endpoints<Request, Response>,
-    /// How long its leases shall run.
+    /// The TTL to request.
     ttl_s: u64,
     is_kept_alive: bool,
-    goes_by_wall: bool,
+    uses_wall_clock: bool,
     lease: Cell<Option<Lease>>,
-    /// Whether a request under it got no answer: what it asked for may still come.
+    /// Whether an indeterminate request under this lease may still take effect.
     is_in_doubt: Cell<bool>,
 }
 
-/// A lease, as the client sees it.
+/// The client's view of a lease.
 #[derive(Clone, Copy, Debug)]
 struct Lease {
     id: LeaseId,
-    /// How long the server lets it run.
+    /// The TTL that the server granted.
     ttl_ns: i64,
-    /// What the client's monotonic clock showed when it last asked for time, and got it.
+    /// Monotonic send time of the last acknowledged grant or keepalive.
     sent_ns: u64,
-    /// What the library's clock showed when that was answered.
-    answered_ns: i64,
-    /// Whether the library keeps it alive no longer.
+    /// Arrival time of that acknowledgement, on the library's clock.
+    acked_ns: i64,
+    /// Whether the library has stopped renewing the lease.
     is_over: bool,
 }
 
-/// What a lease needs now, as the library sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Need {
+enum LeaseAction {
     Nothing,
-    Time,
-    /// It is too late.
+    Renew,
+    /// Stop renewing: the lease has expired or was abandoned.
     End,
 }
 
@@ -67,7 +65,7 @@ impl Session {
     pub(super) fn new(
         node: &Node,
         endpoints: Endpoints<Request, Response>,
-        goes_by_wall: bool,
+        uses_wall_clock: bool,
         config: &RunConfig,
     ) -> Rc<Self> {
         Rc::new(Session {
@@ -75,20 +73,21 @@ impl Session {
             endpoints,
             ttl_s: config.lease.as_millis().div_ceil(1000) as u64,
             is_kept_alive: config.lock.renews,
-            goes_by_wall,
+            uses_wall_clock,
             lease: Cell::new(None),
             is_in_doubt: Cell::new(false),
         })
     }
 
-    /// The last lease, whether it has run out or not.
+    /// Returns the latest lease, even if it has expired.
     pub(super) fn lease(&self) -> Option<LeaseId> {
         self.lease.get().map(|lease| lease.id)
     }
 
-    /// A lease for the next lock: a new one if nobody keeps the last one alive.
+    /// Returns the current lease if it is still being renewed, or else requests a new one.
     pub(super) async fn open(self: &Rc<Self>, header: &Traced<()>) -> Result<LeaseId, NoReply> {
-        let is_alive = |lease: &Lease| self.is_kept_alive && self.need(lease, Duration::ZERO) != Need::End;
+        let is_alive =
+            |lease: &Lease| self.is_kept_alive && self.next_action(lease, Duration::ZERO) != LeaseAction::End;
         if let Some(lease) = self.lease.get().filter(is_alive) {
             return Ok(lease.id);
         }
@@ -96,87 +95,88 @@ impl Session {
         let Replied { reply: Response::Lease { id, ttl_s }, sent_ns } = replied else {
             return Err(NoReply::TimedOut);
         };
-        let (ttl_ns, answered_ns) = (Duration::from_secs(ttl_s).as_nanos() as i64, self.clock_ns());
-        self.lease.set(Some(Lease { id, ttl_ns, sent_ns, answered_ns, is_over: false }));
+        let (ttl_ns, acked_ns) = (Duration::from_secs(ttl_s).as_nanos() as i64, self.clock_ns());
+        self.lease.set(Some(Lease { id, ttl_ns, sent_ns, acked_ns, is_over: false }));
         self.is_in_doubt.set(false);
         if self.is_kept_alive {
-            // On nobody's behalf: it may hold other locks by then.
+            // These keepalives name no grant, because the lease outlives the current one.
             self.node.spawn(self.clone().keep_alive(id, Traced { hold: None, ..header.clone() }));
         }
         Ok(id)
     }
 
-    /// When the client last asked for time, and got it.
+    /// Returns the send time of the last acknowledged grant or keepalive.
     pub(super) fn sent_ns(&self) -> u64 {
         self.lease.get().map_or(0, |lease| lease.sent_ns)
     }
 
-    /// A request under it got no answer. It may be carried out when the next lock is held: that gets another lease.
-    pub(super) fn doubt(&self) {
+    /// Records an indeterminate request. It could take effect during the next tenure, which must therefore
+    /// use a new lease.
+    pub(super) fn mark_in_doubt(&self) {
         self.is_in_doubt.set(true);
     }
 
-    /// The lock was given back.
-    pub(super) fn let_go(&self) {
+    /// Records a release, and abandons the lease if it is in doubt.
+    pub(super) fn mark_released(&self) {
         if self.is_in_doubt.get() {
             self.abandon();
         }
     }
 
-    /// Lets the lease run out.
+    /// Stops renewing the lease, so that it expires.
     pub(super) fn abandon(&self) {
         self.lease.set(self.lease.get().map(|lease| Lease { is_over: true, ..lease }));
     }
 
-    /// The clock that the library looks at.
+    /// Reads the clock that schedules keepalives.
     fn clock_ns(&self) -> i64 {
-        if self.goes_by_wall { self.node.wall_ns() } else { self.node.monotonic_ns() as i64 }
+        if self.uses_wall_clock { self.node.wall_ns() } else { self.node.monotonic_ns() as i64 }
     }
 
-    /// Whether the lease has run out, as far as the client can tell.
+    /// Returns `true` if there is no lease or it has expired on the client's monotonic clock.
     pub(super) fn is_over(&self) -> bool {
         let is_over = |lease: Lease| self.node.monotonic_ns() >= lease.sent_ns + lease.ttl_ns as u64;
         self.lease.get().is_none_or(is_over)
     }
 
-    /// What a lease needs if nobody looks again for so long.
-    fn need(&self, lease: &Lease, for_so_long: Duration) -> Need {
-        let age_ns = self.clock_ns() - lease.answered_ns;
+    /// Returns the action that is due, including a renewal that falls due within `lookahead`.
+    fn next_action(&self, lease: &Lease, lookahead: Duration) -> LeaseAction {
+        let age_ns = self.clock_ns() - lease.acked_ns;
         if lease.is_over || age_ns >= lease.ttl_ns {
-            Need::End
-        } else if age_ns + for_so_long.as_nanos() as i64 >= lease.ttl_ns / 3 {
-            Need::Time
+            LeaseAction::End
+        } else if age_ns + lookahead.as_nanos() as i64 >= lease.ttl_ns / 3 {
+            LeaseAction::Renew
         } else {
-            Need::Nothing
+            LeaseAction::Nothing
         }
     }
 
     async fn keep_alive(self: Rc<Self>, id: LeaseId, header: Traced<()>) {
         while let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
-            match self.need(&lease, Duration::ZERO) {
-                Need::Nothing => {}
-                Need::Time => drop(self.ask_for_time(&header).await),
-                Need::End => return self.end(id),
+            match self.next_action(&lease, Duration::ZERO) {
+                LeaseAction::Nothing => {}
+                LeaseAction::Renew => drop(self.send_keep_alive(&header).await),
+                LeaseAction::End => return self.end(id),
             }
-            self.node.idle(LOOK_EVERY).await;
+            self.node.idle(POLL_INTERVAL).await;
         }
     }
 
-    /// Keeps the lease alive for a lock that is held. Tells when the client asked for time, or nothing if there is no such
-    /// lease any more.
+    /// Renews the lease for a holder. Returns the keepalive's send time, or `None` if the lease no longer
+    /// exists.
     pub(super) async fn renew(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
         let Some(lease) = self.lease.get() else { return Ok(None) };
-        match self.need(&lease, LOOK_EVERY) {
-            Need::Nothing if self.goes_by_wall => Err(NoReply::Error(NOT_DUE)),
-            Need::Nothing | Need::Time => self.ask_for_time(header).await,
-            Need::End => {
+        match self.next_action(&lease, POLL_INTERVAL) {
+            LeaseAction::Nothing if self.uses_wall_clock => Err(NoReply::Error(NOT_DUE)),
+            LeaseAction::Nothing | LeaseAction::Renew => self.send_keep_alive(header).await,
+            LeaseAction::End => {
                 self.end(lease.id);
                 Err(NoReply::Error(OVER))
             }
         }
     }
 
-    async fn ask_for_time(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
+    async fn send_keep_alive(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
         let Some(id) = self.lease() else { return Ok(None) };
         let Replied { reply, sent_ns } = self.endpoints.ask(header, Request::LeaseKeepAlive { id }).await?;
         let is_alive = matches!(reply, Response::Lease { ttl_s: 1.., .. });
@@ -184,12 +184,12 @@ impl Session {
             self.end(id);
         } else if let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
             let sent_ns = sent_ns.max(lease.sent_ns);
-            self.lease.set(Some(Lease { sent_ns, answered_ns: self.clock_ns(), ..lease }));
+            self.lease.set(Some(Lease { sent_ns, acked_ns: self.clock_ns(), ..lease }));
         }
         Ok(is_alive.then_some(sent_ns))
     }
 
-    /// The library keeps a lease alive no longer.
+    /// Stops renewing lease `id`, if it is still the current one.
     fn end(&self, id: LeaseId) {
         if let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
             self.lease.set(Some(Lease { is_over: true, ..lease }));

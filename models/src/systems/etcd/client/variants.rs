@@ -1,72 +1,68 @@
-//! The clients of etcd: its Go library in the hands of users of different care, and those that are known for what they do
-//! otherwise. One row each.
+//! The etcd lock variants: uses of the Go client, other libraries and known bugs.
 
 use fencepost_checker::history::CheckDepth;
 
 use crate::client::lock::{Data, LockInfo};
 use crate::systems::etcd::{FAMILY, Version};
 
-/// A client of this family.
+/// A catalogue entry and its behaviour.
 #[derive(Clone, Copy, Debug)]
 struct Variant {
     info: LockInfo,
-    departure: Option<Departure>,
+    deviation: Option<Deviation>,
 }
 
-/// What a client does otherwise than the Go library of today.
+/// A difference from the current Go client and servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Departure {
-    /// Library and servers are those of October 2019.
+pub(super) enum Deviation {
+    /// The library and servers of etcd 3.4.3 (October 2019).
     Of2019,
-    /// The Java library: a server waits for the lock in its place, and its keepalives go by the wall clock.
+    /// jetcd: acquires through the `Lock` service and times keepalives by the wall clock.
     Java,
-    /// Who waits does so for the one just before him, and then has the lock (microsoft/etcd3#176).
+    /// A waiter waits only for its immediate predecessor (microsoft/etcd3#176).
     WaitsForOne,
-    /// Nothing: it is the servers that count the copies of an entry of an earlier term.
+    /// The servers commit entries from earlier terms by counting replicas. The client is unchanged.
     CountedOldTerms,
-    /// An unlock that got no answer is sent again, and the session is used on (etcd-io/etcd@06eca942c).
+    /// An indeterminate unlock is retried, and the session is reused (etcd-io/etcd@06eca942c).
     UnlockRetry,
 }
 
 const VARIANTS: &[Variant] = &[
-    client(
-        "etcd",
-        "Mutex of the Go client; keeps its lease alive, and checks its deadline before each write",
-    ),
-    client("etcd-unchecked", "the same, but looks at nothing before it writes").checks(CheckDepth::None),
-    client("etcd-no-keepalive", "the same as etcd, but nobody keeps its lease alive").never_renews(),
-    client(
-        "etcd-3.4.3",
-        "the same as etcd as of 2019, when nobody looked whether a waiter's lease was still there",
-    )
-    .departs(Departure::Of2019),
+    client("etcd", "Mutex of etcd's Go client; renews its lease and checks its deadline before each write"),
+    client("etcd-unchecked", "etcd Mutex that writes without checking its deadline").checks(CheckDepth::None),
+    client("etcd-no-keepalive", "etcd Mutex that never renews its lease").never_renews(),
+    client("etcd-3.4.3", "etcd Mutex and servers of 2019; a waiter can acquire with an expired lease")
+        .deviates(Deviation::Of2019),
     client(
         "etcd-jetcd",
-        "the Java client; its keepalives go by the wall clock, and it never checks its deadline",
+        "etcd's Java client; times keepalives by the wall clock and never checks its deadline",
     )
-    .departs(Departure::Java)
+    .deviates(Deviation::Java)
     .checks(CheckDepth::None),
     client(
         "etcd-is-owner",
-        "the same as etcd, and the data are in etcd: written only if the lock's key is there",
+        "etcd Mutex with the data in etcd; each write requires that the lock key still exists",
     )
     .keeps_ledger(),
-    client("etcd-waits-for-one", "has the lock as soon as the one before it in the queue is gone")
-        .departs(Departure::WaitsForOne),
+    client("etcd-waits-for-one", "etcd lock that waits only for its immediate predecessor in the queue")
+        .deviates(Deviation::WaitsForOne),
     client(
         "etcd-counts-old-terms",
-        "the same as etcd, but its servers commit too early what an earlier leader has begun",
+        "etcd Mutex on servers with a Raft bug: entries from earlier terms commit too early",
     )
-    .departs(Departure::CountedOldTerms),
-    client("etcd-unlock-retry", "sends an unlock again that got no reply, and uses the same lease on")
-        .departs(Departure::UnlockRetry),
+    .deviates(Deviation::CountedOldTerms),
+    client(
+        "etcd-unlock-retry",
+        "etcd Mutex that retries an unlock that got no response, then reuses the lease",
+    )
+    .deviates(Deviation::UnlockRetry),
 ];
 
 const fn client(name: &'static str, summary: &'static str) -> Variant {
     let (check, renews, slip) = (CheckDepth::BeforeWrite, true, None);
     let info =
         LockInfo { name, family: &FAMILY, summary, tokens: true, check, renews, slip, data: Data::Elsewhere };
-    Variant { info, departure: None }
+    Variant { info, deviation: None }
 }
 
 impl Variant {
@@ -80,19 +76,19 @@ impl Variant {
         self
     }
 
-    /// What the lock protects is in etcd, too, and each transaction on it asks `IsOwner`.
+    /// Stores the ledger in etcd and guards each transaction with `IsOwner`.
     const fn keeps_ledger(mut self) -> Self {
         self.info.data = Data::WithLock;
         self
     }
 
-    const fn departs(mut self, departure: Departure) -> Self {
-        self.departure = Some(departure);
+    const fn deviates(mut self, deviation: Deviation) -> Self {
+        self.deviation = Some(deviation);
         self
     }
 }
 
-/// What the catalogue lists.
+/// Returns the catalogue entries.
 pub(in crate::systems::etcd) const fn infos() -> [LockInfo; VARIANTS.len()] {
     let mut infos = [VARIANTS[0].info; VARIANTS.len()];
     let mut row = 1;
@@ -103,16 +99,15 @@ pub(in crate::systems::etcd) const fn infos() -> [LockInfo; VARIANTS.len()] {
     infos
 }
 
-/// What a lock's client does otherwise.
-pub(super) fn departure(lock: &LockInfo) -> Option<Departure> {
-    VARIANTS.iter().find(|variant| variant.info.name == lock.name)?.departure
+pub(super) fn deviation(lock: &LockInfo) -> Option<Deviation> {
+    VARIANTS.iter().find(|variant| variant.info.name == lock.name)?.deviation
 }
 
-/// The release that a lock stands for, if it is one.
+/// Returns the release that `lock` requires, or `None` if it runs on any.
 pub(in crate::systems::etcd) fn version(lock: &LockInfo) -> Option<Version> {
-    match departure(lock)? {
-        Departure::Of2019 => Some(Version::V3_4_3),
-        Departure::CountedOldTerms => Some(Version::CountsOldTerms),
+    match deviation(lock)? {
+        Deviation::Of2019 => Some(Version::V3_4_3),
+        Deviation::CountedOldTerms => Some(Version::CountsOldTerms),
         _ => None,
     }
 }

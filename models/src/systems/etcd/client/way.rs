@@ -1,4 +1,4 @@
-//! How the holder of a lock reaches the data.
+//! Resource access for the holder of an etcd lock.
 
 use std::rc::Rc;
 
@@ -13,36 +13,37 @@ use crate::systems::etcd::api;
 use crate::systems::etcd::ledger_store::Guarded;
 use crate::systems::etcd::store::KeyValue;
 
-/// By a connection of his own to something that knows nothing of etcd; or by etcd, where the data are beside the lock.
+/// The holder's route to the ledger: a separate connection, or etcd transactions.
 #[derive(Clone, Debug)]
 pub enum EtcdWay {
-    /// The data are elsewhere.
+    /// The ledger is outside etcd.
+    #[doc(alias = "External")]
     Own,
     /// `IsOwner` is a condition of each transaction.
     Guarded(Guard),
 }
 
-/// What a transaction compares, and what it begins with.
+/// The lock key and ledger configuration that each guarded transaction carries.
 #[derive(Clone, Debug)]
 pub struct Guard {
     endpoints: Rc<Endpoints<api::Request, api::Response>>,
     key_value: KeyValue,
-    ledger_store: Opening,
+    ledger_store: LedgerConfig,
 }
 
-/// What the ledger is when there is none yet.
+/// The ledger's fence and opening balance.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Opening {
+pub(super) struct LedgerConfig {
     fence: FenceMode,
     balance: i64,
 }
 
-impl Opening {
+impl LedgerConfig {
     pub(super) fn of(config: &RunConfig) -> Self {
-        Opening { fence: config.fence, balance: config.balance }
+        LedgerConfig { fence: config.fence, balance: config.balance }
     }
 
-    /// The way of who has the lock by this key.
+    /// Returns ledger access guarded by the lock key `key_value`.
     pub(super) fn way(
         self,
         endpoints: &Rc<Endpoints<api::Request, api::Response>>,
@@ -71,7 +72,7 @@ impl Way for EtcdWay {
         };
         match endpoints.ask(&header, api::Request::IfOwner(guarded)).await?.reply {
             api::Response::Ledger(response) => Ok(response),
-            other => unreachable!("the ledger has answered with {other:?}"),
+            other => unreachable!("unexpected ledger response: {other:?}"),
         }
     }
 }

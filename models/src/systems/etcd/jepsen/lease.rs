@@ -1,10 +1,10 @@
-//! A lease that jetcd keeps alive.
+//! Lease keepalives in jetcd.
 //!
-//! Source: `LeaseImpl.java` of etcd-io/jetcd. Twice a second the library looks which leases want more time: each does once a
-//! third of its TTL is over. When none has come for a whole TTL, the library gives the lease up, and asks no more, even if the
-//! lease lives on. It looks for those once a second. (It goes by the wall clock, and here by the monotonic one.)
+//! Source: `LeaseImpl.java` of etcd-io/jetcd. Twice a second, the library renews each lease that has used a
+//! third of its TTL. Once a second, it abandons each lease that has had no response for a full TTL, even if
+//! the lease is still alive. The library uses the wall clock, and this model the monotonic clock.
 //!
-//! While the lock is held its user asks in the library's place, to hear how long it is his.
+//! While the lock is held, the holder sends the keepalives instead, to learn its deadline.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -17,35 +17,35 @@ use crate::client::endpoints::Endpoints;
 use crate::consensus::LeaseId;
 use crate::systems::etcd::api::{Request, Response};
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-const LOOK_FOR_SILENCE_EVERY: Duration = Duration::from_secs(1);
-/// `FIRST_KEEPALIVE_TIMEOUT_MS`: how long the library waits for the first answer.
-const FIRST_SILENCE: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const DEADLINE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// jetcd's `FIRST_KEEPALIVE_TIMEOUT_MS`.
+const FIRST_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The longest time for which the library waits for an answer.
-pub(super) fn silence_max(ttl: Duration) -> Duration {
-    ttl.max(FIRST_SILENCE) + LOOK_FOR_SILENCE_EVERY
+/// Returns the longest time that the library waits for a keepalive response.
+pub(super) fn max_response_wait(ttl: Duration) -> Duration {
+    ttl.max(FIRST_KEEPALIVE_TIMEOUT) + DEADLINE_CHECK_INTERVAL
 }
 
-/// A lease, as the library sees it.
+/// The library's view of a lease. All times are monotonic.
 #[derive(Debug)]
 pub(super) struct Lease {
     node: Node,
     stream: Rc<Endpoints<Request, Response>>,
     id: LeaseId,
     ttl: Duration,
-    /// What the client's clock showed when it last asked for time, and got it.
+    /// Send time of the last acknowledged grant or keepalive.
     sent_ns: Cell<u64>,
-    /// When it wants more.
+    /// Time at which the next keepalive is due.
     due_ns: Cell<u64>,
-    /// When the library gives it up.
+    /// Time after which the library abandons the lease.
     deadline_ns: Cell<u64>,
     is_held: Cell<bool>,
     is_closed: Cell<bool>,
 }
 
 impl Lease {
-    /// Asks for a new lease.
+    /// Requests a new lease.
     pub(super) async fn grant(
         node: &Node,
         server: &Endpoints<Request, Response>,
@@ -66,7 +66,7 @@ impl Lease {
             ttl,
             sent_ns: Cell::new(sent_ns),
             due_ns: Cell::new(now_ns),
-            deadline_ns: Cell::new(now_ns + FIRST_SILENCE.as_nanos() as u64),
+            deadline_ns: Cell::new(now_ns + FIRST_KEEPALIVE_TIMEOUT.as_nanos() as u64),
             is_held: Cell::new(false),
             is_closed: Cell::new(false),
         }))
@@ -76,13 +76,13 @@ impl Lease {
         self.id
     }
 
-    /// The lock is held under it from now on. Tells when the client last asked for time.
+    /// Marks the lease as holding the lock and returns `sent_ns`.
     pub(super) fn hold(&self) -> u64 {
         self.is_held.set(true);
         self.sent_ns.get()
     }
 
-    /// Nobody keeps it alive from now on.
+    /// Stops all keepalives.
     pub(super) fn close(&self) {
         self.is_closed.set(true);
     }
@@ -95,30 +95,30 @@ impl Lease {
         server.ask(header, Request::LeaseRevoke { id: self.id }).await.map(|_| ())
     }
 
-    /// Keeps it alive until the lock is held.
+    /// Renews the lease until it is closed or the lock is acquired.
     pub(super) async fn keep_alive(self: Rc<Self>, header: Traced<()>) {
         while !self.is_closed.get() && !self.is_held.get() {
             if self.node.monotonic_ns() >= self.due_ns.get() {
-                let _ = self.ask_for_time(&header).await;
+                let _ = self.send_keep_alive(&header).await;
             }
-            self.node.idle(LOOK_EVERY).await;
+            self.node.idle(POLL_INTERVAL).await;
         }
     }
 
-    /// Asks for more time. Tells when it did, or nothing if there is no such lease any more.
-    pub(super) async fn ask_for_time(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
+    /// Sends a keepalive. Returns its send time, or `None` if the lease no longer exists.
+    pub(super) async fn send_keep_alive(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
         if self.is_closed.get() {
             return Err(NoReply::NotSent);
         }
-        let step_ns = LOOK_FOR_SILENCE_EVERY.as_nanos() as u64;
+        let step_ns = DEADLINE_CHECK_INTERVAL.as_nanos() as u64;
         let given_up_ns = self.deadline_ns.get().next_multiple_of(step_ns);
         let left = Duration::from_nanos(given_up_ns.saturating_sub(self.node.monotonic_ns()));
         let request = self.stream.ask(header, Request::LeaseKeepAlive { id: self.id });
-        let Ok(answer) = self.node.timeout(left, request).await else {
+        let Ok(result) = self.node.timeout(left, request).await else {
             self.close();
             return Err(NoReply::TimedOut);
         };
-        let Replied { reply, sent_ns } = answer?;
+        let Replied { reply, sent_ns } = result?;
         if !matches!(reply, Response::Lease { ttl_s: 1.., .. }) {
             self.close();
             return Ok(None);

@@ -1,15 +1,15 @@
 //! Curator's lock.
 //!
-//! Sources: `InterProcessMutex.java`, `LockInternals.java`, `ProtectedMode.java` of apache/curator; ZooKeeper's *Recipes*,
-//! "Locks". Whoever wants the lock
+//! Sources: `InterProcessMutex.java`, `LockInternals.java`, `ProtectedMode.java` of apache/curator;
+//! ZooKeeper's *Recipes*, "Locks". To acquire the lock, a client:
 //!
-//! 1. creates a node in the lock's directory that ends with his session and has the next number. Its name begins with
-//!    something of his own, by which he finds it if the answer is lost;
-//! 2. reads the directory, and has the lock if his node is the first one;
-//! 3. watches the node just before his own, and goes to 2 when it is gone.
+//! 1. Creates an ephemeral sequential znode in the lock's directory. A unique name prefix lets it find the
+//!    znode if the response is lost.
+//! 2. Lists the children, and holds the lock if its znode is first.
+//! 3. Otherwise watches the preceding znode, and returns to step 2 when that is deleted.
 //!
-//! To give the lock back, he deletes his node. If no answer comes he goes on to try in the background: a *guaranteed*
-//! deletion. The zxid at which the node was created is his fencing token.
+//! To release the lock, the client deletes its znode, retrying in the background on failure (a *guaranteed*
+//! delete). The fencing token is the zxid at which the znode was created.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -22,17 +22,16 @@ use crate::base::rpc::{NoReply, Traced};
 use crate::systems::zookeeper::api::{Call, Response};
 use crate::systems::zookeeper::names::protected;
 use crate::systems::zookeeper::tree::{Output, Text, Token, Znode};
-use crate::systems::zookeeper::variants::Departure;
+use crate::systems::zookeeper::variants::Deviation;
 
-/// How long it waits before it tries again to delete a node.
-const DELETE_AGAIN: Duration = Duration::from_secs(1);
+const DELETE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Why somebody does not have the lock.
+/// The reason that an acquire failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NotLocked {
-    /// His session has ended while he waited, and his node with it.
+    /// The session expired during the wait, which deleted the client's znode.
     SessionExpired,
-    /// A server did not answer.
+    /// A request failed.
     NoReply(NoReply),
 }
 
@@ -42,77 +41,76 @@ impl From<NoReply> for NotLocked {
     }
 }
 
-/// A lock, as a client sees it.
 #[derive(Debug)]
 pub(super) struct InterProcessMutex {
     session: Rc<Session>,
     directory: Text,
-    departure: Option<Departure>,
-    /// How the name of its node begins, from the moment at which it has asked for one.
+    deviation: Option<Deviation>,
+    /// The unique prefix of the client's znode, set before the create is sent.
     protection: Cell<Option<Hold>>,
-    /// Its node, once it knows it.
+    /// The path of the client's znode, once known.
     path: RefCell<Option<Text>>,
 }
 
-/// The lock is had.
+/// A successful acquire.
 #[derive(Clone, Debug)]
 pub(super) struct Acquired {
-    /// How the name of its node begins.
+    /// The unique prefix of the znode.
     pub(super) protection: Hold,
     pub(super) node: Znode,
-    /// How many times the client has looked whether it is the first one.
-    pub(super) looks: u32,
+    /// The number of times that the client listed the children.
+    pub(super) checks: u32,
 }
 
 impl InterProcessMutex {
-    pub(super) fn new(session: &Rc<Session>, directory: Text, departure: Option<Departure>) -> Self {
+    pub(super) fn new(session: &Rc<Session>, directory: Text, deviation: Option<Deviation>) -> Self {
         let (protection, path) = (Cell::new(None), RefCell::new(None));
-        InterProcessMutex { session: session.clone(), directory, departure, protection, path }
+        InterProcessMutex { session: session.clone(), directory, deviation, protection, path }
     }
 
-    /// The same client's lock in another directory.
+    /// Returns a mutex for another directory that shares this session.
     pub(super) fn for_path(&self, directory: Text) -> Self {
-        InterProcessMutex::new(&self.session, directory, self.departure)
+        InterProcessMutex::new(&self.session, directory, self.deviation)
     }
 
-    /// Takes the lock. Nothing: somebody else has it, and the client does not wait.
+    /// Acquires the lock. Returns `None` if it is taken and `waits` is false.
     pub(super) async fn acquire(
         self: &Rc<Self>,
         header: &Traced<()>,
         waits: bool,
     ) -> Result<Option<Acquired>, NotLocked> {
         let (protection, node) = self.create(header).await?;
-        for looks in 1.. {
+        for checks in 1.. {
             let children = self.children(header).await?;
-            let place = children.iter().position(|child| child.path == node.path);
-            match place.ok_or(NotLocked::SessionExpired)? {
-                0 => return Ok(Some(Acquired { protection, node, looks })),
+            let position = children.iter().position(|child| child.path == node.path);
+            match position.ok_or(NotLocked::SessionExpired)? {
+                0 => return Ok(Some(Acquired { protection, node, checks })),
                 _ if !waits => {
                     self.release(header).await?;
                     return Ok(None);
                 }
-                place => self.wait(header, children, place).await?,
+                position => self.wait(header, children, position).await?,
             }
         }
-        unreachable!("it looks until it has the lock")
+        unreachable!("the loop exits only by returning")
     }
 
-    /// Creates a node, unless one is there from a try whose answer was lost.
+    /// Creates the client's znode, or recovers it from an attempt whose response was lost.
     async fn create(self: &Rc<Self>, header: &Traced<()>) -> Result<(Hold, Znode), NotLocked> {
         if let Some(protection) = self.protection.get()
             && let Some(mine) = self.find(header, protection).await?
         {
-            // It may be one that ends with an earlier session: that is as good as gone (CURATOR-498).
-            if Some(mine.session) == self.session.id() || self.departure == Some(Departure::OldSession) {
+            // A znode from an earlier session is about to be deleted and must not be reused (CURATOR-498).
+            if Some(mine.session) == self.session.id() || self.deviation == Some(Deviation::OldSession) {
                 self.path.replace(Some(mine.path.clone()));
                 return Ok((protection, mine));
             }
             self.session.node().spawn(self.clone().clean_up(protection, header.clone()));
         }
-        let protection = header.hold.expect("whoever wants a lock names his grant");
+        let protection = header.hold.expect("an acquire carries a grant ID");
         self.protection.set(Some(protection));
         self.path.replace(None);
-        let takes_sequence = self.departure == Some(Departure::SequenceToken);
+        let takes_sequence = self.deviation == Some(Deviation::SequenceToken);
         let token = if takes_sequence { Token::Sequence } else { Token::Czxid };
         let create = Call::Create { directory: self.directory.clone(), protection, token };
         let Some(Response::Output(Output::Created(mine))) = self.session.ask(header, create).await? else {
@@ -122,11 +120,16 @@ impl InterProcessMutex {
         Ok((protection, mine))
     }
 
-    /// Waits until it is worth to look again.
-    async fn wait(&self, header: &Traced<()>, children: Vec<Znode>, place: usize) -> Result<(), NotLocked> {
-        let watch = match self.departure {
-            Some(Departure::Herd) => Call::WatchChildren(self.directory.clone(), children),
-            _ => Call::WatchDelete(children[place - 1].path.clone()),
+    /// Waits until the predecessor is deleted or, in the herd variant, any child changes.
+    async fn wait(
+        &self,
+        header: &Traced<()>,
+        children: Vec<Znode>,
+        position: usize,
+    ) -> Result<(), NotLocked> {
+        let watch = match self.deviation {
+            Some(Deviation::Herd) => Call::WatchChildren(self.directory.clone(), children),
+            _ => Call::WatchDelete(children[position - 1].path.clone()),
         };
         while self.session.ask(header, watch.clone()).await? == Some(Response::Progress) {}
         Ok(())
@@ -139,42 +142,42 @@ impl InterProcessMutex {
         }
     }
 
-    /// `findProtectedNode`: the node whose name begins like this.
+    /// `findProtectedNode`: finds the znode with the prefix `protection`.
     async fn find(&self, header: &Traced<()>, protection: Hold) -> Result<Option<Znode>, NotLocked> {
-        let beginning = protected(&self.directory, protection);
-        Ok(self.children(header).await?.into_iter().find(|child| child.path.starts_with(&beginning)))
+        let prefix = protected(&self.directory, protection);
+        Ok(self.children(header).await?.into_iter().find(|child| child.path.starts_with(&prefix)))
     }
 
-    /// Gives the lock back, or its place in the queue; says whether its node was there.
+    /// Releases the lock or leaves the queue. Returns `true` if the znode existed.
     pub(super) async fn release(self: &Rc<Self>, header: &Traced<()>) -> Result<bool, NoReply> {
         let Some(protection) = self.protection.take() else { return Ok(false) };
         let deleted = match self.path.take() {
             Some(path) => self.session.ask(header, Call::Delete(path)).await,
-            // Nobody knows whether it was created.
+            // The create is indeterminate.
             None => Err(NoReply::TimedOut),
         };
-        if deleted.is_err() && self.departure != Some(Departure::NoCleanup) {
+        if deleted.is_err() && self.deviation != Some(Deviation::NoCleanup) {
             self.session.node().spawn(self.clone().clean_up(protection, header.clone()));
         }
         Ok(deleted? == Some(Response::Output(Output::Done)))
     }
 
-    /// Leaves the queue, because a server did not answer.
+    /// Leaves the queue in the background after a failed acquire.
     pub(super) fn give_up(self: &Rc<Self>, header: &Traced<()>) {
-        let protection = self.protection.take().filter(|_| self.departure != Some(Departure::NoCleanup));
+        let protection = self.protection.take().filter(|_| self.deviation != Some(Deviation::NoCleanup));
         self.path.replace(None);
         if let Some(protection) = protection {
             self.session.node().spawn(self.clone().clean_up(protection, header.clone()));
         }
     }
 
-    /// Leaves its node to the end of the session.
+    /// Forgets the znode, which remains until the session expires.
     pub(super) fn abandon(&self) {
         self.protection.set(None);
         self.path.replace(None);
     }
 
-    /// Deletes a node, if it is there. It tries until a server answers, or the session is over, and the node with it.
+    /// Deletes a znode if it exists, retrying until a server responds or the session ends.
     async fn clean_up(self: Rc<Self>, protection: Hold, header: Traced<()>) {
         let session = self.session.id();
         let delete = async || {
@@ -185,7 +188,7 @@ impl InterProcessMutex {
         };
         while session.is_some() && self.session.id() == session {
             match delete().await {
-                Err(NotLocked::NoReply(_)) => self.session.node().idle(DELETE_AGAIN).await,
+                Err(NotLocked::NoReply(_)) => self.session.node().idle(DELETE_RETRY_DELAY).await,
                 Ok(()) | Err(NotLocked::SessionExpired) => return,
             }
         }

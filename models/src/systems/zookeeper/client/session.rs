@@ -1,12 +1,12 @@
-//! A session, as the client sees it.
+//! The client side of a ZooKeeper session.
 //!
 //! Sources: `ClientCnxn.java` of apache/zookeeper; `ConnectionStateManager.java` of apache/curator.
 //!
-//! - The client sends a ping when it has heard nothing for a third of the session's time. After two thirds it takes the
-//!   connection for lost, and turns to the next server. That one asks the leader whether the session lives.
-//! - Without a connection the state is SUSPENDED, until a server answers.
-//! - That the session has expired the client learns only from a server. If it reaches none for as long as a session lasts, by
-//!   its *wall* clock, Curator says LOST, and begins a new session. The old one may still be there.
+//! - The client pings after a third of the session timeout without a response. After two thirds it reconnects
+//!   to the next server, which revalidates the session with the leader.
+//! - While the client is disconnected, the state is SUSPENDED.
+//! - Only a server can report expiry. If none is reachable for a full session timeout on the *wall* clock,
+//!   Curator reports LOST and opens a new session, although the old one may still be alive.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -26,10 +26,9 @@ use crate::systems::zookeeper::api::{Call, Request, Response};
 use crate::systems::zookeeper::server::negotiated;
 use crate::systems::zookeeper::tree::SessionId;
 
-/// How long the client waits when it has tried all servers in vain.
+/// Delay after all servers have been tried without success.
 const SPIN_DELAY: Duration = Duration::from_secs(1);
 
-/// A client's session.
 #[derive(Debug)]
 pub(super) struct Session {
     node: Node,
@@ -37,32 +36,31 @@ pub(super) struct Session {
     servers: usize,
     timeout: Duration,
     id: Cell<Option<SessionId>>,
-    /// The server that knows of the session from this client.
+    /// The server on which the session is established, or `None` while disconnected.
     connected_to: Cell<Option<NodeId>>,
-    /// What the monotonic clock showed when it last sent something that was answered.
-    heard_ns: Cell<u64>,
+    /// Monotonic send time of the last acknowledged request.
+    last_acked_ns: Cell<u64>,
     is_suspended: Cell<bool>,
-    /// Whether a lock is held: then its holder asks how the connection is, and that is a ping.
+    /// Whether the session holds a lock. The holder's renewals then serve as pings.
     is_held: Cell<bool>,
-    /// The state of the connection is another one, or the session.
+    /// Signalled when the connection state changes or the session ends.
     changed: Signal,
-    /// Whether a ping is on its way, and that it is no longer.
-    is_asking: Cell<bool>,
-    answered: Signal,
-    /// The request in whose name the client pings.
+    is_permit_taken: Cell<bool>,
+    permit_released: Signal,
+    /// The trace header for background pings.
     header: RefCell<Option<Traced<()>>>,
 }
 
-/// Whoever has it may ping.
+/// A guard that serializes pings and connection attempts.
 #[derive(Debug)]
-struct Turn<'a> {
+struct Permit<'a> {
     session: &'a Session,
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Permit<'_> {
     fn drop(&mut self) {
-        self.session.is_asking.set(false);
-        self.session.answered.ring();
+        self.session.is_permit_taken.set(false);
+        self.session.permit_released.ring();
     }
 }
 
@@ -76,50 +74,49 @@ impl Session {
             timeout,
             id: Cell::new(None),
             connected_to: Cell::new(None),
-            heard_ns: Cell::new(0),
+            last_acked_ns: Cell::new(0),
             is_suspended: Cell::new(false),
             is_held: Cell::new(false),
             changed: Signal::default(),
-            is_asking: Cell::new(false),
-            answered: Signal::default(),
+            is_permit_taken: Cell::new(false),
+            permit_released: Signal::default(),
             header: RefCell::new(None),
         })
     }
 
-    /// The client.
     pub(super) fn node(&self) -> &Node {
         &self.node
     }
 
-    /// Its number, while it lasts.
+    /// Returns the session ID, or `None` if no session is open.
     pub(super) fn id(&self) -> Option<SessionId> {
         self.id.get()
     }
 
-    /// What the monotonic clock showed when the client last sent something that was answered.
-    pub(super) fn heard_ns(&self) -> u64 {
-        self.heard_ns.get()
+    /// Returns the monotonic send time of the last acknowledged request.
+    pub(super) fn last_acked_ns(&self) -> u64 {
+        self.last_acked_ns.get()
     }
 
-    /// A lock is held from now on, or no longer.
+    /// Sets whether the session holds a lock.
     pub(super) fn hold(&self, is_held: bool) {
         self.is_held.set(is_held);
     }
 
-    /// Whether one is, and the session has not ended since.
+    /// Returns `true` if a lock was acquired in the current session and not released.
     pub(super) fn is_held(&self) -> bool {
         self.is_held.get()
     }
 
-    /// The client has done with this session: it ends when the servers hear of it no more.
+    /// Stops pinging, so that the session expires.
     pub(super) fn abandon(&self) {
         self.id.set(None);
         self.is_held.set(false);
         self.changed.ring();
     }
 
-    /// Ends when the client has another session than now, or none.
-    pub(super) fn is_over(self: &Rc<Self>) -> impl Future<Output = ()> + use<> {
+    /// Waits until the current session is abandoned or replaced.
+    pub(super) fn ended(self: &Rc<Self>) -> impl Future<Output = ()> + use<> {
         let (session, id) = (self.clone(), self.id.get());
         async move {
             while id.is_some() && session.id.get() == id {
@@ -128,15 +125,15 @@ impl Session {
         }
     }
 
-    /// Waits until nobody else speaks of the session: pings go one after the other.
-    async fn take_turn(&self) -> Turn<'_> {
-        while self.is_asking.replace(true) {
-            self.answered.next().await;
+    /// Waits until no other ping or connection attempt is in flight.
+    async fn acquire_permit(&self) -> Permit<'_> {
+        while self.is_permit_taken.replace(true) {
+            self.permit_released.next().await;
         }
-        Turn { session: self }
+        Permit { session: self }
     }
 
-    /// The session; a new one if there is none.
+    /// Returns the current session, opening one if necessary.
     async fn open(self: &Rc<Self>, header: &Traced<()>) -> Result<SessionId, NoReply> {
         if let Some(id) = self.id.get()
             && self.reconnect(header, id).await?
@@ -154,7 +151,8 @@ impl Session {
         Ok(id)
     }
 
-    /// A server to which the client has not spoken before is told of the session first. Tells whether it lives.
+    /// Establishes the session on the current server if necessary. Returns `false` if the server reports it
+    /// expired.
     async fn reconnect(self: &Rc<Self>, header: &Traced<()>, id: SessionId) -> Result<bool, NoReply> {
         self.header.replace(Some(header.clone()));
         let server = self.endpoints.server();
@@ -172,91 +170,88 @@ impl Session {
         let ask = pin!(self.endpoints.ask(header, request));
         let replied = match id {
             None => ask.await,
-            // Who gives a session up closes its connection.
-            Some(_) => match select(ask, pin!(self.is_over())).await {
+            // Abandoning a session closes its connection.
+            Some(_) => match select(ask, pin!(self.ended())).await {
                 Either::Left((replied, _)) => replied,
                 Either::Right(_) => return Err(NoReply::Disconnected),
             },
         };
-        self.hear(replied.is_ok());
+        self.set_connected(replied.is_ok());
         let Replied { reply, sent_ns } = replied?;
         match (&reply, id) {
-            (Response::Expired, Some(id)) => self.has_expired(id),
-            _ => self.heard_ns.set(sent_ns.max(self.heard_ns.get())),
+            (Response::Expired, Some(id)) => self.on_expired(id),
+            _ => self.last_acked_ns.set(sent_ns.max(self.last_acked_ns.get())),
         }
         Ok(reply)
     }
 
-    /// A server has answered, or has not.
-    fn hear(&self, has_answered: bool) {
-        if !has_answered {
+    /// Updates the connection state after a request succeeds or fails.
+    fn set_connected(&self, is_connected: bool) {
+        if !is_connected {
             self.connected_to.set(None);
         }
-        if self.is_suspended.replace(!has_answered) == has_answered {
+        if self.is_suspended.replace(!is_connected) == is_connected {
             self.changed.ring();
         }
     }
 
-    /// Asks for something within the session. Nothing comes out if it has expired.
-    ///
-    /// # Errors
-    /// [`NoReply`].
+    /// Sends `call` within the session. Returns `None` if the session has expired.
     pub(super) async fn ask(
         self: &Rc<Self>,
         header: &Traced<()>,
         call: Call,
     ) -> Result<Option<Response>, NoReply> {
-        let turn = self.take_turn().await;
+        let permit = self.acquire_permit().await;
         let id = self.open(header).await?;
-        drop(turn);
-        // Pings go on meanwhile: it has as much time as they are answered.
+        drop(permit);
+        // The call may keep waiting while concurrent pings succeed.
         let sent_ns = self.node.monotonic_ns();
         let ask = pin!(self.endpoints.wait(header, Request::In(id, call)));
-        let reply = match select(ask, pin!(self.is_disconnected(id))).await {
+        let reply = match select(ask, pin!(self.disconnected(id))).await {
             Either::Left((reply, _)) => reply,
             Either::Right(_) => return Err(NoReply::Disconnected),
         };
-        self.hear(reply.is_ok());
+        self.set_connected(reply.is_ok());
         let reply = reply?;
         if reply == Response::Expired {
-            self.has_expired(id);
+            self.on_expired(id);
             return Ok(None);
         }
-        self.heard_ns.set(sent_ns.max(self.heard_ns.get()));
+        self.last_acked_ns.set(sent_ns.max(self.last_acked_ns.get()));
         Ok(Some(reply))
     }
 
-    /// Ends when the connection is lost, or the session is over.
-    async fn is_disconnected(&self, id: SessionId) {
+    /// Waits until the connection is lost or the session ends.
+    async fn disconnected(&self, id: SessionId) {
         while self.id.get() == Some(id) && !self.is_suspended.get() {
             self.changed.next().await;
         }
     }
 
-    fn has_expired(&self, id: SessionId) {
+    fn on_expired(&self, id: SessionId) {
         if self.id.get() == Some(id) {
             self.abandon();
         }
     }
 
-    /// Tells whether the session lives, as far as a server knows: the first one that answers.
+    /// Returns whether the session is alive, according to the first server that responds.
     ///
     /// # Errors
-    /// [`NoReply`]: none does, or the client has given the session up.
+    /// Returns [`NoReply`] if no server responds or the client has abandoned the session.
     pub(super) async fn ping(self: &Rc<Self>, header: &Traced<()>) -> Result<bool, NoReply> {
         for _ in 1..self.servers {
-            if let Ok(lives) = self.ping_one(header).await {
-                return Ok(lives);
+            if let Ok(is_alive) = self.ping_one(header).await {
+                return Ok(is_alive);
             }
         }
         self.ping_one(header).await
     }
 
     async fn ping_one(self: &Rc<Self>, header: &Traced<()>) -> Result<bool, NoReply> {
-        let _turn = self.take_turn().await;
+        let _permit = self.acquire_permit().await;
         let id = self.id.get().ok_or(NoReply::NotSent)?;
-        let lives = self.reconnect(header, id).await?;
-        Ok(lives && self.send(header, Request::In(id, Call::Ping)).await? != Response::Expired)
+        let is_alive = self.reconnect(header, id).await?;
+        Ok(is_alive && self.send(header, Request::In(id, Call::Ping)).await? != Response::Expired)
     }
 
     async fn keep_pinging(self: Rc<Self>, id: SessionId) {

@@ -1,7 +1,7 @@
-//! Who owns a lock that several servers grant by consensus.
+//! Records lock ownership in a consensus cluster.
 //!
-//! They keep one log, and who owns the lock follows from it: it changes when the first of them applies an entry. The word of
-//! the one who leads counts, and so that is who the history names.
+//! Ownership follows from the replicated log and changes when the first member applies an entry. The history
+//! names the leader as the authority.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -13,42 +13,40 @@ use fencepost_sim::{NodeId, Notice};
 use crate::recording::availability::Reach;
 use crate::recording::recorder::Recorder;
 
-/// The tenures of a service that keeps one log on several servers.
+/// The recorder of a cluster's tenures and availability.
 #[derive(Debug)]
-pub(super) struct Agreed {
+pub(super) struct TenureRecorder {
     recorder: Rc<Recorder>,
     reach: RefCell<Reach>,
     leader: Cell<NodeId>,
-    /// Whether the process that leads has ended, and no other one leads yet.
+    /// Whether the leader's process has exited and no successor has taken over.
     is_vacant: Cell<bool>,
-    /// With the lease on which the lock hangs.
+    /// The current grant and lease ID of each owned lock.
     owners: RefCell<BTreeMap<LockId, (Hold, u64)>>,
-    /// Whether the one who leads gives the lock to nobody, though it is free.
+    /// Whether the leader is enforcing a lock-delay.
     is_delayed: Cell<bool>,
-    /// Whether nobody can acquire now, as far as the history tells.
+    /// Whether the history currently shows acquisition as blocked.
     is_blocked: Cell<bool>,
 }
 
-/// Who owns a lock from now on.
+/// The owner of a lock.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Owner {
-    /// The grant.
     pub(super) hold: Hold,
-    /// Its fencing token.
+    /// The fencing token, if it is minted with the grant.
     pub(super) token: Option<u64>,
-    /// The lease on which the lock hangs.
+    /// The lease to which the lock is attached.
     pub(super) lease: u64,
-    /// How much is left of its lease, in nanoseconds; absent if it does not run out.
+    /// Remaining lease time, or `None` if the grant does not expire.
     pub(super) ttl_ns: Option<u64>,
-    /// The operation that has asked for it.
+    /// The operation that requested the grant.
     pub(super) by: By,
 }
 
-impl Agreed {
-    /// Nobody owns anything yet, and nobody leads.
+impl TenureRecorder {
     pub(super) fn new(recorder: &Rc<Recorder>, servers: &[NodeId]) -> Self {
         let reach = RefCell::new(Reach::new(servers.iter().copied()));
-        Agreed {
+        TenureRecorder {
             recorder: recorder.clone(),
             reach,
             leader: Cell::new(servers[0]),
@@ -59,13 +57,12 @@ impl Agreed {
         }
     }
 
-    /// There is a client on this node.
     pub(super) fn add_client(&self, node: NodeId) {
         self.reach.borrow_mut().add_client(node);
     }
 
-    /// Another server leads, and would acknowledge what the last one has granted.
-    pub(super) fn leads(&self, leader: NodeId) {
+    /// Transfers authority over all current grants to `leader`.
+    pub(super) fn set_leader(&self, leader: NodeId) {
         self.is_vacant.set(false);
         let before = self.leader.replace(leader);
         if before != leader {
@@ -76,18 +73,23 @@ impl Agreed {
                 }
             }
         }
-        self.tell_whether_blocked(before != leader);
+        self.record_blocked(before != leader);
     }
 
-    /// Who owns a lock now. If that is somebody else than before, `why` tells what has ended the tenure of the one before.
-    pub(super) fn owns(&self, lock: LockId, owner: Option<Owner>, why: impl FnOnce(Hold) -> (EndCause, By)) {
+    /// Sets the owner of `lock`. If that ends a tenure, `end_cause` supplies the reason.
+    pub(super) fn set_owner(
+        &self,
+        lock: LockId,
+        owner: Option<Owner>,
+        end_cause: impl FnOnce(Hold) -> (EndCause, By),
+    ) {
         let before = self.owners.borrow().get(&lock).map(|(hold, _)| *hold);
         if before == owner.map(|owner| owner.hold) {
             return;
         }
         let server = self.server();
         if let Some(hold) = before {
-            let (cause, by) = why(hold);
+            let (cause, by) = end_cause(hold);
             self.recorder.push(Event::End(End { server, lock, hold, cause, by }));
             self.owners.borrow_mut().remove(&lock);
         }
@@ -97,8 +99,9 @@ impl Agreed {
         }
     }
 
-    /// A lease runs anew, which somebody has asked for under a grant. While nobody leads, it is only promised.
-    pub(super) fn renews(&self, lease: u64, hold: Hold, ttl_ns: u64, by: By) {
+    /// Records a renewal of `lease` under the grant `hold`. A renewal acknowledged while there is no leader
+    /// has no effect and is not recorded.
+    pub(super) fn record_renewal(&self, lease: u64, hold: Hold, ttl_ns: u64, by: By) {
         if self.is_vacant.get() {
             return;
         }
@@ -108,18 +111,18 @@ impl Agreed {
         }
     }
 
-    /// The one who leads keeps a free lock back for a while, or does so no longer.
-    pub(super) fn delays(&self, is_delayed: bool) {
+    /// Records whether the leader is enforcing a lock-delay.
+    pub(super) fn set_delayed(&self, is_delayed: bool) {
         self.is_delayed.set(is_delayed);
-        self.tell_whether_blocked(false);
+        self.record_blocked(false);
     }
 
-    /// The locks that somebody owns.
+    /// Returns the locks that have an owner.
     pub(super) fn owned(&self) -> Vec<LockId> {
         self.owners.borrow().keys().copied().collect()
     }
 
-    /// A fault began or ended.
+    /// Records the start or end of a fault.
     pub(super) fn on_fault(&self, notice: &Notice) {
         self.reach.borrow_mut().suffer(notice);
         if let Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node } = *notice
@@ -127,21 +130,23 @@ impl Agreed {
         {
             self.is_vacant.set(true);
         }
-        self.tell_whether_blocked(false);
+        self.record_blocked(false);
     }
 
     fn server(&self) -> history::NodeId {
         history::NodeId(self.leader.get().0)
     }
 
-    /// Nobody can acquire without somebody who leads. `is_news`: also if nothing has changed. A history that names another
-    /// server must say it, or else it looks as if a majority of those that it names were needed.
-    fn tell_whether_blocked(&self, is_news: bool) {
+    /// Records whether acquisition is blocked by a lock-delay or by the lack of a reachable leader.
+    ///
+    /// `force` records the status even if it is unchanged. A leader change needs this: otherwise the checker
+    /// assumes that acquisition needs a majority of the servers named in the history.
+    fn record_blocked(&self, force: bool) {
         let reach = self.reach.borrow();
         let leader = self.leader.get();
         let has_leader = !self.is_vacant.get() && reach.can_lead(leader);
         let blocked = self.is_delayed.get() || !has_leader || !reach.is_asked(leader);
-        if self.is_blocked.replace(blocked) != blocked || is_news {
+        if self.is_blocked.replace(blocked) != blocked || force {
             let (server, lock) = (self.server(), LockId(0));
             self.recorder.push(Event::Block(Block { server, lock, blocked }));
         }

@@ -1,4 +1,4 @@
-//! What can be named in a scenario or on the command line.
+//! The locks, workloads, fences and policies that a scenario or the command line can name.
 
 mod custom;
 
@@ -63,26 +63,26 @@ pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     locks().into_iter().find(|lock| lock.name == name)
 }
 
-/// The workload of this name.
+/// Looks up a workload by name.
 pub fn workload(name: &str) -> Option<&'static workload::WorkloadInfo> {
     WORKLOADS.iter().find(|workload| workload.name == name)
 }
 
-/// The fence mode of this name.
+/// Looks up a fence mode by name.
 pub fn fence(name: &str) -> Option<FenceMode> {
     FENCES.iter().find(|fence| fence.name == name).map(|fence| fence.mode)
 }
 
-/// What a client does after a write or charge without an answer, by name.
+/// The policies for retrying an indeterminate write or charge, by name.
 pub const RETRIES: &[(&str, RetryPolicy)] = &[
     ("never", RetryPolicy::Never),
     ("identical", RetryPolicy::Identical),
     ("recompute", RetryPolicy::Recompute),
 ];
 
-/// What a restarted client does with a job whose write or charge was in flight, by name.
+/// The policies for a job whose write or charge was in flight at a restart, with names and descriptions.
 pub const RESTARTS: &[(&str, RestartPolicy, &str)] = &[
-    ("forget", RestartPolicy::Forget, "does not touch it again"),
-    ("ask", RestartPolicy::Ask, "looks under the lock whether it is done, and does it only if not"),
-    ("redo", RestartPolicy::Redo, "does it again without looking"),
+    ("forget", RestartPolicy::Forget, "skips the job"),
+    ("ask", RestartPolicy::Ask, "checks under the lock whether the job is done, and redoes it if not"),
+    ("redo", RestartPolicy::Redo, "redoes the job without checking"),
 ];

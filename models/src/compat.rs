@@ -83,22 +83,22 @@ pub(crate) mod catalogue {
     #[deprecated = "incomplete; use `Family::aims` and `harness::run::IN_EVERY_RUN`"]
     pub const ROLES: &[Named] = &[
         ("holder", "a client that believes it holds the lock"),
-        ("waiter", "a client that tries to acquire the lock"),
+        ("waiter", "a client that is trying to acquire the lock"),
     ];
 
     #[doc(hidden)]
     #[deprecated = "incomplete; use `Family::aims` and `harness::run::IN_EVERY_RUN`"]
     pub const POINTS: &[Named] = &[
         ("work", "in the critical section, after the read"),
-        ("before-check", "after the work, before the client looks whether it still holds the lock"),
-        ("before-write", "between that check and the sending of the write"),
+        ("before-check", "after the work, before the client checks that it still holds the lock"),
+        ("before-write", "after the lease check, before the write is sent"),
         ("command", "in the lock server, before it executes a command"),
     ];
 
     #[doc(hidden)]
     #[deprecated = "incomplete; use `Family::aims` and `harness::run::IN_EVERY_RUN`"]
     pub const EVENTS: &[Named] =
-        &[("grant", "a client is told that it holds the lock"), ("release", "a client gives the lock back")];
+        &[("grant", "a client learns that it holds the lock"), ("release", "a client releases the lock")];
 }
 
 impl Ask {

@@ -1,7 +1,6 @@
-//! What workers do under the lock, and what an overlap costs them: one file a workload.
+//! Workloads: the jobs that workers perform under the lock.
 //!
-//! A workload says what it reads and what it writes; the way of a job, which is the same for all, is the
-//! worker's (`worker.rs`).
+//! A workload defines what a job reads and writes. The control flow is shared, in `harness/worker.rs`.
 
 mod batch;
 mod invoice;
@@ -18,99 +17,105 @@ use crate::client::ledger::Question;
 use crate::resources::downstream;
 use crate::resources::fence::FENCES;
 
-/// All workloads, in the order in which tables show them.
+/// All workloads, in display order.
 pub const WORKLOADS: &[WorkloadInfo] = &[ledger::LEDGER, invoice::INVOICE, tick::TICK, batch::BATCH];
 
-/// A workload as users name it.
+/// A catalogue entry for a workload.
 #[derive(Clone, Copy, Debug)]
 pub struct WorkloadInfo {
-    /// What users call it.
+    /// The name used in scenarios and on the command line.
     pub name: &'static str,
-    /// What it does, in one line.
+    /// A one-line description.
     pub summary: &'static str,
-    /// What an overlap costs.
+    /// The anomaly that a double holder causes.
+    #[doc(alias = "anomaly")]
     pub harm: Harm,
-    /// When a worker turns to a job.
+    /// The scheduling of jobs.
     pub pace: Pace,
-    /// Whether all workers go through the same jobs, and not each through its own.
+    /// Whether all workers share one set of jobs.
     pub shares_jobs: bool,
-    /// Whether the work of a job is a call to the slow service, and not the worker's own.
+    /// Whether a job's work is a call to the downstream service instead of local computation.
     pub calls_downstream: bool,
-    /// Whether a fence that promises this makes sense for it.
-    pub(crate) suits: fn(FencePromise) -> bool,
-    /// How stories speak of it.
+    /// Returns `true` if a fence with these guarantees applies to the workload.
+    pub(crate) supports: fn(FencePromise) -> bool,
+    /// The vocabulary for replay narratives.
     pub words: Words,
-    /// Its part of a job.
+    /// The workload-specific steps of a job.
     pub(crate) steps: &'static dyn Steps,
 }
 
-/// How stories speak of a workload. `{ledger}` stands for the name of the resource.
+/// A workload's vocabulary for replay narratives. `{ledger}` stands for the name of the resource.
 #[derive(Clone, Copy, Debug)]
 pub struct Words {
-    /// One of its jobs, a noun that takes an `s`: `invoice`.
+    /// The noun for a job, such as `invoice`. Appending `s` must form its plural.
     pub job: &'static str,
-    /// The request that ends a job, and, with an `s`, what its worker does then: `charge`.
+    /// The request that completes a job, such as `charge`. Used as a noun and, with `s` appended, as a verb.
     pub act: &'static str,
-    /// What has been done to a job in the end: `charged`.
+    /// The past participle for a completed job, such as `charged`.
     pub done: &'static str,
-    /// What one worker is there for, and what several are.
+    /// The workers' task, as a singular and a plural verb phrase.
     pub task: [&'static str; 2],
-    /// How each of them does it, and what comes of two that do it at once.
+    /// Sentences that describe the steps of a job and the effect of an overlap.
+    #[doc(alias = "procedure")]
     pub way: &'static str,
 }
 
-/// What two holders at once do to the data.
+/// The data anomaly that a double holder causes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
-    /// Debits vanish.
+    /// Applied debits are overwritten.
     LostDebits,
-    /// Something is charged twice.
+    /// A job is charged twice.
     DoubleDebits,
 }
 
-/// When a worker turns to a job, and what it does if somebody else has the lock.
+/// The policy for starting jobs and handling lock contention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
-    /// When it is done with the last one. It waits for the lock, and tries again what did not work.
+    /// The worker runs its jobs in sequence, waits for the lock and retries failures.
+    #[doc(alias = "Sequential")]
     OneAfterTheOther,
-    /// When its own wall clock says so. It asks for the lock once, and lets the job be if it does not get it.
+    /// The worker tries the lock once per tick of its wall clock, and skips the job on failure.
+    #[doc(alias = "Scheduled")]
     AtEachTick,
-    /// When it is done with the last one: it takes the next of a list that all share, each with a lock of its own. It
-    /// asks for the lock once, and takes another job if it does not get it.
+    /// The worker takes jobs from a shared queue, tries each job's own lock once, and moves on if that fails.
+    #[doc(alias = "Batch")]
     FromAList,
 }
 
-/// A workload's part of a job.
+/// The workload-specific steps of a job.
 pub(crate) trait Steps: Debug + Sync {
-    /// What the worker reads before it works. One that `repeats` a job of unknown outcome does not look what
-    /// became of it.
-    fn question(&self, repeats: bool) -> Option<Question>;
+    /// Returns the query to run before the work, if any. `is_redo` means that the worker is repeating an
+    /// indeterminate job without checking its outcome.
+    fn query(&self, is_redo: bool) -> Option<Question>;
 
-    /// Whether the job is done already, as far as the answer and the worker's journal tell.
-    fn is_done(&self, answer: &Value, journal: &Journal) -> bool;
+    /// Returns `true` if the query response and the journal show that the job is already done.
+    fn is_done(&self, response: &Value, journal: &Journal) -> bool;
 
-    /// What the worker writes in the end.
-    fn change(&self, answer: Option<&Value>, debit: Debit) -> Value;
+    /// Computes the write or charge that completes the job.
+    fn change(&self, response: Option<&Value>, debit: Debit) -> Value;
 }
 
 impl WorkloadInfo {
-    /// How many locks guard so many jobs.
+    /// Returns the number of locks needed for `jobs` jobs.
     pub(crate) fn locks(&self, jobs: u32) -> u32 {
         if self.pace == Pace::FromAList { jobs } else { 1 }
     }
 
-    /// The fence modes that its resource can have, in the order in which tables show them.
+    /// Returns the applicable fence modes, in display order.
     pub fn fences(&self) -> impl Iterator<Item = FenceMode> {
-        let suits = self.suits;
-        FENCES.iter().map(|fence| fence.mode).filter(move |mode| suits(mode.promise()))
+        let supports = self.supports;
+        FENCES.iter().map(|fence| fence.mode).filter(move |mode| supports(mode.promise()))
     }
 
-    /// Whether its resource can have a fence.
+    /// Returns `true` if `fence` applies to this workload.
+    #[doc(alias = "supports")]
     pub fn can_have(&self, fence: FenceMode) -> bool {
-        (self.suits)(fence.promise())
+        (self.supports)(fence.promise())
     }
 
-    /// What a fault can aim at in the services that it calls, besides the ledger.
+    /// Returns the fault targets of the services that the workload calls, excluding the ledger.
+    #[doc(alias = "fault_targets")]
     pub fn aims(&self) -> &'static Aims {
         if self.calls_downstream { &downstream::AIMS } else { &Aims::NOTHING }
     }

@@ -1,90 +1,96 @@
-//! What a fault can aim at. Each group of nodes declares its own: the clients, the ledger, a lock family, a
-//! service that a workload calls. So no list elsewhere has to know their names.
+//! Fault targets. Each group of nodes (the clients, the ledger, a lock family, a downstream service) declares
+//! its own, so there is no central list of names.
 
 use fencepost_sim::Node;
 
-/// An event that a fault can name, and what it means.
+/// The name and description of an event that can trigger a fault.
 pub type Named = (&'static str, &'static str);
 
-/// What a fault can name of one group of nodes.
+/// The nodes, roles, work points and events that a group of nodes exposes to faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Aims {
-    /// Its nodes: what a fault can name without knowing what they do.
+    /// The nodes that a fault can target by name.
     pub nodes: &'static [NodeInfo],
-    /// The role that all of them play.
+    /// The role that every node in the group has, if any.
     pub all: Option<Role>,
-    /// The roles that some of them play now and then.
+    /// Roles that nodes enter and leave during a run.
     pub roles: &'static [Role],
-    /// Work points: wherever their code could be stopped. A fault can aim at the n-th passing of one.
+    /// Work points, at which the code can be paused. A fault can fire the n-th time that one is reached.
     pub points: &'static [Point],
-    /// Events that they mark, after which a fault can begin.
+    /// Events that can trigger a fault.
     pub events: &'static [Named],
 }
 
-/// A node, or several that are numbered: `client-1`, `client-2`, …
+/// A single node, or a numbered series such as `client-1`, `client-2`, …
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeInfo {
-    /// Its name, without a number.
+    /// The name, without a number.
     pub name: &'static str,
-    /// How many there are.
+    /// The number of nodes.
     pub count: NodeCount,
-    /// What runs on it.
+    /// A one-line description.
+    #[doc(alias = "description")]
     pub meaning: &'static str,
-    /// Whether it keeps anything on a disk.
+    /// Whether the node stores data on disk.
     pub has_disk: bool,
 }
 
-/// How many nodes of one name there are.
+/// The number of nodes that share a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeCount {
-    /// One, without a number.
+    /// A single unnumbered node.
     One,
-    /// This many, numbered from 1.
+    /// A fixed number of nodes, numbered from 1.
+    #[doc(alias = "Fixed")]
     These(u32),
-    /// As many as the run has clients, numbered from 1.
+    /// One node per client, numbered from 1.
     Clients,
 }
 
-/// Something that a node can be when a fault fires.
+/// A role by which a fault selects nodes when it fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Role {
-    /// What one of them is called.
+    /// The singular name.
     pub name: &'static str,
-    /// What several are called.
+    /// The plural name.
     pub plural: &'static str,
-    /// Who plays it.
+    /// A one-line description.
+    #[doc(alias = "description")]
     pub meaning: &'static str,
 }
 
-/// A point of the code of a group.
+/// A named location in simulated code at which a fault can fire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Point {
-    /// As faults and traces name it.
+    /// The name used in faults and traces.
     pub name: &'static str,
-    /// Where it is.
+    /// A one-line description of the location.
+    #[doc(alias = "description")]
     pub meaning: &'static str,
-    /// The role of whoever passes it.
+    /// The role of the nodes that reach this point.
+    #[doc(alias = "role")]
     pub by: &'static str,
 }
 
-/// The point of a client's code at which the lock is its own, and it does not know yet what to do with it.
+/// The point at which a client has been granted the lock but has not yet acted on the response.
 pub(crate) const AFTER_ACQUIRE: Point = Point {
     name: "after-acquire",
-    meaning: "when the server has said yes, before whatever the client does next",
+    meaning: "after the server grants the lock, before the client's next step",
     by: "waiter",
 };
 
-/// The role that every node plays, whatever its group.
+/// The role that every node has, regardless of its group.
+#[doc(alias = "ALL_NODES")]
 pub const EVERYBODY: Role = Role { name: "node", plural: "nodes", meaning: "any node: a client or a server" };
 
-/// The role of the servers of a lock.
-pub const SERVERS: Role = Role { name: "server", plural: "servers", meaning: "a server of the lock" };
+/// The role of every lock server.
+pub const SERVERS: Role = Role { name: "server", plural: "servers", meaning: "a lock server" };
 
-/// The role of the server that takes writes, if others copy it.
+/// The role of the server that accepts writes in a replicated service.
 pub const PRIMARY: Role =
-    Role { name: "primary", plural: "primaries", meaning: "a server of the lock that takes writes" };
+    Role { name: "primary", plural: "primaries", meaning: "a lock server that accepts writes" };
 
-/// The clients of every lock.
+/// The fault targets of the clients, common to all locks.
 pub const CLIENTS: Aims = Aims {
     nodes: &[NodeInfo {
         name: "client",
@@ -95,42 +101,39 @@ pub const CLIENTS: Aims = Aims {
     all: Some(Role { name: "client", plural: "clients", meaning: "any client" }),
     roles: &[
         Role { name: "holder", plural: "holders", meaning: "a client that believes it holds the lock" },
-        Role { name: "waiter", plural: "waiters", meaning: "a client that tries to acquire the lock" },
+        Role { name: "waiter", plural: "waiters", meaning: "a client that is trying to acquire the lock" },
     ],
     points: &[
         Point { name: "work", meaning: "in the critical section, after the read", by: "holder" },
         Point {
             name: "before-check",
-            meaning: "after the work, before the client looks whether it still holds the lock",
+            meaning: "after the work, before the client checks that it still holds the lock",
             by: "holder",
         },
         Point {
             name: "before-write",
-            meaning: "between that check and the sending of the write",
+            meaning: "after the lease check, before the write is sent",
             by: "holder",
         },
     ],
-    events: &[
-        ("grant", "a client is told that it holds the lock"),
-        ("release", "a client gives the lock back"),
-    ],
+    events: &[("grant", "a client learns that it holds the lock"), ("release", "a client releases the lock")],
 };
 
 impl Aims {
-    /// Nothing to aim at.
+    /// The empty set of targets.
     pub const NOTHING: Aims = Aims { nodes: &[], all: None, roles: &[], points: &[], events: &[] };
 
-    /// A single server that plays no role of its own.
+    /// Creates the targets of a server without roles, work points or events.
     pub const fn server(nodes: &'static [NodeInfo]) -> Aims {
         Aims { nodes, ..Aims::NOTHING }
     }
 
-    /// The roles that some of its nodes play, and the one that all of them play.
+    /// Returns all roles of the group, including [`all`](Self::all).
     pub fn every_role(&self) -> impl Iterator<Item = &Role> {
         self.roles.iter().chain(&self.all)
     }
 
-    /// Lets a node play the roles that all nodes of the group play: first thing when its process starts.
+    /// Assigns the group's permanent roles to `node`. Call this first when its process starts.
     pub fn join(&self, node: &Node) {
         node.enter_role(EVERYBODY.name);
         if let Some(role) = self.all {

@@ -1,4 +1,4 @@
-//! Requests and replies over one connection, as a client library does it.
+//! Request-response RPC over a single connection.
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
@@ -9,33 +9,34 @@ use fencepost_sim::{Connection, Message, NoMessage, Node, NodeId};
 use futures_util::future::{Either, select};
 use serde::{Deserialize, Serialize};
 
-/// A request with what a trace header would carry: servers record it and never act on it.
+/// A request with a tracing header. Servers record the header but never act on it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Traced<T> {
     /// The operation that the request belongs to.
     pub op: OpId,
-    /// The worker that waits for the answer.
+    /// The worker that awaits the response.
     pub worker: WorkerId,
-    /// The grant under which it acts.
+    /// The grant under which the worker acts, if any.
     pub hold: Option<Hold>,
-    /// What the server is asked to do.
+    /// The payload.
     pub request: T,
 }
 
 impl<T> Traced<T> {
-    /// Its header alone.
+    /// Returns the header without the payload.
     pub fn header(&self) -> Traced<()> {
         Traced { op: self.op, worker: self.worker, hold: self.hold, request: () }
     }
 }
 
 impl Traced<()> {
-    /// The same header before a request.
+    /// Attaches a copy of this header to `request`.
+    #[doc(alias = "with_request")]
     pub fn before<T>(&self, request: T) -> Traced<T> {
         Traced { op: self.op, worker: self.worker, hold: self.hold, request }
     }
 
-    /// What the history says of an effect of it.
+    /// Returns the attribution to record with the effects of this request.
     pub fn by(&self) -> By {
         By { op: Some(self.op), hold: self.hold }
     }
@@ -47,22 +48,21 @@ impl<T: Send + 'static> Message for Traced<T> {
     }
 }
 
-/// A request got no reply to what it asked: whether it was or will be executed is unknown, unless it was not even sent or
-/// the server says that it was not.
+/// The reason why a request produced no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoReply {
-    /// Not within the time-out.
+    /// The request timed out. The outcome is indeterminate.
     TimedOut,
-    /// The connection broke before the reply came.
+    /// The connection broke before the response arrived. The outcome is indeterminate.
     Disconnected,
-    /// There is no connection: certainly not executed.
+    /// There was no connection, so the request was not executed.
     NotSent,
-    /// The server answers with this error: certainly not executed.
+    /// The server returned this error without executing the request.
     Error(&'static str),
 }
 
 impl NoReply {
-    /// What a client library would log.
+    /// Returns the error message to record in the history.
     pub fn message(self) -> &'static str {
         match self {
             NoReply::TimedOut => "no reply within the time-out",
@@ -72,31 +72,33 @@ impl NoReply {
         }
     }
 
-    /// Whether nothing at all came back.
+    /// Returns `true` if the server did not respond at all.
     pub fn is_silence(self) -> bool {
         !matches!(self, NoReply::Error(_))
     }
 
-    /// Whether the request was certainly not executed, and will not be.
+    /// Returns `true` if the request was not executed and never will be.
+    #[doc(alias = "is_definite")]
     pub fn is_certain(self) -> bool {
         matches!(self, NoReply::NotSent | NoReply::Error(_))
     }
 }
 
-/// What a request has brought.
+/// A response, with the send time of its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replied<In> {
-    /// What the server says.
+    /// The server's response.
     pub reply: In,
-    /// What the client's monotonic clock showed before the request was sent, and before it was connected.
+    /// The client's monotonic time just before it connected, if necessary, and sent the request.
     pub sent_ns: u64,
 }
 
-/// One connection to one service, opened when it is needed and again after it broke. A request whose reply
-/// is given up takes its connection with it, so that a late reply is not taken for another one's.
+/// An RPC client that connects lazily and reconnects after a failure.
 ///
-/// A request on a connection that the server has reset is not sent at all, and the client knows it. On one
-/// that the server has closed in order it is sent all the same, and nobody knows what becomes of it.
+/// Abandoning a request closes the connection, so a late response cannot be matched to another request.
+///
+/// If the server has reset the connection, the request fails with [`NoReply::NotSent`]. If it has closed the
+/// connection gracefully, the request is still sent and its outcome is indeterminate.
 #[derive(Debug)]
 pub struct Rpc<Out: Message, In: Message> {
     node: Node,
@@ -104,29 +106,30 @@ pub struct Rpc<Out: Message, In: Message> {
     service: &'static str,
     timeout: Duration,
     connection: RefCell<Option<Connection<Out, In>>>,
-    /// Whether no run needs to go on for its sake.
+    /// Whether this is background traffic, which does not keep the run alive.
     is_idle: bool,
 }
 
 impl<Out: Message, In: Message> Rpc<Out, In> {
-    /// A client of a service, which waits for `timeout` to be connected and for each reply.
+    /// Creates a client. `timeout` applies separately to connecting and to each response.
     pub fn new(node: &Node, server: NodeId, service: &'static str, timeout: Duration) -> Self {
         let (node, server) = (node.clone(), Cell::new(server));
         Rpc { node, server, service, timeout, connection: RefCell::new(None), is_idle: false }
     }
 
-    /// The same for what a client asks all the time, whether anybody needs it or not: no run goes on for its sake.
+    /// Marks the requests as background traffic, which does not keep the run alive.
+    #[doc(alias = "background")]
     #[must_use]
     pub fn idly(self) -> Self {
         Rpc { is_idle: true, ..self }
     }
 
-    /// Whether there is a connection, as far as is known here.
+    /// Returns `true` if there is a connection that is not known to be reset.
     pub fn is_connected(&self) -> bool {
         self.connection.borrow().as_ref().is_some_and(|connection| !connection.is_reset())
     }
 
-    /// Looks whether the server has ended the connection, before it is used again: then the next request gets a new one.
+    /// Drops the connection if the server has ended it, so that the next request reconnects.
     pub fn replace_ended(&self) {
         if self.connection.borrow().as_ref().is_some_and(Connection::has_ended) {
             self.disconnect();
@@ -138,16 +141,17 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         drop(self.connection.take());
     }
 
-    /// Asks another server from now on.
+    /// Disconnects and directs future requests to `server`.
+    #[doc(alias = "set_server")]
     pub fn turn_to(&self, server: NodeId) {
         self.disconnect();
         self.server.set(server);
     }
 
-    /// Sends a request and waits for its reply. One call at a time.
+    /// Sends a request and waits for its response. Calls must not overlap.
     ///
     /// # Errors
-    /// [`NoReply`].
+    /// Fails if the connection cannot be established, breaks or times out.
     pub async fn call(&self, request: Out) -> Result<Replied<In>, NoReply> {
         let sent_ns = self.node.monotonic_ns();
         let connection = match self.connection.take() {
@@ -182,7 +186,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
             };
         }
         let opening = self.node.connect(self.server.get(), self.service);
-        // Nothing was sent yet: whatever it was, it certainly did not happen.
+        // The request has not been sent yet, so any failure is definite.
         let opened = self.node.timeout(self.timeout, opening).await.map_err(|_| NoReply::NotSent)?;
         opened.map_err(|_| NoReply::NotSent)
     }

@@ -1,42 +1,43 @@
-//! Numbers and choices that only the locks of one family have: how its servers write to their disks, after how long
-//! they notice that one of them is dead. In a scenario file they are parameters like all others.
+//! Settings specific to a lock family, such as its persistence mode or failure detection timeout. Scenario
+//! files set them like any other parameter.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// A number or a choice of a lock family.
+/// The definition of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// Its name, which begins with that of the system: `redis_persistence`.
+    /// The name, prefixed with the system, as in `redis_persistence`.
     pub name: &'static str,
-    /// What it counts.
+    /// The type and unit of the value.
     pub kind: SettingKind,
-    /// Its value if nobody gives one: the lowest and the highest, in units of its kind.
+    /// The inclusive default range, in the unit of `kind`.
     pub default: (i64, i64),
-    /// What it may be, both ends included, in units of its kind.
+    /// The inclusive range of valid values, in the unit of `kind`.
     pub allowed: (i64, i64),
-    /// Whether a value is drawn from its range at each use, and not once in a run.
+    /// Whether the value is sampled on each use instead of once per run.
     pub varies: bool,
-    /// What it means, in one line.
+    /// A one-line description.
+    #[doc(alias = "description")]
     pub meaning: &'static str,
-    /// What else one would ask; may be empty.
+    /// Further explanation, possibly empty.
     pub detail: &'static str,
 }
 
-/// What a setting counts.
+/// The type and unit of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingKind {
     /// Nanoseconds.
     Duration,
-    /// A number of things.
+    /// A non-negative integer.
     Count,
-    /// The place of a word in this list.
+    /// An index into this list of options.
     Choice(&'static [&'static str]),
 }
 
 impl Setting {
-    /// A choice between words, the first of which is taken if nobody chooses.
+    /// Creates a choice among `words`. The first is the default.
     pub const fn choice(
         name: &'static str,
         words: &'static [&'static str],
@@ -47,14 +48,14 @@ impl Setting {
         Setting { name, kind, default: (0, 0), allowed, varies: false, meaning, detail: "" }
     }
 
-    /// A duration up to a day.
+    /// Creates a duration setting with a maximum of one day.
     pub const fn duration(name: &'static str, default: Duration, meaning: &'static str) -> Setting {
         let (default, day) = (default.as_nanos() as i64, 86_400_000_000_000);
         let (kind, default, allowed) = (SettingKind::Duration, (default, default), (0, day));
         Setting { name, kind, default, allowed, varies: false, meaning, detail: "" }
     }
 
-    /// A number of things.
+    /// Creates an integer setting.
     pub const fn count(
         name: &'static str,
         default: i64,
@@ -70,18 +71,18 @@ impl Setting {
         Setting::duration(name, Duration::from_micros(500), meaning).varying_up_to(Duration::from_millis(2))
     }
 
-    /// The same, with more to say.
+    /// Adds further explanation.
     pub const fn with_detail(self, detail: &'static str) -> Setting {
         Setting { detail, ..self }
     }
 
-    /// The same, drawn at each use, up to `highest` if nobody gives a range.
+    /// Samples the value on each use, and extends the default range to `highest`.
     pub const fn varying_up_to(self, highest: Duration) -> Setting {
         Setting { varies: true, default: (self.default.0, highest.as_nanos() as i64), ..self }
     }
 }
 
-/// The settings of one run. What was not set has its default.
+/// The setting values of one run. Unset settings have their defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
     set: BTreeMap<&'static str, (i64, i64)>,
@@ -93,37 +94,38 @@ impl Settings {
         self.set.insert(setting.name, (lowest, highest));
     }
 
-    /// Chooses a word.
+    /// Selects an option of a choice setting.
     ///
     /// # Panics
-    /// If the setting does not have it.
+    /// Panics if `word` is not an option of the setting.
     pub fn choose(&mut self, setting: &Setting, word: &str) {
-        let place = words(setting).iter().position(|it| *it == word).expect("one of the setting's words");
-        self.set(setting, place as i64, place as i64);
+        let index =
+            words(setting).iter().position(|it| *it == word).expect("unknown option for this setting");
+        self.set(setting, index as i64, index as i64);
     }
 
-    /// The value of a setting that counts time.
+    /// Returns the value of a duration setting.
     pub fn duration(&self, setting: &Setting) -> Duration {
         *self.durations(setting).start()
     }
 
-    /// The range of a setting that counts time and varies.
+    /// Returns the range of a duration setting that is sampled on each use.
     pub fn durations(&self, setting: &Setting) -> RangeInclusive<Duration> {
-        let (lowest, highest) = self.of(setting);
+        let (lowest, highest) = self.range(setting);
         Duration::from_nanos(lowest.unsigned_abs())..=Duration::from_nanos(highest.unsigned_abs())
     }
 
-    /// The value of a setting that counts things.
+    /// Returns the value of an integer setting.
     pub fn count(&self, setting: &Setting) -> u64 {
-        self.of(setting).0.unsigned_abs()
+        self.range(setting).0.unsigned_abs()
     }
 
-    /// The word that was chosen.
+    /// Returns the selected option of a choice setting.
     pub fn choice(&self, setting: &Setting) -> &'static str {
-        words(setting)[self.of(setting).0 as usize]
+        words(setting)[self.range(setting).0 as usize]
     }
 
-    fn of(&self, setting: &Setting) -> (i64, i64) {
+    fn range(&self, setting: &Setting) -> (i64, i64) {
         self.set.get(setting.name).copied().unwrap_or(setting.default)
     }
 }
@@ -131,7 +133,7 @@ impl Settings {
 fn words(setting: &Setting) -> &'static [&'static str] {
     match setting.kind {
         SettingKind::Choice(words) => words,
-        SettingKind::Duration | SettingKind::Count => panic!("{} is no choice", setting.name),
+        SettingKind::Duration | SettingKind::Count => panic!("{} is not a choice setting", setting.name),
     }
 }
 
@@ -143,7 +145,7 @@ mod tests {
     const WAIT: Setting = Setting::duration("x_wait", Duration::from_secs(1), "how long");
 
     #[test]
-    fn what_is_not_set_has_its_default() {
+    fn unset_settings_have_their_defaults() {
         let mut settings = Settings::default();
         assert_eq!((settings.choice(&MODE), settings.duration(&WAIT)), ("slow", Duration::from_secs(1)));
         settings.choose(&MODE, "fast");

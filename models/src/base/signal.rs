@@ -1,33 +1,33 @@
-//! Tasks of one process that wait for each other.
+//! Notification between the tasks of one process.
 
 use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
 use std::task::{Poll, Waker};
 
-/// Something that happens again and again. Whoever waits for it is woken the next time.
+/// A reusable notification that wakes all current waiters.
 #[derive(Debug, Default)]
 pub struct Signal {
-    times: Cell<u64>,
-    waiting: RefCell<Vec<Waker>>,
+    generation: Cell<u64>,
+    waiters: RefCell<Vec<Waker>>,
 }
 
 impl Signal {
-    /// It happens.
+    /// Wakes all waiters.
     pub fn ring(&self) {
-        self.times.set(self.times.get() + 1);
-        self.waiting.borrow_mut().drain(..).for_each(Waker::wake);
+        self.generation.set(self.generation.get() + 1);
+        self.waiters.borrow_mut().drain(..).for_each(Waker::wake);
     }
 
-    /// Ends when it happens the next time after this call.
+    /// Returns a future that completes on the first notification after this call.
     pub fn next(&self) -> impl Future<Output = ()> + '_ {
-        let seen = self.times.get();
+        let seen = self.generation.get();
         poll_fn(move |cx| {
-            if self.times.get() != seen {
+            if self.generation.get() != seen {
                 return Poll::Ready(());
             }
-            let mut waiting = self.waiting.borrow_mut();
-            if !waiting.iter().any(|waker| waker.will_wake(cx.waker())) {
-                waiting.push(cx.waker().clone());
+            let mut waiters = self.waiters.borrow_mut();
+            if !waiters.iter().any(|waker| waker.will_wake(cx.waker())) {
+                waiters.push(cx.waker().clone());
             }
             Poll::Pending
         })

@@ -1,5 +1,5 @@
-//! A client's way to a service that has several servers: it speaks to one of them, and to the next when that does not
-//! answer.
+//! Client-side failover: a client uses one server of a cluster, and switches to the next if it does not
+//! respond.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use fencepost_sim::{Message, Node, NodeId};
 
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 
-/// After how long a server answers who waits for something that has not happened yet. Real servers say nothing for as long
-/// as the connection stands, and leave it to the kernel to notice that the other end is gone.
+/// The longest time that a server holds a long poll before responding. Real servers stay silent for as long
+/// as the connection is open, and rely on the kernel to detect a dead peer.
 pub(crate) const PROGRESS: Duration = Duration::from_secs(5);
 
-/// What a server answers.
+/// A server response.
 pub(crate) trait Answer: Message + Clone {
-    /// If it says that the request was not carried out, or that it does not know.
+    /// Returns the failure if the response reports that the request failed or is indeterminate.
     fn no_reply(&self) -> Option<NoReply>;
 }
 
@@ -22,46 +22,37 @@ pub(crate) trait Answer: Message + Clone {
 #[derive(Debug)]
 pub(crate) struct Endpoints<Out: Message, In: Message> {
     rpc: Rpc<Traced<Out>, In>,
-    /// For requests that wait for something.
+    /// The connection for long polls.
     stream: Rpc<Traced<Out>, In>,
     servers: Vec<NodeId>,
-    place: Cell<usize>,
+    current: Cell<usize>,
 }
 
 impl<Out: Message + Clone, In: Answer> Endpoints<Out, In> {
-    /// Begins with a server that is drawn: each client has them in an order of its own.
+    /// Starts at a random server, so that clients spread across the cluster.
     pub(crate) fn new(node: &Node, servers: &[NodeId], service: &'static str, timeout: Duration) -> Self {
-        let place = node.draw(0..=servers.len() as u64 - 1) as usize;
-        let rpc = Rpc::new(node, servers[place], service, timeout);
-        let stream = Rpc::new(node, servers[place], service, PROGRESS + timeout);
-        Endpoints { rpc, stream, servers: servers.to_vec(), place: Cell::new(place) }
+        let current = node.draw(0..=servers.len() as u64 - 1) as usize;
+        let rpc = Rpc::new(node, servers[current], service, timeout);
+        let stream = Rpc::new(node, servers[current], service, PROGRESS + timeout);
+        Endpoints { rpc, stream, servers: servers.to_vec(), current: Cell::new(current) }
     }
 
-    /// The same for what a client asks all the time: no run goes on for its sake.
+    /// Marks the requests as background traffic, which does not keep the run alive.
     pub(crate) fn idly(self) -> Self {
         Endpoints { rpc: self.rpc.idly(), stream: self.stream.idly(), ..self }
     }
 
-    /// Sends a request and waits for the answer.
-    ///
-    /// # Errors
-    /// [`NoReply`].
+    /// Sends a request to the current server and waits for the response.
     pub(crate) async fn ask(&self, header: &Traced<()>, request: Out) -> Result<Replied<In>, NoReply> {
-        self.answered(self.rpc.call(header.before(request)).await)
+        self.handle_response(self.rpc.call(header.before(request)).await)
     }
 
-    /// The same for a request whose answer waits for something, [`PROGRESS`] at most.
-    ///
-    /// # Errors
-    /// [`NoReply`].
+    /// Sends a long poll, which the server holds for at most [`PROGRESS`].
     pub(crate) async fn wait(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
-        Ok(self.answered(self.stream.call(header.before(request)).await)?.reply)
+        Ok(self.handle_response(self.stream.call(header.before(request)).await)?.reply)
     }
 
-    /// The same for what can be asked twice: each server is asked once, until one answers.
-    ///
-    /// # Errors
-    /// [`NoReply`] of the last one.
+    /// Sends an idempotent long poll to each server in turn. Returns the first success or the last error.
     pub(crate) async fn wait_at_any(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
         for _ in 1..self.servers.len() {
             if let Ok(reply) = self.wait(header, request.clone()).await {
@@ -71,10 +62,7 @@ impl<Out: Message + Clone, In: Answer> Endpoints<Out, In> {
         self.wait(header, request).await
     }
 
-    /// The same for what is answered at once, and can be asked twice.
-    ///
-    /// # Errors
-    /// [`NoReply`] of the last one.
+    /// Sends an idempotent request to each server in turn. Returns the first success or the last error.
     pub(crate) async fn ask_any(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
         for _ in 1..self.servers.len() {
             if let Ok(replied) = self.ask(header, request.clone()).await {
@@ -84,26 +72,26 @@ impl<Out: Message + Clone, In: Answer> Endpoints<Out, In> {
         Ok(self.ask(header, request).await?.reply)
     }
 
-    fn answered(&self, replied: Result<Replied<In>, NoReply>) -> Result<Replied<In>, NoReply> {
+    fn handle_response(&self, replied: Result<Replied<In>, NoReply>) -> Result<Replied<In>, NoReply> {
         if replied.is_err() {
-            self.turn();
+            self.fail_over();
         }
         let replied = replied?;
         let no_reply = replied.reply.no_reply();
         if no_reply == Some(NoReply::Disconnected) {
-            self.turn();
+            self.fail_over();
         }
         no_reply.map_or(Ok(replied), Err)
     }
 
-    /// Which server it speaks to.
+    /// Returns the current server.
     pub(crate) fn server(&self) -> NodeId {
-        self.servers[self.place.get()]
+        self.servers[self.current.get()]
     }
 
-    fn turn(&self) {
-        self.place.set((self.place.get() + 1) % self.servers.len());
-        self.rpc.turn_to(self.servers[self.place.get()]);
-        self.stream.turn_to(self.servers[self.place.get()]);
+    fn fail_over(&self) {
+        self.current.set((self.current.get() + 1) % self.servers.len());
+        self.rpc.turn_to(self.servers[self.current.get()]);
+        self.stream.turn_to(self.servers[self.current.get()]);
     }
 }

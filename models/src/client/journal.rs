@@ -1,5 +1,4 @@
-//! What a worker writes down outside of its process, so that it outlives it: at which of its jobs it is, and
-//! what it has sent for that job without having heard what became of it.
+//! Worker state that survives a restart: the current job and its indeterminate writes.
 
 use std::cell::{Cell, RefCell};
 
@@ -10,54 +9,54 @@ use fencepost_checker::history::{DebitId, JobId, Op, OpId};
 pub(crate) struct Journal {
     jobs: Vec<JobId>,
     next: Cell<usize>,
-    open: RefCell<Vec<Sent>>,
+    pending: RefCell<Vec<PendingOp>>,
 }
 
-/// A write or charge that was sent, and not answered as far as the worker knows.
+/// A write or charge whose outcome the worker does not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Sent {
+struct PendingOp {
     op: OpId,
     debit: DebitId,
 }
 
 impl Journal {
     pub(crate) fn new(jobs: Vec<JobId>) -> Self {
-        Journal { jobs, next: Cell::new(0), open: RefCell::default() }
+        Journal { jobs, next: Cell::new(0), pending: RefCell::default() }
     }
 
-    /// The job that the worker is at; nothing if it has been through all of them.
+    /// Returns the current job, or `None` after the last one.
     pub(crate) fn job(&self) -> Option<JobId> {
         self.jobs.get(self.next.get()).copied()
     }
 
-    /// The worker is through with its job.
-    pub(crate) fn close(&self) {
+    /// Advances to the next job.
+    pub(crate) fn advance(&self) {
         self.next.set(self.next.get() + 1);
-        self.open.borrow_mut().clear();
+        self.pending.borrow_mut().clear();
     }
 
-    /// A write or charge is about to be sent for the job.
-    pub(crate) fn sending(&self, op: &Op, debit: DebitId) {
-        self.open.borrow_mut().push(Sent { op: op.op, debit });
+    /// Records a write or charge that is about to be sent.
+    pub(crate) fn add_pending(&self, op: &Op, debit: DebitId) {
+        self.pending.borrow_mut().push(PendingOp { op: op.op, debit });
     }
 
-    /// Of what was sent before, nobody will ask any more.
-    pub(crate) fn forget(&self) {
-        self.open.borrow_mut().clear();
+    /// Stops tracking the pending operations.
+    pub(crate) fn clear_pending(&self) {
+        self.pending.borrow_mut().clear();
     }
 
-    /// It certainly was not and will not be carried out.
-    pub(crate) fn was_refused(&self, op: OpId) {
-        self.open.borrow_mut().retain(|sent| sent.op != op);
+    /// Removes an operation that definitely failed.
+    pub(crate) fn remove_pending(&self, op: OpId) {
+        self.pending.borrow_mut().retain(|sent| sent.op != op);
     }
 
-    /// The last of those whose fate is not known.
-    pub(crate) fn unanswered(&self) -> Option<OpId> {
-        self.open.borrow().last().map(|sent| sent.op)
+    /// Returns the latest operation whose outcome is unknown.
+    pub(crate) fn last_pending(&self) -> Option<OpId> {
+        self.pending.borrow().last().map(|sent| sent.op)
     }
 
-    /// Whether one of those debits is among `debits`.
+    /// Returns `true` if `debits` contains the debit of a pending operation.
     pub(crate) fn is_done(&self, debits: &[DebitId]) -> bool {
-        self.open.borrow().iter().any(|sent| debits.contains(&sent.debit))
+        self.pending.borrow().iter().any(|sent| debits.contains(&sent.debit))
     }
 }

@@ -1,4 +1,4 @@
-//! What a worker does with the ledger, recorded.
+//! The ledger client, which records each of its operations in the history.
 
 use std::rc::Rc;
 
@@ -17,23 +17,23 @@ use crate::resources::ledger::{Request, Response, SERVICE};
 /// A worker's connection to the ledger.
 #[derive(Debug)]
 pub struct LedgerClient {
-    door: Door,
-    scribe: Scribe,
+    connection: Door,
+    recorder: Scribe,
     journal: Rc<Journal>,
     fence: FenceMode,
 }
 
-/// What a worker wants to know of the ledger.
+/// A ledger query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// All of it: the answer is a [`Value::Record`].
+    /// Reads the whole record, as a [`Value::Record`].
     Record,
-    /// Whether the job is an invoice that was charged: the answer is a [`Value::Charged`].
+    /// Checks whether the job's invoice has been charged, as a [`Value::Charged`].
     IsCharged,
 }
 
 impl Question {
-    fn asked(self, job: JobId, token: Option<u64>, serial: u64) -> Request {
+    fn to_request(self, job: JobId, token: Option<u64>, serial: u64) -> Request {
         match self {
             Question::Record => Request::Read { token, serial },
             Question::IsCharged => Request::Charged { token, serial, invoice: job },
@@ -41,73 +41,68 @@ impl Question {
     }
 }
 
-/// Why a request to the ledger did not do what it should.
+/// The reason why a ledger request did not succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The ledger refused it: certainly not done.
+    /// The ledger rejected the request, so it had no effect.
+    #[doc(alias = "Rejected")]
     Refused(RefuseReason),
-    /// Nobody knows whether it was done, or will be.
+    /// The request produced no result. It may still take effect, unless [`NoReply::is_certain`] holds.
     Unknown(NoReply),
 }
 
 impl LedgerClient {
-    /// A connection of a worker that runs on `node`.
+    /// Creates the client of a worker on `node`.
     pub(crate) fn with_journal(
         node: &Node,
-        scribe: &Scribe,
+        recorder: &Scribe,
         config: &RunConfig,
         journal: &Rc<Journal>,
     ) -> Self {
         LedgerClient {
-            door: Rpc::new(node, node.lookup("ledger"), SERVICE, config.timeout),
-            scribe: scribe.clone(),
+            connection: Rpc::new(node, node.lookup("ledger"), SERVICE, config.timeout),
+            recorder: recorder.clone(),
             journal: journal.clone(),
             fence: config.fence,
         }
     }
 
-    /// Reads what a job needs.
+    /// Queries the ledger under the lock.
     ///
     /// # Errors
-    /// [`Refusal`].
-    pub async fn read<L: Lock>(
-        &self,
-        held: &Held<L>,
-        job: JobId,
-        question: Question,
-    ) -> Result<Value, Refusal> {
-        // Reads show the token only to a fence that looks at it there.
+    /// Fails if the ledger rejects the read or does not respond.
+    pub async fn read<L: Lock>(&self, held: &Held<L>, job: JobId, query: Question) -> Result<Value, Refusal> {
+        // A read carries the token only if the fence validates reads.
         let token = held.token().filter(|_| self.fence.promise().compares_tokens(true));
         let op = Op { token, ..self.operation(F::Read, held, job) };
-        let answer = self.call(held.way(), &op, question.asked(job, token, held.serial())).await?;
-        Ok(self.record_answer(&op, answer))
+        let response = self.call(held.way(), &op, query.to_request(job, token, held.serial())).await?;
+        Ok(self.record_read(&op, response))
     }
 
-    /// The same without a lock.
+    /// Queries the ledger without holding a lock.
     ///
     /// # Errors
-    /// [`Refusal`].
-    pub async fn read_unlocked(&self, job: JobId, question: Question) -> Result<Value, Refusal> {
-        let op = Op { resource: Some(ResourceId(0)), job: Some(job), ..self.scribe.operation(F::Read) };
-        let answer = self.call(&OwnConnection, &op, question.asked(job, None, 0)).await?;
-        Ok(self.record_answer(&op, answer))
+    /// Fails if the ledger rejects the read or does not respond.
+    pub async fn read_unlocked(&self, job: JobId, query: Question) -> Result<Value, Refusal> {
+        let op = Op { resource: Some(ResourceId(0)), job: Some(job), ..self.recorder.operation(F::Read) };
+        let response = self.call(&OwnConnection, &op, query.to_request(job, None, 0)).await?;
+        Ok(self.record_read(&op, response))
     }
 
-    fn record_answer(&self, op: &Op, answer: Response) -> Value {
-        let answer = match answer {
+    fn record_read(&self, op: &Op, response: Response) -> Value {
+        let response = match response {
             Response::Record(record) => Value::Record(record),
             Response::Charged(charged) => Value::Charged(charged),
-            other => unreachable!("the ledger answered a question with {other:?}"),
+            other => unreachable!("unexpected response to a ledger read: {other:?}"),
         };
-        self.complete(op, Some(answer.clone()));
-        answer
+        self.complete(op, Some(response.clone()));
+        response
     }
 
-    /// Writes or charges; `retry_of` is the operation of unknown outcome that this repeats. The journal knows
-    /// of it before anybody else does.
+    /// Journals a write or charge, then sends it. `retry_of` is the indeterminate operation that it retries.
     ///
     /// # Errors
-    /// [`Refusal`].
+    /// Fails if the ledger rejects the change, does not respond, or does not commit it.
     pub async fn change<L: Lock>(
         &self,
         held: &Held<L>,
@@ -126,13 +121,13 @@ impl LedgerClient {
                 let key = self.fence.promise().keys.then_some(job.0);
                 (F::Charge, charge.debit.id, key, Request::Charge { token, serial, charge, key })
             }
-            Value::Record(_) | Value::Charged(_) => unreachable!("an answer changes nothing"),
+            Value::Record(_) | Value::Charged(_) => unreachable!("expected a write or a charge"),
         };
         let op = Op { token, value, idempotency_key: key, retry_of, ..self.operation(f, held, job) };
-        self.journal.sending(&op, debit);
+        self.journal.add_pending(&op, debit);
         let outcome = self.call(held.way(), &op, request).await;
         if let Err(Refusal::Refused(_) | Refusal::Unknown(NoReply::NotSent)) = outcome {
-            self.journal.was_refused(op.op);
+            self.journal.remove_pending(op.op);
         }
         outcome?;
         if held.way().counts_at_release() {
@@ -143,9 +138,9 @@ impl LedgerClient {
             };
             if let Some(no_reply) = no_reply {
                 if no_reply.is_certain() {
-                    self.journal.was_refused(op.op);
+                    self.journal.remove_pending(op.op);
                 }
-                self.scribe.record_no_reply(&op, no_reply);
+                self.recorder.record_no_reply(&op, no_reply);
                 return Err(Refusal::Unknown(no_reply));
             }
         }
@@ -158,34 +153,34 @@ impl LedgerClient {
             resource: Some(ResourceId(0)),
             hold: Some(held.hold()),
             job: Some(job),
-            ..self.scribe.operation(f)
+            ..self.recorder.operation(f)
         }
     }
 
-    /// Sends a request; records its invocation, and its completion unless it succeeded.
+    /// Sends a request and records its invocation and any failure. The caller records a success.
     async fn call(&self, way: &impl Way, op: &Op, request: Request) -> Result<Response, Refusal> {
-        self.scribe.record(Event::Invoke(op.clone()));
-        let traced = Traced { op: op.op, worker: self.scribe.worker(), hold: op.hold, request };
-        match way.call(&self.door, traced).await {
+        self.recorder.record(Event::Invoke(op.clone()));
+        let traced = Traced { op: op.op, worker: self.recorder.worker(), hold: op.hold, request };
+        match way.call(&self.connection, traced).await {
             Ok(Response::Refused(reason)) => {
                 let error = Some(message(reason).to_owned());
-                self.scribe.record(Event::Fail(Op { error, ..self.scribe.completion(op) }));
+                self.recorder.record(Event::Fail(Op { error, ..self.recorder.completion(op) }));
                 Err(Refusal::Refused(reason))
             }
             Ok(response) => Ok(response),
             Err(no_reply) => {
-                self.scribe.record_no_reply(op, no_reply);
+                self.recorder.record_no_reply(op, no_reply);
                 Err(Refusal::Unknown(no_reply))
             }
         }
     }
 
     fn complete(&self, op: &Op, value: Option<Value>) {
-        self.scribe.record(Event::Ok(Op { value, ..self.scribe.completion(op) }));
+        self.recorder.record(Event::Ok(Op { value, ..self.recorder.completion(op) }));
     }
 }
 
-/// What a client would log.
+/// Returns the error message to record in the history.
 fn message(reason: RefuseReason) -> &'static str {
     match reason {
         RefuseReason::StaleToken => "stale token",

@@ -1,7 +1,7 @@
-//! What a lock service offers and what its client library does.
+//! The interface of a lock service and its client library.
 //!
-//! A model implements [`Service`] and [`Lock`]; what a careful or careless *user* of the library does with
-//! it – checks, renewals, giving up – is in [`crate::client::session`] and the same for all.
+//! A model implements [`Service`] and [`Lock`]. The application code that *uses* the library (lease checks,
+//! renewals, giving up) is shared by all locks and lives in [`crate::client::session`].
 
 use std::future::{Future, Pending};
 use std::rc::Rc;
@@ -18,70 +18,76 @@ use crate::harness::run::{RunOutput, Watcher};
 use crate::recording::recorder::{Recorder, Scribe};
 use crate::resources::access::Way;
 
-/// A lock as users name it: `family[-variant]`. A client variant is a lock of its own.
+/// A catalogue entry for a lock. Each client variant is a separate lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockInfo {
-    /// What users call it.
+    /// The name, of the form `family[-variant]`.
     pub name: &'static str,
-    /// The service behind it, which it may share with other variants.
+    /// The lock service, which other variants may share.
     pub family: &'static Family,
-    /// What it is, in one line.
+    /// A one-line description.
     pub summary: &'static str,
     /// Whether a grant comes with a fencing token.
     pub tokens: bool,
-    /// How its client looks whether it still holds the lock before it writes.
+    /// The lease check that the client performs before it writes.
     pub check: CheckDepth,
-    /// Whether its client renews the lease.
+    /// Whether the client renews the lease.
     pub renews: bool,
-    /// What its client gets wrong, though the library is right.
+    /// The application's misuse of a correct library, if any.
+    #[doc(alias = "misuse")]
     pub slip: Option<Slip>,
-    /// Where the data are that it protects.
+    /// The location of the protected data.
     pub data: Data,
 }
 
-/// Where the data are that a lock protects.
+/// The location of the data that a lock protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Data {
-    /// On a server of their own, which knows nothing of the lock.
+    /// On a separate server that is unaware of the lock.
+    #[doc(alias = "Separate")]
     Elsewhere,
-    /// In the lock's own service; but the way to them is not that of the lock.
+    /// In the lock service's own store, but accessed independently of the lock.
+    #[doc(alias = "Colocated")]
     Beside,
-    /// The same, and nobody can change them once somebody else has the lock.
+    /// In the lock service's own store, which rejects a holder's changes once another client has the lock.
     WithLock,
 }
 
-/// What users of any lock library get wrong. [`session`](crate::client::session) does it.
+/// An application bug that is possible with any lock library. The shared client runtime implements these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slip {
-    /// A renewal that fails is the last one under its grant: nobody sends the next (redisson/redisson#775).
+    /// A failed renewal stops all further renewals of that grant (redisson/redisson#775).
     ErrorEndsRenewal,
-    /// It is the last one of this client: what was noted down of the old grant keeps the next ones from being renewed
+    /// A failed renewal leaves stale state behind, so the client does not renew later grants either
     /// (redisson/redisson#2515).
     ErrorEndsAllRenewals,
-    /// The deadline is a time of the wall clock, which can be set.
+    /// The client tracks its deadline on the wall clock, which can be stepped.
     WallClock,
-    /// The first client takes a lock of another name: during a deployment that renames it, or after a typing error.
+    /// The first client uses a different lock name, as after a typo or during a deployment that renames the
+    /// lock.
     AnotherName,
-    /// It reads what its job needs before it takes the lock, and not again (liquibase/liquibase#2816).
+    /// The client reads before it acquires the lock, and does not read again (liquibase/liquibase#2816).
     ReadsFirst,
-    /// It stops when somebody tells it that the lock is lost, and never looks at the time itself (hashicorp/consul#18271).
+    /// The client relies on a loss notification and never checks its deadline (hashicorp/consul#18271).
     OnlyListens,
-    /// Told to stop, it finishes the job first (hashicorp/consul#9788, cilium/cilium#42920).
+    /// The client finishes its job after being notified to stop (hashicorp/consul#9788, cilium/cilium#42920).
     FinishesFirst,
-    /// While it waits for the answer to a renewal, it does not look at the time (kubernetes/kubernetes#44887).
+    /// The client does not check its deadline while a renewal is in flight (kubernetes/kubernetes#44887).
     WaitsForRenewal,
 }
 
-/// A lock service, with all the clients that are written for it.
+/// A lock service together with all of its client variants.
 #[derive(Clone, Copy, Debug)]
 pub struct Family {
-    /// What `--lock` accepts for all of its locks at once.
+    /// The name by which `--lock` selects all locks of the family.
     pub name: &'static str,
-    /// What a fault can aim at in the service.
+    /// The fault targets of the service.
+    #[doc(alias = "fault_targets")]
     pub aims: &'static Aims,
-    /// What only its locks have to set.
+    /// The settings specific to this family.
     pub settings: &'static [Setting],
-    /// Runs one of its locks: [`run_with`](crate::harness::run::run_with) its [`Service`].
+    /// The entry point: [`run_with`](crate::harness::run::run_with), instantiated for the family's
+    /// [`Service`].
     pub run: fn(&RunConfig, Option<Watcher>) -> RunOutput,
 }
 
@@ -93,29 +99,29 @@ impl PartialEq for Family {
 
 impl Eq for Family {}
 
-/// What a worker wants of its lock: one acquire, renewal or release. Its requests go out through it, so that
-/// the records know whose they are.
+/// The context of one acquire, renewal or release. Requests sent through it are attributed to that operation
+/// in the history.
 #[derive(Clone, Debug)]
 pub struct Ask {
     recorder: Rc<Recorder>,
     worker: WorkerId,
     op: OpId,
-    /// The client's name for the grant: the random value of a Redis lock.
+    /// The client's ID for the grant, like the random value of a Redis lock.
     pub hold: Hold,
-    /// How long the grant shall last.
+    /// The requested lease duration.
     pub lease: Duration,
 }
 
 impl Ask {
-    /// What `scribe` has recorded as the operation `op`.
+    /// Creates the context of the operation `op`, whose invocation `scribe` has recorded.
     pub fn new(scribe: &Scribe, op: OpId, hold: Hold, lease: Duration) -> Self {
         Ask { recorder: scribe.recorder().clone(), worker: scribe.worker(), op, hold, lease }
     }
 
-    /// Sends a request to a server of the lock, and waits for the reply.
+    /// Sends a request to a lock server and waits for the response.
     ///
     /// # Errors
-    /// [`NoReply`].
+    /// Fails if the connection cannot be established, breaks or times out.
     pub async fn call<T, In>(&self, server: &Rpc<Traced<T>, In>, request: T) -> Result<Replied<In>, NoReply>
     where
         T: Send + 'static,
@@ -124,39 +130,41 @@ impl Ask {
         server.call(self.header().before(request)).await
     }
 
-    /// What a trace header of its requests says.
+    /// Returns the tracing header for this operation's requests.
     pub fn header(&self) -> Traced<()> {
         Traced { op: self.op, worker: self.worker, hold: Some(self.hold), request: () }
     }
 
-    /// Gives the grant another name: what was asked for under the last one may still be granted.
+    /// Switches to a new grant ID. Use this when a request with the previous ID may still be granted.
     pub fn use_another_hold(&mut self) {
         self.hold = self.recorder.next_hold();
     }
 }
 
-/// A grant under the name that the client has asked for last. `W` is the way to the resource that comes with it.
+/// A successful acquire, identified by the latest [`Ask::hold`]. `W` provides access to the resource.
 #[derive(Clone, Debug)]
 pub struct Grant<W> {
-    /// Its fencing token; absent if the service mints none.
+    /// The fencing token, or `None` if the service issues none.
     pub token: Option<u64>,
-    /// What the client's monotonic clock showed when the granted request was sent.
+    /// The client's monotonic time when it sent the successful request.
     pub sent_ns: u64,
-    /// How often the client asked for the lock, or looked whether it is its own.
+    /// The number of acquire requests and polls that the client made.
     pub attempts: u32,
-    /// Who decided that the lock is granted.
+    /// The party that decided that the lock was granted.
     pub decided_by: Decider,
-    /// How its holder reaches the resource.
+    /// The holder's access to the resource.
+    #[doc(alias = "access")]
     pub way: W,
 }
 
-/// Why a client did not get a lock.
+/// The reason why an acquire failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotGranted {
-    /// For as long as the client has patience, the service did not answer. Whether the lock was granted is
-    /// unknown, unless nothing could even be sent.
+    /// The service did not respond within the client's retry budget. The lock may have been granted, unless
+    /// [`NoReply::is_certain`] holds.
     NoReply(NoReply),
-    /// The service refuses, and will go on refusing: certainly not granted. This is what it says.
+    /// The service returned this non-retryable error and did not grant the lock.
+    #[doc(alias = "Rejected")]
     Refused(&'static str),
 }
 
@@ -169,31 +177,33 @@ impl From<NoReply> for NotGranted {
     }
 }
 
-/// A renewal was answered.
+/// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewed {
-    /// The lease runs anew.
+    /// The lease was extended.
     Extended {
-        /// What the client's monotonic clock showed when the request was sent.
+        /// The client's monotonic time when it sent the request.
         sent_ns: u64,
     },
-    /// The lock is not the client's.
+    /// The client does not own the lock.
     NotOwner,
 }
 
-/// A client's library for one lock.
+/// A client library, bound to one lock.
 pub trait Lock: 'static {
-    /// How its holders reach what it protects: [`OwnConnection`](crate::resources::access::OwnConnection), unless the
-    /// lock and the data are behind one connection.
+    /// The holder's access to the resource. Use [`OwnConnection`](crate::resources::access::OwnConnection)
+    /// unless the lock and the data share a connection.
+    #[doc(alias = "Access")]
     type Way: Way;
 
-    /// The same client, on the same connections, for another lock of the service.
+    /// Returns a client for another lock of the service, sharing this client's connections.
     fn for_lock(&self, lock: LockId) -> Self;
 
-    /// Asks for the lock once, without waiting for anybody. `None`: somebody else has it.
+    /// Tries to acquire the lock once, without waiting for it. Returns `None` if another client holds it.
     ///
     /// # Errors
-    /// [`NotGranted`]. Whatever may have been granted all the same was given back, as far as the library does that.
+    /// Fails if the service rejects the request or does not respond. If the library releases a possible grant
+    /// in that case, it does so before returning.
     fn try_acquire(
         &self,
         ask: &mut Ask,
@@ -203,53 +213,55 @@ pub trait Lock: 'static {
     /// [`Attempts::until_granted`](super::retry::Attempts::until_granted).
     ///
     /// # Errors
-    /// [`NotGranted`].
+    /// Fails if the service rejects the request or the retry budget is exhausted.
     fn acquire(&self, ask: &mut Ask) -> impl Future<Output = Result<Grant<Self::Way>, NotGranted>>;
 
     /// Extends the lease.
     ///
     /// # Errors
-    /// [`NoReply`]: whether it was extended is unknown.
+    /// Fails if the client cannot determine whether the lease was extended.
     fn renew(&self, ask: &Ask) -> impl Future<Output = Result<Renewed, NoReply>>;
 
-    /// Gives the lock back; says whether it was still the client's.
+    /// Releases the lock. Returns `true` if the client still owned it.
     ///
     /// # Errors
-    /// [`NoReply`]: whether it was given back is unknown.
+    /// Fails if the client cannot determine whether the lock was released.
     fn release(&self, ask: &Ask) -> impl Future<Output = Result<bool, NoReply>>;
 
-    /// What listens on behalf of a holder, if the library has that: it ends when the lock is lost.
+    /// Returns a future that completes when the lock is lost, or `None` if the library has no loss
+    /// notification. The session calls this after each grant and spawns the future.
     fn monitor(&self, _ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
         None::<Pending<()>>
     }
 
-    /// Whoever held the lock has stopped to act on it, and does not give it back: from now on it must run out.
+    /// Lets the lock expire. The session calls this when the holder stops using the lock without releasing
+    /// it.
     fn abandon(&self) {}
 
-    /// Whether [`renew`](Lock::renew) can still bring something when the lease is over by the client's own clock: then a
-    /// holder asks once more before he gives up.
+    /// Returns `true` if [`renew`](Lock::renew) can succeed after the lease has expired on the client's
+    /// clock. A holder that checks before writing then renews once more before it gives up.
     fn has_grace(&self) -> bool {
         false
     }
 
-    /// Whether the library knows, without asking anybody, that the lock is lost.
+    /// Returns `true` if the library knows from local state that the lock is lost.
     fn is_lost(&self) -> bool {
         false
     }
 
-    /// How long a grant lasts, if its user has no say in that.
-    fn lease(&self, asked: Duration) -> Duration {
-        asked
+    /// Returns the effective lease duration. Override this if the application cannot choose it.
+    fn lease(&self, requested: Duration) -> Duration {
+        requested
     }
 
-    /// For how long a holder tries to renew his lease before he stops, each time that he begins to; absent if he goes by when
-    /// the lease ends.
+    /// Returns how long the holder retries each renewal before it stops working, or `None` if it stops when
+    /// the lease expires.
     fn renew_deadline(&self) -> Option<Duration> {
         None
     }
 
-    /// How much of a lease the library keeps back for clocks that do not run alike, if it is the library that tells its
-    /// user how long the lock is valid. If it does not, the whole lease counts, as the service has promised it.
+    /// Returns the clock drift allowance that the library subtracts from the validity time it reports. `None`
+    /// means that it reports no validity time, so the full lease applies.
     fn margin(&self, _lease: Duration) -> Option<Duration> {
         None
     }
@@ -257,19 +269,20 @@ pub trait Lock: 'static {
 
 /// A lock service in a simulated world.
 pub trait Service: 'static {
-    /// What its clients use.
+    /// The client library.
     type Client: Lock;
 
-    /// Adds its servers to the world.
+    /// Adds the servers to the world. The harness calls this once per run.
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self;
 
-    /// The library of a worker that runs on `node`, for one of the service's locks.
+    /// Creates a client for `lock` on `node`. The harness calls this each time a worker starts.
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> Self::Client;
 
-    /// What the service promises of a lock.
+    /// Returns the guarantees that the service declares for `lock`.
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock;
 
-    /// A fault began or ended: what it did to grants is recorded at once, even if no code of a server runs.
+    /// Records the effect of a fault on grants. The harness calls this as soon as a fault begins or ends,
+    /// even if no server is running.
     fn on_fault(&self, notice: &Notice);
 }
 

@@ -9,29 +9,29 @@ use fencepost_sim::Node;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Ask, Grant, Lock, NotGranted};
 
-/// A delay is doubled so often at most: a service that is back is found within some seconds.
-const DOUBLINGS_MAX: u32 = 5;
+/// Caps the backoff, so that clients notice a recovered service within seconds.
+const MAX_DOUBLINGS: u32 = 5;
 
 /// Limits how long a client retries an unresponsive service.
 #[derive(Debug)]
 pub struct RetryBudget {
     node: Node,
     limit: Duration,
-    /// What the monotonic clock showed when the first of the present row of requests was given up.
+    /// The monotonic time of the first failure since the last response.
     since_ns: Cell<Option<u64>>,
-    in_a_row: Cell<u32>,
+    failures: Cell<u32>,
 }
 
 impl RetryBudget {
     /// Creates a budget that is exhausted after `limit` without a response.
     pub fn new(node: &Node, limit: Duration) -> Self {
-        RetryBudget { node: node.clone(), limit, since_ns: Cell::new(None), in_a_row: Cell::new(0) }
+        RetryBudget { node: node.clone(), limit, since_ns: Cell::new(None), failures: Cell::new(0) }
     }
 
     /// Records a response, which resets the budget and the backoff.
     pub fn record_response(&self) {
         self.since_ns.set(None);
-        self.in_a_row.set(0);
+        self.failures.set(0);
     }
 
     /// Records a missing response. Returns `true` if the budget is exhausted.
@@ -39,13 +39,13 @@ impl RetryBudget {
         let now_ns = self.node.monotonic_ns();
         let since_ns = self.since_ns.get().unwrap_or(now_ns);
         self.since_ns.set(Some(since_ns));
-        self.in_a_row.set(self.in_a_row.get().saturating_add(1));
+        self.failures.set(self.failures.get().saturating_add(1));
         Duration::from_nanos(now_ns - since_ns) >= self.limit
     }
 
     /// Returns `delay`, doubled for each consecutive missing response, up to a factor of 32.
     pub fn backoff(&self, delay: Duration) -> Duration {
-        delay.saturating_mul(1 << self.in_a_row.get().min(DOUBLINGS_MAX))
+        delay.saturating_mul(1 << self.failures.get().min(MAX_DOUBLINGS))
     }
 }
 
@@ -54,16 +54,16 @@ impl RetryBudget {
 pub struct Attempts {
     budget: RetryBudget,
     delay: RangeInclusive<Duration>,
-    /// Which one it is, counted from 1.
+    /// The current attempt, counted from 1.
     number: u32,
-    /// What is known of all requests that were not answered: the worst.
-    unanswered: NoReply,
+    /// The error to report on giving up. Indeterminate failures take precedence over definite ones.
+    error: NoReply,
 }
 
 impl Attempts {
     /// Creates a poller that waits for `delay` between attempts and gives up after `budget` without a response.
     pub fn new(node: &Node, delay: RangeInclusive<Duration>, budget: Duration) -> Self {
-        Attempts { budget: RetryBudget::new(node, budget), delay, number: 1, unanswered: NoReply::NotSent }
+        Attempts { budget: RetryBudget::new(node, budget), delay, number: 1, error: NoReply::NotSent }
     }
 
     /// Calls [`Lock::try_acquire`] until it succeeds. Switches to a new hold after a missing response, because
@@ -104,10 +104,10 @@ impl Attempts {
     }
 
     fn record_no_response(&mut self, no_reply: NoReply) -> Result<(), NoReply> {
-        if self.unanswered.is_certain() || !no_reply.is_certain() {
-            self.unanswered = no_reply;
+        if self.error.is_certain() || !no_reply.is_certain() {
+            self.error = no_reply;
         }
-        if self.budget.record_no_response() { Err(self.unanswered) } else { Ok(()) }
+        if self.budget.record_no_response() { Err(self.error) } else { Ok(()) }
     }
 
     async fn random_delay(&mut self) {

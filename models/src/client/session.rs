@@ -1,7 +1,6 @@
-//! What the user of a lock library does with it: takes the lock, renews it, looks whether it still holds it,
-//! gives it back or gives it up.
+//! The application side of a lock: acquiring, renewing, checking, and releasing or abandoning it.
 //!
-//! How careful it is, is a parameter ([`CheckDepth`], renewal, [`Slip`]); the code is the same for every lock.
+//! All locks share this code. [`CheckDepth`], the renewal interval and [`Slip`] determine how careful it is.
 
 mod background;
 
@@ -22,45 +21,44 @@ use crate::client::lock::{Ask, Grant, Lock, NotGranted, Slip};
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Scribe;
 
-/// A worker's use of one lock.
+/// A worker's handle to one lock.
 #[derive(Debug)]
 pub struct Session<L> {
     node: Node,
     scribe: Scribe,
-    /// Which lock it is.
     id: LockId,
     lock: L,
     lease: Duration,
     renew_every: Option<Duration>,
     check: CheckDepth,
     slip: Option<Slip>,
-    /// Whether a renewal has failed, of whatever grant.
+    /// Whether a renewal of any grant has failed.
     has_failed_to_renew: Cell<bool>,
 }
 
-/// A lock that the worker believes to hold.
+/// A lock that the worker believes it holds.
 #[derive(Debug)]
 pub struct Held<L: Lock> {
     session: Rc<Session<L>>,
     hold: Hold,
     grant: Grant<L::Way>,
-    /// How often the worker has begun anew under it.
+    /// The number of times that the worker has recomputed its write under this grant.
     serial: Cell<u64>,
-    /// On the worker's monotonic clock. It only moves forward.
+    /// The lease deadline on the worker's monotonic clock. It never decreases.
     deadline_ns: Cell<u64>,
-    /// The same on its wall clock, for [`Slip::WallClock`].
+    /// The lease deadline on the worker's wall clock, for [`Slip::WallClock`].
     wall_deadline_ns: Cell<i64>,
-    /// The watchdog was told that the lock is somebody else's; the worker may not have looked yet.
+    /// Whether a renewal or the library has reported the lock lost. The worker may not have checked yet.
     not_owner: Cell<bool>,
-    /// The deadline timer went off.
-    alarm: Cell<bool>,
-    /// The worker acts on the lock no longer.
-    over: Cell<bool>,
+    /// Whether the deadline timer has fired.
+    timer_fired: Cell<bool>,
+    /// Whether the worker has stopped acting on the lock.
+    ended: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
 
 impl<L: Lock> Session<L> {
-    /// A worker's use of `lock`, as careful as `config` says.
+    /// Creates a session with the check and renewal policies of `config`.
     pub fn new(node: &Node, scribe: &Scribe, id: LockId, lock: L, config: &RunConfig) -> Rc<Self> {
         Rc::new(Session {
             node: node.clone(),
@@ -75,7 +73,7 @@ impl<L: Lock> Session<L> {
         })
     }
 
-    /// The same use of another lock.
+    /// Creates a session with the same policies for another lock.
     pub fn for_lock(&self, id: LockId) -> Rc<Self> {
         Rc::new(Session {
             node: self.node.clone(),
@@ -87,58 +85,58 @@ impl<L: Lock> Session<L> {
         })
     }
 
-    /// Waits until the lock is granted; renewals and the deadline timer run from then on.
+    /// Waits until the lock is granted, then starts renewals and the deadline timer if configured.
     ///
     /// # Errors
-    /// [`NotGranted`].
+    /// Fails if the service rejects the request or the retry budget is exhausted.
     pub async fn acquire(self: &Rc<Self>, job: JobId) -> Result<Rc<Held<L>>, NotGranted> {
-        let (op, mut ask) = self.begin(job);
-        let outcome = self.lock.acquire(&mut ask).await;
-        Ok(self.holds(&op, &ask, self.end(&op, outcome)?))
+        let (op, mut context) = self.begin_acquire(job);
+        let outcome = self.lock.acquire(&mut context).await;
+        Ok(self.start_holding(&op, &context, self.end_acquire(&op, outcome)?))
     }
 
-    /// Asks for the lock once. `None`: somebody else has it.
+    /// Tries to acquire the lock once. Returns `None` if another client holds it.
     ///
     /// # Errors
-    /// [`NotGranted`].
+    /// Fails if the service rejects the request or does not respond.
     pub async fn try_acquire(self: &Rc<Self>, job: JobId) -> Result<Option<Rc<Held<L>>>, NotGranted> {
-        let (op, mut ask) = self.begin(job);
-        let outcome = self.lock.try_acquire(&mut ask).await;
-        let grant = self.end(&op, outcome)?;
+        let (op, mut context) = self.begin_acquire(job);
+        let outcome = self.lock.try_acquire(&mut context).await;
+        let grant = self.end_acquire(&op, outcome)?;
         if grant.is_none() {
             self.scribe.record_refused(&op, "somebody else has it");
         }
-        Ok(grant.map(|grant| self.holds(&op, &ask, grant)))
+        Ok(grant.map(|grant| self.start_holding(&op, &context, grant)))
     }
 
-    fn begin(&self, job: JobId) -> (Op, Ask) {
+    fn begin_acquire(&self, job: JobId) -> (Op, Ask) {
         let hold = self.scribe.recorder().next_hold();
         let op = Op { job: Some(job), ttl_ns: self.ttl_ns(), ..self.operation(F::Acquire, hold) };
         self.scribe.record(Event::Invoke(op.clone()));
         self.node.enter_role("waiter");
-        let ask = self.ask(&op, hold);
-        (op, ask)
+        let context = self.context(&op, hold);
+        (op, context)
     }
 
-    fn end<T>(&self, op: &Op, outcome: Result<T, NotGranted>) -> Result<T, NotGranted> {
+    fn end_acquire<T>(&self, op: &Op, outcome: Result<T, NotGranted>) -> Result<T, NotGranted> {
         self.node.leave_role("waiter");
         outcome.inspect_err(|not_granted| match not_granted {
             NotGranted::NoReply(no_reply) => self.scribe.record_no_reply(op, *no_reply),
-            NotGranted::Refused(why) => self.scribe.record_refused(op, why),
+            NotGranted::Refused(reason) => self.scribe.record_refused(op, reason),
         })
     }
 
-    fn holds(self: &Rc<Self>, op: &Op, ask: &Ask, grant: Grant<L::Way>) -> Rc<Held<L>> {
+    fn start_holding(self: &Rc<Self>, op: &Op, context: &Ask, grant: Grant<L::Way>) -> Rc<Held<L>> {
         let held = Rc::new(Held {
             session: self.clone(),
-            hold: ask.hold,
+            hold: context.hold,
             serial: Cell::new(0),
             deadline_ns: Cell::new(self.deadline_ns(grant.sent_ns)),
             wall_deadline_ns: Cell::new(self.wall_deadline_ns(grant.sent_ns)),
             grant,
             not_owner: Cell::new(false),
-            alarm: Cell::new(false),
-            over: Cell::new(false),
+            timer_fired: Cell::new(false),
+            ended: Cell::new(false),
             waker: RefCell::new(None),
         });
         held.record_ok(op, held.grant.sent_ns);
@@ -153,7 +151,7 @@ impl<L: Lock> Session<L> {
         if self.check == CheckDepth::Timer && watches_deadline {
             self.node.spawn(held.clone().deadline_timer());
         }
-        if let Some(monitor) = self.lock.monitor(ask) {
+        if let Some(monitor) = self.lock.monitor(context) {
             self.node.spawn(held.clone().listen(monitor));
         }
         held
@@ -163,7 +161,7 @@ impl<L: Lock> Session<L> {
         Op { lock: Some(self.id), hold: Some(hold), ..self.scribe.operation(f) }
     }
 
-    fn ask(&self, op: &Op, hold: Hold) -> Ask {
+    fn context(&self, op: &Op, hold: Hold) -> Ask {
         Ask::new(&self.scribe, op.op, hold, self.lease)
     }
 
@@ -171,69 +169,71 @@ impl<L: Lock> Session<L> {
         Some(self.lease.as_nanos() as u64)
     }
 
-    /// Until when a lease lasts that was asked for at `sent_ns`, on the same clock.
+    /// Returns the monotonic deadline of a lease requested at `sent_ns`.
     fn deadline_ns(&self, sent_ns: u64) -> u64 {
         let lease = self.lease.saturating_sub(self.lock.margin(self.lease).unwrap_or_default());
         sent_ns.saturating_add(u64::try_from(lease.as_nanos()).unwrap_or(u64::MAX))
     }
 
-    /// How long the lock is still valid, if its library tells that.
+    /// Returns the remaining validity time, or `None` if the library does not report one.
     fn validity_ns(&self, sent_ns: u64) -> Option<u64> {
-        let left_ns = || self.deadline_ns(sent_ns).saturating_sub(self.node.monotonic_ns());
-        // A lease of no time is none: this one is over.
-        self.lock.margin(self.lease).map(|_| left_ns().max(1))
+        let remaining_ns = || self.deadline_ns(sent_ns).saturating_sub(self.node.monotonic_ns());
+        // A history cannot contain a lease of zero duration, so 1 ns stands for an expired one.
+        self.lock.margin(self.lease).map(|_| remaining_ns().max(1))
     }
 
-    /// Until when such a lease lasts, on the wall clock as it stands now.
+    /// Returns the deadline of a lease requested at `sent_ns`, converted to the current wall clock.
     fn wall_deadline_ns(&self, sent_ns: u64) -> i64 {
-        let left_ns = self.deadline_ns(sent_ns) as i64 - self.node.monotonic_ns() as i64;
-        self.node.wall_ns() + left_ns
+        let remaining_ns = self.deadline_ns(sent_ns) as i64 - self.node.monotonic_ns() as i64;
+        self.node.wall_ns() + remaining_ns
     }
 }
 
 impl<L: Lock> Held<L> {
-    /// The name of the grant.
+    /// Returns the ID of the grant.
     pub fn hold(&self) -> Hold {
         self.hold
     }
 
-    /// The fencing token of the grant; absent if the service mints none.
+    /// Returns the fencing token, or `None` if the service issues none.
     pub fn token(&self) -> Option<u64> {
         self.grant.token
     }
 
-    /// What orders the requests that are sent with one token.
+    /// Returns the sequence number that orders requests with the same token.
     pub fn serial(&self) -> u64 {
         self.serial.get()
     }
 
-    /// What the worker sends from now on takes the place of what it has sent before.
+    /// Increments the sequence number, so that later requests supersede earlier ones.
+    #[doc(alias = "next_serial")]
     pub fn begin_anew(&self) {
         self.serial.set(self.serial.get() + 1);
     }
 
-    /// How the worker reaches the resource.
+    /// Returns the holder's access to the resource.
+    #[doc(alias = "access")]
     pub fn way(&self) -> &L::Way {
         &self.grant.way
     }
 
-    /// Whether the worker acts on the lock no longer.
+    /// Returns `true` if the worker has stopped acting on the lock.
     pub fn is_over(&self) -> bool {
-        self.over.get()
+        self.ended.get()
     }
 
-    /// Looks whether the lock is still held, as far as this depth of check looks at all. If not, the worker
-    /// must stop; that is recorded here.
+    /// Performs and records the lease check that the [`CheckDepth`] calls for. Returns `false` if the worker
+    /// must stop.
     pub async fn check(&self) -> bool {
         match self.session.check {
             CheckDepth::None => return true,
             CheckDepth::Timer => return !self.stopped_by_timer(),
             CheckDepth::BeforeWrite => {}
         }
-        if self.left_ns() <= 0 && !self.not_owner.get() && self.session.lock.has_grace() {
+        if self.remaining_ns() <= 0 && !self.not_owner.get() && self.session.lock.has_grace() {
             self.renew().await;
         }
-        let is_in_time = self.session.slip == Some(Slip::OnlyListens) || self.left_ns() > 0;
+        let is_in_time = self.session.slip == Some(Slip::OnlyListens) || self.remaining_ns() > 0;
         if self.session.lock.is_lost() {
             self.not_owner.set(true);
         }
@@ -248,8 +248,8 @@ impl<L: Lock> Held<L> {
         passed
     }
 
-    /// How much of the lease is left, by the clock that the worker looks at.
-    fn left_ns(&self) -> i64 {
+    /// Returns the remaining lease on the clock that the worker uses.
+    fn remaining_ns(&self) -> i64 {
         let node = &self.session.node;
         match self.session.slip {
             Some(Slip::WallClock) => self.wall_deadline_ns.get() - node.wall_ns(),
@@ -257,8 +257,8 @@ impl<L: Lock> Held<L> {
         }
     }
 
-    /// Does something while the lock is held. With a deadline timer it is broken off when that goes off:
-    /// nothing comes out then, and the worker must stop.
+    /// Runs `future` under the lock. With [`CheckDepth::Timer`], cancels it and returns `None` if the
+    /// deadline passes or the lock is lost. The worker must then stop.
     pub async fn guard<F: Future>(&self, future: F) -> Option<F::Output> {
         let mut future = pin!(future);
         poll_fn(|cx| {
@@ -273,17 +273,18 @@ impl<L: Lock> Held<L> {
         .await
     }
 
-    /// Gives the lock back, and tells whether it was still the worker's. Belief ends here, whatever the service will answer.
+    /// Releases the lock. Returns `true` if the worker still owned it. Belief ends at the invocation,
+    /// regardless of the response.
     ///
     /// # Errors
-    /// [`NoReply`]: nobody knows.
+    /// Fails if the client cannot determine whether the lock was released.
     pub async fn release(&self) -> Result<bool, NoReply> {
         let op = self.session.operation(F::Release, self.hold);
         self.session.scribe.record(Event::Invoke(op.clone()));
-        // Still in the role: a fault at this event that is aimed at the holder means this one.
+        // Mark the event before leaving the role, so that a fault that targets the holder selects this node.
         self.session.node.mark("release");
         self.leave();
-        let outcome = self.session.lock.release(&self.session.ask(&op, self.hold)).await;
+        let outcome = self.session.lock.release(&self.session.context(&op, self.hold)).await;
         let scribe = &self.session.scribe;
         match outcome {
             Ok(true) => scribe.record(Event::Ok(scribe.completion(&op))),
@@ -293,9 +294,10 @@ impl<L: Lock> Held<L> {
         outcome
     }
 
-    /// Stops acting on the lock without giving it back: it will run out.
+    /// Stops acting on the lock and leaves it to expire.
+    #[doc(alias = "abandon")]
     pub fn cease(&self, reason: CeaseReason) {
-        if !self.over.get() {
+        if !self.ended.get() {
             let (worker, hold) = (self.session.scribe.worker(), self.hold);
             self.session.scribe.record(Event::Cease(Cease { worker, lock: self.session.id, hold, reason }));
             self.leave();
@@ -303,7 +305,7 @@ impl<L: Lock> Held<L> {
         }
     }
 
-    /// The worker learns that the lock is lost, and stops.
+    /// Records that the worker has learnt of the loss of the lock, and stops acting on it.
     pub fn learn_loss(&self, reason: LossReason) {
         let (worker, hold) = (self.session.scribe.worker(), self.hold);
         self.session.scribe.record(Event::Lost(Lost { worker, lock: self.session.id, hold, reason }));
@@ -311,8 +313,9 @@ impl<L: Lock> Held<L> {
     }
 
     fn stopped_by_timer(&self) -> bool {
-        let stopped = self.session.check == CheckDepth::Timer && (self.alarm.get() || self.not_owner.get());
-        if stopped && !self.over.get() {
+        let stopped =
+            self.session.check == CheckDepth::Timer && (self.timer_fired.get() || self.not_owner.get());
+        if stopped && !self.ended.get() {
             self.record_check(false);
             if self.session.slip == Some(Slip::FinishesFirst) {
                 return false;
@@ -331,21 +334,21 @@ impl<L: Lock> Held<L> {
     }
 
     fn leave(&self) {
-        self.over.set(true);
+        self.ended.set(true);
         self.session.node.leave_role("holder");
     }
 
     fn record_check(&self, passed: bool) {
         let scribe = &self.session.scribe;
         let deadline_ns = Some(match self.session.slip {
-            Some(Slip::WallClock) => scribe.now_ns().saturating_add_signed(self.left_ns()),
+            Some(Slip::WallClock) => scribe.now_ns().saturating_add_signed(self.remaining_ns()),
             _ => scribe.true_ns_of(self.deadline_ns.get()),
         });
         let (worker, lock, hold) = (scribe.worker(), self.session.id, self.hold);
         scribe.record(Event::Check(Check { worker, lock, hold, passed, deadline_ns }));
     }
 
-    /// Records that an acquire or renewal, sent when the worker's clock showed `sent_ns`, succeeded.
+    /// Records the success of an acquire or renewal that was sent at monotonic time `sent_ns`.
     fn record_ok(&self, op: &Op, sent_ns: u64) {
         let first_try = op.f == F::Renew;
         self.session.scribe.record(Event::Ok(Op {

@@ -1,4 +1,4 @@
-//! Everything that one run depends on.
+//! The configuration of a run.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -12,80 +12,82 @@ use crate::client::lock::LockInfo;
 use crate::resources::fence::{self, Fence};
 use crate::workload::WorkloadInfo;
 
-/// The same run up to a moment, and from there on another luck: whatever is random is drawn anew, and no other fault begins.
+/// A point at which a run is reseeded. The run is unchanged before it, and no new fault begins after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Turn {
-    /// When, in true time.
+    /// The true time of the reseeding.
     pub at: Duration,
-    /// Which luck: any number but 0.
+    /// The seed of the continuation. Must not be 0.
+    #[doc(alias = "seed")]
     pub luck: u64,
 }
 
-/// Everything that a run depends on.
+/// The inputs that fully determine a run.
 #[derive(Clone, Debug)]
 pub struct RunConfig {
-    /// What runs the world.
+    /// The simulation engine.
     pub engine: EngineKind,
     /// The seed of all randomness.
     pub seed: u64,
-    /// The lock, and how its client uses it.
+    /// The lock and its client variant.
     pub lock: &'static LockInfo,
-    /// What the ledger checks.
+    /// The ledger's fence mode.
     pub fence: FenceMode,
-    /// What the workers do.
+    /// The workload.
     pub workload: &'static WorkloadInfo,
-    /// How many clients there are: one worker each, on a machine of its own.
+    /// The number of clients. Each runs one worker on its own host.
     pub clients: u32,
-    /// How many jobs each of them does.
+    /// The number of jobs per client, or in total if the workload shares its jobs.
     pub jobs: u32,
-    /// How long a grant lasts.
+    /// The lease duration.
     pub lease: Duration,
-    /// How often a client that renews does so within one lease.
+    /// The number of renewals per lease duration, for clients that renew.
     pub renewals: u32,
-    /// How long the work of a job takes.
+    /// The duration of a job's work.
     pub work: RangeInclusive<Duration>,
-    /// How long a client waits between attempts to acquire.
+    /// The delay between acquire attempts.
     pub retry: RangeInclusive<Duration>,
-    /// Latency of every link, one way.
+    /// The one-way latency of every link.
     pub latency: RangeInclusive<Duration>,
-    /// How long a client waits for the reply to a request.
+    /// The client's request timeout.
     pub timeout: Duration,
-    /// How long it is from one tick to the next.
+    /// The interval between ticks of a scheduled task.
     pub tick_every: Duration,
-    /// How long the lock of a scheduled task is held at least.
+    /// The minimum time for which a scheduled task holds its lock.
     pub lock_at_least: Duration,
-    /// How often a client tries a job before it gives it up.
+    /// The maximum number of attempts per job.
     pub attempts: u32,
-    /// How long a client goes on with a job while a service does not answer, before it gives it up.
+    /// The time for which a client retries an unresponsive service before it gives up the job.
     pub give_up_after: Duration,
-    /// What a client does after a write or charge without an answer.
+    /// The policy for retrying an indeterminate write or charge.
     pub retry_writes: RetryPolicy,
-    /// What a restarted client does with the job whose write was in flight.
+    /// The policy for a job whose write was in flight when the client restarted.
     pub restart: RestartPolicy,
-    /// How long the ledger's disk takes to make a change durable.
+    /// The fsync latency of the ledger's disk.
     pub fsync: RangeInclusive<Duration>,
-    /// How much the clocks of each node gain, in parts per million.
+    /// The clock drift of each node, in parts per million. Positive means fast.
     pub drift_ppm: RangeInclusive<i64>,
-    /// How far off the wall clock of each node is at the start, in nanoseconds.
+    /// The initial offset of each node's wall clock, in nanoseconds.
     pub clock_offset_ns: RangeInclusive<i64>,
-    /// What a job debits.
+    /// The amount that each job debits.
     pub amount: i64,
-    /// What the ledger starts with.
+    /// The ledger's initial balance.
     pub balance: i64,
-    /// After how much simulated time a run is cut off.
+    /// The time limit of the run, in simulated time.
     pub limit: Duration,
-    /// Whether its luck turns on the way: to ask what else could have come of a moment.
+    /// An optional reseeding, to explore other continuations of the same prefix.
+    #[doc(alias = "reseed")]
     pub turn: Option<Turn>,
-    /// What goes wrong, in the order in which results name it.
+    /// The faults to inject. Results list them in this order.
     pub faults: Vec<Fault>,
-    /// What only the locks of this family have to set.
+    /// The settings specific to the lock's family.
     pub settings: Settings,
-    /// What makes the ledger's fence: [`fence::fence`], except in tests that plant a broken one.
+    /// The constructor of the ledger's fence: [`fence::fence`], except in tests that inject a broken one.
     pub make_fence: fn(FenceMode) -> Box<dyn Fence>,
 }
 
 impl RunConfig {
-    /// What a scenario file changes: three clients, a Redis lock, a calm world.
+    /// Creates the default configuration, with three clients and no faults.
     pub fn new(
         seed: u64,
         lock: &'static LockInfo,
@@ -126,30 +128,30 @@ impl RunConfig {
         }
     }
 
-    /// Whether what disks say is true, as far as the schedule goes.
+    /// Returns `true` if the schedule has no lying fsync, failing fsync or backup restore.
     pub fn trusts_disks(&self) -> bool {
         let breaks_trust =
             |what: &What| matches!(what, What::LyingFsync | What::FailingFsync | What::RestoreBackup);
         !self.faults.iter().any(|fault| breaks_trust(&fault.what))
     }
 
-    /// How often the client renews its lease; never if it does not.
+    /// Returns the renewal interval, or `None` if the client does not renew.
     pub fn renew_every(&self) -> Option<Duration> {
         self.lock.renews.then(|| self.lease / self.renewals)
     }
 
-    /// How long a client waits for the slow service: as long as its work may take, and for the messages.
+    /// Returns the timeout of a downstream call: the longest work duration plus the request timeout.
     pub(crate) fn call_timeout(&self) -> Duration {
         self.work.end().saturating_add(self.timeout)
     }
 
-    /// How many different jobs all clients together have to do.
+    /// Returns the number of distinct jobs across all clients.
     pub fn planned_jobs(&self) -> u64 {
         let clients = if self.workload.shares_jobs { 1 } else { self.clients };
         u64::from(clients) * u64::from(self.jobs)
     }
 
-    /// The jobs of a client: its own, or those that all clients go through.
+    /// Returns the jobs of `client`, which are the same for all clients if the workload shares them.
     pub(crate) fn jobs_of(&self, client: u32) -> Vec<JobId> {
         let jobs = u64::from(self.jobs);
         let first = if self.workload.shares_jobs { 1 } else { u64::from(client) * jobs + 1 };

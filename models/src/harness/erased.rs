@@ -53,7 +53,7 @@ trait DynLock {
     fn abandon(&self);
     fn has_grace(&self) -> bool;
     fn is_lost(&self) -> bool;
-    fn lease(&self, asked: Duration) -> Duration;
+    fn lease(&self, requested: Duration) -> Duration;
     fn renew_deadline(&self) -> Option<Duration>;
     fn margin(&self, lease: Duration) -> Option<Duration>;
 }
@@ -95,8 +95,8 @@ impl<L: Lock> DynLock for L {
         Lock::is_lost(self)
     }
 
-    fn lease(&self, asked: Duration) -> Duration {
-        Lock::lease(self, asked)
+    fn lease(&self, requested: Duration) -> Duration {
+        Lock::lease(self, requested)
     }
 
     fn renew_deadline(&self) -> Option<Duration> {
@@ -149,8 +149,8 @@ impl Lock for AnyLock {
         self.0.is_lost()
     }
 
-    fn lease(&self, asked: Duration) -> Duration {
-        self.0.lease(asked)
+    fn lease(&self, requested: Duration) -> Duration {
+        self.0.lease(requested)
     }
 
     fn renew_deadline(&self) -> Option<Duration> {

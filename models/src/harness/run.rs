@@ -17,38 +17,39 @@ use crate::recording::recorder::{Recorder, Scribe};
 use crate::resources::{downstream, ledger};
 use crate::workload::WorkloadInfo;
 
-/// The lock that guards the ledger, or the first of them.
+/// The lock that guards the ledger, or the first lock if there are several.
 const LOCK: LockId = LockId(0);
 
-/// What a fault can aim at in every run.
+/// The fault targets that every run has.
 pub const IN_EVERY_RUN: [&Aims; 2] = [&CLIENTS, &ledger::AIMS];
 
-/// What a run left.
+/// The result of a run.
 #[derive(Clone, Debug)]
 pub struct RunOutput {
-    /// What its workers did.
+    /// The workload that was run.
     pub workload: &'static WorkloadInfo,
-    /// The header of its history.
+    /// The history header.
     pub header: Header,
-    /// Its history, in the order in which it happened.
+    /// The history, in chronological order.
     pub entries: Vec<Entry>,
-    /// Why it ended: nothing was left to do, or its time was over.
+    /// Whether the run finished or hit its time limit.
     pub end: RunEnd,
-    /// Of each fault of the schedule, in its order, whether it struck.
+    /// Whether each fault fired, in schedule order.
+    #[doc(alias = "faults_fired")]
     pub struck: Vec<bool>,
-    /// A number made from every event of the engine.
+    /// A hash of all engine events.
     pub engine_digest: u64,
 }
 
-/// Is shown every packet, timer, fault and operation of a disk, with a probe that tells when.
+/// A callback for every packet, timer, fault and disk operation. The probe provides the current time.
 pub type Watcher = Rc<dyn Fn(&Probe, &Trace)>;
 
-/// Runs the lock, the workload and the faults of `config` to their end.
+/// Runs `config` until it finishes or hits its time limit.
 pub fn run(config: &RunConfig) -> RunOutput {
     (config.lock.family.run)(config, None)
 }
 
-/// The same run, for whoever wants to see its every step.
+/// Runs `config` and passes every trace event to `watcher`.
 pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
     (config.lock.family.run)(config, Some(watcher))
 }
@@ -91,10 +92,10 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     }
     set_clocks(&mut world, &config);
     let is_possible = add_faults(&mut world, &config);
-    let (observed, told) = (recorder.clone(), service.clone());
+    let (fault_recorder, fault_service) = (recorder.clone(), service.clone());
     world.observe_faults(move |notice| {
-        observed.nemesis(notice);
-        told.on_fault(notice);
+        fault_recorder.nemesis(notice);
+        fault_service.on_fault(notice);
     });
     if let Some(Turn { at, luck }) = config.turn {
         world.run(at.min(config.limit));
@@ -119,35 +120,35 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     RunOutput { workload, header, entries: recorder.take(), end, struck, engine_digest }
 }
 
-/// Adds the faults that can hit somebody, and says of each whether it is one of them.
+/// Schedules the faults whose targets exist. Returns whether each fault was scheduled.
 fn add_faults(world: &mut World, config: &RunConfig) -> Vec<bool> {
     let names = world.node_names();
     let is_possible: Vec<bool> =
-        config.faults.iter().map(|fault| names_only(fault, &names, config)).collect();
+        config.faults.iter().map(|fault| targets_exist(fault, &names, config)).collect();
     let possible = config.faults.iter().zip(&is_possible).filter(|(_, is_possible)| **is_possible);
     world.add_faults(&possible.map(|(fault, _)| fault.clone()).collect::<Vec<_>>());
     is_possible
 }
 
-/// Whether all that a fault names is there: without a lock service there is no server to hit.
-fn names_only(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
+/// Returns `true` if this run has every target of `fault`. For example, lock `none` has no servers.
+fn targets_exist(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
     let groups = IN_EVERY_RUN.into_iter().chain([config.lock.family.aims, config.workload.aims()]);
     let roles: Vec<&str> = groups.flat_map(|it| it.every_role()).map(|role| role.name).collect();
-    let is_there = |target: &Target| match target {
+    let exists = |target: &Target| match target {
         Target::Node(name) => names.contains(name),
         Target::Role(role) | Target::Some { role, .. } => {
             role == EVERYBODY.name || roles.contains(&role.as_str())
         }
     };
-    is_there(&fault.target) && fault.what.other().is_none_or(is_there)
+    exists(&fault.target) && fault.what.other().is_none_or(exists)
 }
 
-/// How many locks there are. If the first client has the name wrong, the last one is what it takes.
+/// Returns the number of locks. With [`Slip::AnotherName`], the last one is the first client's misnamed lock.
 pub(crate) fn locks(config: &RunConfig) -> u32 {
-    config.workload.locks(config.jobs) + u32::from(has_name_wrong(config))
+    config.workload.locks(config.jobs) + u32::from(has_misnamed_lock(config))
 }
 
-fn has_name_wrong(config: &RunConfig) -> bool {
+fn has_misnamed_lock(config: &RunConfig) -> bool {
     config.lock.slip == Some(Slip::AnotherName)
 }
 
@@ -165,14 +166,14 @@ fn add_client(
         CLIENTS.join(&node);
         let worker = WorkerId(client);
         let scribe = Scribe::new(&recorder, &node, worker);
-        let id = if client == 0 && has_name_wrong(&config) { LockId(locks(&config) - 1) } else { LOCK };
+        let id = if client == 0 && has_misnamed_lock(&config) { LockId(locks(&config) - 1) } else { LOCK };
         let lock = service.client(&node, id, &config);
         let session = Session::new(&node, &scribe, id, lock, &config);
         Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone())).run()
     })
 }
 
-/// Each node's clocks gain a little, drawn for it; both of a node by the same. Its wall clock is off from the start.
+/// Gives each node a random drift, shared by its two clocks, and a random initial wall clock offset.
 fn set_clocks(world: &mut World, config: &RunConfig) {
     let mut stream = Stream::new(config.seed, Concern::Clocks, 0);
     let mut offsets = Stream::new(config.seed, Concern::Clocks, 1);

@@ -1,15 +1,14 @@
-//! The program of a worker: its jobs one after the other, each under the lock.
+//! The worker loop, which performs each job under the lock:
 //!
-//! 1. Take the lock.
-//! 2. Read what the job needs, and look whether somebody has done it.
+//! 1. Acquire the lock.
+//! 2. Read the ledger and check whether the job is already done.
 //! 3. Work.
-//! 4. Look whether the lock is still held.
+//! 4. Check that the lock is still held.
 //! 5. Write.
-//! 6. Give the lock back.
+//! 6. Release the lock.
 //!
-//! A job that is certainly not done is tried again; one of which nobody knows is left alone, and so is the lock, unless
-//! the worker knows better (`worker/retry.rs`).
-//! Scheduled tasks and batches go another way to the lock: `worker/schedule.rs`, `worker/batch.rs`.
+//! A job that definitely failed is retried. After an indeterminate write, the worker abandons the job and the
+//! lock unless its [`retry`] policy says otherwise. [`schedule`] and [`batch`] acquire the lock differently.
 
 mod batch;
 mod retry;
@@ -38,28 +37,28 @@ use crate::recording::recorder::Scribe;
 use crate::resources::downstream::{self, Finished, Task};
 use crate::workload::Pace;
 
-/// How long a few lines of code take: the least time at a work point.
-const A_FEW_LINES: Duration = Duration::from_micros(20);
+/// The minimum time spent at a work point, representing a few lines of code.
+const MIN_WORK: Duration = Duration::from_micros(20);
 
-/// Why a job is not done.
+/// The reason why an attempt at a job did not succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Undone {
-    /// It may be tried again under another grant.
-    Again,
-    /// The same, because a service did not answer.
-    NoAnswer,
-    /// Nobody knows whether it is done after all, so it is not tried again.
+enum JobError {
+    /// The job may be retried under a new grant.
+    Retryable,
+    /// A service did not respond. The job may be retried within the retry budget.
+    NoResponse,
+    /// The write may have taken effect, so the job is not retried.
     Unknown,
 }
 
-/// One start of a worker: what it knows until its process dies, and what outlives that.
+/// One incarnation of a worker.
 pub(crate) struct Worker {
     node: Node,
     scribe: Scribe,
     config: Rc<RunConfig>,
-    /// Kept outside of the process: a restarted worker goes on where it was.
+    /// Outlives the process, so that a restarted worker continues with its current job.
     journal: Rc<Journal>,
-    /// What all workers have to do together, if they share a list.
+    /// The shared job queue of a batch workload.
     backlog: Rc<Backlog>,
     // Connections are closed in this order when the worker is done.
     ledger: LedgerClient,
@@ -81,33 +80,32 @@ impl Worker {
         Worker { node, scribe, config, journal, backlog, session, ledger, downstream }
     }
 
-    /// Works until it has been through all jobs.
+    /// Processes all jobs.
     pub(crate) async fn run(self) {
         match self.config.workload.pace {
-            Pace::OneAfterTheOther => self.work_through().await,
-            Pace::AtEachTick => self.keep_schedule().await,
-            Pace::FromAList => self.work_off_list().await,
+            Pace::OneAfterTheOther => self.run_sequential().await,
+            Pace::AtEachTick => self.run_scheduled().await,
+            Pace::FromAList => self.run_batch().await,
         }
     }
 
-    async fn work_through(&self) {
-        if self.config.restart == RestartPolicy::Forget && self.journal.unanswered().is_some() {
-            self.journal.close();
+    async fn run_sequential(&self) {
+        if self.config.restart == RestartPolicy::Forget && self.journal.last_pending().is_some() {
+            self.journal.advance();
         }
         while let Some(job) = self.journal.job() {
-            if let Err(reason) = self.see_through(job).await {
+            if let Err(reason) = self.run_job(job).await {
                 self.scribe.record(Event::GiveUp(GiveUp { worker: self.scribe.worker(), job, reason }));
-                self.journal.close();
+                self.journal.advance();
             }
         }
     }
 
-    /// Tries a job, each time under another grant, until it is done, nobody can know whether it is, or the
-    /// worker gives it up.
-    async fn see_through(&self, job: JobId) -> Result<(), GiveUpReason> {
+    /// Attempts a job, each time under a new grant, until it succeeds, is indeterminate or is given up.
+    async fn run_job(&self, job: JobId) -> Result<(), GiveUpReason> {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);
         for _ in 0..self.config.attempts {
-            // Between jobs, as between attempts: others get their turn.
+            // Wait before the first attempt too, so that other clients get a turn between jobs.
             let delay = self.node.draw_duration(self.config.retry.clone());
             self.node.sleep(budget.backoff(delay)).await;
             let early = self.read_first(job).await;
@@ -116,90 +114,93 @@ impl Worker {
                 NotGranted::Refused(_) => GiveUpReason::Refused,
             })?;
             let outcome = self.perform(&held, job, early).await;
-            // First of all: a process that dies while it gives the lock back is through with the job all the same.
-            if matches!(outcome, Ok(()) | Err(Undone::Unknown)) {
-                self.journal.close();
+            // Advance the journal first, so that a crash during the release does not repeat the job.
+            if matches!(outcome, Ok(()) | Err(JobError::Unknown)) {
+                self.journal.advance();
             }
             self.leave(&held, outcome).await;
             match outcome {
-                Ok(()) | Err(Undone::Unknown) => return Ok(()),
-                Err(Undone::Again) => budget.record_response(),
-                Err(Undone::NoAnswer) if budget.record_no_response() => return Err(GiveUpReason::NoAnswer),
-                Err(Undone::NoAnswer) => {}
+                Ok(()) | Err(JobError::Unknown) => return Ok(()),
+                Err(JobError::Retryable) => budget.record_response(),
+                Err(JobError::NoResponse) if budget.record_no_response() => {
+                    return Err(GiveUpReason::NoAnswer);
+                }
+                Err(JobError::NoResponse) => {}
             }
         }
         Err(GiveUpReason::Attempts)
     }
 
-    /// Gives the lock back, unless the worker has stopped acting on it already.
-    async fn leave(&self, held: &Held<AnyLock>, outcome: Result<(), Undone>) {
+    /// Releases or abandons the lock, unless the worker has already stopped acting on it.
+    async fn leave(&self, held: &Held<AnyLock>, outcome: Result<(), JobError>) {
         match outcome {
-            // The lock must run out: what was sent under it may still arrive.
-            Err(Undone::Unknown) => held.cease(CeaseReason::UnknownOutcome),
+            // The write may still arrive, so let the lock expire.
+            Err(JobError::Unknown) => held.cease(CeaseReason::UnknownOutcome),
             _ if held.is_over() => {}
-            // What came of it is in the records.
+            // The outcome is already in the history.
             _ => drop(held.release().await),
         }
     }
 
-    /// What a worker knows before it has the lock, if it is one that looks too early. A resource that wants to see a token tells it
-    /// nothing.
+    /// Performs the premature read of [`Slip::ReadsFirst`]. Returns `None` for other clients, or if the read
+    /// fails, as it does when the fence requires a token.
     async fn read_first(&self, job: JobId) -> Option<Value> {
-        let question = self.config.workload.steps.question(false);
-        let question = question.filter(|_| self.config.lock.slip == Some(Slip::ReadsFirst))?;
-        self.ledger.read_unlocked(job, question).await.ok()
+        let query = self.config.workload.steps.query(false);
+        let query = query.filter(|_| self.config.lock.slip == Some(Slip::ReadsFirst))?;
+        self.ledger.read_unlocked(job, query).await.ok()
     }
 
-    /// The critical section, with what the worker has read before it. Unless the job is done, the worker may have stopped acting on the lock already.
-    async fn perform(&self, held: &Held<AnyLock>, job: JobId, early: Option<Value>) -> Result<(), Undone> {
+    /// Runs the critical section. `early` is the result of a read before the acquire. On failure, the worker
+    /// may already have stopped acting on the lock.
+    async fn perform(&self, held: &Held<AnyLock>, job: JobId, early: Option<Value>) -> Result<(), JobError> {
         let steps = self.config.workload.steps;
-        let repeats = self.repeats();
-        let looks_first = repeats.is_none() && (self.config.workload.shares_jobs || self.must_ask());
-        if !looks_first {
+        let redo_of = self.redo_of();
+        let checks_first =
+            redo_of.is_none() && (self.config.workload.shares_jobs || self.must_check_outcome());
+        if !checks_first {
             self.begin(held, job);
         }
-        let answer = match steps.question(repeats.is_some()) {
+        let response = match steps.query(redo_of.is_some()) {
             None => None,
             Some(_) if early.is_some() => early,
-            Some(question) => match self.ledger.read(held, job, question).await {
-                Ok(answer) => Some(answer),
-                Err(refusal) => return after_refusal(held, refusal, false),
+            Some(query) => match self.ledger.read(held, job, query).await {
+                Ok(response) => Some(response),
+                Err(refusal) => return handle_failure(held, refusal, false),
             },
         };
-        if looks_first {
-            if answer.as_ref().is_some_and(|answer| steps.is_done(answer, &self.journal)) {
+        if checks_first {
+            if response.as_ref().is_some_and(|response| steps.is_done(response, &self.journal)) {
                 return Ok(());
             }
             self.begin(held, job);
         }
         self.work(held, job).await?;
-        self.pass_check(held).await.ok_or(Undone::Again)?;
-        if repeats.is_some() {
-            self.journal.forget();
+        self.pass_check(held).await.ok_or(JobError::Retryable)?;
+        if redo_of.is_some() {
+            self.journal.clear_pending();
         }
-        let change = self.change(job, answer.as_ref());
-        match self.ledger.change(held, job, change.clone(), repeats).await {
+        let change = self.change(job, response.as_ref());
+        match self.ledger.change(held, job, change.clone(), redo_of).await {
             Ok(()) => Ok(()),
-            Err(refusal) if self.sends_again(refusal) => self.send_again(held, job, change).await,
-            Err(refusal) => after_refusal(held, refusal, true),
+            Err(refusal) if self.should_resend(refusal) => self.resend(held, job, change).await,
+            Err(refusal) => handle_failure(held, refusal, true),
         }
     }
 
-    /// What the worker writes for a job that it has read this for.
-    fn change(&self, job: JobId, answer: Option<&Value>) -> Value {
+    /// Computes the write or charge for `job` from the result of its read.
+    fn change(&self, job: JobId, response: Option<&Value>) -> Value {
         let id = self.scribe.recorder().next_debit();
-        self.config.workload.steps.change(answer, Debit { id, invoice: job, amount: self.config.amount })
+        self.config.workload.steps.change(response, Debit { id, invoice: job, amount: self.config.amount })
     }
 
-    /// Whether the worker must look first: an earlier process of it may have done the job.
-    fn must_ask(&self) -> bool {
-        self.config.restart == RestartPolicy::Ask && self.journal.unanswered().is_some()
+    /// Returns `true` if the worker must check whether an earlier incarnation completed the job.
+    fn must_check_outcome(&self) -> bool {
+        self.config.restart == RestartPolicy::Ask && self.journal.last_pending().is_some()
     }
 
-    /// The operation of unknown outcome that the worker is about to repeat, having not looked what became
-    /// of it.
-    fn repeats(&self) -> Option<OpId> {
-        self.journal.unanswered().filter(|_| self.config.restart == RestartPolicy::Redo)
+    /// Returns the indeterminate operation that the worker is about to redo without checking its outcome.
+    fn redo_of(&self) -> Option<OpId> {
+        self.journal.last_pending().filter(|_| self.config.restart == RestartPolicy::Redo)
     }
 
     fn begin(&self, held: &Held<AnyLock>, job: JobId) {
@@ -207,19 +208,19 @@ impl Worker {
         self.scribe.record(Event::Begin(begin));
     }
 
-    async fn work(&self, held: &Held<AnyLock>, job: JobId) -> Result<(), Undone> {
+    async fn work(&self, held: &Held<AnyLock>, job: JobId) -> Result<(), JobError> {
         let takes = self.node.draw_duration(self.config.work.clone());
         if !self.config.workload.calls_downstream {
-            return held.guard(self.node.work("work", takes)).await.ok_or(Undone::Again);
+            return held.guard(self.node.work("work", takes)).await.ok_or(JobError::Retryable);
         }
         let call = async {
-            self.node.work("work", A_FEW_LINES).await;
+            self.node.work("work", MIN_WORK).await;
             self.call_downstream(held, job, takes).await
         };
-        held.guard(call).await.ok_or(Undone::Again)?.map_err(|_| Undone::NoAnswer)
+        held.guard(call).await.ok_or(JobError::Retryable)?.map_err(|_| JobError::NoResponse)
     }
 
-    /// Lets the slow service work for a job.
+    /// Calls the downstream service and records the operation.
     async fn call_downstream(
         &self,
         held: &Held<AnyLock>,
@@ -237,29 +238,29 @@ impl Worker {
         outcome.map(|_| ())
     }
 
-    /// Passes the points at which real code could be stopped between its work and its write, with the check
-    /// between them. Nothing comes out if the worker must stop.
+    /// Checks the lease, with a work point on either side at which a pause can be injected. Returns `None` if
+    /// the worker must stop.
     async fn pass_check(&self, held: &Held<AnyLock>) -> Option<()> {
-        held.guard(self.node.work("before-check", A_FEW_LINES)).await?;
+        held.guard(self.node.work("before-check", MIN_WORK)).await?;
         if !held.check().await {
             return None;
         }
-        // No time passes here unless somebody makes it pass: the write is the very next thing.
+        // The write follows immediately: only a fault makes time pass here.
         held.guard(self.node.point("before-write")).await
     }
 }
 
-/// What a refusal means for the job: a stale token is news about the lock, too.
-fn after_refusal(held: &Held<AnyLock>, refusal: Refusal, is_write: bool) -> Result<(), Undone> {
+/// Maps a failed request to the outcome of the attempt. A stale token also reveals that the lock is lost.
+fn handle_failure(held: &Held<AnyLock>, refusal: Refusal, is_write: bool) -> Result<(), JobError> {
     Err(match refusal {
         Refusal::Refused(RefuseReason::StaleToken) => {
             held.learn_loss(LossReason::StaleToken);
-            Undone::Again
+            JobError::Retryable
         }
         Refusal::Refused(RefuseReason::DuplicateKey) => return Ok(()),
-        Refusal::Refused(_) => Undone::Again,
-        Refusal::Unknown(no_reply) if is_write && !no_reply.is_certain() => Undone::Unknown,
-        Refusal::Unknown(no_reply) if no_reply.is_silence() => Undone::NoAnswer,
-        Refusal::Unknown(_) => Undone::Again,
+        Refusal::Refused(_) => JobError::Retryable,
+        Refusal::Unknown(no_reply) if is_write && !no_reply.is_certain() => JobError::Unknown,
+        Refusal::Unknown(no_reply) if no_reply.is_silence() => JobError::NoResponse,
+        Refusal::Unknown(_) => JobError::Retryable,
     })
 }

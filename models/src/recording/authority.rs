@@ -1,8 +1,9 @@
-//! Whose word counts: which of several servers would acknowledge a renewal, for the records.
+//! Tracks which servers of a replicated service are *authorities*, meaning that they would acknowledge a
+//! renewal.
 //!
-//! A primary would, for the grants that it has in memory; a replica refuses. There can be two primaries: the old one does
-//! not know that it was replaced. A primary that has died, or refuses writes, takes no grant with it at once, because
-//! nobody else can get the lock: what becomes of the grant is decided by whoever takes its place, and has it or not.
+//! A primary is an authority for the grants in its memory, and a replica never is. There are two primaries if
+//! the old one does not know that it was replaced (split brain). Grants do not end as soon as their primary
+//! dies or rejects writes, because no other client can acquire yet. They survive if its successor has them.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -16,22 +17,22 @@ use crate::recording::availability::Reach;
 use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 
-/// What one of the servers has granted, for the records.
+/// The recorder's view of one server's grants.
 pub(crate) trait Grants: fmt::Debug {
-    /// It counts from now on: this is what the server has.
+    /// Records the server's current grants when it becomes a primary.
     fn count(&self);
 
-    /// Something befalls the server while it counts.
+    /// Records the effect of a fault on the server while it is a primary.
     fn on_fault(&self, notice: &Notice);
 }
 
-/// The records of several servers that stand for one.
+/// The ownership and availability recorder of a primary-replica group.
 #[derive(Debug)]
 pub(crate) struct Authority {
     recorder: Rc<Recorder>,
     tenures: Rc<Tenures>,
     servers: RefCell<BTreeMap<NodeId, Server>>,
-    /// Whether nobody can acquire now, as far as the history tells.
+    /// Whether the lock was last recorded as unavailable.
     is_blocked: Cell<bool>,
 }
 
@@ -40,14 +41,14 @@ struct Server {
     grants: Rc<dyn Grants>,
     reach: Reach,
     is_primary: bool,
-    /// Which of all promotions made it one, counted from the start of the run.
+    /// The sequence number, within the run, of this server's latest promotion.
     promotion: u64,
     refuses_writes: bool,
     is_dead: bool,
 }
 
 impl Server {
-    /// Whether it would acknowledge a renewal, now or as soon as it runs again.
+    /// Returns `true` if the server would acknowledge a renewal, now or as soon as it resumes.
     fn acknowledges(&self) -> bool {
         self.is_primary && !self.refuses_writes && !self.is_dead
     }
@@ -71,7 +72,7 @@ impl Authority {
         self.servers.borrow_mut().values_mut().for_each(|server| server.reach.add_client(client));
     }
 
-    /// A server is a primary from now on, with what it has.
+    /// Records that a server has become a primary, with the grants that it has.
     pub(crate) fn begins(&self, id: NodeId) {
         let promotion = 1 + self.servers.borrow().values().map(|server| server.promotion).max().unwrap_or(0);
         self.change(id, |server| {
@@ -79,22 +80,22 @@ impl Authority {
         });
         let grants = self.servers.borrow()[&id].grants.clone();
         grants.count();
-        self.forget_who_is_replaced();
-        self.tell_whether_blocked(promotion > 1);
+        self.forget_superseded();
+        self.record_availability(promotion > 1);
     }
 
-    /// A server is a replica from now on, and will lose what it had beyond its new primary.
+    /// Records that a server has become a replica. It will lose any state that its new primary lacks.
     pub(crate) fn ends(&self, id: NodeId) {
         self.change(id, |server| server.is_primary = false);
         self.tenures.forget(history::NodeId(id.0));
-        self.tell_whether_blocked(false);
+        self.record_availability(false);
     }
 
-    /// A primary refuses writes from now on, because it has too few replicas.
+    /// Records that a primary has started to reject writes because it has too few replicas.
     pub(crate) fn refuses(&self, id: NodeId) {
         self.change(id, |server| server.refuses_writes = true);
-        self.forget_who_is_replaced();
-        self.tell_whether_blocked(false);
+        self.forget_superseded();
+        self.record_availability(false);
     }
 
     pub(crate) fn on_fault(&self, notice: &Notice) {
@@ -111,16 +112,16 @@ impl Authority {
                 _ => {}
             }
         }
-        self.forget_who_is_replaced();
-        self.tell_whether_blocked(false);
+        self.forget_superseded();
+        self.record_availability(false);
     }
 
     fn change(&self, id: NodeId, change: impl FnOnce(&mut Server)) {
-        change(self.servers.borrow_mut().get_mut(&id).expect("a server of this group"));
+        change(self.servers.borrow_mut().get_mut(&id).expect("the server belongs to this group"));
     }
 
-    /// The grants of a primary that would not acknowledge them, and has a successor that would, are worth nothing.
-    fn forget_who_is_replaced(&self) {
+    /// Ends the tenures at each server that no longer acknowledges renewals and has a successor that does.
+    fn forget_superseded(&self) {
         let servers = self.servers.borrow();
         let latest = servers.values().filter(|it| it.acknowledges()).map(|it| it.promotion).max();
         let is_replaced =
@@ -130,20 +131,20 @@ impl Authority {
         }
     }
 
-    /// `is_news`: also if nothing has changed. A history that names a second server must say it, or else it looks as if
-    /// a majority of the two were needed.
-    fn tell_whether_blocked(&self, is_news: bool) {
+    /// Records the availability if it has changed, or if `force` is set. A history that names a second server
+    /// must state its availability, or else a majority of the two appears to be required.
+    fn record_availability(&self, force: bool) {
         let servers = self.servers.borrow();
         let blocked = !servers.values().any(|server| server.acknowledges() && !server.reach.is_blocked());
-        if self.is_blocked.replace(blocked) != blocked || is_news {
-            let (first, _) = servers.first_key_value().expect("there are servers");
+        if self.is_blocked.replace(blocked) != blocked || force {
+            let (first, _) = servers.first_key_value().expect("a group has at least one server");
             let server = history::NodeId(first.0);
             self.recorder.push(Event::Block(Block { server, lock: LockId(0), blocked }));
         }
     }
 }
 
-/// Nobody looks.
+/// Records nothing.
 impl Grants for () {
     fn count(&self) {}
     fn on_fault(&self, _: &Notice) {}

@@ -15,7 +15,7 @@ pub struct Availability {
     recorder: Rc<Recorder>,
     lock: LockId,
     reach: RefCell<Reach>,
-    /// While nobody can: the server that was one too many.
+    /// The server whose loss broke the quorum, or `None` while the lock is available.
     blocked_by: RefCell<Option<NodeId>>,
 }
 
@@ -58,18 +58,17 @@ impl Availability {
     }
 }
 
-/// What keeps clients and servers apart now. A lock can be had as long as some client reaches a majority of the servers.
+/// The current reachability between clients and servers.
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
     servers: BTreeSet<NodeId>,
     clients: BTreeSet<NodeId>,
-    /// Nodes whose code stands still.
-    stopped: BTreeSet<NodeId>,
-    /// Nodes whose code is at something else.
+    paused: BTreeSet<NodeId>,
+    /// Nodes that are blocked by their own computation.
     busy: BTreeSet<NodeId>,
-    /// Nodes whose process is gone.
+    /// Nodes without a live process.
     dead: BTreeSet<NodeId>,
-    /// Links on which nothing gets through, one way.
+    /// Partitioned links, as `(from, to)`.
     cuts: BTreeSet<(NodeId, NodeId)>,
 }
 
@@ -86,10 +85,10 @@ impl Reach {
     pub(crate) fn suffer(&mut self, notice: &Notice) {
         match *notice {
             Notice::Stop { node, .. } => {
-                self.stopped.insert(node);
+                self.paused.insert(node);
             }
             Notice::Resume { node } => {
-                self.stopped.remove(&node);
+                self.paused.remove(&node);
             }
             Notice::Busy { node } => {
                 self.busy.insert(node);
@@ -99,8 +98,8 @@ impl Reach {
             }
             Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node } => {
                 self.dead.insert(node);
-                // What is gone is not stopped any more, nor busy.
-                self.stopped.remove(&node);
+                // Pauses and busy periods end with the process.
+                self.paused.remove(&node);
                 self.busy.remove(&node);
             }
             Notice::Restart { node } => {
@@ -116,47 +115,52 @@ impl Reach {
         }
     }
 
-    /// Whether nobody can acquire: too few servers run, or of the clients that live none reaches enough of them and hears
-    /// of it. Without clients nobody is kept from anything.
+    /// Returns `true` if no majority of the servers is running, or if there are live clients and none of them
+    /// can communicate with a majority.
     pub(crate) fn is_blocked(&self) -> bool {
-        let running = || self.servers.iter().filter(|server| self.runs(**server));
-        let is_enough = |servers: usize| servers > self.servers.len() / 2;
-        let can_acquire =
-            |&client: &NodeId| is_enough(running().filter(|&&server| self.is_open(client, server)).count());
-        let mut living = self.clients.difference(&self.dead).peekable();
-        let nobody_reaches_them = living.peek().is_some() && !living.any(can_acquire);
-        !is_enough(running().count()) || nobody_reaches_them
+        let running = || self.servers.iter().filter(|server| self.is_running(**server));
+        let is_quorum = |servers: usize| servers > self.servers.len() / 2;
+        let can_acquire = |&client: &NodeId| {
+            is_quorum(running().filter(|&&server| self.is_connected(client, server)).count())
+        };
+        let mut live = self.clients.difference(&self.dead).peekable();
+        let is_unreachable = live.peek().is_some() && !live.any(can_acquire);
+        !is_quorum(running().count()) || is_unreachable
     }
 
-    /// Whether a server could lead the others: it runs, and reaches a majority of those who run, itself included.
+    /// Returns `true` if `server` is running and, with the running peers that it reaches, forms a majority.
     pub(crate) fn can_lead(&self, server: NodeId) -> bool {
         let followers = self.followers(server).count();
-        self.runs(server) && followers > self.servers.len() / 2
+        self.is_running(server) && followers > self.servers.len() / 2
     }
 
-    /// Whether some client reaches the server that leads, if need be by way of another one. Without clients nobody is kept
-    /// from anything.
+    /// Returns `true` if a live client reaches `leader`, directly or through a follower, or if no client is
+    /// alive.
     pub(crate) fn is_asked(&self, leader: NodeId) -> bool {
-        let mut living = self.clients.difference(&self.dead).peekable();
-        let asks = |&client: &NodeId| self.followers(leader).any(|server| self.is_open(client, server));
-        living.peek().is_none() || living.any(asks)
+        let mut live = self.clients.difference(&self.dead).peekable();
+        let reaches_leader =
+            |&client: &NodeId| self.followers(leader).any(|server| self.is_connected(client, server));
+        live.peek().is_none() || live.any(reaches_leader)
     }
 
-    /// The servers that run and that this one reaches, itself included.
+    /// Returns the running servers that `leader` reaches, including itself.
     fn followers(&self, leader: NodeId) -> impl Iterator<Item = NodeId> {
-        self.servers.iter().copied().filter(move |server| self.runs(*server) && self.is_open(leader, *server))
+        self.servers
+            .iter()
+            .copied()
+            .filter(move |server| self.is_running(*server) && self.is_connected(leader, *server))
     }
 
-    fn runs(&self, node: NodeId) -> bool {
-        [&self.stopped, &self.busy, &self.dead].iter().all(|nodes| !nodes.contains(&node))
+    fn is_running(&self, node: NodeId) -> bool {
+        [&self.paused, &self.busy, &self.dead].iter().all(|nodes| !nodes.contains(&node))
     }
 
-    /// Whether two nodes reach each other.
-    fn is_open(&self, one: NodeId, other: NodeId) -> bool {
+    /// Returns `true` if the link works in both directions.
+    fn is_connected(&self, one: NodeId, other: NodeId) -> bool {
         !self.cuts.contains(&(one, other)) && !self.cuts.contains(&(other, one))
     }
 
-    /// The server that a notice is about; the first one if it is about none.
+    /// Returns the server that `notice` affects, falling back to the first server.
     fn server_of(&self, notice: &Notice) -> NodeId {
         let (one, other) = match *notice {
             Notice::Stop { node, .. }
@@ -183,7 +187,7 @@ mod tests {
     const SERVER: NodeId = NodeId(0);
     const CLIENTS: [NodeId; 2] = [NodeId(2), NodeId(3)];
 
-    fn after(notices: &[Notice]) -> bool {
+    fn is_blocked_after(notices: &[Notice]) -> bool {
         let mut reach = Reach::new([SERVER]);
         CLIENTS.into_iter().for_each(|client| reach.add_client(client));
         notices.iter().for_each(|notice| reach.suffer(notice));
@@ -195,16 +199,20 @@ mod tests {
     }
 
     #[test]
-    fn one_way_is_enough_to_be_cut_off_and_one_client_is_enough_to_go_on() {
+    fn blocked_only_if_every_client_is_partitioned_in_some_direction() {
         let [one, other] = CLIENTS;
-        assert!(!after(&[cut(one, SERVER)]));
-        assert!(after(&[cut(one, SERVER), cut(SERVER, other)]));
-        assert!(!after(&[cut(one, other), cut(other, one), cut(one, NodeId(1))]));
-        assert!(!after(&[cut(one, SERVER), cut(SERVER, other), Notice::Heal { from: SERVER, to: other }]));
+        assert!(!is_blocked_after(&[cut(one, SERVER)]));
+        assert!(is_blocked_after(&[cut(one, SERVER), cut(SERVER, other)]));
+        assert!(!is_blocked_after(&[cut(one, other), cut(other, one), cut(one, NodeId(1))]));
+        assert!(!is_blocked_after(&[
+            cut(one, SERVER),
+            cut(SERVER, other),
+            Notice::Heal { from: SERVER, to: other }
+        ]));
     }
 
     #[test]
-    fn one_server_is_enough_to_reach_the_one_that_leads() {
+    fn leader_is_reachable_through_a_follower() {
         let [leader, near, far] = [NodeId(0), NodeId(1), NodeId(2)];
         let client = NodeId(3);
         let mut reach = Reach::new([leader, near, far]);
@@ -219,21 +227,25 @@ mod tests {
     }
 
     #[test]
-    fn the_dead_reach_nobody() {
+    fn dead_clients_are_ignored() {
         let [one, other] = CLIENTS;
-        assert!(after(&[cut(one, SERVER), Notice::Kill { node: other }]));
-        assert!(!after(&[cut(one, SERVER), Notice::Kill { node: other }, Notice::Restart { node: other }]));
-        assert!(!after(&[Notice::Kill { node: one }, Notice::Kill { node: other }]));
+        assert!(is_blocked_after(&[cut(one, SERVER), Notice::Kill { node: other }]));
+        assert!(!is_blocked_after(&[
+            cut(one, SERVER),
+            Notice::Kill { node: other },
+            Notice::Restart { node: other }
+        ]));
+        assert!(!is_blocked_after(&[Notice::Kill { node: one }, Notice::Kill { node: other }]));
     }
 
     #[test]
-    fn all_reasons_must_be_over() {
+    fn blocked_until_every_fault_ends() {
         let [one, other] = CLIENTS;
         let stop = Notice::Stop { node: SERVER, cause: PauseCause::Gc };
         let (kill, restart) = (Notice::Kill { node: SERVER }, Notice::Restart { node: SERVER });
         let resume = Notice::Resume { node: SERVER };
-        assert!(after(&[stop]) && !after(&[stop, resume]));
-        assert!(after(&[stop, cut(one, SERVER), cut(other, SERVER), resume]));
-        assert!(after(&[stop, kill]) && !after(&[stop, kill, restart]));
+        assert!(is_blocked_after(&[stop]) && !is_blocked_after(&[stop, resume]));
+        assert!(is_blocked_after(&[stop, cut(one, SERVER), cut(other, SERVER), resume]));
+        assert!(is_blocked_after(&[stop, kill]) && !is_blocked_after(&[stop, kill, restart]));
     }
 }

@@ -1,7 +1,7 @@
 //! Records a run as a history.
 //!
-//! The recorder sees true time; the code that it watches does not. What a killed process still does before
-//! it is dropped leaves no trace: every record of a node goes through its [`Scribe`], which is mute then.
+//! The recorder sees true time, but simulated code does not. Workers record through a [`Scribe`], which
+//! discards anything that a killed process does before it is dropped.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -14,7 +14,7 @@ use fencepost_sim::{Node, Notice, Probe};
 
 use crate::base::rpc::NoReply;
 
-/// Collects the entries of one run and hands out the numbers that they use.
+/// The history buffer and ID allocator of one run.
 #[derive(Debug)]
 pub struct Recorder {
     probe: Probe,
@@ -25,7 +25,7 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// A recorder of the world that `probe` watches.
+    /// Creates a recorder for the world that `probe` observes.
     pub fn new(probe: Probe) -> Rc<Self> {
         Rc::new(Recorder {
             probe,
@@ -36,39 +36,39 @@ impl Recorder {
         })
     }
 
-    /// What watches the world.
+    /// Returns the probe that observes the world.
     pub fn probe(&self) -> &Probe {
         &self.probe
     }
 
-    /// Adds an entry, now.
+    /// Appends an entry at the current true time.
     pub fn push(&self, event: Event) {
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
         entries.push(Entry { index, time_ns: self.probe.now_ns(), event });
     }
 
-    /// Takes all entries out.
+    /// Removes and returns all entries.
     pub fn take(&self) -> Vec<Entry> {
         self.entries.take()
     }
 
-    /// A number for an operation.
+    /// Allocates an operation ID.
     pub fn next_op(&self) -> OpId {
-        OpId(count(&self.ops))
+        OpId(increment(&self.ops))
     }
 
-    /// A name for a grant, before anybody asks for it.
+    /// Allocates a grant ID for a future acquire.
     pub fn next_hold(&self) -> Hold {
-        Hold(count(&self.holds))
+        Hold(increment(&self.holds))
     }
 
-    /// A number for a debit.
+    /// Allocates a debit ID.
     pub fn next_debit(&self) -> DebitId {
-        DebitId(count(&self.debits))
+        DebitId(increment(&self.debits))
     }
 
-    /// Adds what the nemesis did.
+    /// Records a fault event.
     pub fn nemesis(&self, notice: &Notice) {
         let node = |node: fencepost_sim::NodeId| NodeId(node.0);
         let fault = match *notice {
@@ -112,7 +112,7 @@ impl Recorder {
     }
 }
 
-fn count(counter: &Cell<u64>) -> u64 {
+fn increment(counter: &Cell<u64>) -> u64 {
     counter.set(counter.get() + 1);
     counter.get()
 }
@@ -126,7 +126,7 @@ fn stop_kind(cause: PauseCause) -> StopKind {
     }
 }
 
-/// Records what one worker does.
+/// One worker's handle to the [`Recorder`].
 #[derive(Clone, Debug)]
 pub struct Scribe {
     recorder: Rc<Recorder>,
@@ -135,17 +135,17 @@ pub struct Scribe {
 }
 
 impl Scribe {
-    /// The scribe of a worker that runs on a node.
+    /// Creates the handle of `worker`, which runs on `node`.
     pub fn new(recorder: &Rc<Recorder>, node: &Node, worker: WorkerId) -> Self {
         Scribe { recorder: recorder.clone(), node: node.clone(), worker }
     }
 
-    /// Whose scribe this is.
+    /// Returns the worker's ID.
     pub fn worker(&self) -> WorkerId {
         self.worker
     }
 
-    /// What the scribe writes into.
+    /// Returns the underlying recorder.
     pub fn recorder(&self) -> &Rc<Recorder> {
         &self.recorder
     }
@@ -157,19 +157,19 @@ impl Scribe {
         }
     }
 
-    /// A new operation of this worker; `record` it as [`Event::Invoke`] before anything is sent.
+    /// Creates an operation. Record it as an [`Event::Invoke`] before sending any request.
     pub fn operation(&self, f: F) -> Op {
         let mut op = Op::new(self.recorder.next_op(), self.worker, f);
         op.wall_ns = Some(self.node.wall_ns());
         op
     }
 
-    /// A completion of an operation: the same, at the worker's present wall time.
+    /// Creates the completion of `invocation`, with the worker's current wall time and no value.
     pub fn completion(&self, invocation: &Op) -> Op {
         Op { wall_ns: Some(self.node.wall_ns()), value: None, ..invocation.clone() }
     }
 
-    /// Records that an operation got no reply: it certainly did not happen, or else nobody knows.
+    /// Records an operation as failed if `no_reply` is definite, and as indeterminate otherwise.
     pub fn record_no_reply(&self, invocation: &Op, no_reply: NoReply) {
         if no_reply.is_certain() {
             self.record_refused(invocation, no_reply.message());
@@ -178,23 +178,23 @@ impl Scribe {
         }
     }
 
-    /// Records that nobody knows what became of an operation.
+    /// Records an operation as indeterminate.
     pub fn record_unknown(&self, invocation: &Op, no_reply: NoReply) {
         let error = Some(no_reply.message().to_owned());
         self.record(Event::Info(Op { error, ..self.completion(invocation) }));
     }
 
-    /// Records that an operation was refused: it certainly did not happen.
-    pub fn record_refused(&self, invocation: &Op, why: &str) {
-        self.record(Event::Fail(Op { error: Some(why.to_owned()), ..self.completion(invocation) }));
+    /// Records an operation as definitely failed.
+    pub fn record_refused(&self, invocation: &Op, reason: &str) {
+        self.record(Event::Fail(Op { error: Some(reason.to_owned()), ..self.completion(invocation) }));
     }
 
-    /// When the worker's monotonic clock will show `monotonic_ns`, in true time.
+    /// Converts a reading of the worker's monotonic clock to true time.
     pub fn true_ns_of(&self, monotonic_ns: u64) -> u64 {
         self.recorder.probe.true_ns_of_monotonic(self.node.id(), monotonic_ns)
     }
 
-    /// True time, for records only.
+    /// Returns the true time. Use it only for recording.
     pub fn now_ns(&self) -> u64 {
         self.recorder.probe.now_ns()
     }

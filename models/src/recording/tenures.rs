@@ -1,7 +1,7 @@
-//! Who owns which lock at which server, recorded at the very instant at which it changes.
+//! Tracks the owner of each lock at each server, and records changes at the instant they occur.
 //!
-//! Who owns a lock is a matter of the server's clock: a tenure with a deadline ends when that clock passes it,
-//! whether anybody touches the lock or not, and even while the server is stopped.
+//! A tenure expires when the server's clock passes its deadline, even if no request touches the lock or the
+//! server is paused.
 
 mod majority;
 
@@ -17,13 +17,15 @@ use majority::Majority;
 
 use crate::recording::recorder::Recorder;
 
-/// Hears of every grant, renewal and end at a server, and of what it has again, with the new deadline there.
+/// An observer of the grants, renewals, ends and revivals at individual servers.
 pub trait Hears: fmt::Debug {
-    /// It happens now. The deadline is in milliseconds of the server's wall clock, since 1970.
+    /// Handles an event as it occurs. `deadline_ms` is the new deadline, if any, in Unix milliseconds on the
+    /// server's wall clock.
+    #[doc(alias = "observe")]
     fn hear(&self, event: Event, deadline_ms: Option<i64>);
 }
 
-/// What one server grants is granted.
+/// Records each event directly, for services in which a single server decides.
 impl Hears for Recorder {
     fn hear(&self, event: Event, _: Option<i64>) {
         self.push(event);
@@ -34,13 +36,13 @@ impl Hears for Recorder {
 #[derive(Debug)]
 pub struct Tenures {
     probe: Probe,
-    hears: Rc<dyn Hears>,
-    /// The last one of each lock at each server.
-    last: RefCell<BTreeMap<(NodeId, LockId), Last>>,
+    observer: Rc<dyn Hears>,
+    /// The latest tenure of each lock at each server.
+    last: RefCell<BTreeMap<(NodeId, LockId), TenureState>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Last {
+struct TenureState {
     hold: Hold,
     ttl_ns: Option<u64>,
     deadline_ms: Option<i64>,
@@ -48,46 +50,48 @@ struct Last {
 }
 
 impl Tenures {
-    /// Nobody owns anything yet. Each server grants by itself.
+    /// Creates a tracker for a service in which a single server can grant a lock.
     pub fn new(recorder: &Rc<Recorder>) -> Rc<Self> {
-        Tenures::told_to(recorder.clone(), recorder)
+        Tenures::with_observer(recorder.clone(), recorder)
     }
 
-    /// Nobody owns anything yet. It takes a majority of so many servers to grant.
+    /// Creates a tracker for a service in which a grant requires a majority of `servers`.
     pub fn of_majority(servers: usize, recorder: &Rc<Recorder>) -> Rc<Self> {
-        Tenures::told_to(Majority::of(servers, recorder), recorder)
+        Tenures::with_observer(Majority::of(servers, recorder), recorder)
     }
 
-    fn told_to(hears: Rc<dyn Hears>, recorder: &Recorder) -> Rc<Self> {
-        Rc::new(Tenures { probe: recorder.probe().clone(), hears, last: RefCell::default() })
+    fn with_observer(observer: Rc<dyn Hears>, recorder: &Recorder) -> Rc<Self> {
+        Rc::new(Tenures { probe: recorder.probe().clone(), observer, last: RefCell::default() })
     }
 
-    /// A server grants a lock. It ends by itself once the server's wall clock shows more than `deadline_ms`,
-    /// in milliseconds since 1970.
+    /// Records a grant. It expires once the server's wall clock exceeds `deadline_ms`, in Unix milliseconds,
+    /// or never if that is `None`.
     pub fn grant(self: &Rc<Self>, tenure: Tenure, deadline_ms: Option<i64>) {
-        self.run(&tenure, deadline_ms);
-        self.hears.hear(Event::Grant(tenure), deadline_ms);
+        self.track(&tenure, deadline_ms);
+        self.observer.hear(Event::Grant(tenure), deadline_ms);
     }
 
-    /// A server extends a tenure, to another deadline.
+    /// Records a renewal with a new deadline.
     pub fn renew(self: &Rc<Self>, tenure: Tenure, deadline_ms: Option<i64>) {
-        self.run(&tenure, deadline_ms);
-        self.hears.hear(Event::Renew(tenure), deadline_ms);
+        self.track(&tenure, deadline_ms);
+        self.observer.hear(Event::Renew(tenure), deadline_ms);
     }
 
-    fn run(self: &Rc<Self>, tenure: &Tenure, deadline_ms: Option<i64>) {
+    fn track(self: &Rc<Self>, tenure: &Tenure, deadline_ms: Option<i64>) {
         let Tenure { server, lock, hold, ttl_ns, .. } = *tenure;
         assert!(
             self.owner(server, lock).is_none_or(|owner| owner == hold),
-            "a tenure begins within another one at the same server"
+            "tenures overlap at the same server"
         );
-        self.last.borrow_mut().insert((server, lock), Last { hold, ttl_ns, deadline_ms, has_ended: false });
+        self.last
+            .borrow_mut()
+            .insert((server, lock), TenureState { hold, ttl_ns, deadline_ms, has_ended: false });
         if let Some(deadline_ms) = deadline_ms {
             let (this, probe) = (self.clone(), self.probe.clone());
             self.probe.spawn(async move {
                 let node = fencepost_sim::NodeId(server.0);
                 probe.wall_reaches(node, (deadline_ms + 1).saturating_mul(1_000_000)).await;
-                // It may have been renewed since, or be another one.
+                // The tenure may have been renewed or replaced in the meantime.
                 let last = this.last.borrow().get(&(server, lock)).copied();
                 if last.is_some_and(|last| last.hold == hold && last.deadline_ms == Some(deadline_ms)) {
                     this.end(server, lock, hold, EndCause::Expired, By::default());
@@ -96,22 +100,22 @@ impl Tenures {
         }
     }
 
-    /// A tenure ends, if it has not ended.
+    /// Ends a tenure. Does nothing if it has already ended.
     pub fn end(&self, server: NodeId, lock: LockId, hold: Hold, cause: EndCause, by: By) {
         let mut last = self.last.borrow_mut();
         let Some(last) = last.get_mut(&(server, lock)).filter(|last| last.hold == hold) else { return };
         if !std::mem::replace(&mut last.has_ended, true) {
-            self.hears.hear(Event::End(End { server, lock, hold, cause, by }), None);
+            self.observer.hear(Event::End(End { server, lock, hold, cause, by }), None);
         }
     }
 
-    /// A server has lost its memory: all of its tenures end.
+    /// Ends all tenures at a server that has lost its state.
     pub fn forget(self: &Rc<Self>, server: NodeId) {
         self.has_only(server, &[]);
     }
 
-    /// A server has these grants now, with their deadlines, and no others: it was restarted, or has taken the place of
-    /// another one.
+    /// Replaces a server's grants and their deadlines with `held`, after a restart or a failover.
+    #[doc(alias = "replace_grants")]
     pub fn has_only(self: &Rc<Self>, server: NodeId, held: &[(LockId, Hold, Option<i64>)]) {
         let before: Vec<(LockId, Hold)> = {
             let last = self.last.borrow();
@@ -126,20 +130,20 @@ impl Tenures {
         for &(lock, hold, deadline_ms) in held {
             let last = self.last.borrow().get(&(server, lock)).copied().filter(|last| last.hold == hold);
             let ttl_ns = last.and_then(|last| last.ttl_ns);
-            // Its deadline may be an earlier one: a renewal can be lost, too.
-            self.run(&Tenure { server, lock, hold, token: None, ttl_ns, by: By::default() }, deadline_ms);
+            // The deadline may move backwards, because a renewal can be lost too.
+            self.track(&Tenure { server, lock, hold, token: None, ttl_ns, by: By::default() }, deadline_ms);
             if last.is_none_or(|last| last.has_ended) {
                 let event = Event::Authority(Authority { server, lock, hold, acknowledges: true });
-                self.hears.hear(event, deadline_ms);
+                self.observer.hear(event, deadline_ms);
             }
         }
     }
 
-    /// The wall clock of a server was stepped. A step over a deadline ends the tenure; a step back brings back
-    /// what is still in the server's memory, as `in_memory` tells of a lock.
+    /// Handles a step of a server's wall clock. A step past a deadline ends the tenure. A step back revives
+    /// it if `in_memory` reports that the server still stores the grant.
     pub fn clock_stepped(self: &Rc<Self>, server: NodeId, in_memory: impl Fn(LockId) -> Option<Hold>) {
         let now_ms = self.wall_ms(server);
-        let of_server: Vec<(LockId, Last)> = {
+        let of_server: Vec<(LockId, TenureState)> = {
             let last = self.last.borrow();
             last.iter().filter(|((at, _), _)| *at == server).map(|((_, lock), last)| (*lock, *last)).collect()
         };
@@ -152,23 +156,23 @@ impl Tenures {
             if !has_passed && last.has_ended && in_memory(lock) == Some(last.hold) {
                 let (hold, ttl_ns) = (last.hold, last.ttl_ns);
                 let revived = Tenure { server, lock, hold, token: None, ttl_ns, by: By::default() };
-                self.run(&revived, Some(deadline_ms));
-                self.hears.hear(Event::Revive(revived), Some(deadline_ms));
+                self.track(&revived, Some(deadline_ms));
+                self.observer.hear(Event::Revive(revived), Some(deadline_ms));
             }
         }
     }
 
-    /// What the wall clock of a server shows, in milliseconds since 1970.
+    /// Returns a server's wall clock time in Unix milliseconds.
     pub fn wall_ms(&self, server: NodeId) -> i64 {
         self.wall_ns(server).div_euclid(1_000_000)
     }
 
-    /// The same in nanoseconds.
+    /// Returns a server's wall clock time in Unix nanoseconds.
     pub fn wall_ns(&self, server: NodeId) -> i64 {
         self.probe.wall_ns(fencepost_sim::NodeId(server.0))
     }
 
-    /// Who owns a lock at a server now.
+    /// Returns the grant that currently owns `lock` at `server`, or `None` if the lock is free.
     pub fn owner(&self, server: NodeId, lock: LockId) -> Option<Hold> {
         self.last.borrow().get(&(server, lock)).filter(|last| !last.has_ended).map(|last| last.hold)
     }

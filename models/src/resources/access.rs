@@ -1,4 +1,4 @@
-//! What a lock protects, and how its holder gets there.
+//! A holder's access to the protected resource.
 
 use std::future::Future;
 
@@ -8,26 +8,28 @@ use crate::resources::ledger::{Request, Response};
 /// A worker's own connection to the resource.
 pub type Door = Rpc<Traced<Request>, Response>;
 
-/// How the holder of a lock reaches what the lock protects.
+/// The transport for a holder's requests to the protected resource.
 ///
-/// Most locks know nothing of the resource: whoever holds them uses a connection of its own. Where lock and data
-/// are in one database, the grant *is* the way to the data: the same connection, the same transaction.
+/// Most locks are independent of the resource, so the holder uses a separate connection. If the lock and the
+/// data share a database, requests can use the connection and transaction of the grant.
 pub trait Way: 'static {
     /// Sends a request to the resource. `own` is the worker's own connection.
     ///
     /// # Errors
-    /// [`NoReply`]: whether it was carried out is unknown, unless it could not even be sent.
+    /// Fails if there is no result. The request may still take effect, unless [`NoReply::is_certain`] holds.
     fn call(&self, own: &Door, request: Traced<Request>) -> impl Future<Output = Result<Response, NoReply>>;
 
-    /// Whether a change counts only when the lock is given back, since both are of one transaction.
+    /// Returns `true` if changes commit only on release, because they share the lock's transaction.
+    #[doc(alias = "commits_on_release")]
     fn counts_at_release(&self) -> bool {
         false
     }
 }
 
-/// The worker's own connection, which knows nothing of the lock. It is from a pool, which looks whether a connection is still
-/// open before it hands it out (go-sql-driver/mysql#882), and replaces one that a restart of the server has closed. On one
-/// that breaks later, nobody knows what became of the request.
+/// Access through a pooled connection that is independent of the lock.
+///
+/// The pool checks liveness on checkout (go-sql-driver/mysql#882) and replaces a connection that a server
+/// restart has closed. If the connection breaks after that, the request is indeterminate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OwnConnection;
 

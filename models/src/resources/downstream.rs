@@ -1,4 +1,4 @@
-//! A slow service that the invoice workload calls while it holds the lock: a tax office, a printer.
+//! A slow service, such as a tax API or a printer, that the invoice workload calls while it holds the lock.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use fencepost_sim::{Incoming, Message, Node, World};
 use crate::base::aims::{Aims, NodeCount, NodeInfo};
 use crate::base::rpc::Traced;
 
-/// The name under which clients find it.
+/// The service name that clients connect to.
 pub(crate) const SERVICE: &str = "downstream";
 
-/// What a fault can aim at.
+/// The fault targets of the downstream service.
 pub const AIMS: Aims = Aims::server(&[NodeInfo {
     name: "downstream",
     count: NodeCount::One,
@@ -18,14 +18,15 @@ pub const AIMS: Aims = Aims::server(&[NodeInfo {
     has_disk: false,
 }]);
 
-/// Work for the service.
+/// A request to the downstream service.
 #[derive(Clone, Debug)]
 pub struct Task {
-    /// How long it takes.
+    /// The processing time.
+    #[doc(alias = "duration")]
     pub takes: Duration,
 }
 
-/// The work is done.
+/// The response to a completed [`Task`].
 #[derive(Clone, Copy, Debug)]
 pub struct Finished;
 
@@ -36,7 +37,7 @@ pub fn start(world: &mut World) {
     world.add_node("downstream", serve);
 }
 
-/// Works on all tasks at once.
+/// Processes tasks concurrently.
 async fn serve(node: Node) {
     AIMS.join(&node);
     let inbox = node.bind::<Traced<Task>, Finished>(SERVICE).ignoring_endings();

@@ -1,7 +1,7 @@
-//! What a resource checks before it accepts a request: one file a mode, and one for those with a bug.
+//! Fences: the checks by which a resource rejects stale or duplicate requests.
 //!
-//! A fence decides; the [`Ledger`](crate::resources::ledger::Ledger) acts. What it must remember lies with the data, in
-//! [`Memory`], and is as durable as the data.
+//! A fence only admits or rejects a request, which the [`Ledger`](crate::resources::ledger::Ledger) then
+//! executes. Its state, [`Memory`], is stored with the data and is equally durable.
 
 mod cas;
 mod flawed;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use fencepost_checker::history::{FenceMode, RefuseReason};
 use serde::{Deserialize, Serialize};
 
-/// All fence modes, in the order in which tables show them.
+/// All fence modes, in display order.
 pub const FENCES: &[FenceInfo] = &[
     off::INFO,
     write::INFO,
@@ -27,33 +27,34 @@ pub const FENCES: &[FenceInfo] = &[
     idempotency::INFO,
 ];
 
-/// A fence mode as users name it.
+/// A catalogue entry for a fence mode.
 #[derive(Clone, Copy, Debug)]
 pub struct FenceInfo {
-    /// What users call it.
+    /// The name used in scenarios and on the command line.
     pub name: &'static str,
-    /// What histories call it.
+    /// The mode recorded in histories.
     pub mode: FenceMode,
-    /// What it does, in one line.
+    /// A one-line description.
     pub summary: &'static str,
-    /// What a story says of a resource that has it; `{job}` and `{act}` are the workload's
-    /// [words](crate::workload::Words).
+    /// The description in replay narratives, as a predicate whose subject is the resource. `{job}` and
+    /// `{act}` stand for the workload's [words](crate::workload::Words).
     pub rule: &'static str,
-    /// Whether it has a bug of the field. Only who names it gets it.
+    /// Whether the fence models a real-world bug. Such a fence runs only when selected by name.
     pub is_flawed: bool,
-    /// Makes one; what it remembers is kept with the data.
+    /// The constructor.
     pub(crate) make: fn() -> Box<dyn Fence>,
 }
 
-/// What a fence remembers, kept with the data that it protects.
+/// The state of a fence, stored with the data that it protects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     /// The highest token seen.
+    #[doc(alias = "highest_token")]
     pub bar: Option<u64>,
-    /// The highest [`Proof::serial`] that came with it.
+    /// The highest [`Proof::serial`] seen with that token.
     #[serde(default, skip_serializing_if = "is_first")]
     pub serial: u64,
-    /// The idempotency keys of what was accepted.
+    /// The idempotency keys of accepted requests.
     pub keys: BTreeSet<u64>,
 }
 
@@ -61,63 +62,63 @@ fn is_first(serial: &u64) -> bool {
     *serial == 0
 }
 
-/// What a fence sees of a request.
+/// The fields of a request that a fence validates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Proof {
-    /// The fencing token; absent if the lock has none.
+    /// The fencing token, or `None` if the request carries none.
     pub token: Option<u64>,
-    /// How often its sender had begun anew with this token: a request that takes the place of another one has a larger
-    /// number.
+    /// The sequence number among requests with this token. A larger number supersedes a smaller one.
     pub serial: u64,
     /// The version that the request was computed from.
     pub base_version: Option<u64>,
-    /// The idempotency key; absent where the fence looks at none.
+    /// The idempotency key, or `None` if the fence does not use keys.
     pub key: Option<u64>,
 }
 
-/// A rule by which requests are accepted.
+/// An admission rule for requests to a resource.
 pub trait Fence {
-    /// Looks at a read before it is answered.
+    /// Validates a read before it is served.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// Returns the reason for rejecting the read.
     fn admit_read(&self, memory: &mut Memory, proof: Proof) -> Result<(), RefuseReason>;
 
-    /// Looks at a write or charge before it is carried out; `version` is the current one.
+    /// Validates a write or charge before it is applied. `version` is the record's current version.
     ///
     /// # Errors
-    /// Why it is refused.
+    /// Returns the reason for rejecting the request.
     fn admit_write(&self, memory: &mut Memory, proof: Proof, version: u64) -> Result<(), RefuseReason>;
 
-    /// Whether what a read has changed in the memory is on the disk before the read is answered.
+    /// Returns `true` if a read's changes to the fence state are made durable before the response.
+    #[doc(alias = "persists_reads")]
     fn keeps_reads(&self) -> bool {
         true
     }
 
-    /// What the resource remembers when it is back after a crash, of what is on its disk.
+    /// Returns the fence state after a restart, given the state stored on disk.
     fn recovers(&self, stored: Memory) -> Memory {
         stored
     }
 }
 
-/// What is known of a mode.
+/// Returns the catalogue entry for `mode`.
 pub fn info(mode: FenceMode) -> &'static FenceInfo {
     FENCES.iter().find(|info| info.mode == mode).expect("every fence mode is in the list")
 }
 
-/// The fence of a mode.
+/// Creates the fence for `mode`.
 pub fn fence(mode: FenceMode) -> Box<dyn Fence> {
     (info(mode).make)()
 }
 
 impl Memory {
-    /// What a request must not be below.
+    /// Returns the highest token seen and its highest sequence number.
     pub(crate) fn bar(&self) -> (Option<u64>, u64) {
         (self.bar, self.serial)
     }
 
-    /// Refuses a token below the highest seen, and raises the bar to it otherwise.
-    fn pass_bar(&mut self, token: Option<u64>) -> Result<(), RefuseReason> {
+    /// Rejects a missing or stale token, and otherwise stores it as the highest seen.
+    fn check_token(&mut self, token: Option<u64>) -> Result<(), RefuseReason> {
         let token = token.ok_or(RefuseReason::NoToken)?;
         if self.bar.is_some_and(|bar| token < bar) {
             return Err(RefuseReason::StaleToken);
@@ -128,9 +129,9 @@ impl Memory {
         Ok(())
     }
 
-    /// The same; and of what comes with one token, refuses what something newer has overtaken.
-    fn pass_bar_in_order(&mut self, proof: Proof) -> Result<(), RefuseReason> {
-        self.pass_bar(proof.token)?;
+    /// Checks the token, then rejects a request that a later one with the same token has superseded.
+    fn check_token_and_serial(&mut self, proof: Proof) -> Result<(), RefuseReason> {
+        self.check_token(proof.token)?;
         if proof.serial < self.serial {
             return Err(RefuseReason::Overtaken);
         }

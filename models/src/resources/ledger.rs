@@ -1,8 +1,8 @@
 //! The protected resource: a prepaid balance and the debits that were taken from it.
 //!
-//! One record, one version counter, one copy, on a disk. What a request changes – the record, or what the
-//! fence remembers – is durable before it is answered, unless the fence has a bug. A crash may take back what was
-//! not; each restart records what is left, and first makes it durable.
+//! The ledger is a single versioned, unreplicated record on disk. Changes to the record and the fence state
+//! are durable before the response is sent, unless the fence is flawed. A crash may lose unacknowledged
+//! changes. On restart, the ledger makes the recovered state durable and then records it in the history.
 
 mod log;
 mod recorder;
@@ -27,77 +27,78 @@ use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
 use crate::resources::fence::{Fence, Memory, Proof};
 
-/// The name under which clients find it.
+/// The service name that clients connect to.
 pub(crate) const SERVICE: &str = "ledger";
 const LEDGER: ResourceId = ResourceId(0);
 
-/// What can be asked of the ledger.
+/// A request to the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
-    /// The whole record.
+    /// Reads the whole record.
     Read {
-        /// The fencing token, where reads show it.
+        /// The fencing token, if the fence validates reads.
         token: Option<u64>,
         /// See [`Proof::serial`].
         serial: u64,
     },
-    /// Whether an invoice was charged.
+    /// Checks whether an invoice has been charged.
     Charged {
-        /// The fencing token, where reads show it.
+        /// The fencing token, if the fence validates reads.
         token: Option<u64>,
         /// See [`Proof::serial`].
         serial: u64,
-        /// Which one.
+        /// The invoice to check.
         invoice: JobId,
     },
-    /// Replace the record whole.
+    /// Replaces the whole record.
     Write {
-        /// The fencing token, if the lock has given one.
+        /// The fencing token, if the lock issued one.
         token: Option<u64>,
         /// See [`Proof::serial`].
         serial: u64,
-        /// What takes the place of the record.
+        /// The new record.
         write: Write,
-        /// Only if the version is still the one that `write` was computed from, whatever the fence.
+        /// Whether to require that `write` is based on the current version, regardless of the fence.
         only_if_unchanged: bool,
     },
-    /// Book a debit on what is there.
+    /// Adds a debit to the current record.
     Charge {
-        /// The fencing token, if the lock has given one.
+        /// The fencing token, if the lock issued one.
         token: Option<u64>,
         /// See [`Proof::serial`].
         serial: u64,
-        /// For which invoice, and how much.
+        /// The invoice and amount.
         charge: Charge,
-        /// By which the ledger recognises the same charge, where its fence looks at that.
+        /// The idempotency key, if the fence uses keys.
         key: Option<u64>,
     },
 }
 
-/// What the ledger answers.
+/// A response from the ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// The record, as it was when the read was admitted.
     Record(Arc<Record>),
     /// Whether an invoice was charged.
     Charged(Charged),
-    /// Done, and durable.
+    /// The change is applied and durable.
     Done,
-    /// Not done, and never will be.
+    /// The request was rejected and will never be applied.
+    #[doc(alias = "Rejected")]
     Refused(RefuseReason),
 }
 
 impl Message for Response {}
 
-/// The ledger itself, apart from disk and network.
+/// The ledger's state machine, without disk or network I/O.
 pub struct Ledger {
     fence: Box<dyn Fence>,
     state: State,
-    /// Counts requests.
+    /// The number of requests handled.
     seq: u64,
 }
 
-/// What is on the disk.
+/// The ledger's persistent state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct State {
     record: Arc<Record>,
@@ -106,7 +107,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// The entry that says with what the ledger goes on.
+    /// Returns the history event for a recovery to this state.
     pub(crate) fn recovered(&self) -> Event {
         let (bar, record) = (self.memory.bar, self.record.clone());
         Event::Recover(Recover { resource: LEDGER, bar, record })
@@ -129,7 +130,7 @@ impl State {
 }
 
 impl Ledger {
-    /// A new ledger behind a fence.
+    /// Creates a ledger with an initial balance, protected by `fence`.
     pub fn new(fence: Box<dyn Fence>, balance: i64) -> Self {
         let record = Arc::new(Record { version: 0, balance, debits: Vec::new() });
         Ledger { fence, state: State { record, charges: BTreeMap::new(), memory: Memory::default() }, seq: 0 }
@@ -143,18 +144,18 @@ impl Ledger {
         self.state = state;
     }
 
-    /// Carries a request out or refuses it: the entry for the history, and the answer.
+    /// Executes or rejects a request. Returns the history event and the response.
     pub fn handle(&mut self, traced: &Traced<Request>) -> (Event, Response) {
         let bar_before = self.state.memory.bar;
         let version_before = self.state.record.version;
         self.seq += 1;
         let admitted = self.admit(&traced.request);
-        assert!(self.state.memory.bar >= bar_before, "the bar of the fence falls");
+        assert!(self.state.memory.bar >= bar_before, "the highest token must not decrease");
         match admitted {
             Ok(()) => {
-                let (value, response) = self.carry_out(&traced.request);
+                let (value, response) = self.execute(&traced.request);
                 let is_new = self.state.record.version > version_before;
-                assert_eq!(is_new, value.is_some(), "a change has a version of its own, and a read has none");
+                assert_eq!(is_new, value.is_some(), "changes, and only changes, create a version");
                 let event = self.applied(traced, bar_before, value);
                 (event, response)
             }
@@ -170,7 +171,7 @@ impl Ledger {
                 self.fence.admit_read(&mut self.state.memory, proof)
             }
             Request::Write { only_if_unchanged: true, write, .. } if write.base_version != Some(version) => {
-                // The fence has the first word: a stale token is refused as such.
+                // Run the fence first, so that a stale token takes precedence over the version mismatch.
                 self.fence.admit_write(&mut self.state.memory, proof, version)?;
                 Err(RefuseReason::VersionMismatch)
             }
@@ -180,7 +181,7 @@ impl Ledger {
         }
     }
 
-    fn carry_out(&mut self, request: &Request) -> (Option<Value>, Response) {
+    fn execute(&mut self, request: &Request) -> (Option<Value>, Response) {
         let state = &mut self.state;
         match request {
             Request::Read { .. } => (None, Response::Record(state.record.clone())),
@@ -238,7 +239,7 @@ impl Ledger {
     }
 }
 
-/// What the fence sees of a request.
+/// Extracts the fields that the fence validates.
 fn proof(request: &Request) -> Proof {
     match request {
         Request::Read { token, serial } | Request::Charged { token, serial, .. } => {
@@ -261,7 +262,7 @@ fn function(request: &Request) -> F {
     }
 }
 
-/// What a fault can aim at.
+/// The fault targets of the ledger.
 pub const AIMS: Aims = Aims::server(&[NodeInfo {
     name: "ledger",
     count: NodeCount::One,
@@ -280,7 +281,8 @@ pub fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) {
     Log::set_up(world, node, &Ledger::new(make_fence(mode), balance).state);
 }
 
-/// Adds a node that keeps nothing, where the ledger would be if it were not in the lock's own database.
+/// Adds an idle placeholder for the ledger node, for runs in which the lock service stores the data.
+#[doc(alias = "start_placeholder")]
 pub fn stand_empty(world: &mut World) {
     world.add_node("ledger", |node| async move {
         AIMS.join(&node);
@@ -288,7 +290,7 @@ pub fn stand_empty(world: &mut World) {
     });
 }
 
-/// The ledger's process: one request at a time.
+/// Serves requests one at a time.
 async fn serve(node: Node, ledger_recorder: Rc<LedgerRecorder>, mut ledger: Ledger) {
     AIMS.join(&node);
     let log = Log::of(&node);
@@ -305,8 +307,8 @@ async fn serve(node: Node, ledger_recorder: Rc<LedgerRecorder>, mut ledger: Ledg
         let (event, response) = ledger.handle(&traced);
         let change = Change::by(&event, &ledger.state.memory);
         ledger_recorder.record(event);
-        let has_new_bar = ledger.state.memory.bar() != bar;
-        if ledger.state.record.version != version || (has_new_bar && ledger.fence.keeps_reads()) {
+        let fence_advanced = ledger.state.memory.bar() != bar;
+        if ledger.state.record.version != version || (fence_advanced && ledger.fence.keeps_reads()) {
             log.store(&change, &ledger.state).await;
         }
         client.send(response);

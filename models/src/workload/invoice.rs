@@ -1,5 +1,5 @@
-//! `invoice`: lock → charged already? → slow call → charge → release. All workers go through the same
-//! invoices. An overlap *doubles* debits: both holders see the invoice uncharged.
+//! `invoice`: lock → check whether charged → slow call → charge → release. All workers process the same
+//! invoices. An overlap *doubles* debits, because both holders see the invoice as uncharged.
 
 use fencepost_checker::history::{Charge, Debit, Value};
 
@@ -9,19 +9,19 @@ use crate::client::ledger::Question;
 
 pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
     name: "invoice",
-    summary: "lock, charged already?, slow call, charge, release: an overlap charges twice",
+    summary: "lock, check if charged, slow call, charge, release: an overlap charges twice",
     harm: Harm::DoubleDebits,
     pace: Pace::OneAfterTheOther,
     shares_jobs: true,
     calls_downstream: true,
-    suits: |_| true,
+    supports: |_| true,
     words: Words {
         job: "invoice",
         act: "charge",
         done: "charged",
-        task: ["goes through the same invoices", "go through the same invoices"],
-        way: "Each asks the {ledger} whether an invoice is charged, calls a slow service, and charges it. If two \
-              do that at once, the invoice is charged twice.",
+        task: ["processes a list of invoices", "process the same invoices"],
+        way: "Each checks in the {ledger} whether an invoice is charged, calls a slow service, and charges \
+              it. If two do that at once, the invoice is charged twice.",
     },
     steps: &Invoice,
 };
@@ -30,16 +30,16 @@ pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
 pub(super) struct Invoice;
 
 impl Steps for Invoice {
-    fn question(&self, repeats: bool) -> Option<Question> {
-        (!repeats).then_some(Question::IsCharged)
+    fn query(&self, is_redo: bool) -> Option<Question> {
+        (!is_redo).then_some(Question::IsCharged)
     }
 
-    fn is_done(&self, answer: &Value, _: &Journal) -> bool {
-        matches!(answer, Value::Charged(charged) if !charged.debits.is_empty())
+    fn is_done(&self, response: &Value, _: &Journal) -> bool {
+        matches!(response, Value::Charged(charged) if !charged.debits.is_empty())
     }
 
-    fn change(&self, answer: Option<&Value>, debit: Debit) -> Value {
-        let base_version = answer.and_then(|answer| match answer {
+    fn change(&self, response: Option<&Value>, debit: Debit) -> Value {
+        let base_version = response.and_then(|response| match response {
             Value::Charged(charged) => Some(charged.version),
             _ => None,
         });

@@ -1,5 +1,5 @@
-//! `ledger`: lock → read → work → write the new record → release. An overlap *loses* debits: the record is
-//! replaced whole, so a write from an older read destroys what came between.
+//! `ledger`: lock → read → work → write the new record → release. An overlap *loses* debits: a write replaces
+//! the whole record, so one based on a stale read overwrites the updates since that read.
 
 use fencepost_checker::history::{Debit, Value, Write};
 
@@ -14,15 +14,15 @@ pub(super) const LEDGER: WorkloadInfo = WorkloadInfo {
     pace: Pace::OneAfterTheOther,
     shares_jobs: false,
     calls_downstream: false,
-    // A key names an invoice that is charged: here a record is written.
-    suits: |fence| !fence.keys,
+    // Idempotency keys identify charges, and this workload writes whole records.
+    supports: |fence| !fence.keys,
     words: Words {
         job: "job",
         act: "write",
         done: "done",
-        task: ["books debits in one {ledger}", "book debits in one {ledger}"],
-        way: "Each reads the record, works, and writes the whole record anew with its debit added. If two do \
-              that at once, the second one writes over what the first one wrote.",
+        task: ["records debits in one {ledger}", "record debits in one {ledger}"],
+        way: "Each reads the record, works, and writes the whole record back with its debit added. If two do \
+              that at once, the second write overwrites the first.",
     },
     steps: &Ledger,
 };
@@ -31,16 +31,16 @@ pub(super) const LEDGER: WorkloadInfo = WorkloadInfo {
 struct Ledger;
 
 impl Steps for Ledger {
-    fn question(&self, _: bool) -> Option<Question> {
+    fn query(&self, _: bool) -> Option<Question> {
         Some(Question::Record)
     }
 
-    fn is_done(&self, answer: &Value, journal: &Journal) -> bool {
-        matches!(answer, Value::Record(record) if journal.is_done(&record.debits))
+    fn is_done(&self, response: &Value, journal: &Journal) -> bool {
+        matches!(response, Value::Record(record) if journal.is_done(&record.debits))
     }
 
-    fn change(&self, answer: Option<&Value>, debit: Debit) -> Value {
-        let Some(Value::Record(record)) = answer else { unreachable!("each job reads the record") };
+    fn change(&self, response: Option<&Value>, debit: Debit) -> Value {
+        let Some(Value::Record(record)) = response else { unreachable!("each job reads the record") };
         let mut debits = record.debits.clone();
         debits.push(debit.id);
         let balance = record.balance - debit.amount;

@@ -1,8 +1,8 @@
-//! `tick`: at each tick of its own clock every node tries the lock once → the task → charge → give it back. A tick
-//! is a job that all nodes have; its name is the instant for which it is scheduled. Nobody looks whether it was run:
-//! a node that comes late to a free lock runs it *again*, though no two ever held the lock at once.
+//! `tick`: try the lock once per tick of the local clock → run the task → charge → release. A tick is a
+//! shared job, identified by its scheduled time. Nodes do not check whether it has run, so a late node that
+//! finds the lock free runs it *again* without violating mutual exclusion.
 //!
-//! How a node goes about it is in `worker/schedule.rs`.
+//! The control flow is in `harness/worker/schedule.rs`.
 
 use fencepost_checker::history::{Charge, Debit, Value};
 
@@ -12,20 +12,20 @@ use crate::client::ledger::Question;
 
 pub(super) const TICK: WorkloadInfo = WorkloadInfo {
     name: "tick",
-    summary: "at each tick all try the lock once, one runs the task and charges: a second run charges twice",
+    summary: "try the lock once per tick, run the task, charge, release: a duplicate run charges twice",
     harm: Harm::DoubleDebits,
     pace: Pace::AtEachTick,
     shares_jobs: true,
     calls_downstream: false,
-    // The others go by what was read before, and this task reads nothing.
-    suits: |fence| !fence.versions && !fence.compares_tokens(true),
+    // The excluded fences depend on a preceding read, and this task does not read.
+    supports: |fence| !fence.versions && !fence.compares_tokens(true),
     words: Words {
         job: "tick",
         act: "charge",
         done: "run",
         task: ["runs a task at each tick of its clock", "run one task at each tick of their clocks"],
-        way: "Each asks for the lock once; whoever gets it runs the task and charges for it, and the others let that \
-              tick be. If two run it for one tick, it is charged twice.",
+        way: "Each tries the lock once. The winner runs the task and charges for it, and the others skip \
+              that tick. If two run the same tick, it is charged twice.",
     },
     steps: &Tick,
 };
@@ -34,7 +34,7 @@ pub(super) const TICK: WorkloadInfo = WorkloadInfo {
 struct Tick;
 
 impl Steps for Tick {
-    fn question(&self, _: bool) -> Option<Question> {
+    fn query(&self, _: bool) -> Option<Question> {
         None
     }
 

@@ -1,4 +1,4 @@
-//! What runs beside the work: renewals, and the deadline timer.
+//! A holder's background tasks: renewal, loss monitoring and the deadline timer.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -10,53 +10,53 @@ use super::Held;
 use crate::client::lock::{Lock, Renewed, Slip};
 
 impl<L: Lock> Held<L> {
-    /// Renews the lease until the worker is done with the lock, or it is somebody else's.
+    /// Renews the lease periodically until the worker is done with the lock or loses it.
     pub(super) async fn watchdog(self: Rc<Self>, every: Duration) {
         loop {
             self.session.node.sleep(every).await;
-            let goes_on = !self.over.get()
+            let should_continue = !self.ended.get()
                 && match self.session.lock.renew_deadline() {
                     Some(deadline) => self.renew_within(deadline, every).await,
                     None => self.renew().await,
                 };
-            if !goes_on {
+            if !should_continue {
                 return;
             }
         }
     }
 
-    /// Tries to renew the lease until that succeeds, or `deadline` is over: then the worker must stop.
+    /// Retries a renewal for up to `deadline`. On timeout, signals the worker to stop and returns `false`.
     async fn renew_within(&self, deadline: Duration, every: Duration) -> bool {
         let node = &self.session.node;
         let renewed = async {
             let before_ns = self.deadline_ns.get();
             while self.renew().await && self.deadline_ns.get() == before_ns {
                 node.sleep(every).await;
-                if self.over.get() {
+                if self.ended.get() {
                     return;
                 }
             }
         };
         let is_in_time = node.timeout(deadline, renewed).await.is_ok();
         if !is_in_time {
-            self.ring_alarm();
+            self.fire_timer();
         }
         is_in_time
     }
 
-    /// Renews the lease once. Tells whether it is worth while to do it again.
+    /// Renews the lease once. Returns `true` if renewals should continue.
     pub(super) async fn renew(&self) -> bool {
         let session = &self.session;
         let op = Op { ttl_ns: session.ttl_ns(), ..session.operation(F::Renew, self.hold) };
         session.scribe.record(Event::Invoke(op.clone()));
-        match session.lock.renew(&session.ask(&op, self.hold)).await {
+        match session.lock.renew(&session.context(&op, self.hold)).await {
             Ok(Renewed::Extended { sent_ns }) => {
-                self.put_off_deadline(sent_ns);
+                self.extend_deadline(sent_ns);
                 self.record_ok(&op, sent_ns);
             }
             Ok(Renewed::NotOwner) => {
                 session.scribe.record_refused(&op, "not the owner");
-                self.hear_of_loss();
+                self.mark_lost();
                 return false;
             }
             Err(no_reply) => {
@@ -67,45 +67,45 @@ impl<L: Lock> Held<L> {
                 }
             }
         }
-        if session.slip == Some(Slip::WaitsForRenewal) && self.left_ns() <= 0 {
-            self.ring_alarm();
+        if session.slip == Some(Slip::WaitsForRenewal) && self.remaining_ns() <= 0 {
+            self.fire_timer();
         }
         true
     }
 
-    /// Hears of the loss from the library.
+    /// Waits for the library's loss notification.
     pub(super) async fn listen(self: Rc<Self>, monitor: impl Future<Output = ()>) {
         monitor.await;
-        if !self.over.get() {
-            self.hear_of_loss();
+        if !self.ended.get() {
+            self.mark_lost();
         }
     }
 
-    fn hear_of_loss(&self) {
+    fn mark_lost(&self) {
         self.not_owner.set(true);
         self.wake_guard();
     }
 
-    fn put_off_deadline(&self, sent_ns: u64) {
+    fn extend_deadline(&self, sent_ns: u64) {
         let deadline_ns = self.session.deadline_ns(sent_ns);
-        assert!(deadline_ns >= self.deadline_ns.get(), "a renewal takes time from the lease");
+        assert!(deadline_ns >= self.deadline_ns.get(), "a renewal must not shorten the lease");
         self.deadline_ns.set(deadline_ns);
         self.wall_deadline_ns.set(self.session.wall_deadline_ns(sent_ns));
     }
 
-    /// Goes off at the deadline, which renewals put off.
+    /// Fires at the deadline, following any extensions.
     pub(super) async fn deadline_timer(self: Rc<Self>) {
-        while !self.over.get() && self.session.slip != Some(Slip::OnlyListens) {
+        while !self.ended.get() && self.session.slip != Some(Slip::OnlyListens) {
             let left = self.deadline_ns.get().saturating_sub(self.session.node.monotonic_ns());
             if left == 0 {
-                return self.ring_alarm();
+                return self.fire_timer();
             }
             self.session.node.sleep(Duration::from_nanos(left)).await;
         }
     }
 
-    fn ring_alarm(&self) {
-        self.alarm.set(true);
+    fn fire_timer(&self) {
+        self.timer_fired.set(true);
         self.wake_guard();
     }
 

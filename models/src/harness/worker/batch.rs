@@ -1,11 +1,11 @@
-//! A batch that many workers go through together, each item under a lock of its own.
+//! Batch processing, in which workers share a queue and each item has its own lock:
 //!
-//! 1. Take the next item that is not done.
-//! 2. Ask for its lock once. If somebody else has it, he is at it: take another one.
-//! 3. Look whether it is done by now; if not, do it.
-//! 4. Give the lock back.
+//! 1. Take the next unfinished item.
+//! 2. Try its lock once. If another worker holds it, move on to the next item.
+//! 3. Process the item unless it has been finished in the meantime.
+//! 4. Release the lock.
 //!
-//! Whoever dies in the middle of an item leaves it in the list, and somebody else takes it once its lock is free.
+//! If a worker crashes, its item stays in the queue, and another worker takes it once the lock is free.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -15,48 +15,47 @@ use fencepost_checker::history::{Event, GiveUp, GiveUpReason, JobId, LockId};
 use super::Worker;
 use crate::client::retry::RetryBudget;
 
-/// The items that are not done, as a query of the database would list them. To ask costs no time here, and never
-/// fails.
+/// The unfinished items. This stands in for a database query, but is instantaneous and never fails.
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    open: RefCell<VecDeque<JobId>>,
+    pending: RefCell<VecDeque<JobId>>,
 }
 
 impl Backlog {
     pub(crate) fn new(jobs: Vec<JobId>) -> Self {
-        Backlog { open: RefCell::new(jobs.into()) }
+        Backlog { pending: RefCell::new(jobs.into()) }
     }
 
-    /// The one that nobody has taken for the longest time.
+    /// Returns the least recently taken item and moves it to the back.
     fn next(&self) -> Option<JobId> {
-        let mut open = self.open.borrow_mut();
-        let job = open.pop_front()?;
-        open.push_back(job);
+        let mut pending = self.pending.borrow_mut();
+        let job = pending.pop_front()?;
+        pending.push_back(job);
         Some(job)
     }
 
-    fn is_done(&self, job: JobId) {
-        let mut open = self.open.borrow_mut();
-        // It was taken a short while ago.
-        if let Some(place) = open.iter().rposition(|it| *it == job) {
-            open.remove(place);
+    fn mark_done(&self, job: JobId) {
+        let mut pending = self.pending.borrow_mut();
+        // Search from the back, because the job was taken recently.
+        if let Some(index) = pending.iter().rposition(|it| *it == job) {
+            pending.remove(index);
         }
     }
 }
 
 impl Worker {
-    /// Works until the list is empty.
-    pub(super) async fn work_off_list(&self) {
+    /// Processes items until the backlog is empty.
+    pub(super) async fn run_batch(&self) {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);
         while let Some(job) = self.backlog.next() {
-            // What became of another job is of no matter to this one.
-            self.journal.close();
+            // Discard the pending operations of the previous job.
+            self.journal.advance();
             match self.session.for_lock(lock_of(job)).try_acquire(job).await {
                 Ok(Some(held)) => {
                     budget.record_response();
                     let outcome = self.perform(&held, job, None).await;
                     if outcome.is_ok() {
-                        self.backlog.is_done(job);
+                        self.backlog.mark_done(job);
                     }
                     self.leave(&held, outcome).await;
                     continue;
@@ -74,7 +73,6 @@ impl Worker {
     }
 }
 
-/// The lock of an item.
 fn lock_of(job: JobId) -> LockId {
-    LockId(u32::try_from(job.0 - 1).expect("jobs are counted by a u32, from 1"))
+    LockId(u32::try_from(job.0 - 1).expect("job IDs start at 1 and fit in a u32"))
 }

@@ -1,37 +1,36 @@
-//! What a worker does, while it has the lock, after a write or charge without an answer. Nobody knows whether that was carried
-//! out, or still will be.
+//! Retries of an indeterminate write or charge under the same grant. The policies are:
 //!
-//! - `never`: it leaves the job alone, and lets the lock run out.
-//! - `identical`: it sends the same request again.
-//! - `recompute`: it reads again, and unless the job is done by then, it sends a new request. Both may be carried out.
+//! - `never`: abandon the job and let the lock expire.
+//! - `identical`: resend the same request.
+//! - `recompute`: read again and, unless the job is done, send a new request. Both requests may take effect.
 //!
-//! Whatever it sends, it first looks whether it still holds the lock.
+//! The worker performs its lease check before every retried write.
 
 use fencepost_checker::history::{JobId, LossReason, RefuseReason, RetryPolicy, Value};
 
-use super::{Undone, Worker};
+use super::{JobError, Worker};
 use crate::client::ledger::Refusal;
 use crate::client::retry::RetryBudget;
 use crate::client::session::Held;
 use crate::harness::erased::AnyLock;
 
 impl Worker {
-    /// Whether the worker tries once more under the same grant.
-    pub(super) fn sends_again(&self, refusal: Refusal) -> bool {
+    /// Returns `true` if the worker should retry under the same grant.
+    pub(super) fn should_resend(&self, refusal: Refusal) -> bool {
         let is_unknown = matches!(refusal, Refusal::Unknown(no_reply) if !no_reply.is_certain());
         is_unknown && self.config.retry_writes != RetryPolicy::Never
     }
 
-    /// Tries again until there is an answer, the lock is over, or the worker has no patience left.
-    pub(super) async fn send_again(
+    /// Retries until the ledger responds, the lease check fails or the retry budget is exhausted.
+    pub(super) async fn resend(
         &self,
         held: &Held<AnyLock>,
         job: JobId,
         mut change: Value,
-    ) -> Result<(), Undone> {
+    ) -> Result<(), JobError> {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);
         while !budget.record_no_response() {
-            match self.send_once_more(held, job, &mut change).await {
+            match self.resend_once(held, job, &mut change).await {
                 Some(Ok(()) | Err(Refusal::Refused(RefuseReason::DuplicateKey))) => return Ok(()),
                 Some(Err(Refusal::Unknown(_))) => {}
                 Some(Err(Refusal::Refused(reason))) => {
@@ -45,12 +44,12 @@ impl Worker {
             let delay = self.node.draw_duration(self.config.retry.clone());
             self.node.sleep(budget.backoff(delay)).await;
         }
-        // This one may be refused: of the first one nobody knows.
-        Err(Undone::Unknown)
+        // Even if the retry was rejected, the original request remains indeterminate.
+        Err(JobError::Unknown)
     }
 
-    /// Nothing comes out if the worker must stop.
-    async fn send_once_more(
+    /// Retries once. Returns `None` if the worker must stop.
+    async fn resend_once(
         &self,
         held: &Held<AnyLock>,
         job: JobId,
@@ -59,17 +58,17 @@ impl Worker {
         if self.config.retry_writes == RetryPolicy::Recompute {
             held.begin_anew();
             let steps = self.config.workload.steps;
-            let answer = match steps.question(false) {
+            let response = match steps.query(false) {
                 None => None,
-                Some(question) => match self.ledger.read(held, job, question).await {
-                    Ok(answer) if steps.is_done(&answer, &self.journal) => return Some(Ok(())),
-                    Ok(answer) => Some(answer),
+                Some(query) => match self.ledger.read(held, job, query).await {
+                    Ok(response) if steps.is_done(&response, &self.journal) => return Some(Ok(())),
+                    Ok(response) => Some(response),
                     Err(refusal) => return Some(Err(refusal)),
                 },
             };
-            *change = self.change(job, answer.as_ref());
+            *change = self.change(job, response.as_ref());
         }
         self.pass_check(held).await?;
-        Some(self.ledger.change(held, job, change.clone(), self.journal.unanswered()).await)
+        Some(self.ledger.change(held, job, change.clone(), self.journal.last_pending()).await)
     }
 }

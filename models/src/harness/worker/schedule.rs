@@ -1,14 +1,14 @@
-//! A scheduled task that every node has, and that one of them shall run.
+//! A task that is scheduled on every node but should run on only one.
 //!
-//! Source: the README of ShedLock (`lockAtMostFor`, `lockAtLeastFor`). Quartz in a cluster, RedBeat and Laravel's
-//! `onOneServer` go the same way:
+//! Source: the ShedLock README (`lockAtMostFor`, `lockAtLeastFor`). Clustered Quartz, RedBeat and Laravel's
+//! `onOneServer` follow the same pattern:
 //!
-//! 1. At each tick of the node's own wall clock, ask for the lock once. If somebody else has it, skip this tick.
+//! 1. At each tick of the node's wall clock, try the lock once. If another node holds it, skip the tick.
 //! 2. Run the task.
-//! 3. Give the lock back, but not before it was held for `lock_at_least`.
+//! 3. Release the lock once it has been held for `lock_at_least`.
 //!
-//! Departures: ShedLock leaves the lock to run out at that instant, here the node waits for it and gives it back. A
-//! node that is late for several ticks runs none of them afterwards, as with cron.
+//! ShedLock sets the lock to expire at that time, whereas this model waits and then releases it. As with
+//! cron, a node does not catch up on missed ticks.
 
 use std::time::Duration;
 
@@ -18,19 +18,19 @@ use fencepost_sim::EPOCH_NS;
 use super::Worker;
 
 impl Worker {
-    /// Goes through all ticks.
-    pub(super) async fn keep_schedule(&self) {
+    /// Processes all ticks.
+    pub(super) async fn run_scheduled(&self) {
         while let Some(tick) = self.journal.job() {
             let due_ns = due_ns(tick, self.config.tick_every);
             if self.node.wall_ns() < due_ns {
                 self.node.sleep_until_wall(due_ns).await;
                 self.run_once(tick).await;
             }
-            self.journal.close();
+            self.journal.advance();
         }
     }
 
-    /// Runs the task of a tick, if nobody else has the lock. Whatever goes wrong, the next tick is the next try.
+    /// Runs the task if the lock is free. A failed tick is not retried.
     async fn run_once(&self, tick: JobId) {
         let Ok(Some(held)) = self.session.try_acquire(tick).await else { return };
         let kept_until_ns = self.node.monotonic_ns() + self.config.lock_at_least.as_nanos() as u64;
@@ -41,7 +41,7 @@ impl Worker {
     }
 }
 
-/// What a wall clock shows when a tick is due.
+/// Returns the wall clock time at which `tick` is due.
 fn due_ns(tick: JobId, every: Duration) -> i64 {
     let since_start_ns = u128::from(tick.0) * every.as_nanos();
     EPOCH_NS.saturating_add(i64::try_from(since_start_ns).unwrap_or(i64::MAX))

@@ -1,12 +1,12 @@
-//! Who owns a lock that a majority of independent servers must grant.
+//! Ownership of a lock that a majority of independent servers must grant.
 //!
-//! Each server has a mind of its own, which [`Tenures`](super::Tenures) follow. What a minority of them grants is no
-//! tenure, since nobody may act on it, and is not recorded. A client owns the lock from the moment at which a majority has
-//! its key until so many have lost it that no majority is left: what happened at the last one of these is told as the
-//! cause. In between, each server that has the key is recorded as one that would confirm a renewal.
+//! [`Tenures`](super::Tenures) tracks each server separately. A grant by a minority is not recorded, because
+//! no client may act on it. A tenure lasts while a majority stores the client's key, and its end is
+//! attributed to the event that broke the majority. During the tenure, each server with the key is recorded
+//! as an authority.
 //!
-//! No two clients have a majority at the same instant, because any two majorities share a server. Whatever goes wrong
-//! with such a lock therefore shows as a tenure that ended too early.
+//! Any two majorities intersect, so there are never two owners at once. A violation therefore always appears
+//! as a tenure that ended early.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +17,7 @@ use fencepost_checker::history::{Authority, Block, By, End, Event, Hold, LockId,
 use super::Hears;
 use crate::recording::recorder::Recorder;
 
-/// What independent servers grant together.
+/// An observer that combines per-server events into majority tenures.
 #[derive(Debug)]
 pub(super) struct Majority {
     recorder: Rc<Recorder>,
@@ -25,24 +25,24 @@ pub(super) struct Majority {
     locks: RefCell<BTreeMap<LockId, Votes>>,
 }
 
-/// Who has a lock at which server.
+/// The per-server state of one lock.
 #[derive(Debug, Default)]
 struct Votes {
     keys: BTreeMap<NodeId, Key>,
     owner: Option<Hold>,
-    /// The latest owner's servers while it was one: only these can make it owner again.
-    stood_for_it: BTreeSet<NodeId>,
-    /// If the servers are divided so that nobody can get a majority: the last one that it took.
+    /// The servers that had the latest owner's key during its tenure. Only they can revive it.
+    supporters: BTreeSet<NodeId>,
+    /// The server that completed a split vote, or `None` if a majority is still attainable.
     split_by: Option<NodeId>,
 }
 
-/// A client has the lock at a server.
+/// A client's key at one server.
 #[derive(Clone, Copy, Debug)]
 struct Key {
     hold: Hold,
-    /// What the server's wall clock shows when it has run out, in milliseconds since 1970.
+    /// The expiry time, in Unix milliseconds on the server's wall clock.
     deadline_ms: Option<i64>,
-    /// What has set the deadline.
+    /// The operation that set the deadline.
     by: By,
 }
 
@@ -51,72 +51,72 @@ impl Majority {
         Rc::new(Majority { recorder: recorder.clone(), servers, locks: RefCell::default() })
     }
 
-    fn needed(&self) -> usize {
+    fn quorum(&self) -> usize {
         self.servers / 2 + 1
     }
 
-    /// A server has granted the lock, or has it again: its clock was set back, or its disk has kept it.
-    fn granted(&self, votes: &mut Votes, tenure: Tenure, is_revival: bool) {
+    /// Handles a grant at one server, or a revival after a backward clock step or recovery from disk.
+    fn on_grant(&self, votes: &mut Votes, tenure: Tenure, is_revival: bool) {
         let Tenure { server, lock, hold, .. } = tenure;
         if votes.owner == Some(hold) {
-            self.confirm(lock, hold, server, true);
-            votes.stood_for_it.insert(server);
+            self.record_authority(lock, hold, server, true);
+            votes.supporters.insert(server);
             return;
         }
         let servers: BTreeSet<NodeId> = votes.servers_of(hold).collect();
-        if servers.len() < self.needed() {
+        if servers.len() < self.quorum() {
             return;
         }
-        let tenure = Tenure { ttl_ns: self.left_ns(votes, hold), ..tenure };
-        // Two majorities of one grant share a server. That one had it before and has it again.
-        let before = servers.intersection(&votes.stood_for_it).next().filter(|_| is_revival).copied();
+        let tenure = Tenure { ttl_ns: self.remaining_ns(votes, hold), ..tenure };
+        // The old and new majorities intersect. Attribute the revival to a server in both.
+        let before = servers.intersection(&votes.supporters).next().filter(|_| is_revival).copied();
         self.recorder.push(match before {
             Some(server) => Event::Revive(Tenure { server, ..tenure }),
             None => Event::Grant(tenure),
         });
         for &other in servers.iter().filter(|&&other| other != before.unwrap_or(server)) {
-            self.confirm(lock, hold, other, true);
+            self.record_authority(lock, hold, other, true);
         }
-        (votes.owner, votes.stood_for_it) = (Some(hold), servers);
+        (votes.owner, votes.supporters) = (Some(hold), servers);
     }
 
-    /// A server has put off the deadline of its key. The lease of the whole runs anew once a majority has done so.
-    fn renewed(&self, votes: &Votes, tenure: Tenure) {
+    /// Handles a renewal at one server. The tenure is renewed once a majority has applied the same operation.
+    fn on_renew(&self, votes: &Votes, tenure: Tenure) {
         let Tenure { hold, by, .. } = tenure;
         let extended = votes.keys.values().filter(|key| key.hold == hold && key.by == by).count();
-        if votes.owner == Some(hold) && extended == self.needed() {
-            self.recorder.push(Event::Renew(Tenure { ttl_ns: self.left_ns(votes, hold), ..tenure }));
+        if votes.owner == Some(hold) && extended == self.quorum() {
+            self.recorder.push(Event::Renew(Tenure { ttl_ns: self.remaining_ns(votes, hold), ..tenure }));
         }
     }
 
-    /// A server has the key no longer.
-    fn ended(&self, votes: &mut Votes, end: End) {
+    /// Handles the loss of the key at one server.
+    fn on_end(&self, votes: &mut Votes, end: End) {
         let End { server, lock, hold, .. } = end;
         if votes.owner != Some(hold) {
             return;
         }
         let servers: Vec<NodeId> = votes.servers_of(hold).collect();
-        if servers.len() >= self.needed() {
-            self.confirm(lock, hold, server, false);
+        if servers.len() >= self.quorum() {
+            self.record_authority(lock, hold, server, false);
             return;
         }
         for other in servers {
-            self.confirm(lock, hold, other, false);
+            self.record_authority(lock, hold, other, false);
         }
         votes.owner = None;
         self.recorder.push(Event::End(end));
     }
 
-    fn confirm(&self, lock: LockId, hold: Hold, server: NodeId, acknowledges: bool) {
+    fn record_authority(&self, lock: LockId, hold: Hold, server: NodeId, acknowledges: bool) {
         self.recorder.push(Event::Authority(Authority { server, lock, hold, acknowledges }));
     }
 
-    /// Records from when to when nobody can get the lock though nobody has it: too many servers have given it to too many
-    /// clients.
-    fn look_for_split(&self, votes: &mut Votes, server: NodeId, lock: LockId) {
+    /// Records the start or end of a split vote, in which the lock has no owner but no client can win a
+    /// majority.
+    fn record_split_vote(&self, votes: &mut Votes, server: NodeId, lock: LockId) {
         let most = votes.keys.values().map(|key| votes.servers_of(key.hold).count()).max().unwrap_or(0);
         let free = self.servers - votes.keys.len();
-        let blocked = most + free < self.needed();
+        let blocked = most + free < self.quorum();
         if blocked != votes.split_by.is_some() {
             let server = votes.split_by.take().unwrap_or(server);
             votes.split_by = Some(server).filter(|_| blocked);
@@ -124,23 +124,25 @@ impl Majority {
         }
     }
 
-    /// How long a majority still has the key if nothing happens but that time passes.
-    fn left_ns(&self, votes: &Votes, hold: Hold) -> Option<u64> {
-        let left_ns = |(server, key): (&NodeId, &Key)| {
+    /// Returns the time until expiry breaks the majority, or `None` if it never does or there is no majority.
+    fn remaining_ns(&self, votes: &Votes, hold: Hold) -> Option<u64> {
+        let remaining_ns = |(server, key): (&NodeId, &Key)| {
             let now_ns = self.recorder.probe().wall_ns(fencepost_sim::NodeId(server.0));
-            let left_ns = key.deadline_ms.map(|deadline_ms| deadline_ms.saturating_mul(1_000_000) - now_ns);
-            // At the millisecond of its deadline a key still lives.
-            left_ns.map_or(u64::MAX, |left_ns| u64::try_from(left_ns).unwrap_or(0).max(1))
+            let remaining_ns =
+                key.deadline_ms.map(|deadline_ms| deadline_ms.saturating_mul(1_000_000) - now_ns);
+            // A key is still valid during the millisecond of its deadline.
+            remaining_ns.map_or(u64::MAX, |remaining_ns| u64::try_from(remaining_ns).unwrap_or(0).max(1))
         };
-        let mut left: Vec<u64> = votes.keys.iter().filter(|(_, key)| key.hold == hold).map(left_ns).collect();
+        let mut left: Vec<u64> =
+            votes.keys.iter().filter(|(_, key)| key.hold == hold).map(remaining_ns).collect();
         left.sort_unstable();
-        let first_too_many = left.len().checked_sub(self.needed())?;
-        Some(left[first_too_many]).filter(|&left_ns| left_ns < u64::MAX)
+        let decisive = left.len().checked_sub(self.quorum())?;
+        Some(left[decisive]).filter(|&remaining_ns| remaining_ns < u64::MAX)
     }
 }
 
 impl Votes {
-    /// The servers that have given the lock to a client.
+    /// Returns the servers that store the key of `hold`.
     fn servers_of(&self, hold: Hold) -> impl Iterator<Item = NodeId> {
         self.keys.iter().filter(move |(_, key)| key.hold == hold).map(|(&server, _)| server)
     }
@@ -154,10 +156,10 @@ impl Hears for Majority {
             }
             Event::End(end) => (end.server, end.lock),
             Event::Authority(it) if it.acknowledges => {
-                // It was restarted, and its disk has kept the grant.
+                // The server restarted and recovered the grant from disk.
                 let (token, ttl_ns, by) = (None, None, By::default());
-                let again = Tenure { server: it.server, lock: it.lock, hold: it.hold, token, ttl_ns, by };
-                return self.hear(Event::Revive(again), deadline_ms);
+                let revived = Tenure { server: it.server, lock: it.lock, hold: it.hold, token, ttl_ns, by };
+                return self.hear(Event::Revive(revived), deadline_ms);
             }
             _ => return self.recorder.push(event),
         };
@@ -172,12 +174,12 @@ impl Hears for Majority {
             _ => drop(votes.keys.remove(&server)),
         }
         match event {
-            Event::Grant(tenure) => self.granted(votes, tenure, false),
-            Event::Revive(tenure) => self.granted(votes, tenure, true),
-            Event::Renew(tenure) => self.renewed(votes, tenure),
-            Event::End(end) => self.ended(votes, end),
+            Event::Grant(tenure) => self.on_grant(votes, tenure, false),
+            Event::Revive(tenure) => self.on_grant(votes, tenure, true),
+            Event::Renew(tenure) => self.on_renew(votes, tenure),
+            Event::End(end) => self.on_end(votes, end),
             _ => {}
         }
-        self.look_for_split(votes, server, lock);
+        self.record_split_vote(votes, server, lock);
     }
 }

@@ -1,5 +1,4 @@
-//! Compare and set: refuses a write that was computed from another version than the current one. Versions
-//! never repeat.
+//! Compare-and-set: rejects a write that is not based on the current version. Versions never repeat.
 
 use fencepost_checker::history::{FenceMode, RefuseReason};
 
@@ -8,9 +7,9 @@ use super::{Fence, FenceInfo, Memory, Proof};
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "cas",
     mode: FenceMode::Cas,
-    summary: "refuses a write that names another version than the current one",
-    rule: "does not look at tokens, but at versions (fence cas, compare and set): it refuses a write unless its \
-           record is still the version from which the write was computed",
+    summary: "rejects a write that is not based on the current version",
+    rule: "checks versions instead of tokens (fence cas, compare-and-set): it rejects a write if the record \
+           has changed since the read that the write is based on",
     is_flawed: false,
     make: || Box::new(Cas),
 };

@@ -1,5 +1,5 @@
-//! One key per invoice, stored in the same atomic step as the charge and never expired: the second charge
-//! with it is refused, whoever sends it.
+//! Idempotency keys: one per invoice, stored atomically with the charge and never expired. A second charge
+//! with the same key is rejected, regardless of its sender.
 
 use fencepost_checker::history::{FenceMode, RefuseReason};
 
@@ -8,9 +8,9 @@ use super::{Fence, FenceInfo, Memory, Proof};
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "idempotency",
     mode: FenceMode::Idempotency,
-    summary: "refuses a second charge with the same key",
-    rule: "does not look at tokens, but keeps the key of each {act}, one for each {job} (fence idempotency): it \
-           refuses a second {act} with the same key",
+    summary: "rejects a second charge with the same idempotency key",
+    rule: "checks idempotency keys instead of tokens, one key per {job} (fence idempotency): it rejects a \
+           second {act} with the same key",
     is_flawed: false,
     make: || Box::new(Idempotency),
 };

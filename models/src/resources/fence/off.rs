@@ -1,4 +1,4 @@
-//! Checks nothing.
+//! No fence: accepts every request.
 
 use fencepost_checker::history::{FenceMode, RefuseReason};
 
@@ -7,9 +7,9 @@ use super::{Fence, FenceInfo, Memory, Proof};
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "off",
     mode: FenceMode::Off,
-    summary: "checks nothing",
-    rule: "could compare tokens and refuse what comes too late. That would be a fence, but it has none: it accepts \
-           whatever comes (fence off)",
+    summary: "accepts every request",
+    rule: "could compare tokens and reject stale requests. That would be a fence, but it has none: it \
+           accepts every request (fence off)",
     is_flawed: false,
     make: || Box::new(Off),
 };

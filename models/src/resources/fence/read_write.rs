@@ -1,5 +1,5 @@
-//! Reads show their token too and raise the bar: once the next holder has read, nothing older is accepted. A holder that
-//! begins anew numbers its requests, and nothing is accepted that it sent before.
+//! Validates tokens on both reads and writes, so older tokens are rejected once the next holder has read. A
+//! holder that recomputes its write increments a sequence number, which fences off its own earlier requests.
 
 use fencepost_checker::history::{FenceMode, RefuseReason};
 
@@ -8,9 +8,9 @@ use super::{Fence, FenceInfo, Memory, Proof};
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "read-write",
     mode: FenceMode::ReadWrite,
-    summary: "reads show the token too and raise the bar",
-    rule: "has a fence (fence read-write): reads and writes show their token, it remembers the highest, and refuses \
-           whatever comes with a smaller one",
+    summary: "rejects a read or write whose token is below the highest seen",
+    rule: "has a fence (fence read-write): reads and writes carry a token, and it rejects any token below \
+           the highest it has seen",
     is_flawed: false,
     make: || Box::new(ReadWriteFence),
 };
@@ -19,10 +19,10 @@ pub(super) struct ReadWriteFence;
 
 impl Fence for ReadWriteFence {
     fn admit_read(&self, memory: &mut Memory, proof: Proof) -> Result<(), RefuseReason> {
-        memory.pass_bar_in_order(proof)
+        memory.check_token_and_serial(proof)
     }
 
     fn admit_write(&self, memory: &mut Memory, proof: Proof, _: u64) -> Result<(), RefuseReason> {
-        memory.pass_bar_in_order(proof)
+        memory.check_token_and_serial(proof)
     }
 }

@@ -1,5 +1,5 @@
-//! Refuses a write whose token is below the highest that it has *seen*. It still loses updates: the next
-//! holder may have read before the late write of the last one arrives.
+//! Rejects a write whose token is below the highest *seen*. Updates can still be lost, because the next
+//! holder may read before the previous holder's stale write arrives.
 
 use fencepost_checker::history::{FenceMode, RefuseReason};
 
@@ -8,9 +8,9 @@ use super::{Fence, FenceInfo, Memory, Proof};
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "write",
     mode: FenceMode::Write,
-    summary: "refuses a write whose token is below the highest it has seen",
-    rule: "has a fence (fence write): it remembers the highest token that came with a write, and refuses writes with \
-           a smaller one",
+    summary: "rejects a write whose token is below the highest seen",
+    rule: "has a fence (fence write): it stores the highest token of any write, and rejects writes with a \
+           smaller one",
     is_flawed: false,
     make: || Box::new(WriteFence),
 };
@@ -23,6 +23,6 @@ impl Fence for WriteFence {
     }
 
     fn admit_write(&self, memory: &mut Memory, proof: Proof, _: u64) -> Result<(), RefuseReason> {
-        memory.pass_bar(proof.token)
+        memory.check_token(proof.token)
     }
 }

@@ -1,4 +1,4 @@
-//! The ledger's log on its disk: the first line is a state, and each line after it a change.
+//! The ledger's on-disk log: a snapshot on the first line, followed by one change per line.
 
 use std::time::Duration;
 
@@ -10,27 +10,27 @@ use super::State;
 use crate::resources::fence::Memory;
 
 const FILE: &str = "ledger.jsonl";
-/// How long it waits before it asks a disk again that has failed or has no room.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The delay before retrying after an I/O error or a full disk.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 pub(super) struct Log {
     node: Node,
     disk: Disk,
 }
 
-/// What a request has changed.
+/// The effect of one request.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Change {
-    /// What was written or charged, if anything.
+    /// The write or charge, if any.
     value: Option<Value>,
-    /// What the fence remembers after it, but for the keys of earlier requests.
+    /// The highest token seen after the request.
     bar: Option<u64>,
     serial: u64,
     key: Option<u64>,
 }
 
 impl Change {
-    /// The change by the request that the ledger has just recorded.
+    /// Derives the change from a request's history event and the resulting fence state.
     pub(super) fn by(event: &Event, memory: &Memory) -> Self {
         let (value, key) = match event {
             Event::Apply(apply) => (apply.value.clone(), apply.idempotency_key),
@@ -52,7 +52,7 @@ impl Change {
 }
 
 impl Log {
-    /// Puts a log on the disk of a node that has not run yet.
+    /// Creates the initial log on a node that has not started yet.
     pub(super) fn set_up(world: &mut World, node: NodeId, state: &State) {
         world.put_file(node, FILE, line(state));
     }
@@ -61,46 +61,46 @@ impl Log {
         Log { node: node.clone(), disk: node.disk() }
     }
 
-    /// What an earlier process left. It may lie in the page cache only, and an fsync may have failed to write it:
-    /// it is written anew before anybody can read it, or a power loss would take back what was read.
+    /// Replays and rewrites the log. Its contents may be only in the page cache, possibly after a failed
+    /// fsync, so without the rewrite a power loss could undo state that clients have read.
     pub(super) async fn recover(&self) -> State {
         let content = self.disk.read(FILE);
         // The last line may be torn.
         let mut lines = content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
         let first = lines.next().expect("a log is never empty");
-        let mut state = serde_json::from_slice(first).expect("a line is written whole");
+        let mut state = serde_json::from_slice(first).expect("a complete line is valid JSON");
         for line in lines {
-            let change: Change = serde_json::from_slice(line).expect("a line is written whole");
+            let change: Change = serde_json::from_slice(line).expect("a complete line is valid JSON");
             change.redo(&mut state);
         }
-        self.begin_anew(&state).await;
+        self.rewrite(&state).await;
         state
     }
 
-    /// Writes a change, and returns once it is durable; `state` is what it has led to.
+    /// Appends a change and waits until it is durable. `state` is the state after the change.
     pub(super) async fn store(&self, change: &Change, state: &State) {
-        if self.add(&line(change)).await.is_err() {
-            self.begin_anew(state).await;
+        if self.append(&line(change)).await.is_err() {
+            self.rewrite(state).await;
         }
     }
 
-    async fn add(&self, line: &[u8]) -> Result<(), DiskError> {
+    async fn append(&self, line: &[u8]) -> Result<(), DiskError> {
         self.disk.append(FILE, line)?;
         self.disk.fsync(FILE).await
     }
 
-    /// Begins a new log with this state, for as long as it takes: what an fsync has failed to write once, only
-    /// writing it again makes durable.
-    async fn begin_anew(&self, state: &State) {
+    /// Replaces the log with a snapshot, retrying indefinitely. After a failed fsync, data becomes durable
+    /// only if it is written again.
+    async fn rewrite(&self, state: &State) {
         let line = line(state);
         while self.disk.replace(FILE, line.clone()).await.is_err() {
-            self.node.idle(PAUSE).await;
+            self.node.idle(RETRY_DELAY).await;
         }
     }
 }
 
 fn line(content: &impl Serialize) -> Vec<u8> {
-    let mut line = serde_json::to_vec(content).expect("plain data");
+    let mut line = serde_json::to_vec(content).expect("log records are serializable");
     line.push(b'\n');
     line
 }
@@ -115,7 +115,7 @@ mod tests {
     use crate::resources::fence::FENCES;
 
     #[test]
-    fn the_changes_lead_to_the_state_whatever_the_fence() {
+    fn replay_reproduces_the_state_with_every_fence() {
         for fence in FENCES {
             let mut ledger = Ledger::new((fence.make)(), 1_000);
             let mut redone = ledger.state.clone();

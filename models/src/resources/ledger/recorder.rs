@@ -1,4 +1,4 @@
-//! What a ledger tells the history, whichever process or server it is that speaks for it.
+//! Records ledger events, regardless of which process or server currently hosts the ledger.
 
 use std::cell::Cell;
 use std::fmt;
@@ -8,12 +8,12 @@ use fencepost_checker::history::Event;
 
 use crate::recording::recorder::Recorder;
 
-/// Numbers the entries of a ledger in their order, through all restarts.
+/// A recorder that numbers ledger events consecutively across restarts.
 pub(crate) struct LedgerRecorder {
     recorder: Rc<Recorder>,
     seq: Cell<u64>,
-    /// Where the ledger stands, once there is one: its version, and the bar of its fence.
-    stands: Cell<Option<(u64, Option<u64>)>>,
+    /// The latest version and highest token, or `None` before the ledger first starts.
+    position: Cell<Option<(u64, Option<u64>)>>,
 }
 
 impl fmt::Debug for LedgerRecorder {
@@ -24,29 +24,29 @@ impl fmt::Debug for LedgerRecorder {
 
 impl LedgerRecorder {
     pub(crate) fn new(recorder: &Rc<Recorder>) -> Self {
-        LedgerRecorder { recorder: recorder.clone(), seq: Cell::new(0), stands: Cell::new(None) }
+        LedgerRecorder { recorder: recorder.clone(), seq: Cell::new(0), position: Cell::new(None) }
     }
 
-    /// Whether there was a ledger before.
+    /// Returns `true` if the ledger has started before.
     pub(crate) fn has_begun(&self) -> bool {
-        self.stands.get().is_some()
+        self.position.get().is_some()
     }
 
-    /// The ledger begins with what this entry says. That is news if there was one before.
+    /// Handles a start of the ledger. Records the recovery unless this is the first start.
     pub(crate) fn begin(&self, recovered: Event) {
-        if self.stands.replace(stand(&recovered)).is_some() {
+        if self.position.replace(position_after(&recovered)).is_some() {
             self.recorder.push(recovered);
         }
     }
 
-    /// The ledger goes on, and may have forgotten something.
+    /// Records a recovery only if the version or highest token differs from the last one recorded.
     pub(crate) fn go_on(&self, recovered: Event) {
-        if self.stands.get() != stand(&recovered) {
+        if self.position.get() != position_after(&recovered) {
             self.begin(recovered);
         }
     }
 
-    /// A request was carried out or refused.
+    /// Records an applied or rejected request.
     pub(crate) fn record(&self, mut event: Event) {
         self.seq.set(self.seq.get() + 1);
         match &mut event {
@@ -54,12 +54,12 @@ impl LedgerRecorder {
             Event::Refuse(refuse) => refuse.seq = self.seq.get(),
             _ => {}
         }
-        self.stands.set(stand(&event));
+        self.position.set(position_after(&event));
         self.recorder.push(event);
     }
 }
 
-fn stand(event: &Event) -> Option<(u64, Option<u64>)> {
+fn position_after(event: &Event) -> Option<(u64, Option<u64>)> {
     match event {
         Event::Apply(apply) => Some((apply.version, apply.bar_after)),
         Event::Refuse(refuse) => Some((refuse.version, refuse.bar)),

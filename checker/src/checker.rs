@@ -46,7 +46,7 @@ use crate::lock::overhead::LockOverhead;
 /// # Ok::<(), fencepost_checker::Contradiction>(())
 /// ```
 #[derive(Debug)]
-#[must_use = "call `finish` to learn what the history was worth"]
+#[must_use = "call `finish` to obtain the analysis"]
 pub struct Checker {
     header: Header,
     consistency: Consistency,

@@ -154,62 +154,59 @@ impl fmt::Display for Contradiction {
         let (earlier, later) = (DisplayPlace(self.earlier), DisplayPlace(self.later));
         write!(out, "{later} ")?;
         match self.conflict {
-            Conflict::OutOfOrder => write!(out, "follows {earlier}, but is not later in order"),
+            Conflict::OutOfOrder => write!(out, "follows {earlier}, but is out of order"),
             Conflict::NeverAsked { op, answer } => {
-                write!(out, "answers operation {op} with {answer}, but no entry before it asks for it")
+                write!(out, "completes operation {op} with {answer}, but no earlier entry invokes it")
             }
             Conflict::AnsweredTwice { op, before, now } => {
-                write!(out, "answers operation {op} with {now}, but {earlier} answered it with {before}")
+                write!(out, "completes operation {op} with {now}, but {earlier} completed it with {before}")
             }
-            Conflict::AskedTwice { op } => write!(
-                out,
-                "asks for operation {op}, but {earlier} did so already: each operation has its own number"
-            ),
+            Conflict::AskedTwice { op } => {
+                write!(out, "invokes operation {op}, but {earlier} already did: operation IDs must be unique")
+            }
             Conflict::EffectBeforeQuestion { op } => {
-                write!(out, "asks for operation {op}, but {earlier} says that it had its effect already")
+                write!(out, "invokes operation {op}, but {earlier} already recorded its effect")
             }
             Conflict::OtherWorker { op, asked, here } => write!(
                 out,
-                "says that operation {op} is worker {here}'s, but {earlier} says that worker {asked} asked for it"
+                "attributes operation {op} to worker {here}, but {earlier} says that worker {asked} invoked \
+                 it"
             ),
             Conflict::OtherFunction { op, asked, here } => {
                 let (asked, here) = (asked.name(), here.name());
                 write!(out, "says that operation {op} is of kind `{here}`, but {earlier} says `{asked}`")
             }
             Conflict::OtherLock { op, asked, here } => {
-                write!(out, "says that operation {op} is about lock {here}, but {earlier} says lock {asked}")
+                write!(out, "says that operation {op} is on lock {here}, but {earlier} says lock {asked}")
             }
             Conflict::OtherResource { op, asked, here } => write!(
                 out,
-                "says that operation {op} is about resource {here}, but {earlier} says resource {asked}"
+                "says that operation {op} is on resource {here}, but {earlier} says resource {asked}"
             ),
-            Conflict::EndWithoutGrant { hold, server } => write!(
-                out,
-                "ends hold {hold} at node {server}, but no entry before it says that node {server} granted it"
-            ),
-            Conflict::RenewalWithoutGrant { hold } => {
-                write!(out, "renews hold {hold}, but no entry before it says that anybody granted it")
+            Conflict::EndWithoutGrant { hold, server } => {
+                write!(out, "ends hold {hold} at node {server}, but no earlier entry grants it there")
             }
-            Conflict::RevivalWithoutEnd { hold, server } if self.earlier.is_none() => write!(
-                out,
-                "says that hold {hold} is back at node {server}, but no entry before it says that it was there"
-            ),
+            Conflict::RenewalWithoutGrant { hold } => {
+                write!(out, "renews hold {hold}, but no earlier entry grants it")
+            }
+            Conflict::RevivalWithoutEnd { hold, server } if self.earlier.is_none() => {
+                write!(out, "revives hold {hold} at node {server}, but no earlier entry grants it there")
+            }
             Conflict::RevivalWithoutEnd { hold, server } => write!(
                 out,
-                "says that hold {hold} is back at node {server}, but it is there since {earlier} and has not ended"
+                "revives hold {hold} at node {server}, but it has been active there since {earlier}"
             ),
-            Conflict::TwoLocks { hold, before, now } => write!(
-                out,
-                "says that hold {hold} is of lock {now}, but {earlier} says that it is of lock {before}"
-            ),
+            Conflict::TwoLocks { hold, before, now } => {
+                write!(out, "says that hold {hold} is for lock {now}, but {earlier} says lock {before}")
+            }
             Conflict::OtherToken { hold, granted, told } => write!(
                 out,
                 "says that the token of hold {hold} is {told}, but {earlier} granted it with token {granted}"
             ),
             Conflict::TwoValues { resource, version } => write!(
                 out,
-                "gives version {version} of resource {resource} another value than {earlier}, \
-                 with no recovery in between"
+                "disagrees with {earlier} on the value of version {version} of resource {resource}, with no \
+                 recovery in between"
             ),
             Conflict::VersionGoesBack { resource, before, now } => write!(
                 out,

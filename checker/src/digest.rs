@@ -15,7 +15,7 @@ pub struct Digest([u8; 32]);
 
 /// The error returned when parsing a [`Digest`] from a string that is not 64 hexadecimal digits.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a digest is 64 hexadecimal digits, this is {0:?}")]
+#[error("expected a digest of 64 hexadecimal digits, found {0:?}")]
 pub struct NotADigest(String);
 
 /// Number of bytes to buffer before hashing. BLAKE3 is fastest on large inputs.

@@ -207,35 +207,33 @@ impl ClientBug {
     /// Returns a short description of the bug.
     pub fn phrase(self) -> &'static str {
         match self {
-            ClientBug::EndedAnothersTenure => "ended somebody else's tenure",
-            ClientBug::ExtendedAnothersTenure => "extended somebody else's tenure",
-            ClientBug::OverstatedLease => {
-                "its library believes in a lease that ends later than the one it has taken"
-            }
-            ClientBug::WrongConclusion => "its library concluded that it holds a lock that it does not hold",
+            ClientBug::EndedAnothersTenure => "ended another holder's tenure",
+            ClientBug::ExtendedAnothersTenure => "extended another holder's tenure",
+            ClientBug::OverstatedLease => "its library assumes a longer lease than it acquired",
+            ClientBug::WrongConclusion => "its library wrongly concluded that it holds the lock",
             ClientBug::Token(TokenOrigin::Clock) => "takes its tokens from a clock",
             ClientBug::Token(TokenOrigin::Shared) => "shares one token between several grants",
-            ClientBug::Token(TokenOrigin::None) => "has no token to show",
-            ClientBug::Token(_) => "takes its token apart from the grant",
+            ClientBug::Token(TokenOrigin::None) => "sends no fencing token",
+            ClientBug::Token(_) => "obtains its token separately from the grant",
             ClientBug::NoLock => "no lock",
             ClientBug::ActedAfterRelease => "acted after it had released the lock",
             ClientBug::ActedAfterLoss => "acted after it had learnt of the loss",
-            ClientBug::ActedAfterGivingUp => "acted after it had given the lock up",
-            ClientBug::StayedAfterLoss => "went on after it had learnt of the loss",
+            ClientBug::ActedAfterGivingUp => "acted after it had abandoned the lock",
+            ClientBug::StayedAfterLoss => "continued after it had learnt of the loss",
             ClientBug::NoCheck => "wrote after its deadline without a check",
             ClientBug::IgnoredCheck => "wrote though its check had failed",
-            ClientBug::WrongCheck => "its check let it through after its deadline",
+            ClientBug::WrongCheck => "its check passed after its deadline",
             ClientBug::CheckedTooEarly => "wrote long after its check",
-            ClientBug::Overstayed => "ran on past its deadline",
-            ClientBug::ReleasedWithOpenWrite => "released the lock with a write still on its way",
+            ClientBug::Overstayed => "kept running past its deadline",
+            ClientBug::ReleasedWithOpenWrite => "released the lock with a write still in flight",
             ClientBug::RetriedWithoutIdempotence => "retried without idempotence",
-            ClientBug::ReadBeforeLock => "read the data before it had the lock",
+            ClientBug::ReadBeforeLock => "read the data before acquiring the lock",
             ClientBug::DidNotRead => "wrote or charged without having read under the lock",
-            ClientBug::OldRead => "wrote from a read that was older than a write of its own",
-            ClientBug::ChargedAgain => "charged what its own read showed as charged",
-            ClientBug::WrongKey => "shows no idempotency key that names the invoice",
-            ClientBug::ActedBeforeLock => "acted before it was told that it has the lock",
-            ClientBug::AnotherLock => "guards the data by another lock than the others",
+            ClientBug::OldRead => "based a write on a read older than its own previous write",
+            ClientBug::ChargedAgain => "charged an invoice that it had read as already charged",
+            ClientBug::WrongKey => "sends no idempotency key that identifies the invoice",
+            ClientBug::ActedBeforeLock => "acted before its acquire had completed",
+            ClientBug::AnotherLock => "guards the data with a different lock than other clients",
             ClientBug::WrongRecord => "wrote a record that does not follow from what it read",
         }
     }
@@ -246,11 +244,11 @@ impl ServiceFault {
     pub fn phrase(self) -> &'static str {
         match self {
             ServiceFault::DoubleGrant => "granted the lock twice",
-            ServiceFault::EarlyEnd(EndCause::Forgotten) => "forgot a grant",
-            ServiceFault::EarlyEnd(EndCause::Clock) => "its clock jumped over the end of a lease",
+            ServiceFault::EarlyEnd(EndCause::Forgotten) => "lost a grant",
+            ServiceFault::EarlyEnd(EndCause::Clock) => "its clock jumped past the end of a lease",
             ServiceFault::EarlyEnd(EndCause::Evicted) => "evicted a grant or killed its session",
             ServiceFault::EarlyEnd(_) => "ended a tenure early",
-            ServiceFault::BrokenDelay => "granted the lock within the promised lock-delay",
+            ServiceFault::BrokenDelay => "granted the lock within the declared lock-delay",
             ServiceFault::FalseOk => "acknowledged a lock that the client never owned",
         }
     }
@@ -262,7 +260,7 @@ impl TokenFault {
         match self {
             TokenFault::Repeated => "gave two grants the same token",
             TokenFault::Falling => "gave a later grant a smaller token",
-            TokenFault::Absent => "gave a grant no token",
+            TokenFault::Absent => "issued a grant without a token",
         }
     }
 }
@@ -271,10 +269,10 @@ impl ResourceFault {
     /// Returns a short description of the violation.
     pub fn phrase(self) -> &'static str {
         match self {
-            ResourceFault::BrokenFence => "accepted what its fence forbids",
+            ResourceFault::BrokenFence => "accepted a request that its fence forbids",
             ResourceFault::LostWrite => "lost a write that it had acknowledged",
-            ResourceFault::ShowedThePast => "showed an older version than it had confirmed",
-            ResourceFault::MadeUp => "holds what nobody asked for",
+            ResourceFault::ShowedThePast => "served a version older than one it had confirmed",
+            ResourceFault::MadeUp => "contains data that no client wrote",
         }
     }
 }

@@ -38,7 +38,7 @@ pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<Before> {
             let completed = one.outcome.as_ref().map(|outcome| outcome.at);
             if let Some(completed) = completed.filter(|completed| *completed < other.invoked) {
                 let since = format!(
-                    "it was answered on line {}, and the other one asked for on line {}",
+                    "it completed on line {}, and the other was invoked on line {}",
                     completed.line, other.invoked.line
                 );
                 graph.add_edge(nodes[first], nodes[then], since);
@@ -131,21 +131,19 @@ impl Orders for Register {
             match writers[..] {
                 // The read observed the initial value.
                 [] if *value == self.initial => new.extend(others.map(|then| {
-                    let since = format!(
-                        "it still sees {value}, which was there in the beginning and nobody has written since"
-                    );
+                    let since = format!("it reads the initial value {value}, which no operation writes");
                     Before { first: read, then, since }
                 })),
                 [writer] if *value != self.initial => {
-                    let since = format!("only that has written {value}, which the other one sees");
+                    let since = format!("it is the only write of {value}, which the other reads");
                     new.push(Before { first: writer, then: read, since });
                     for other in others {
                         if is_before(writer, other) {
-                            let since = format!("it sees {value}, and the other one has written over that");
+                            let since = format!("it reads {value}, which the other overwrites");
                             new.push(Before { first: read, then: other, since });
                         }
                         if is_before(other, read) {
-                            let since = format!("what comes after both still sees {value}");
+                            let since = format!("a read after both still returns {value}");
                             new.push(Before { first: other, then: writer, since });
                         }
                     }
@@ -176,22 +174,21 @@ impl Orders for Locks {
         let mut new = Vec::new();
         for &(acquire, release) in &holds {
             new.extend(release.map(|release| {
-                let since = "who gives a lock back must have it".to_owned();
+                let since = "an acquire precedes its release".to_owned();
                 Before { first: acquire, then: release, since }
             }));
             for &(other, end) in holds.iter().filter(|(other, _)| *other != acquire) {
                 let comes_first = is_before(acquire, other) || end.is_some_and(|end| is_before(acquire, end));
                 if comes_first {
                     let since =
-                        "only one can have it, and this hold began before the other one ended".to_owned();
+                        "the lock is exclusive, and this hold began before the other ended".to_owned();
                     // A hold without a release never ends, so the other hold must precede it.
                     new.push(match release {
                         Some(release) => Before { first: release, then: other, since },
                         None => Before {
                             first: end.unwrap_or(other),
                             then: acquire,
-                            since: "nobody has given it back after that, so it can only have been had before"
-                                .to_owned(),
+                            since: "the other hold is never released, so it must come last".to_owned(),
                         },
                     });
                 }

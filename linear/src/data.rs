@@ -64,7 +64,7 @@ pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
             (F::Read, None) => {}
             (f, _) => {
                 return Err(format!(
-                    "line {}: a set is asked to add or read, and not to {}",
+                    "line {}: a set supports add and read, not {}",
                     operation.invoked.line,
                     f.name()
                 ));
@@ -141,7 +141,7 @@ pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String>
                     (field(&outcome.value, "balance"), field(&outcome.value, "debits"))
                 else {
                     return Err(format!(
-                        "line {line}: a ledger is read as {{:balance 880, :debits [7]}}, and not as {}",
+                        "line {line}: expected a ledger such as {{:balance 880, :debits [7]}}, found {}",
                         outcome.value
                     ));
                 };
@@ -150,13 +150,13 @@ pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String>
             }
         } else if operation.f.name() != "debit" {
             let name = operation.f.name();
-            return Err(format!("line {line}: a ledger is asked to debit or read, and not to {name}"));
+            return Err(format!("line {line}: a ledger supports debit and read, not {name}"));
         } else {
             let (Some(id), Some(Value::Int(amount))) =
                 (field(&operation.input, "id"), field(&operation.input, "amount"))
             else {
                 return Err(format!(
-                    "line {line}: a debit is {{:id 7, :amount 120}}, and not {}",
+                    "line {line}: expected a debit such as {{:id 7, :amount 120}}, found {}",
                     operation.input
                 ));
             };

@@ -32,10 +32,10 @@ pub struct ReadError {
 #[derive(Debug, Error)]
 pub enum Problem {
     /// The underlying reader failed.
-    #[error("it cannot be read: {0}")]
+    #[error("cannot read the history: {0}")]
     Io(#[from] io::Error),
     /// The input is truncated.
-    #[error("the text ends within an event")]
+    #[error("the input ends in the middle of an event")]
     CutOff,
     /// The input is malformed.
     #[error("{0}")]

@@ -20,20 +20,20 @@ use infer::infer_model;
 
 /// Names and descriptions of the built-in models.
 pub const MODELS: &[(&str, &str)] = &[
-    ("register", "one value, which is read and written"),
-    ("cas-register", "the same, and swapped if it is what somebody expects"),
-    ("multi-register", "several, read and written in one step: [[:read :x nil] [:write :y 2]]"),
-    ("kv", "texts with keys: get, put, append"),
-    ("set", "things are added, and all of it is read"),
-    ("set-full", "the same, element by element: lost, stale, never read, twice"),
-    ("ledger", "debits are booked, and read with the balance"),
-    ("mutex", "a lock that anybody can give back"),
-    ("owner-mutex", "a lock that only its owner can give back (owner-aware)"),
-    ("reentrant-mutex", "the same, and its owner can take it twice"),
-    ("fenced-mutex", "each grant has a larger token than all before it"),
-    ("reentrant-fenced", "both"),
-    ("semaphore", "as many can have it as `--permits` says"),
-    ("lease-lock", "a lock that ends by itself, after its TTL and never before"),
+    ("register", "a single value: read, write"),
+    ("cas-register", "a single value: read, write, compare-and-set"),
+    ("multi-register", "registers with atomic transactions: [[:read :x nil] [:write :y 2]]"),
+    ("kv", "a key-value store of strings: get, put, append"),
+    ("set", "a grow-only set: add an element, read all elements"),
+    ("set-full", "a set checked per element: lost, stale, unread, duplicated"),
+    ("ledger", "a balance and its debits: debit, read"),
+    ("mutex", "a lock that any client can release"),
+    ("owner-mutex", "a lock that only its owner can release (owner-aware)"),
+    ("reentrant-mutex", "an owner-aware lock that its owner can acquire twice"),
+    ("fenced-mutex", "a lock with strictly increasing fencing tokens"),
+    ("reentrant-fenced", "a reentrant lock with increasing fencing tokens"),
+    ("semaphore", "a lock with up to `--permits` holders"),
+    ("lease-lock", "a lock that expires after its TTL, never earlier"),
 ];
 
 /// Options for [`judge`].
@@ -147,7 +147,7 @@ pub enum BadHistory {
 impl BadHistory {
     fn initial(object: &str, expected: &str, found: &Value) -> Self {
         BadHistory::Other(format!(
-            "what {object} holds in the beginning (--initial) is {expected}, and not {found}"
+            "the initial value of {object} (--initial) must be {expected}, not {found}"
         ))
     }
 }
@@ -164,7 +164,8 @@ pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
     options: &Question,
 ) -> Result<Judgement, BadHistory> {
     let mut read = || {
-        let events = open().map_err(|error| BadHistory::Other(format!("it cannot be read: {error}")))?;
+        let events =
+            open().map_err(|error| BadHistory::Other(format!("cannot read the history: {error}")))?;
         Ok::<_, BadHistory>(events.map(|event| event.map(|event| options.normalize(event))))
     };
     let model = match &options.model {
@@ -172,9 +173,7 @@ pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
         None => infer_model(&mut read()?)?.to_owned(),
     };
     if options.permits == 0 {
-        return Err(BadHistory::Other(
-            "a semaphore that nobody can have says nothing (--permits)".to_owned(),
-        ));
+        return Err(BadHistory::Other("a semaphore needs at least one permit (--permits)".to_owned()));
     }
     let name = if options.failed_release_ends {
         format!("{model}, failed releases end a tenure")
@@ -217,7 +216,7 @@ impl Judgement {
         if self.answered > 0 || matches!(self.verdict, Verdict::Illegal(_)) {
             return self;
         }
-        let why = if self.events == 0 { "the history is empty" } else { "nothing in it has succeeded" };
+        let why = if self.events == 0 { "the history is empty" } else { "no operation succeeded" };
         Judgement { verdict: Verdict::Unknown(format!("vacuous: {why}")), ..self }
     }
 }

@@ -75,10 +75,10 @@ pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, S
             (Deed::Acquire, Some(outcome)) => {
                 time(outcome.at)?;
                 let ttl_ns = recorded_ttl_ns.or(ttl_ns).ok_or_else(|| {
-                    format!("line {line}: how long does this lease last? `ttl` in its value, or --ttl")
+                    format!("line {line}: missing lease duration: add `ttl` to the value, or pass --ttl")
                 })?;
                 if ttl_ns <= 0 {
-                    return Err(format!("line {line}: a lease lasts some time, and not {ttl_ns} ns"));
+                    return Err(format!("line {line}: a lease duration must be positive, not {ttl_ns} ns"));
                 }
                 let (invoked, granted) = (operation.invoked, outcome.at);
                 grants.push(Grant {

@@ -135,7 +135,7 @@ impl Monitor {
     ///
     /// Panics if [`Monitor::knows`] returns `false` for `rules`.
     pub fn new(rules: Locks) -> Self {
-        assert!(rules.by_owner && rules.depth == rules.permits, "an owner-aware lock");
+        assert!(rules.by_owner && rules.depth == rules.permits, "the monitor requires an owner-aware lock");
         Monitor {
             rules,
             locks: Vec::new(),
@@ -278,19 +278,20 @@ impl fmt::Display for Violation {
         match wrong {
             Wrong::Overlap { had, got } => write!(
                 f,
-                "client {} got lock {lock} (line {}) while client {} had it (since line {})",
+                "client {} acquired lock {lock} (line {}) while client {} held it (since line {})",
                 got.client, got.granted.line, had.client, had.granted.line
             ),
             Wrong::NotHeld { client, released } => {
                 write!(
                     f,
-                    "client {client} gave lock {lock} back (line {}) and did not have it",
+                    "client {client} released lock {lock} (line {}) without holding it",
                     released[1].line
                 )
             }
             Wrong::Token { before, after } => write!(
                 f,
-                "client {} got lock {lock} with token {} (line {}), after client {} had got it with token {} (line {})",
+                "client {} acquired lock {lock} with token {} (line {}), after client {} had acquired it \
+                 with token {} (line {})",
                 after.client,
                 after.token.unwrap_or_default(),
                 after.granted.line,

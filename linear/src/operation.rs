@@ -48,15 +48,13 @@ pub struct Moment {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[allow(missing_docs, reason = "the error messages document the variants")]
 pub enum Contradiction {
-    #[error(
-        "{process} is asked for something on line {line}, and has not ended what it began on line {before}"
-    )]
+    #[error("line {line}: invocation by {process} while its operation from line {before} is in flight")]
     IsBusy { process: Process, line: u64, before: u64 },
-    #[error("{process} is answered on line {line}, and has asked for nothing")]
+    #[error("line {line}: completion for {process} has no matching invocation")]
     NotAsked { process: Process, line: u64 },
     #[error(
-        "{process} does something on line {line}, but nobody knows what became of its operation from line {before}: \
-         whoever goes on must have another number, since that one may still be at work"
+        "line {line}: {process} is reused after its indeterminate operation from line {before}, which may \
+         still take effect: continue with a new process number"
     )]
     IsGone { process: Process, line: u64, before: u64 },
     #[error("line {line}: {why}")]

@@ -58,7 +58,7 @@ fn a_process_of_which_nobody_knows_what_it_does_cannot_go_on() {
         lines(&[(1, "invoke", "cas", "[1 2]"), (1, "info", "cas", "[1 2]"), (1, "invoke", "read", "nil")]);
     let error = judged(&text, "cas-register").unwrap_err().to_string();
     assert!(
-        error.contains("line 3") && error.contains("line 1") && error.contains("another number"),
+        error.contains("line 3") && error.contains("line 1") && error.contains("new process number"),
         "{error}"
     );
 }

@@ -58,16 +58,16 @@ fn what_is_not_done_to_a_lock_is_refused() {
             refused(
                 &lines,
                 &of(model),
-                &format!("line 1: a lock is asked to acquire, renew or release, and not to {f}"),
+                &format!("line 1: a lock supports acquire, renew and release, not {f}"),
             );
         }
         let wrong = |value: &str, words: &str| {
             refused(&format!("1 invoke acquire null\n1 ok acquire {value}"), &of(model), words);
         };
-        wrong("{\"lock\":\"orders\",\"tokn\":17}", "and not \"tokn\"");
+        wrong("{\"lock\":\"orders\",\"tokn\":17}", ", not \"tokn\"");
         wrong(
             "{\"lock\":\"orders\",\"token\":\"17\"}",
-            "the \"token\" of a lock is a whole number, and not \"17\"",
+            "the \"token\" of a lock must be an integer, not \"17\"",
         );
     }
 }
@@ -103,12 +103,12 @@ fn no_number_is_too_large_for_a_ledger() {
 #[test]
 fn other_objects_are_not_locks_either() {
     let lock = "1 invoke acquire {\"lock\":1}\n1 ok acquire {\"lock\":1}";
-    refused(lock, &of("multi-register"), "line 1: a multi-register is asked for a txn");
-    refused("1 invoke txn {\"a\":1}\n1 ok txn {\"a\":1}", &of("multi-register"), "a transaction is a list");
-    refused("1 invoke credit {\"id\":7,\"amount\":1}\n1 ok credit null", &of("ledger"), "and not to credit");
+    refused(lock, &of("multi-register"), "line 1: a multi-register supports txn");
+    refused("1 invoke txn {\"a\":1}\n1 ok txn {\"a\":1}", &of("multi-register"), "expected a transaction");
+    refused("1 invoke credit {\"id\":7,\"amount\":1}\n1 ok credit null", &of("ledger"), ", not credit");
     let initial = Value::text("foo");
     for (model, lines) in [("ledger", "1 invoke read null"), ("multi-register", "1 invoke txn []")] {
-        refused(lines, &Question { initial: initial.clone(), ..of(model) }, "and not \"foo\"");
+        refused(lines, &Question { initial: initial.clone(), ..of(model) }, ", not \"foo\"");
     }
     refused(lock, &Question { permits: 0, ..of("semaphore") }, "--permits");
 }

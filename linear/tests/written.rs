@@ -90,24 +90,24 @@ fn what_is_wrong_is_told_with_its_place() {
     let cases = [
         (
             format!("{first}{{\"process\":1,\"type\":\"okay\"}}"),
-            "line 2, column 22: `type` is invoke, ok, fail or info, and not \"okay\"",
+            "line 2, column 22: `type` must be invoke, ok, fail or info, not \"okay\"",
         ),
-        (format!("{first}{{\"process\":1,\"ty"), "line 2, column 16: the text ends within an event"),
+        (format!("{first}{{\"process\":1,\"ty"), "line 2, column 16: the input ends in the middle of an event"),
         (format!("{first}{{\"process\":1.5}}"), "line 2, column 14: invalid type: floating point `1.5`"),
         (
             "[{:process 1 :type :invoke}\n {:process 1 :type :okay}]".to_owned(),
-            "line 2, column 2: :type is :invoke",
+            "line 2, column 2: :type must be :invoke",
         ),
-        ("{:process 1 :type :invoke :f :read".to_owned(), "line 1, column 34: the text ends within an event"),
+        ("{:process 1 :type :invoke :f :read".to_owned(), "line 1, column 34: the input ends in the middle of an event"),
         (
             "{:process 1 :type :invoke :value #{1 1}}".to_owned(),
-            "line 1, column 39: this is no EDN: a set has the same thing twice",
+            "line 1, column 39: invalid EDN: duplicate element in a set",
         ),
-        ("\u{feff}hello\n".to_owned(), "line 1, column 1: neither JSON, nor EDN, nor a log of Jepsen"),
+        ("\u{feff}hello\n".to_owned(), "line 1, column 1: expected JSON, EDN or a Jepsen log line"),
         (format!("\u{feff}{first}"), "nothing"),
         ("\u{feff}{:process 1 :type :invoke}".to_owned(), "nothing"),
-        ("[[1 2]]".to_owned(), "line 1, column 2: a history is made of maps"),
-        ("hello\n".to_owned(), "line 1, column 1: neither JSON, nor EDN, nor a log of Jepsen"),
+        ("[[1 2]]".to_owned(), "line 1, column 2: expected an event map"),
+        ("hello\n".to_owned(), "line 1, column 1: expected JSON, EDN or a Jepsen log line"),
         (format!("{{:process 1 :value {}", "[".repeat(100)), "more than 64 deep"),
     ];
     for (text, expected) in cases {

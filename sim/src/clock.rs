@@ -30,7 +30,7 @@ impl Clock {
 
     /// Returns the reading at `true_ns`, which must not precede the current segment.
     pub(crate) fn read(&self, true_ns: u64) -> i64 {
-        assert!(true_ns >= self.true_ns, "a clock is asked about a piece that is over");
+        assert!(true_ns >= self.true_ns, "time precedes the current clock segment");
         let elapsed = true_ns - self.true_ns;
         if self.gain_ppb == 0 {
             return self.local_ns.saturating_add_unsigned(elapsed);
@@ -69,8 +69,8 @@ impl Clock {
 
     /// Sets the rate error to `gain_ppm` from `now_ns` on.
     pub(crate) fn set_rate(&mut self, now_ns: u64, gain_ppm: i64) {
-        assert!(gain_ppm > -1_000_000, "a clock that stands still or runs backwards: {gain_ppm} ppm");
-        assert!(gain_ppm <= 1_000_000_000, "a clock more than a thousand times too fast: {gain_ppm} ppm");
+        assert!(gain_ppm > -1_000_000, "a clock must run forwards: {gain_ppm} ppm");
+        assert!(gain_ppm <= 1_000_000_000, "clock drift exceeds a factor of 1,000: {gain_ppm} ppm");
         *self = Clock { true_ns: now_ns, local_ns: self.read(now_ns), gain_ppb: gain_ppm * 1000 };
     }
 }

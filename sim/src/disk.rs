@@ -72,8 +72,8 @@ type Result<T = ()> = std::result::Result<T, DiskError>;
 impl fmt::Display for DiskError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            DiskError::Full => "no room left on the disk",
-            DiskError::Failed => "the disk could not write",
+            DiskError::Full => "no space left on device",
+            DiskError::Failed => "input/output error",
             DiskError::Missing => "no such file",
         })
     }

@@ -183,14 +183,14 @@ mod tests {
     fn only_the_engine_module_mentions_madsim() {
         let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")];
         while let Some(directory) = directories.pop() {
-            for entry in fs::read_dir(&directory).expect("it is there") {
-                let path = entry.expect("it can be read").path();
+            for entry in fs::read_dir(&directory).expect("the directory exists") {
+                let path = entry.expect("the entry is readable").path();
                 if path.ends_with("engine") || path.ends_with("engine.rs") {
                     continue;
                 } else if path.is_dir() {
                     directories.push(path);
                 } else {
-                    let text = fs::read_to_string(&path).expect("it is text");
+                    let text = fs::read_to_string(&path).expect("the file is UTF-8");
                     assert!(!text.to_lowercase().contains("madsim"), "{}", path.display());
                 }
             }

@@ -120,7 +120,7 @@ impl Hosts {
     }
 
     pub(crate) fn add_process(&mut self, host: HostId, name: &str, seeds: &SeedSource) -> NodeId {
-        assert!(self.node_id(name).is_none(), "two nodes are called {name:?}");
+        assert!(self.node_id(name).is_none(), "duplicate node name {name:?}");
         let id = NodeId(self.processes.len() as u32);
         self.processes.push(Process {
             name: name.to_owned(),
@@ -190,12 +190,12 @@ impl Hosts {
 
     /// Starts the next incarnation of a process and returns its number.
     pub(crate) fn start(&mut self, node: NodeId) -> u32 {
-        assert!(self.has_power(self.host_of(node)), "without power nothing starts");
+        assert!(self.has_power(self.host_of(node)), "cannot start a process without power");
         let process = &mut self.processes[node.index()];
-        assert!(!process.is_live(), "a process is started while it runs");
+        assert!(!process.is_live(), "the process is already running");
         assert!(
             process.tasks.is_empty() && process.parked.is_empty(),
-            "something of the last incarnation is left"
+            "the previous incarnation left state behind"
         );
         process.incarnation += 1;
         process.status.live_incarnation.set(process.incarnation);
@@ -206,7 +206,7 @@ impl Hosts {
     /// no effect.
     pub(crate) fn end(&mut self, node: NodeId) -> Vec<TaskId> {
         let process = &mut self.processes[node.index()];
-        assert!(process.is_live(), "only what lives can end");
+        assert!(process.is_live(), "the process is already dead");
         process.status.live_incarnation.set(0);
         process.status.halt_id.set(None);
         (process.halts, process.termination) = ([0; 2], Termination::default());
@@ -246,7 +246,7 @@ impl Hosts {
     /// Ends an outage. Returns `true` if it was the last one.
     pub(crate) fn regain_power(&mut self, now_ns: u64, host: HostId) -> bool {
         let state = &mut self.hosts[host.index()];
-        assert!(state.outages > 0, "power comes back only where it was lost");
+        assert!(state.outages > 0, "the host already has power");
         state.outages -= 1;
         if state.outages > 0 {
             return false;
@@ -281,7 +281,7 @@ impl Hosts {
             return None;
         }
         let Process { halts, status, .. } = &mut self.processes[node.index()];
-        assert!(halts[reason as usize] > 0, "only a process that was halted goes on");
+        assert!(halts[reason as usize] > 0, "cannot resume a process that is not halted");
         halts[reason as usize] -= 1;
         if *halts == [0; 2] {
             status.halt_id.set(None);
@@ -310,7 +310,7 @@ impl Hosts {
 
     pub(crate) fn put_task(&mut self, node: NodeId, slot: u32, task: TaskId) {
         let before = self.processes[node.index()].tasks[slot as usize].replace(task);
-        assert!(before.is_none(), "two tasks share a place");
+        assert!(before.is_none(), "the task slot is already in use");
     }
 
     /// Returns the task in `slot`, or `None` if the task or its process has ended.

@@ -82,7 +82,7 @@ impl Node {
     /// # Panics
     /// Panics if no such node exists, which is a mistake in the world's set-up.
     pub fn lookup(&self, name: &str) -> NodeId {
-        self.core.hosts.borrow().node_id(name).unwrap_or_else(|| panic!("no node is called {name:?}"))
+        self.core.hosts.borrow().node_id(name).unwrap_or_else(|| panic!("unknown node {name:?}"))
     }
 }
 

@@ -100,7 +100,7 @@ impl Stream {
     /// Panics if `bound` is 0.
     #[inline(always)]
     pub fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "there is no number below 0");
+        assert!(bound > 0, "the bound must be positive");
         let mut product = u128::from(self.next()) * u128::from(bound);
         // Divide only when the draw might be rejected, which is rare.
         if (product as u64) < bound {
@@ -118,7 +118,7 @@ impl Stream {
     /// Panics if `low > high`.
     #[inline(always)]
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
-        assert!(low <= high, "an empty range: {low}..{high}");
+        assert!(low <= high, "empty range: {low}..{high}");
         match high - low {
             0 => low,
             u64::MAX => self.next(),
@@ -131,7 +131,7 @@ impl Stream {
     /// # Panics
     /// Panics if `low > high`.
     pub fn between_signed(&mut self, low: i64, high: i64) -> i64 {
-        assert!(low <= high, "an empty range: {low}..{high}");
+        assert!(low <= high, "empty range: {low}..{high}");
         low.wrapping_add(self.between(0, high.wrapping_sub(low) as u64) as i64)
     }
 

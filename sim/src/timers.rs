@@ -120,7 +120,7 @@ impl Timers {
     ) -> (u32, Option<Entry>) {
         let index = self.take_slot(activity, due);
         let slot = &mut self.slots[index as usize];
-        assert!(slot.state == State::Free && slot.waiter.is_none(), "a timer slot is used twice");
+        assert!(slot.state == State::Free && slot.waiter.is_none(), "the timer slot is already in use");
         (slot.basis, slot.activity, slot.target) = (basis, activity, target);
         match due {
             Due::At { ns, sequence } => (index, self.arm(index, ns, sequence)),

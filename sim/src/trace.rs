@@ -6,7 +6,7 @@ use crate::ids::{HostId, NodeId};
 use crate::nemesis::notice::Notice;
 
 /// An event in the trace of a run.
-#[expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#[expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Trace {

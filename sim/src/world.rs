@@ -111,7 +111,7 @@ impl World {
         let host = self.host_of(node);
         self.core.disks(|disks, agenda| {
             let drive = disks.of(host);
-            drive.write(agenda, name, content).expect("there is room for what was there before the run");
+            drive.write(agenda, name, content).expect("initial files must fit on the disk");
             drive.settle();
         });
     }
@@ -128,7 +128,7 @@ impl World {
     /// # Panics
     /// Panics if time has already advanced. From then on, only faults can change clocks.
     pub fn set_clock(&mut self, node: NodeId, offset_ns: i64, wall_ppm: i64, monotonic_ppm: i64) {
-        assert_eq!(self.core.agenda.now_ns(), 0, "clocks are set before the run");
+        assert_eq!(self.core.agenda.now_ns(), 0, "clocks must be set before the run");
         let host = self.host_of(node);
         self.core.hosts.borrow_mut().set_clocks(host, offset_ns, Gain { wall_ppm, monotonic_ppm });
     }

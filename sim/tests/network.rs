@@ -319,7 +319,7 @@ fn a_service_that_is_dropped_closes_its_connections_and_can_be_offered_again() {
 }
 
 #[test]
-#[should_panic(expected = "speaks another protocol")]
+#[should_panic(expected = "wrong message type")]
 fn a_client_of_another_protocol_is_a_mistake_of_the_builder() {
     struct Other;
     impl fencepost_sim::Message for Other {}

@@ -213,7 +213,7 @@ fn a_run_says_why_it_ended_and_a_later_one_goes_on_from_there() {
 }
 
 #[test]
-#[should_panic(expected = "no progress: time stands still at 7000000 ns")]
+#[should_panic(expected = "no progress: simulated time is stalled at 7000000 ns")]
 fn a_world_that_makes_no_progress_is_stopped() {
     Stage::new(1)
         .node("a", |node, _| async move {
@@ -228,7 +228,7 @@ fn a_world_that_makes_no_progress_is_stopped() {
 }
 
 #[test]
-#[should_panic(expected = "no progress: time stands still at 7000000 ns")]
+#[should_panic(expected = "no progress: simulated time is stalled at 7000000 ns")]
 fn code_that_sleeps_for_no_time_for_ever_is_stopped() {
     Stage::new(1)
         .node("a", |node, _| async move {
@@ -241,7 +241,7 @@ fn code_that_sleeps_for_no_time_for_ever_is_stopped() {
 }
 
 #[test]
-#[should_panic(expected = "two nodes are called \"a\"")]
+#[should_panic(expected = "duplicate node name \"a\"")]
 fn names_are_given_once() {
     let mut world = World::new(1);
     world.add_node("a", |_| async {});

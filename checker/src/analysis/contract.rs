@@ -73,12 +73,12 @@ impl Promise {
     /// Returns a short description of a violation of this guarantee.
     pub fn breach(self) -> &'static str {
         match self {
-            Promise::Exclusion => "two grants were in force at once",
-            Promise::Tenure => "a grant ended before its time",
-            Promise::Truth => "somebody was told that he has the lock, and did not have it",
-            Promise::Delay => "a lost lock was not kept back for as long as promised",
-            Promise::Tokens => "a token was not greater than the ones before",
-            Promise::Resource => "the resource accepted what its fence forbids",
+            Promise::Exclusion => "the lock had two owners at once",
+            Promise::Tenure => "a grant ended early",
+            Promise::Truth => "an acquire or renewal succeeded without ownership",
+            Promise::Delay => "the lock-delay was cut short",
+            Promise::Tokens => "a token did not exceed all earlier tokens",
+            Promise::Resource => "the resource accepted a request that its fence forbids",
         }
     }
 }

@@ -44,7 +44,7 @@ pub fn write<'a>(
 pub(crate) fn push_header(text: &mut Vec<u8>, header: &Header) {
     // Writing to a `Vec` cannot fail, and every header is serializable.
     let written = serde_json::to_writer(&mut *text, header);
-    assert!(written.is_ok(), "a header can always be written: {written:?}");
+    assert!(written.is_ok(), "failed to serialize the header: {written:?}");
     text.push(b'\n');
 }
 

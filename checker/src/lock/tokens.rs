@@ -130,7 +130,7 @@ mod tests {
         tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(10));
         tokens.complete_acquire(OpId(1), Some(Hold(1)), Some(11));
         assert_eq!(tokens.faults, 1, "the older grant has the larger token");
-        assert!(!tokens.is_broken, "they were asked for at the same time");
+        assert!(!tokens.is_broken, "the acquires were concurrent");
     }
 
     #[test]
@@ -165,7 +165,7 @@ mod tests {
         tokens.complete_acquire(OpId(2), Some(Hold(2)), Some(7));
         assert!(!tokens.is_broken);
         tokens.complete_acquire(OpId(3), Some(Hold(3)), Some(7));
-        assert!(tokens.is_broken, "7 is more than 5, but it is taken");
+        assert!(tokens.is_broken, "7 exceeds 5, but is a duplicate");
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
         tokens.forget(Hold(0));
         assert_eq!((tokens.unknown.len(), tokens.out_of_order.len()), (0, 0));
         tokens.granted(Hold(3), 3, Some(5));
-        assert_eq!(tokens.faults, 1, "what was folded is compared, too");
+        assert_eq!(tokens.faults, 1, "compacted grants are compared too");
     }
 
     #[test]

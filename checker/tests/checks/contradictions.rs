@@ -51,7 +51,7 @@ fn two_answers_to_one_question() {
     assert_eq!(said(&story), (Some(2), Some(3), conflict));
     assert_eq!(
         found(&story).to_string(),
-        "entry 3 answers operation 1 with fail, but entry 2 answered it with ok and token 1"
+        "entry 3 completes operation 1 with fail, but entry 2 completed it with ok and token 1"
     );
 }
 
@@ -166,7 +166,7 @@ fn an_end_without_a_grant() {
     assert_eq!(said(&story), (None, Some(3), Conflict::EndWithoutGrant { hold, server }));
     assert_eq!(
         found(&story).to_string(),
-        "entry 3 ends hold 2 at node 0, but no entry before it says that node 0 granted it"
+        "entry 3 ends hold 2 at node 0, but no earlier entry grants it there"
     );
 
     let mut story = Story::new();
@@ -372,7 +372,7 @@ fn entries_that_are_not_in_order() {
     let mut entries = story.entries();
     entries.swap(1, 2);
     let contradiction = fencepost_checker::analyse(&story.header, &entries).unwrap_err();
-    assert_eq!(contradiction.to_string(), "entry 1 follows entry 2, but is not later in order");
+    assert_eq!(contradiction.to_string(), "entry 1 follows entry 2, but is out of order");
 }
 
 #[test]
@@ -436,7 +436,7 @@ fn lines_are_named_if_there_are_any() {
     jsonl::write(&story.header, &story.entries(), &mut text).unwrap();
     let text = String::from_utf8(text).unwrap().replacen('\n', "\n\n", 1);
     let error = jsonl::analyse(text.as_bytes()).unwrap_err().to_string();
-    let expected = "entry 1 (line 4) asks for operation 1, but entry 0 (line 3) did so already: \
-                    each operation has its own number";
+    let expected = "entry 1 (line 4) invokes operation 1, but entry 0 (line 3) already did: \
+                    operation IDs must be unique";
     assert_eq!(error, expected);
 }

@@ -128,7 +128,7 @@ impl Scanner {
             b'[' | b'(' if self.depth == 0 => {
                 if self.has_vector {
                     return Err(
-                        self.error(Problem::Unexpected("a history is made of maps, not of lists".to_owned()))
+                        self.error(Problem::Unexpected("expected an event map, found a list".to_owned()))
                     );
                 }
                 self.has_vector = true;
@@ -137,7 +137,7 @@ impl Scanner {
             b']' | b')' if self.depth == 0 => self.is_vector_closed = true,
             b'}' | b']' | b')' => {
                 if self.depth == 0 {
-                    return Err(self.error(Problem::Unexpected("there is nothing to close here".to_owned())));
+                    return Err(self.error(Problem::Unexpected("unmatched closing delimiter".to_owned())));
                 }
                 self.depth -= 1;
                 if self.depth == 0 {
@@ -149,13 +149,14 @@ impl Scanner {
             _ if byte == b',' || byte == b'#' || byte.is_ascii_alphanumeric() || b"._-/".contains(&byte) => {}
             _ => {
                 return Err(
-                    self.error(Problem::Unexpected("a map was expected: {:type :invoke, …}".to_owned()))
+                    self.error(Problem::Unexpected("expected a map such as {:type :invoke, …}".to_owned()))
                 );
             }
         }
         if self.depth > MAX_DEPTH {
-            return Err(self
-                .error(Problem::Unexpected(format!("values lie in each other more than {MAX_DEPTH} deep"))));
+            return Err(
+                self.error(Problem::Unexpected(format!("values are nested more than {MAX_DEPTH} deep")))
+            );
         }
         Ok(None)
     }
@@ -164,7 +165,7 @@ impl Scanner {
         let (line, column) = self.start_position;
         let error = |cause: String| ReadError { line, column, problem: Problem::Unexpected(cause) };
         let text = std::str::from_utf8(&self.buffer[self.start..self.cursor]);
-        let text = text.map_err(|_| error("this is no text".to_owned()))?;
+        let text = text.map_err(|_| error("invalid UTF-8".to_owned()))?;
         let parsed = edn::read_string(text).map_err(|cause| {
             let line = line + cause.line.unwrap_or(1) as u64 - 1;
             let column =
@@ -172,7 +173,7 @@ impl Scanner {
             ReadError {
                 line,
                 column,
-                problem: Problem::Unexpected(format!("this is no EDN: {}", describe_error(&cause.code))),
+                problem: Problem::Unexpected(format!("invalid EDN: {}", describe_error(&cause.code))),
             }
         })?;
         let event = event(&parsed, line).map_err(error)?;
@@ -182,7 +183,7 @@ impl Scanner {
 }
 
 fn event(map: &Edn<'_>, line: u64) -> Result<Event, String> {
-    let Edn::Map(map) = map else { return Err("a map was expected".to_owned()) };
+    let Edn::Map(map) = map else { return Err("expected a map".to_owned()) };
     let (mut process, mut kind) = (None, None);
     let (mut f, mut value, mut time_ns) = (F::from(""), Value::Nil, None);
     let (mut key, mut error) = (None, None);
@@ -193,11 +194,12 @@ fn event(map: &Edn<'_>, line: u64) -> Result<Event, String> {
         match (&**name, field) {
             ("process", Edn::Int(number)) => process = Some(Process::Client(*number)),
             ("process", Edn::Key(name)) if name == "nemesis" => process = Some(Process::Nemesis),
-            ("process", other) => return Err(format!(":process is a number or :nemesis, and not {other}")),
+            ("process", other) => return Err(format!(":process must be a number or :nemesis, not {other}")),
             ("type", Edn::Key(name)) => {
                 let known = Kind::from_name(name);
                 kind = Some(
-                    known.ok_or_else(|| format!(":type is :invoke, :ok, :fail or :info, and not :{name}"))?,
+                    known
+                        .ok_or_else(|| format!(":type must be :invoke, :ok, :fail or :info, not :{name}"))?,
                 );
             }
             ("f", Edn::Key(name) | Edn::Str(name) | Edn::Symbol(name)) => f = F::from(&**name),
@@ -208,8 +210,8 @@ fn event(map: &Edn<'_>, line: u64) -> Result<Event, String> {
             _ => {}
         }
     }
-    let process = process.ok_or_else(|| "there is no :process".to_owned())?;
-    let kind = kind.ok_or_else(|| "there is no :type".to_owned())?;
+    let process = process.ok_or_else(|| "missing :process".to_owned())?;
+    let kind = kind.ok_or_else(|| "missing :type".to_owned())?;
     Ok(Event { process, kind, f, key, value, error, time_ns, line })
 }
 
@@ -223,24 +225,24 @@ pub fn value(text: &str) -> Result<Value, String> {
     }
     to_value(
         &edn::read_string(text)
-            .map_err(|error| format!("{text:?} is no EDN: {}", describe_error(&error.code)))?,
+            .map_err(|error| format!("{text:?} is not valid EDN: {}", describe_error(&error.code)))?,
     )
 }
 
 /// Converts a parser error code to a message.
 fn describe_error(code: &Code) -> String {
     let text = match code {
-        Code::HashMapDuplicateKey => "a map has the same key twice",
-        Code::SetDuplicateKey => "a set has the same thing twice",
-        Code::InvalidChar => "a backslash is followed by no character",
-        Code::InvalidEscape => "a text has an escape that EDN does not know",
-        Code::InvalidKeyword => "a colon is followed by no name",
-        Code::InvalidNumber | Code::InvalidRadix(_) => "a number cannot be read",
-        Code::InvalidTag => "a # is followed by no name",
-        Code::UnexpectedEOF => "it breaks off",
-        Code::UnmatchedDelimiter(closing) => return format!("{closing} closes nothing"),
-        Code::NoFloatFeature => "there are only whole numbers here",
-        _ => "it cannot be read",
+        Code::HashMapDuplicateKey => "duplicate key in a map",
+        Code::SetDuplicateKey => "duplicate element in a set",
+        Code::InvalidChar => "invalid character literal",
+        Code::InvalidEscape => "invalid escape in a string",
+        Code::InvalidKeyword => "invalid keyword",
+        Code::InvalidNumber | Code::InvalidRadix(_) => "invalid number",
+        Code::InvalidTag => "invalid tag",
+        Code::UnexpectedEOF => "unexpected end of input",
+        Code::UnmatchedDelimiter(closing) => return format!("unmatched {closing}"),
+        Code::NoFloatFeature => "floating-point numbers are not supported",
+        _ => "syntax error",
     };
     text.to_owned()
 }

@@ -26,7 +26,7 @@ struct Line<'t> {
 
 pub(super) fn event(text: &[u8], line: u64) -> Result<Event, (usize, Problem)> {
     let text = std::str::from_utf8(text)
-        .map_err(|error| (error.valid_up_to() + 1, Problem::Unexpected("this is no text".to_owned())))?;
+        .map_err(|error| (error.valid_up_to() + 1, Problem::Unexpected("invalid UTF-8".to_owned())))?;
     let parsed: Line<'_> = serde_json::from_str(text).map_err(|error| {
         let problem =
             if error.is_eof() { Problem::CutOff } else { Problem::Unexpected(error_message(&error)) };
@@ -34,7 +34,7 @@ pub(super) fn event(text: &[u8], line: u64) -> Result<Event, (usize, Problem)> {
     })?;
     let Some(kind) = Kind::from_name(&parsed.kind) else {
         let offset = text.find(&*parsed.kind).unwrap_or(0);
-        let message = format!("`type` is invoke, ok, fail or info, and not {:?}", parsed.kind);
+        let message = format!("`type` must be invoke, ok, fail or info, not {:?}", parsed.kind);
         return Err((offset + 1, Problem::Unexpected(message)));
     };
     Ok(Event {
@@ -61,7 +61,7 @@ impl<'de> Deserialize<'de> for Process {
         impl Visitor<'_> for ProcessVisitor {
             type Value = Process;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("the number of a process, or \"nemesis\"")
+                f.write_str("a process number or \"nemesis\"")
             }
             fn visit_i64<E: Error>(self, number: i64) -> Result<Process, E> {
                 Ok(Process::Client(number))
@@ -88,7 +88,7 @@ impl<'de> Deserialize<'de> for Value {
         impl<'de> Visitor<'de> for ValueVisitor {
             type Value = Value;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a value without fractions")
+                f.write_str("a value without floating-point numbers")
             }
             fn visit_unit<E>(self) -> Result<Value, E> {
                 Ok(Value::Nil)

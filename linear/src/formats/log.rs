@@ -7,11 +7,11 @@ use crate::event::{Event, F, Kind, Process, Value};
 
 pub(super) fn event(text: &[u8], line: u64) -> Result<Option<Event>, (usize, Problem)> {
     let Ok(text) = std::str::from_utf8(text) else {
-        return Err((1, Problem::Unexpected("this is no text".to_owned())));
+        return Err((1, Problem::Unexpected("invalid UTF-8".to_owned())));
     };
     let Some((_, fields)) = text.rsplit_once("jepsen.util - ") else {
         let is_log = ["INFO", "WARN", "ERROR", "DEBUG"].iter().any(|level| text.contains(level));
-        let message = "neither JSON, nor EDN, nor a log of Jepsen: `INFO jepsen.util - 3 :invoke :read nil`";
+        let message = "expected JSON, EDN or a Jepsen log line: `INFO jepsen.util - 3 :invoke :read nil`";
         return if is_log || line > 1 { Ok(None) } else { Err((1, Problem::Unexpected(message.to_owned()))) };
     };
     let column = text.len() - fields.len() + 1;

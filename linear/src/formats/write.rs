@@ -65,7 +65,7 @@ pub fn edn<'e>(events: impl IntoIterator<Item = &'e Event>, out: &mut impl Write
 }
 
 fn quoted(text: &str) -> String {
-    serde_json::to_string(text).expect("every text can be written")
+    serde_json::to_string(text).expect("strings are serializable")
 }
 
 /// Quotes a string for EDN, which has fewer escapes than JSON and takes all other characters literally.

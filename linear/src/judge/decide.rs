@@ -34,7 +34,7 @@ impl Question {
         let initial = self.initial.clone();
         match model {
             "register" if operations.iter().any(|it| it.f == F::Cas) => {
-                Err(BadHistory::Other("there is a cas in it: is it a cas-register?".to_owned()))
+                Err(BadHistory::Other("the history contains a cas: is it a cas-register?".to_owned()))
             }
             "register" | "cas-register" => {
                 let register = Register { initial };
@@ -45,7 +45,13 @@ impl Question {
                     Value::Nil => Vec::new(),
                     Value::Map(pairs) => pairs,
                     Value::Lock(lock) => lock.pairs(),
-                    other => return Err(BadHistory::initial("a multi-register", "a map such as {:x 0 :y 0}", &other)),
+                    other => {
+                        return Err(BadHistory::initial(
+                            "a multi-register",
+                            "a map such as {:x 0 :y 0}",
+                            &other,
+                        ));
+                    }
                 };
                 self.search(&MultiRegister { initial }, operations, |_| Vec::new())
             }
@@ -59,10 +65,11 @@ impl Question {
                 let initial = match initial {
                     Value::Nil => 0,
                     Value::Int(initial) => initial,
-                    other => return Err(BadHistory::initial("a ledger", "a whole number", &other)),
+                    other => return Err(BadHistory::initial("a ledger", "an integer", &other)),
                 };
                 let account = data::ledger(operations, initial).map_err(BadHistory::Other)?;
-                let evidence = |debits| Why::Account(Account { debits, wrong_sums: account.wrong_sums.clone() });
+                let evidence =
+                    |debits| Why::Account(Account { debits, wrong_sums: account.wrong_sums.clone() });
                 Ok(if account.wrong_sums.is_empty() {
                     account.debits.clone().verdict(evidence)
                 } else {
@@ -71,18 +78,18 @@ impl Question {
             }
             "lease-lock" => Ok(match lease::check(operations, self.ttl_ns).map_err(BadHistory::Other)? {
                 lease::Verdict::Legal if lease::are_over_at_once(operations, self.ttl_ns) => Verdict::Unknown(
-                    "vacuous: each lease was over before its client was told that he has it; is its ttl in nanoseconds?"
+                    "vacuous: every lease expired before its acquire completed; is the ttl in nanoseconds?"
                         .to_owned(),
                 ),
                 lease::Verdict::Legal => Verdict::Legal,
                 lease::Verdict::Illegal(pair) => Verdict::Illegal(Box::new(Why::Lease(*pair))),
                 lease::Verdict::Unknown(pair) => Verdict::Unknown(format!(
-                    "without tokens nobody can tell which lease came first: that of client {} (line {}) or that of client {} \
-                     (line {})",
+                    "without tokens, the leases of client {} (line {}) and client {} (line {}) cannot be \
+                     ordered",
                     pair[0].client, pair[0].granted.line, pair[1].client, pair[1].granted.line
                 )),
             }),
-            other => Err(BadHistory::Other(format!("there is no model {other:?}"))),
+            other => Err(BadHistory::Other(format!("unknown model {other:?}"))),
         }
     }
 
@@ -120,10 +127,10 @@ impl Question {
 fn describe_exhaustion(reached: &Reached, operations: &[Operation]) -> String {
     let line = operations.get(reached.operation).map_or(0, |it| it.invoked.line);
     let spent = match reached.why {
-        Spent::Time => "its time was up (--timeout)",
-        Spent::Memory => "it had no more memory (--memory)",
+        Spent::Time => "time limit reached (--timeout)",
+        Spent::Memory => "memory limit reached (--memory)",
     };
-    format!("{spent}: it had come to line {line}, with {} possibilities", reached.configurations)
+    format!("{spent}: the search stopped at line {line} with {} configurations", reached.configurations)
 }
 
 impl Elements {
@@ -132,8 +139,8 @@ impl Elements {
         let has_anomaly = [&self.lost, &self.duplicated, &self.unexpected].iter().any(|all| !all.is_empty());
         match (has_anomaly, self.reads, self.stable) {
             (true, ..) => Verdict::Illegal(Box::new(why(self))),
-            (false, 0, _) => Verdict::Unknown("nobody has read it".to_owned()),
-            (false, _, 0) => Verdict::Unknown("nothing that was added is there for good".to_owned()),
+            (false, 0, _) => Verdict::Unknown("the history has no successful read".to_owned()),
+            (false, _, 0) => Verdict::Unknown("no added element is stable".to_owned()),
             _ => Verdict::Legal,
         }
     }

@@ -114,7 +114,7 @@ pub(crate) fn lock_op(f: &F) -> Result<Deed, String> {
         F::Acquire => Ok(Deed::Acquire),
         F::Renew => Ok(Deed::Renew),
         F::Release => Ok(Deed::Release),
-        f => Err(format!("a lock is asked to acquire, renew or release, and not to {}", f.name())),
+        f => Err(format!("a lock supports acquire, renew and release, not {}", f.name())),
     }
 }
 
@@ -127,21 +127,22 @@ pub(crate) fn validate_value(value: &Value) -> Result<(), String> {
     let is_invalid = |(name, value): &&(Value, Value)| !matches!(name, Value::Text(name) if Lock::default().set(name, value));
     let Some((name, value)) = pairs.iter().find(is_invalid) else { return Ok(()) };
     let expected = match name {
-        Value::Text(name) if matches!(&**name, "lock" | "owner") => "a whole number or a text",
-        Value::Text(name) if matches!(&**name, "token" | "ttl_ms") => "a whole number",
-        Value::Text(name) if **name == *"ttl" => "nanoseconds, or a text such as \"10s\"",
+        Value::Text(name) if matches!(&**name, "lock" | "owner") => "an integer or a string",
+        Value::Text(name) if matches!(&**name, "token" | "ttl_ms") => "an integer",
+        Value::Text(name) if **name == *"ttl" => "nanoseconds or a string such as \"10s\"",
         name => {
             return Err(format!(
-                "the value of a lock has lock, owner, token and ttl, and not {name}; other things can stand beside the value"
+                "a lock value has the fields lock, owner, token and ttl, not {name}; put other fields \
+                 outside the value"
             ));
         }
     };
-    Err(format!("the {name} of a lock is {expected}, and not {value}"))
+    Err(format!("the {name} of a lock must be {expected}, not {value}"))
 }
 
 /// Checks that a grant of a fenced lock carries a token.
 pub(crate) fn require_token(token: Option<i64>) -> Result<(), String> {
-    let why = "this grant has no token, and a fenced lock is judged by its tokens: without them it is an owner-mutex";
+    let why = "this grant has no token, which a fenced lock requires: use owner-mutex instead";
     token.map(|_| ()).ok_or_else(|| why.to_owned())
 }
 
@@ -289,7 +290,7 @@ impl Model for Locks {
             .iter()
             .map(|(owner, count, _)| {
                 let owner =
-                    owner.as_ref().map_or_else(|| "somebody".to_owned(), |owner| format!("client {owner}"));
+                    owner.as_ref().map_or_else(|| "a client".to_owned(), |owner| format!("client {owner}"));
                 if *count > 1 { format!("{owner} ({count} times)") } else { owner }
             })
             .collect();

@@ -37,10 +37,10 @@ impl Model for Register {
             (F::Write, _) => Some(Access::Write(operation.input.clone())),
             (F::Cas, [from, to]) => Some(Access::Cas(from.clone(), to.clone())),
             (F::Cas, _) => {
-                return Err(format!("a cas names two values, [from to], and not {}", operation.input));
+                return Err(format!("a cas takes two values, [from to], not {}", operation.input));
             }
             (f, _) => {
-                return Err(format!("a register is asked to read, write or cas, and not to {}", f.name()));
+                return Err(format!("a register supports read, write and cas, not {}", f.name()));
             }
         })
     }
@@ -139,13 +139,13 @@ impl Model for MultiRegister {
 
     fn action(&self, operation: &Operation) -> Result<Option<Self::Action>, String> {
         if operation.f != F::Txn {
-            return Err(format!("a multi-register is asked for a txn, and not for {}", operation.f.name()));
+            return Err(format!("a multi-register supports txn, not {}", operation.f.name()));
         }
         let output = operation.outcome.as_ref().map(|outcome| &outcome.value);
         let output = output.filter(|output| **output != Value::Nil).unwrap_or(&operation.input);
         let Value::List(parts) = output else {
             return Err(format!(
-                "a transaction is a list, [[:read key value] [:write key value]], and not {output}"
+                "expected a transaction, [[:read key value] [:write key value]], found {output}"
             ));
         };
         let part = |part: &Value| match part.items() {
@@ -156,7 +156,7 @@ impl Model for MultiRegister {
                 Ok((true, key.clone(), value.clone()))
             }
             _ => Err(format!(
-                "a transaction is made of [:read key value] and [:write key value], and not of {part}"
+                "expected [:read key value] or [:write key value] in a transaction, found {part}"
             )),
         };
         parts.iter().map(part).collect::<Result<_, _>>().map(Some)
@@ -210,14 +210,14 @@ impl Model for KeyValue {
     fn action(&self, operation: &Operation) -> Result<Option<Edit>, String> {
         let text = |value: &Value| match value {
             Value::Text(text) => Ok(text.clone()),
-            other => Err(format!("a text was expected, and not {other}")),
+            other => Err(format!("expected a string, found {other}")),
         };
         Ok(match (&operation.f, &operation.outcome) {
             (F::Get | F::Read, None) => None,
             (F::Get | F::Read, Some(outcome)) => Some(Edit::Get(text(&outcome.value)?)),
             (F::Put | F::Write, _) => Some(Edit::Put(text(&operation.input)?)),
             (F::Append, _) => Some(Edit::Append(text(&operation.input)?)),
-            (f, _) => return Err(format!("a map is asked to get, put or append, and not to {}", f.name())),
+            (f, _) => return Err(format!("a map supports get, put and append, not {}", f.name())),
         })
     }
 
@@ -277,7 +277,7 @@ impl Model for Set {
                 items.dedup();
                 Some((false, items))
             }
-            (f, _) => return Err(format!("a set is asked to add or read, and not to {}", f.name())),
+            (f, _) => return Err(format!("a set supports add and read, not {}", f.name())),
         })
     }
 

@@ -101,7 +101,7 @@ impl Core {
 
     fn end_fault(self: &Rc<Self>, index: u32) {
         self.nemesis(|nemesis, _| nemesis.end(index));
-        let active = self.active.borrow_mut().remove(&index).expect("what ends was in force");
+        let active = self.active.borrow_mut().remove(&index).expect("only an active fault ends");
         active.undo.into_iter().for_each(|undo| self.revert(index, undo));
     }
 
@@ -142,7 +142,7 @@ impl Core {
             What::Partition { .. } => {
                 self.cut(&self.nemesis(|nemesis, _| nemesis.partition(index, injection)))
             }
-            What::HoldMessage { .. } => unreachable!("a held message is taken when it is sent"),
+            What::HoldMessage { .. } => unreachable!("messages are held at send time"),
             What::SlowLink { .. }
             | What::LosePackets { .. }
             | What::DuplicatePackets { .. }
@@ -428,7 +428,7 @@ fn link_fault(what: &What) -> net::LinkFault {
             reorder_ns: non_negative(*by_ns),
             ..usual
         },
-        _ => unreachable!("it troubles no link: {what:?}"),
+        _ => unreachable!("not a link fault: {what:?}"),
     }
 }
 
@@ -438,6 +438,6 @@ fn disk_fault(index: u32, what: &What) -> disk::DiskFault {
         What::FullDisk => disk::DiskFault::Full,
         What::LyingFsync => disk::DiskFault::Lying,
         What::FailingFsync => disk::DiskFault::Failing { index },
-        _ => unreachable!("it troubles no disk: {what:?}"),
+        _ => unreachable!("not a disk fault: {what:?}"),
     }
 }

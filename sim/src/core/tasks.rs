@@ -26,7 +26,7 @@ impl Core {
         }
         let slot = self.hosts.borrow_mut().reserve_task(node);
         let task = Box::pin(run_gated(self.clone(), node, slot, task));
-        let id = self.agenda.engine.spawn(task).expect("a process lives only in a world that has not ended");
+        let id = self.agenda.engine.spawn(task).expect("the world outlives its processes");
         self.hosts.borrow_mut().put_task(node, slot, id);
         Some((slot, id))
     }

@@ -135,11 +135,11 @@ impl Directory {
     fn undo(&mut self, change: NameChange) {
         match change {
             NameChange::Created { name } => {
-                let file = self.names.remove(&name).expect("what happened to it later was taken back before");
+                let file = self.names.remove(&name).expect("later changes were undone first");
                 self.files.remove(&file);
             }
             NameChange::Renamed { from, to, over } => {
-                let file = self.names.remove(&to).expect("what happened to it later was taken back before");
+                let file = self.names.remove(&to).expect("later changes were undone first");
                 self.names.insert(from, file);
                 self.names.extend(over.map(|over| (to, over)));
             }

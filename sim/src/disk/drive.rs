@@ -106,7 +106,7 @@ impl Drive {
             file.write_back(now_ns);
         }
         change(file, now_ns);
-        assert_eq!(file.len(), new, "{name} has the length that there was room for");
+        assert_eq!(file.len(), new, "the length of {name} differs from the reserved space");
         agenda.trace(|| self.trace_event(DiskStep::Written, name));
         Ok(())
     }
@@ -233,7 +233,7 @@ impl Drive {
     /// Durably replaces all files with the backup taken by `fault`. Returns its age in nanoseconds.
     pub(crate) fn restore(&mut self, now_ns: u64, fault: u32) -> u64 {
         let Backup { created_ns, files } =
-            self.backups.remove(&fault).expect("a copy was made when the fault began");
+            self.backups.remove(&fault).expect("a backup was taken when the fault began");
         self.wipe();
         for (name, bytes) in files {
             self.directory.open(now_ns, &name).replace(now_ns, bytes);

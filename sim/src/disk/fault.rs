@@ -42,7 +42,7 @@ impl DiskFaults {
     }
 
     pub(super) fn end(&mut self, fault: DiskFault) {
-        let left = "trouble ends once, after it began";
+        let left = "only an active disk fault ends";
         match fault {
             DiskFault::Slow { by_ns } => {
                 self.slower_by_ns = self.slower_by_ns.checked_sub(by_ns).expect(left);

@@ -44,7 +44,7 @@ pub(super) enum FsyncOutcome {
 
 /// A future for the result of an fsync. Dropping it does not cancel the fsync: the kernel finishes what a
 /// killed process began.
-#[must_use = "an fsync has acknowledged nothing before it ends: await it"]
+#[must_use = "data is not durable until the fsync is awaited"]
 pub(crate) struct Fsync(Rc<Completion>);
 
 #[derive(Default)]
@@ -56,7 +56,7 @@ impl Fsyncs {
     }
 
     pub(super) fn set_latency(&mut self, latency_ns: RangeInclusive<u64>) {
-        assert!(!latency_ns.is_empty(), "an empty range of latencies: {latency_ns:?}");
+        assert!(!latency_ns.is_empty(), "empty latency range: {latency_ns:?}");
         self.latency_ns = latency_ns;
     }
 

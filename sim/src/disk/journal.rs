@@ -23,7 +23,7 @@ impl<T> Default for Journal<T> {
 
 impl<T> Journal<T> {
     pub(super) fn push(&mut self, now_ns: u64, undo: T) {
-        assert!(self.changes.back().is_none_or(|(at_ns, _)| *at_ns <= now_ns), "time goes on");
+        assert!(self.changes.back().is_none_or(|(at_ns, _)| *at_ns <= now_ns), "time went backwards");
         self.changes.push_back((now_ns, undo));
     }
 

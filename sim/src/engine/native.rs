@@ -145,7 +145,7 @@ impl Tasks {
             self.slots.len() as u32 - 1
         });
         let entry = &mut self.slots[slot as usize];
-        assert!(entry.task.is_none(), "a slot for a task is used twice");
+        assert!(entry.task.is_none(), "the task slot is already in use");
         let id = TaskId { slot, generation: entry.generation };
         entry.task = Some(task(id));
         id
@@ -179,7 +179,7 @@ impl Tasks {
             let slot = &mut self.slots[id.slot as usize];
             if slot.generation == id.generation {
                 slot.is_ready = false;
-                return Some((id, slot.task.take().expect("a task is polled by nobody else")));
+                return Some((id, slot.task.take().expect("the task is not being polled")));
             }
         }
         self.ready.clear();

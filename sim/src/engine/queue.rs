@@ -107,7 +107,7 @@ impl<E: Copy + Debug> EventQueue<E> {
     /// Schedules `event` at `at_ns` with a previously reserved sequence number.
     #[inline(always)]
     pub(crate) fn schedule(&self, at_ns: u64, sequence: Sequence, activity: Activity, event: E) {
-        assert!(at_ns >= self.now_ns.get(), "an event in the past: {event:?} at {at_ns} ns");
+        assert!(at_ns >= self.now_ns.get(), "event scheduled in the past: {event:?} at {at_ns} ns");
         self.pending.add(usize::from(activity == Activity::Foreground));
         #[cfg(all(feature = "madsim", madsim))]
         let sequence = if self.is_in_wrong_order { Sequence(!sequence.0) } else { sequence };
@@ -150,7 +150,7 @@ impl<E: Copy + Debug> EventQueue<E> {
     pub(crate) fn count_step(&self) {
         self.steps.set(self.steps.get() + 1);
         let has_progress = self.steps.get() <= STEPS_PER_INSTANT_MAX;
-        assert!(has_progress, "no progress: time stands still at {} ns", self.now_ns.get());
+        assert!(has_progress, "no progress: simulated time is stalled at {} ns", self.now_ns.get());
     }
 }
 

@@ -1,6 +1,6 @@
 //! Fault notifications for observers.
 
-#![expect(missing_docs, reason = "a field that is named after its type needs no words")]
+#![expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 
 use serde::Serialize;
 

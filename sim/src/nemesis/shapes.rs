@@ -72,7 +72,7 @@ mod tests {
             prop_assert_eq!(counts(Shape::Bridge).last().copied(), Some(all));
             prop_assert_eq!(counts(Shape::Ring), vec![half + 1; all]);
             let majorities: BTreeSet<_> = heard(Shape::Ring, size, seed).into_iter().collect();
-            prop_assert_eq!(majorities.len(), all, "no two hear the same majority");
+            prop_assert_eq!(majorities.len(), all, "each node reaches a different majority");
         }
 
         #[test]

@@ -66,6 +66,6 @@ mod tests {
         let sending = tries(&SENDING);
         assert_eq!(sending[..9], [0.2, 0.4, 0.8, 1.6, 3.2, 6.4, 12.8, 25.6, 51.2]);
         assert_eq!(sending[9..], [102.4, 204.8, 324.8, 444.8, 564.8, 684.8, 804.8, 924.8]);
-        assert_eq!(sending.len(), 16 + 1, "a question, fifteen tries more, and the end");
+        assert_eq!(sending.len(), 16 + 1, "one transmission, 15 retransmissions and the timeout");
     }
 }

@@ -81,7 +81,7 @@ impl Network {
         let [here, there] = [from, to].map(|node| self.processes[node.index()].host);
         let links = [self.links.between(here, there), self.links.between(there, here)];
         let serial = self.connections;
-        self.connections = serial.checked_add(1).expect("no more than four billion connections");
+        self.connections = serial.checked_add(1).expect("connection counter overflow");
         let client = match self.free.pop() {
             Some(pair) => {
                 self.handshakes[pair as usize] = handshake;
@@ -175,7 +175,7 @@ impl Network {
     /// Hands the connection to the service when the client's final ACK arrives.
     pub(super) fn open(&mut self, agenda: &Agenda, server: u32) {
         let (node, name) = (self.end(server).node, self.handshake_of(server).service);
-        let service = self.services.find(node, name).expect("who stops offering refuses what is being made");
+        let service = self.services.find(node, name).expect("unbinding refuses pending connections");
         let endpoint = self.endpoint(server);
         self.end_mut(server).socket = Socket::Open;
         if self.services.accept(agenda, service, endpoint) {

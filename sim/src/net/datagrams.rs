@@ -81,7 +81,7 @@ impl Network {
         let serial = self.datagrams.opened;
         self.datagrams.opened += 1;
         let sockets = &mut self.processes[node.index()].sockets;
-        assert!(sockets.iter().all(|socket| socket.port != port), "{port:?} is open twice in one process");
+        assert!(sockets.iter().all(|socket| socket.port != port), "port {port:?} is already bound");
         sockets.push(Socket { port, serial, received: VecDeque::new(), bytes: 0, waiter: None });
         SocketId { node, serial }
     }

@@ -51,7 +51,7 @@ impl Sampler {
         match latency {
             Latency::Constant(latency) => Sampler::Constant(nanos(*latency)),
             Latency::Uniform(range) => {
-                assert!(!range.is_empty(), "an empty range of latencies: {range:?}");
+                assert!(!range.is_empty(), "empty latency range: {range:?}");
                 let (low, high) = (nanos(*range.start()), nanos(*range.end()));
                 match high - low {
                     0 => Sampler::Constant(low),
@@ -59,7 +59,7 @@ impl Sampler {
                 }
             }
             Latency::Tail { median, p99 } => {
-                assert!(median <= p99, "a 99th percentile of {p99:?} below the median {median:?}");
+                assert!(median <= p99, "p99 {p99:?} is below the median {median:?}");
                 Sampler::Tail(Rc::new(lognormal::table(nanos(*median), nanos(*p99))))
             }
         }

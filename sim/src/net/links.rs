@@ -110,7 +110,7 @@ impl Links {
 
     /// Adds a cut to a directed link. Returns `true` if the link was intact.
     pub(super) fn cut(&mut self, from: HostId, to: HostId) -> bool {
-        assert_ne!(from, to, "no fault reaches the loopback of a host");
+        assert_ne!(from, to, "faults do not apply to loopback links");
         let link = self.between(from, to);
         let cuts = &mut self.links[link.index()].cuts;
         *cuts += 1;
@@ -122,7 +122,7 @@ impl Links {
     pub(super) fn heal(&mut self, from: HostId, to: HostId) -> bool {
         let link = self.between(from, to);
         let cuts = &mut self.links[link.index()].cuts;
-        assert!(*cuts > 0, "only a link that was cut is healed");
+        assert!(*cuts > 0, "cannot heal a link that is not cut");
         *cuts -= 1;
         self.broken -= 1;
         *cuts == 0
@@ -145,7 +145,7 @@ impl Links {
 
     fn update_fault(&mut self, host: HostId, by: LinkFault, change: fn(u64, u64) -> Option<u64>) {
         let sum = &mut self.hosts[host.index()].fault;
-        let change = |sum, one| change(sum, one).expect("what is taken back was added");
+        let change = |sum, one| change(sum, one).expect("link fault total out of range");
         *sum = LinkFault {
             slow_ns: change(sum.slow_ns, by.slow_ns),
             loss_percent: change(sum.loss_percent, by.loss_percent),

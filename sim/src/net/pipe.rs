@@ -158,15 +158,15 @@ impl Pipe {
 
     /// Discards the next in-flight segment: a control segment or an undeliverable message.
     pub(super) fn drop_next(&mut self) {
-        let segment = self.segments.remove(self.arrived).expect("there is a next one");
+        let segment = self.segments.remove(self.arrived).expect("a segment is in flight");
         self.delivered_unacked_bytes += u64::from(segment.size);
     }
 
     /// Removes the oldest message from the receive buffer.
     #[inline(always)]
     pub(super) fn read(&mut self) -> Segment {
-        assert!(self.arrived > 0, "only what arrived is read");
-        let segment = self.segments.pop_front().expect("what arrived is here");
+        assert!(self.arrived > 0, "no segment has arrived");
+        let segment = self.segments.pop_front().expect("a delivered segment is queued");
         self.arrived -= 1;
         self.arrived_bytes -= u64::from(segment.size);
         segment

@@ -51,7 +51,7 @@ impl Services {
         let name = (service.node, service.name);
         let place = self.free.pop().unwrap_or(self.services.len() as u32);
         let before = self.names.insert(name, place);
-        assert!(before.is_none(), "{:?} is offered twice by one process", name.1);
+        assert!(before.is_none(), "service {:?} is already bound in this process", name.1);
         match self.services.get_mut(place as usize) {
             Some(free) => *free = service,
             None => self.services.push(service),
@@ -84,7 +84,7 @@ impl Services {
         let name = (service.node, service.name);
         let ready = std::mem::take(&mut service.ready);
         (service.serial, service.waiter) = (NO_INDEX, None);
-        assert_eq!(self.names.remove(&name), Some(place), "a service ends once");
+        assert_eq!(self.names.remove(&name), Some(place), "the service is already unbound");
         self.free.push(place);
         (name.0, name.1, ready)
     }

@@ -170,7 +170,7 @@ impl<Out: Message, In: Message> Connection<Out, In> {
     fn poll_recv(&self, cx: &mut Context<'_>) -> Poll<Result<In, Disconnected>> {
         let Sender { node, end, .. } = &self.sender;
         let read = node.core.net(|net, agenda| net.poll_read(agenda, *end, node.core.caller(cx)));
-        read.map_ok(|()| self.incoming.borrow_mut().pop_front().expect("what arrived was sent"))
+        read.map_ok(|()| self.incoming.borrow_mut().pop_front().expect("a delivered message is queued"))
     }
 }
 

@@ -59,7 +59,7 @@ impl<T: Message + Clone> Datagrams<T> {
         let core = &self.node.core;
         let payload = poll_fn(|cx| core.net(|net, _| net.poll_datagram(self.socket, core.caller(cx)))).await;
         let message = payload.message.downcast::<T>();
-        let message = message.unwrap_or_else(|_| panic!("{:?} speaks another protocol", payload.from));
+        let message = message.unwrap_or_else(|_| panic!("{:?} sent the wrong message type", payload.from));
         // A duplicate may still share the message.
         (payload.from, Rc::unwrap_or_clone(message))
     }

@@ -157,7 +157,7 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
         let peer = peer.clone();
         match read {
             Ok(()) => {
-                let message = queue.borrow_mut().pop_front().expect("what arrived was sent");
+                let message = queue.borrow_mut().pop_front().expect("a delivered message is queued");
                 (peer, Incoming::Message(message))
             }
             Err(ending) => {
@@ -177,8 +177,9 @@ fn accept<In: Message, Out: Message>(node: &Node, end: Endpoint) -> Accepted<In,
 pub(super) fn take_offer<In: Message, Out: Message>(node: &Node, end: Endpoint) -> (Sender<Out>, Queue<In>) {
     let (peer, offer) = node.core.net(|net, _| (net.peer_of(end), net.take_offer(end)));
     let offer = offer.expect("a connection is accepted once").downcast::<Offer<In, Out>>();
-    let Offer { incoming, outgoing } = *offer.unwrap_or_else(|_| panic!("a client speaks another protocol"));
-    let peer = peer.expect("what was just accepted is there");
+    let Offer { incoming, outgoing } =
+        *offer.unwrap_or_else(|_| panic!("a client uses the wrong message type"));
+    let peer = peer.expect("an accepted connection has a peer");
     (Sender { node: node.clone(), end, peer, outgoing }, incoming)
 }
 

@@ -35,16 +35,16 @@ pub enum Problem {
     #[error("the file is empty")]
     Empty,
     /// The first line is not a header.
-    #[error("this is not a history: its first line is no header")]
+    #[error("this is not a history: the first line is not a header")]
     NoHeader,
     /// The header declares an unsupported format version.
-    #[error("this history is of version {found:?}")]
+    #[error("unsupported history version {found:?}")]
     OtherVersion {
         /// The schema that the header declares.
         found: String,
     },
     /// The input ends in the middle of a line.
-    #[error("the line is cut off")]
+    #[error("the line is truncated")]
     CutOff,
     /// The line is not JSON.
     #[error("the line is not JSON: {message}")]
@@ -103,7 +103,7 @@ impl ReadError {
             Problem::Empty | Problem::NoHeader | Problem::OtherVersion { .. } => {
                 format!("a header, {{\"schema\":\"{SCHEMA}\", ...}}")
             }
-            Problem::CutOff | Problem::NotJson { .. } => "one whole JSON object on the line".into(),
+            Problem::CutOff | Problem::NotJson { .. } => "one complete JSON object per line".into(),
             Problem::Value { .. } => "the fields and values of an entry".into(),
             Problem::OutOfRange { listed, .. } if *listed > 0 => {
                 format!("a number from 0 to {}", listed - 1)
@@ -111,26 +111,26 @@ impl ReadError {
             Problem::OutOfRange { .. } => "no such field, as the header lists none".into(),
             Problem::IndexGoesBack { before, .. } => format!("an index above {before}"),
             Problem::TimeGoesBack { before, .. } => format!("a time of at least {before} ns"),
-            Problem::NotUtf8 => "text in UTF-8".into(),
-            Problem::Io(_) => "a file that can be read".into(),
+            Problem::NotUtf8 => "UTF-8 text".into(),
+            Problem::Io(_) => "a readable file".into(),
         }
     }
 
     /// Returns a hint for fixing the error.
     pub fn suggestion(&self) -> &'static str {
         match &self.problem {
-            Problem::Empty => "was the run that writes it interrupted?",
+            Problem::Empty => "was the run that wrote it interrupted?",
             Problem::NoHeader => "is it in another format? this reads what `fencepost scenario --save` wrote",
             Problem::OtherVersion { .. } => "read it with the version of the program that wrote it",
-            Problem::CutOff => "the writer was interrupted; without this line the rest can be read",
-            Problem::NotJson { .. } => "was the file edited, or joined from two?",
+            Problem::CutOff => "the writer was interrupted; remove this line to read the rest",
+            Problem::NotJson { .. } => "was the file edited or concatenated?",
             Problem::Value { .. } => "names are in kebab-case; was it written by a newer version?",
-            Problem::OutOfRange { .. } => "is this entry from another history than the header?",
+            Problem::OutOfRange { .. } => "do this entry and the header come from different histories?",
             Problem::IndexGoesBack { .. } | Problem::TimeGoesBack { .. } => {
-                "sort the entries by time and number them anew"
+                "sort the entries by time and renumber them"
             }
-            Problem::NotUtf8 => "is the file compressed, or damaged?",
-            Problem::Io(_) => "look at the path and its permissions",
+            Problem::NotUtf8 => "is the file compressed or corrupt?",
+            Problem::Io(_) => "check the path and its permissions",
         }
     }
 }

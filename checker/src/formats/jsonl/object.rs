@@ -101,6 +101,6 @@ impl Field for Text<'_> {
     fn write(self, line: &mut Object<'_>) {
         // Writing to a `Vec` cannot fail, and every string is representable in JSON.
         let written = serde_json::to_writer(&mut *line.text, self.0);
-        assert!(written.is_ok(), "a text can always be written: {written:?}");
+        assert!(written.is_ok(), "failed to serialize a string: {written:?}");
     }
 }

@@ -1,6 +1,6 @@
 //! The engine against an exhaustive search, the monitors against the engine, and both against histories with known verdicts.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod known;
 mod leases;

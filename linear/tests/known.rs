@@ -1,4 +1,5 @@
-//! Histories that others have made, with known verdicts. They are not part of this project: `FENCEPOST_DATA` says where they are.
+//! Third-party histories with known verdicts. They are not in this repository: set `FENCEPOST_DATA` to their
+//! directory.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -30,7 +31,7 @@ fn read(path: &Path) -> Vec<Operation> {
 }
 
 #[test]
-fn each_has_the_verdict_that_is_known() {
+fn verdicts_match_the_known_ones() {
     let Some(folder) = data() else { return };
     let manifest = std::fs::read_to_string(folder.join("MANIFEST.tsv")).unwrap();
     let mut count = 0;
@@ -59,9 +60,9 @@ fn each_has_the_verdict_that_is_known() {
     assert!(count > 200, "{count}");
 }
 
-/// As other checkers have found them.
+/// The expected operations come from other checkers.
 #[test]
-fn the_operation_that_is_impossible_is_the_one_that_is_known() {
+fn the_first_nonlinearizable_operation_matches_the_known_one() {
     let Some(folder) = data() else { return };
     let known = [
         ("cas-register/bad/bad-analysis.edn", 14),

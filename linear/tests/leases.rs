@@ -1,4 +1,4 @@
-//! Leases against a search through all times at which each can have begun.
+//! Compares the lease checker with an exhaustive search over all start times.
 
 use std::io::Cursor;
 
@@ -13,7 +13,7 @@ use proptest::prelude::*;
 
 const TTL: i64 = 4;
 
-/// When a lease was asked for, answered, renewed (asked for that), and given back (the same).
+/// The times of a lease's acquire invocation and completion, and of its renewal and release invocations.
 #[derive(Clone, Copy, Debug)]
 struct Draft {
     asked: i64,
@@ -43,7 +43,7 @@ fn operations(drafts: &[Draft], have_tokens: bool) -> Vec<Operation> {
         let owner = Some(Name::Int(number as i64));
         let lock =
             Lock { owner, ttl_ns: Some(TTL), token: have_tokens.then_some(number as i64), ..Lock::default() };
-        // Of equal times, questions come first.
+        // At equal times, invocations come first.
         let at = |time: i64, is_answer: bool| Moment {
             index: time as u64 * 2 + u64::from(is_answer),
             line: 0,
@@ -65,7 +65,7 @@ fn operations(drafts: &[Draft], have_tokens: bool) -> Vec<Operation> {
     all
 }
 
-/// Whether they can have come in this order, for some times at which they began.
+/// Returns `true` if some choice of start times permits this order.
 fn fits(order: &[Draft], from: i64) -> bool {
     let Some((first, rest)) = order.split_first() else { return true };
     (first.asked.max(from)..=first.answered).any(|began| {
@@ -91,13 +91,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 5_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn with_tokens_one_look_at_each_is_exact(drafts in vec(draft(), 0..5)) {
+    fn with_tokens_a_single_pass_is_exact(drafts in vec(draft(), 0..5)) {
         let verdict = check(&operations(&drafts, true), None).unwrap();
         prop_assert_eq!(verdict == Verdict::Legal, fits(&drafts, i64::MIN), "{:?}", verdict);
     }
 
     #[test]
-    fn without_tokens_it_never_says_what_is_not_certain(drafts in vec(draft(), 0..5)) {
+    fn without_tokens_every_definite_verdict_is_correct(drafts in vec(draft(), 0..5)) {
         let could = some_order_fits(&drafts, &mut Vec::new());
         match check(&operations(&drafts, false), None).unwrap() {
             Verdict::Legal => prop_assert!(could),
@@ -127,7 +127,7 @@ fn a_ttl_has_a_unit() {
         assert!(matches!(judgement.verdict, judge::Verdict::Illegal(_)), "{ttl}");
     }
     let Ok(Judgement { verdict: judge::Verdict::Unknown(why), .. }) = two_leases("\"ttl\":10000") else {
-        panic!("nobody can have such a lease")
+        panic!("expected a vacuous verdict")
     };
     assert!(why.contains("nanoseconds"), "{why}");
     for (ttl, why) in

@@ -1,4 +1,4 @@
-//! An exhaustive search: every order of every choice of operations.
+//! A reference checker that tries every order of every subset of operations.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use fencepost_linear::operation::Operation;
 /// No test depends on how fast it runs.
 pub const PATIENT: Budget = Budget { time: Duration::from_secs(86_400), memory: 1 << 30 };
 
-/// Whether the operations could have happened one after the other.
+/// Returns `true` if the operations are linearizable.
 pub fn is_linearizable<M: Model>(model: &M, operations: &[Operation]) -> bool {
     let actions: Vec<_> = operations.iter().map(|it| model.action(it).unwrap()).collect();
     extends(model, operations, &actions, &model.start(), &mut vec![false; operations.len()])

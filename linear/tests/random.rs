@@ -1,4 +1,4 @@
-//! Random histories: the engine says what an exhaustive search says, and a monitor what the engine says.
+//! On random histories, the engine agrees with an exhaustive search, and the monitors agree with the engine.
 
 use fencepost_linear::engine::{Answer, check};
 use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use crate::oracle::{PATIENT, is_linearizable};
 
-/// An operation of a client: when it begins and ends, how it ends, and what it is about.
+/// A client operation: its interval, outcome and arguments.
 #[derive(Clone, Copy, Debug)]
 pub struct Draft {
     client: usize,
@@ -39,15 +39,15 @@ pub fn drafts(most: usize) -> impl Strategy<Value = Vec<Draft>> {
     vec(draft, 0..=most)
 }
 
-/// `PROPTEST_CASES` says if there shall be more.
+/// Set `PROPTEST_CASES` to run more cases.
 fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(5_000)
 }
 
-/// What a kind of object is asked, and answers.
+/// The inputs and outputs of a model's operations.
 pub type Say = fn(&Draft) -> (F, Value, Value);
 
-/// The events in their order; of equal times, questions come first: they overlap.
+/// Returns the events in order. At equal times, invocations come first, so the operations overlap.
 pub fn events(drafts: &[Draft], say: Say) -> Vec<Event> {
     let mut all = Vec::new();
     let (mut free_at, mut process) = ([0; 4], [0, 1, 2, 3]);
@@ -72,7 +72,7 @@ pub fn events(drafts: &[Draft], say: Say) -> Vec<Event> {
         all.push((begins, false, event(Kind::Invoke, asked.clone(), begins)));
         let told = if draft.end == Kind::Ok { told } else { asked };
         all.push((ends, true, event(draft.end, told, ends)));
-        // Whoever goes on after an unknown outcome has another number.
+        // After an indeterminate operation, the client continues with a new process number.
         process[draft.client] += if draft.end == Kind::Info { 4 } else { 0 };
     }
     all.sort_by_key(|(time, ends, _)| (*time, *ends));
@@ -139,7 +139,7 @@ fn set(draft: &Draft) -> (F, Value, Value) {
     }
 }
 
-/// Clients 0 and 1 are one client each, 2 and 3 are the same one.
+/// Processes 0 and 1 are separate clients, and 2 and 3 belong to the same client.
 pub fn lock(draft: &Draft) -> (F, Value, Value) {
     let owner = Some(Name::Int(draft.client as i64));
     let asked = Lock { owner, ..Lock::default() };
@@ -152,7 +152,7 @@ pub fn lock(draft: &Draft) -> (F, Value, Value) {
     (F::Acquire, Value::Lock(asked), Value::Lock(told))
 }
 
-/// Each does what one can do with a lock: takes it, and gives it back.
+/// Each client acquires and releases the lock.
 pub fn polite(drafts: &[Draft]) -> Vec<Draft> {
     let mut has_it = [false; 4];
     let mut all: Vec<Draft> = drafts.to_vec();
@@ -199,34 +199,34 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), max_shrink_iters: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_engine_knows_registers(drafts in drafts(8)) {
+    fn engine_matches_the_oracle_on_registers(drafts in drafts(8)) {
         agrees(&Register { initial: Value::Int(0) }, &drafts, register)?;
     }
 
     #[test]
-    fn the_engine_knows_transactions(drafts in drafts(8)) {
+    fn engine_matches_the_oracle_on_transactions(drafts in drafts(8)) {
         agrees(&MultiRegister::default(), &drafts, registers)?;
     }
 
     #[test]
-    fn the_engine_knows_texts(drafts in drafts(8)) {
+    fn engine_matches_the_oracle_on_strings(drafts in drafts(8)) {
         agrees(&KeyValue, &drafts, map)?;
     }
 
     #[test]
-    fn the_engine_knows_sets(drafts in drafts(8)) {
+    fn engine_matches_the_oracle_on_sets(drafts in drafts(8)) {
         agrees(&Set, &drafts, set)?;
     }
 
     #[test]
-    fn the_engine_knows_locks(drafts in drafts(8), rules in 0..6_usize) {
+    fn engine_matches_the_oracle_on_locks(drafts in drafts(8), rules in 0..6_usize) {
         let rules = [Locks::MUTEX, Locks::OWNER, Locks::REENTRANT, Locks::FENCED, Locks::REENTRANT_FENCED, Locks::semaphore(2)][rules];
         agrees(&rules, &drafts, lock)?;
         agrees(&rules, &polite(&drafts), lock)?;
     }
 
     #[test]
-    fn monitors_say_what_the_engine_says(drafts in drafts(9), rules in 0..3_usize) {
+    fn monitors_match_the_engine(drafts in drafts(9), rules in 0..3_usize) {
         let rules = [Locks::OWNER, Locks::FENCED, Locks::semaphore(2)][rules];
         monitors_agree(rules, &drafts)?;
         monitors_agree(rules, &polite(&drafts))?;

@@ -1,4 +1,4 @@
-//! What other checkers got wrong, could not end, or did not explain: the inputs that people have reported.
+//! Inputs from bug reports against other checkers: wrong verdicts, non-termination and missing explanations.
 
 use std::io::Cursor;
 
@@ -23,19 +23,20 @@ fn lines(lines: &[(u32, &str, &str, &str)]) -> String {
 
 /// knossos#8, knossos#36, maelstrom#92: the renderer failed.
 #[test]
-fn the_very_first_operation_can_be_the_one_that_is_impossible() {
+fn the_first_operation_can_be_nonlinearizable() {
     let text = lines(&[
         (1, "invoke", "read", "nil"),
         (101, "invoke", "write", "3"),
         (101, "fail", "write", "3"),
         (1, "ok", "read", "3"),
     ]);
-    let Verdict::Illegal(why) = verdict(&text, "cas-register") else { panic!("nobody has written 3") };
+    let Verdict::Illegal(why) = verdict(&text, "cas-register") else { panic!("3 was never written") };
     let Why::Impossible(impossible) = *why else { panic!("it is a register") };
     assert_eq!((impossible.witness.len(), impossible.is_minimal), (1, true));
 }
 
-/// knossos#10: "validates a bad history". It is right: a write of unknown outcome may land late.
+/// knossos#10: "validates a bad history". The verdict is correct: an indeterminate write may take effect
+/// late.
 #[test]
 fn a_write_that_timed_out_may_land_long_after() {
     let mut all = vec![(0, "invoke", "write", "0"), (0, "ok", "write", "0")];
@@ -53,7 +54,7 @@ fn a_write_that_timed_out_may_land_long_after() {
 
 /// knossos#31: "already running".
 #[test]
-fn a_process_of_which_nobody_knows_what_it_does_cannot_go_on() {
+fn a_process_cannot_continue_after_an_indeterminate_operation() {
     let text =
         lines(&[(1, "invoke", "cas", "[1 2]"), (1, "info", "cas", "[1 2]"), (1, "invoke", "read", "nil")]);
     let error = judged(&text, "cas-register").unwrap_err().to_string();
@@ -65,7 +66,7 @@ fn a_process_of_which_nobody_knows_what_it_does_cannot_go_on() {
 
 /// ekv#13, nucleus#2942: an empty run must not pass, and neither must one in which nothing has succeeded.
 #[test]
-fn where_nothing_was_done_nothing_is_shown() {
+fn a_history_without_successes_is_vacuous() {
     let failed = lines(&[(1, "invoke", "write", "1"), (1, "fail", "write", "1")]);
     for text in ["", "[]", &failed] {
         let Verdict::Unknown(why) = verdict(text, "cas-register") else { panic!("{text:?}") };
@@ -73,9 +74,9 @@ fn where_nothing_was_done_nothing_is_shown() {
     }
 }
 
-/// maelstrom#36: a home-made look at intervals takes the order of the answers for the order of the grants.
+/// maelstrom#36: an ad hoc interval check mistakes the order of responses for the order of grants.
 #[test]
-fn a_lock_may_be_granted_before_the_answer_to_its_release() {
+fn a_lock_may_be_granted_before_its_release_completes() {
     let text = lines(&[
         (1, "invoke", "acquire", "nil"),
         (1, "ok", "acquire", "{:token 1}"),
@@ -89,9 +90,9 @@ fn a_lock_may_be_granted_before_the_answer_to_its_release() {
     }
 }
 
-/// knossos#25, knossos#26: a lock that can be taken again and again has no end of states.
+/// knossos#25, knossos#26: a lock with unbounded reentrancy has infinitely many states.
 #[test]
-fn a_lock_that_is_taken_twice_is_no_endless_search() {
+fn the_search_terminates_on_a_reentrant_lock() {
     let mut all = Vec::new();
     for _ in 0..500 {
         for f in ["acquire", "acquire", "release", "release"] {
@@ -101,9 +102,9 @@ fn a_lock_that_is_taken_twice_is_no_endless_search() {
     assert_eq!(verdict(&lines(&all), "reentrant-mutex"), Verdict::Legal);
 }
 
-/// elle#28, vitess#20470: what was there in the beginning must be said, and is not guessed.
+/// elle#28, vitess#20470: the initial value must be specified.
 #[test]
-fn the_beginning_is_told_and_not_guessed() {
+fn the_initial_value_is_not_inferred() {
     let text = lines(&[(1, "invoke", "read", "nil"), (1, "ok", "read", "2")]);
     assert!(matches!(verdict(&text, "register"), Verdict::Illegal(_)));
     let initial = fencepost_linear::formats::value("2").unwrap();
@@ -111,9 +112,9 @@ fn the_beginning_is_told_and_not_guessed() {
     assert_eq!(judge(|| Reader::new(Cursor::new(text.clone())), &question).unwrap().verdict, Verdict::Legal);
 }
 
-/// porcupine#35: all of them at once, in any order.
+/// porcupine#35: all operations are concurrent, so any order is allowed.
 #[test]
-fn what_overlaps_is_put_into_the_order_that_fits() {
+fn concurrent_operations_are_linearized_in_a_valid_order() {
     let mut all: Vec<_> =
         [(1, "1"), (2, "2"), (3, "3")].map(|(process, value)| (process, "invoke", "write", value)).to_vec();
     all.extend([

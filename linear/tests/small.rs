@@ -1,4 +1,4 @@
-//! The part of a history that explains it: illegal by itself, and nothing of it can go.
+//! Shrinking yields a minimal counterexample: it is not linearizable, and no unit can be removed.
 
 use fencepost_linear::engine::{Answer, check};
 use fencepost_linear::model::Model;
@@ -15,7 +15,7 @@ fn is_smallest<M: Model>(model: &M, operations: &[Operation]) -> Result<(), Test
     let witness = shrink(model, operations, stuck.operation, PATIENT);
     prop_assert!(witness.is_minimal);
     prop_assert!(!is_linearizable(model, &witness.operations));
-    // With few units, all that can be left out is tried, one unit after the other.
+    // With few units, the shrinker tries to remove each one in turn.
     let units = model.units(&witness.operations);
     for gone in units.iter().take(12) {
         let rest = witness.operations.iter().enumerate().filter(|(place, _)| !gone.contains(place));
@@ -25,7 +25,7 @@ fn is_smallest<M: Model>(model: &M, operations: &[Operation]) -> Result<(), Test
     Ok(())
 }
 
-/// A unit can go from a legal history: what is left is legal.
+/// Removing a unit from a linearizable history leaves it linearizable.
 fn units_can_go<M: Model>(model: &M, operations: &[Operation]) -> Result<(), TestCaseError> {
     if is_linearizable(model, operations) {
         for gone in model.units(operations) {
@@ -47,12 +47,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 3_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn of_a_register(drafts in drafts(9)) {
+    fn register_counterexamples_are_minimal(drafts in drafts(9)) {
         both(&Register::default(), &drafts, register)?;
     }
 
     #[test]
-    fn of_a_lock(drafts in drafts(9)) {
+    fn lock_counterexamples_are_minimal(drafts in drafts(9)) {
         both(&Locks::OWNER, &polite(&drafts), lock)?;
         is_smallest(&Locks::MUTEX, &operations(&events(&polite(&drafts), lock)))?;
     }

@@ -1,4 +1,4 @@
-//! What a model does not know is refused, with its line: a history that is only half understood gets no verdict.
+//! Unsupported input is rejected with its line number, so a partly understood history gets no verdict.
 
 use std::io::Cursor;
 
@@ -6,8 +6,8 @@ use fencepost_linear::event::Value;
 use fencepost_linear::formats::Reader;
 use fencepost_linear::judge::{Judgement, Question, Verdict, judge};
 
-/// Each line: process, question or answer, what, with what.
-fn asked(lines: &str, question: &Question) -> Result<Judgement, String> {
+/// Each line has a process, an event type, a function and a value.
+fn check_lines(lines: &str, question: &Question) -> Result<Judgement, String> {
     let line = |line: &str| {
         let [process, kind, f, value] = line.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
             panic!("{line}")
@@ -23,8 +23,8 @@ fn of(model: &str) -> Question {
 }
 
 #[track_caller]
-fn refused(lines: &str, question: &Question, words: &str) {
-    let error = asked(lines, question).unwrap_err();
+fn assert_rejected(lines: &str, question: &Question, words: &str) {
+    let error = check_lines(lines, question).unwrap_err();
     assert!(error.contains(words), "{error}");
 }
 
@@ -32,7 +32,7 @@ const LOCKS: [&str; 6] =
     ["mutex", "owner-mutex", "reentrant-mutex", "fenced-mutex", "reentrant-fenced", "semaphore"];
 
 #[test]
-fn a_renewal_is_no_release() {
+fn a_renewal_is_not_a_release() {
     let renewed = "1 invoke acquire {\"owner\":\"a\"}\n1 ok acquire {\"token\":1}\n1 invoke renew {\"owner\":\"a\"}\n1 ok renew null";
     let both = format!("{renewed}\n2 invoke acquire {{\"owner\":\"b\"}}\n2 ok acquire {{\"token\":2}}");
     let no_longer = format!(
@@ -40,29 +40,29 @@ fn a_renewal_is_no_release() {
     );
     for model in LOCKS {
         let question = Question { permits: 1, ..of(model) };
-        let verdict = |lines: &str| asked(lines, &question).unwrap().verdict;
+        let verdict = |lines: &str| check_lines(lines, &question).unwrap().verdict;
         assert_eq!(verdict(renewed), Verdict::Legal, "{model}");
         assert!(matches!(verdict(&both), Verdict::Illegal(_)), "{model}: two have it");
         assert!(
             matches!(verdict(&no_longer), Verdict::Illegal(_)),
-            "{model}: what he has not is not renewed"
+            "{model}: a released lock cannot be renewed"
         );
     }
 }
 
 #[test]
-fn what_is_not_done_to_a_lock_is_refused() {
+fn unsupported_lock_operations_are_rejected() {
     for model in [&LOCKS[..], &["lease-lock"]].concat() {
         for f in ["aquire", "is-locked", "extend", "read"] {
             let lines = format!("1 invoke {f} {{\"owner\":\"a\"}}\n1 ok {f} null");
-            refused(
+            assert_rejected(
                 &lines,
                 &of(model),
                 &format!("line 1: a lock supports acquire, renew and release, not {f}"),
             );
         }
         let wrong = |value: &str, words: &str| {
-            refused(&format!("1 invoke acquire null\n1 ok acquire {value}"), &of(model), words);
+            assert_rejected(&format!("1 invoke acquire null\n1 ok acquire {value}"), &of(model), words);
         };
         wrong("{\"lock\":\"orders\",\"tokn\":17}", ", not \"tokn\"");
         wrong(
@@ -73,42 +73,50 @@ fn what_is_not_done_to_a_lock_is_refused() {
 }
 
 #[test]
-fn tokens_that_are_there_are_looked_at() {
+fn tokens_are_checked_if_present() {
     let falls = "1 invoke acquire {\"lock\":\"orders\"}\n1 ok acquire {\"token\":17}\n1 invoke release null\n1 ok release null\n\
                  2 invoke acquire {\"lock\":\"orders\"}\n2 ok acquire {\"token\":5}";
     let falls = falls.replace("release null", "release {\"lock\":\"orders\"}");
-    let judgement = asked(&falls, &Question::default()).unwrap();
+    let judgement = check_lines(&falls, &Question::default()).unwrap();
     assert_eq!(judgement.model, "fenced-mutex");
     assert!(matches!(judgement.verdict, Verdict::Illegal(_)));
     let bare = falls.replace("{\"token\":17}", "17").replace("{\"token\":5}", "5");
-    assert!(matches!(asked(&bare, &of("fenced-mutex")).unwrap().verdict, Verdict::Illegal(_)));
+    assert!(matches!(check_lines(&bare, &of("fenced-mutex")).unwrap().verdict, Verdict::Illegal(_)));
     for model in ["fenced-mutex", "reentrant-fenced"] {
-        refused(&falls.replace("{\"token\":5}", "null"), &of(model), "this grant has no token");
+        assert_rejected(&falls.replace("{\"token\":5}", "null"), &of(model), "this grant has no token");
     }
 }
 
 #[test]
-fn no_number_is_too_large_for_a_ledger() {
+fn ledger_arithmetic_does_not_overflow() {
     for amount in [i64::MIN, i64::MAX] {
         let lines = format!(
             "1 invoke debit {{\"id\":7,\"amount\":{amount}}}\n1 ok debit null\n1 invoke read null\n1 ok read {{\"balance\":880,\"debits\":[7]}}"
         );
         for initial in [i64::MIN, i64::MAX] {
             let question = Question { initial: Value::Int(initial), ..of("ledger") };
-            assert!(matches!(asked(&lines, &question).unwrap().verdict, Verdict::Illegal(_)));
+            assert!(matches!(check_lines(&lines, &question).unwrap().verdict, Verdict::Illegal(_)));
         }
     }
 }
 
 #[test]
-fn other_objects_are_not_locks_either() {
+fn other_models_reject_unsupported_input() {
     let lock = "1 invoke acquire {\"lock\":1}\n1 ok acquire {\"lock\":1}";
-    refused(lock, &of("multi-register"), "line 1: a multi-register supports txn");
-    refused("1 invoke txn {\"a\":1}\n1 ok txn {\"a\":1}", &of("multi-register"), "expected a transaction");
-    refused("1 invoke credit {\"id\":7,\"amount\":1}\n1 ok credit null", &of("ledger"), ", not credit");
+    assert_rejected(lock, &of("multi-register"), "line 1: a multi-register supports txn");
+    assert_rejected(
+        "1 invoke txn {\"a\":1}\n1 ok txn {\"a\":1}",
+        &of("multi-register"),
+        "expected a transaction",
+    );
+    assert_rejected(
+        "1 invoke credit {\"id\":7,\"amount\":1}\n1 ok credit null",
+        &of("ledger"),
+        ", not credit",
+    );
     let initial = Value::text("foo");
     for (model, lines) in [("ledger", "1 invoke read null"), ("multi-register", "1 invoke txn []")] {
-        refused(lines, &Question { initial: initial.clone(), ..of(model) }, ", not \"foo\"");
+        assert_rejected(lines, &Question { initial: initial.clone(), ..of(model) }, ", not \"foo\"");
     }
-    refused(lock, &Question { permits: 0, ..of("semaphore") }, "--permits");
+    assert_rejected(lock, &Question { permits: 0, ..of("semaphore") }, "--permits");
 }

@@ -1,4 +1,4 @@
-//! Texts: what is written is read again, and what is wrong is told with its place.
+//! Text formats: round trips and error positions.
 
 use std::io::Cursor;
 
@@ -63,7 +63,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_written_is_read_again(events in vec(event(), 0..6)) {
+    fn events_round_trip(events in vec(event(), 0..6)) {
         let (mut jsonl, mut edn) = (Vec::new(), Vec::new());
         write_jsonl(&events, &mut jsonl).unwrap();
         write_edn(&events, &mut edn).unwrap();
@@ -72,7 +72,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_makes_it_panic(text in vec(any::<u8>(), 0..200), edn in "[\\[\\](){}:\"\\\\;#a-z0-9 \n,-]{0,120}") {
+    fn no_input_makes_the_reader_panic(text in vec(any::<u8>(), 0..200), edn in "[\\[\\](){}:\"\\\\;#a-z0-9 \n,-]{0,120}") {
         for format in [Format::Jsonl, Format::Edn, Format::Log] {
             let _ = Reader::of(Cursor::new(&text), format).count();
             let _ = Reader::of(Cursor::new(&edn), format).count();
@@ -81,7 +81,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_place() {
+fn errors_report_their_position() {
     let error = |text: &str| {
         let mut events = Reader::new(Cursor::new(text.to_owned())).unwrap();
         events.find_map(Result::err).map_or_else(|| "nothing".to_owned(), |error| error.to_string())
@@ -92,13 +92,19 @@ fn what_is_wrong_is_told_with_its_place() {
             format!("{first}{{\"process\":1,\"type\":\"okay\"}}"),
             "line 2, column 22: `type` must be invoke, ok, fail or info, not \"okay\"",
         ),
-        (format!("{first}{{\"process\":1,\"ty"), "line 2, column 16: the input ends in the middle of an event"),
+        (
+            format!("{first}{{\"process\":1,\"ty"),
+            "line 2, column 16: the input ends in the middle of an event",
+        ),
         (format!("{first}{{\"process\":1.5}}"), "line 2, column 14: invalid type: floating point `1.5`"),
         (
             "[{:process 1 :type :invoke}\n {:process 1 :type :okay}]".to_owned(),
             "line 2, column 2: :type must be :invoke",
         ),
-        ("{:process 1 :type :invoke :f :read".to_owned(), "line 1, column 34: the input ends in the middle of an event"),
+        (
+            "{:process 1 :type :invoke :f :read".to_owned(),
+            "line 1, column 34: the input ends in the middle of an event",
+        ),
         (
             "{:process 1 :type :invoke :value #{1 1}}".to_owned(),
             "line 1, column 39: invalid EDN: duplicate element in a set",

@@ -1,4 +1,4 @@
-//! What a client does after a write or charge without an answer, and what becomes of the first one when it arrives late.
+//! Retry policies for an indeterminate write or charge whose first attempt arrives late.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::fault::{Fault, Target, What, When};
 
-/// One client, whose first write or charge is on its way for two seconds. It waits for one.
+/// Configures one client with a 1 s timeout, whose first write or charge is delayed by 2 s.
 fn run_with(retry_writes: RetryPolicy, workload: &str, fence: FenceMode) -> RunOutput {
     let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload(workload).unwrap());
     let mut config = RunConfig::new(1, lock, workload, fence);
@@ -22,7 +22,7 @@ fn run_with(retry_writes: RetryPolicy, workload: &str, fence: FenceMode) -> RunO
     run(&config)
 }
 
-/// Which debits the ledger books, in its order.
+/// Returns the debits that the ledger applied, in order.
 fn booked(output: &RunOutput) -> Vec<DebitId> {
     let debit = |event: &Event| match event {
         Event::Apply(apply) => match apply.value.as_ref()? {
@@ -44,7 +44,7 @@ fn refusals(output: &RunOutput) -> Vec<RefuseReason> {
 }
 
 #[test]
-fn never_leaves_it_at_one() {
+fn never_sends_only_once() {
     let output = run_with(RetryPolicy::Never, "ledger", FenceMode::Off);
     assert_eq!(booked(&output), [DebitId(1)]);
     assert!(output.entries.iter().any(|entry| matches!(entry.event, Event::Cease(_))), "the lock runs out");
@@ -62,7 +62,7 @@ fn identical_sends_the_same_debit_again() {
 }
 
 #[test]
-fn recompute_sends_another_one_and_only_a_fence_that_knows_the_order_stops_the_first() {
+fn recompute_sends_a_new_debit_and_only_an_ordering_fence_rejects_the_first() {
     for workload in ["ledger", "invoice"] {
         for fence in [FenceMode::Off, FenceMode::ReadWriteUnnumbered] {
             let output = run_with(RetryPolicy::Recompute, workload, fence);
@@ -75,11 +75,11 @@ fn recompute_sends_another_one_and_only_a_fence_that_knows_the_order_stops_the_f
 }
 
 #[test]
-fn recompute_finds_what_has_arrived_meanwhile() {
+fn recompute_observes_a_write_that_has_since_been_applied() {
     let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
     let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
     (config.clients, config.jobs, config.retry_writes) = (1, 1, RetryPolicy::Recompute);
-    // The ledger's answer is lost, not the write.
+    // The response is lost, not the write.
     config.faults = vec![Fault {
         what: What::HoldMessage { to: Target::Node("client-1".to_owned()) },
         target: Target::Node("ledger".to_owned()),

@@ -1,4 +1,4 @@
-//! Locks of Consul, Chubby and Kubernetes: what their clients do when the answer to a question does not come.
+//! Consul, Chubby and Kubernetes clients under pauses and missing responses.
 
 use std::time::Duration;
 
@@ -67,9 +67,9 @@ fn ends(output: &RunOutput) -> impl Iterator<Item = &End> {
         .filter_map(|entry| if let Event::End(end) = &entry.event { Some(end) } else { None })
 }
 
-/// A holder is stopped for 8 s, with a TTL of 30 s.
+/// The holder is paused for 8 s, with a TTL of 30 s.
 #[test]
-fn a_health_check_that_fails_ends_a_session_that_has_time_left() {
+fn a_failed_health_check_ends_a_session_before_its_ttl() {
     let mut config = two_clients("consul-no-delay", 30, 5);
     config.faults = vec![pause("holder", "work", 8)];
     let (output, analysis) = judged(&config);
@@ -83,9 +83,9 @@ fn a_health_check_that_fails_ends_a_session_that_has_time_left() {
     assert!(matches!(analysis.findings[0].blame, Blame::Service(_)), "{:?}", analysis.findings);
 }
 
-/// For 20 s Chubby has no master, and the lease is one of 12 s.
+/// Chubby has no master for 20 s, and the lease is 12 s.
 #[test]
-fn a_client_in_jeopardy_goes_on_when_a_master_answers() {
+fn a_client_in_jeopardy_continues_when_a_master_responds() {
     for (outage_s, expected) in [(20, 2), (70, 3)] {
         let mut config = two_clients("chubby", 12, 14);
         let most = Target::Some { role: "server".to_owned(), share: Share::Majority };
@@ -96,7 +96,7 @@ fn a_client_in_jeopardy_goes_on_when_a_master_answers() {
     }
 }
 
-/// It takes the index of the next holder's change for its own.
+/// The client mistakes the index of the next holder's change for its own.
 #[test]
 fn a_modify_index_that_is_read_late_is_the_next_holders() {
     for (lock, faults) in [("consul-late-index", 1), ("consul", 0)] {
@@ -122,9 +122,9 @@ fn while_a_call_hangs_for_a_minute_there_are_two_leaders_for_45_seconds() {
     }
 }
 
-/// It is stopped for 25 s between two renewals, and wakes up to a new `RenewDeadline` of 10 s.
+/// The leader is paused for 25 s between renewals, and resumes with a fresh `RenewDeadline` of 10 s.
 #[test]
-fn a_leader_that_was_stopped_leads_on_until_it_has_tried_for_long_enough() {
+fn a_resumed_leader_keeps_leading_until_its_renew_deadline() {
     let mut config = two_clients("kubernetes", 15, 100);
     config.renewals = 7;
     config.faults = vec![after_grant(What::Pause { cause: PauseCause::Gc }, role("holder"), 5, 25)];
@@ -138,7 +138,7 @@ fn a_leader_that_was_stopped_leads_on_until_it_has_tried_for_long_enough() {
     assert_eq!(analysis.counts.double_holders, 1);
 }
 
-/// Nobody gets the lock for 15 s after its holder was lost, unless the clock of the server that leads is set forward.
+/// The lock-delay blocks acquires for 15 s after the holder is lost, unless the leader's clock steps forward.
 #[test]
 fn a_step_of_the_leaders_clock_cuts_the_lock_delay_short() {
     for (by_s, expected) in [(0, Line::Kept), (20, Line::Broken)] {
@@ -153,7 +153,7 @@ fn a_step_of_the_leaders_clock_cuts_the_lock_delay_short() {
     }
 }
 
-/// It is stopped for longer than its session lives, and wakes up to a lock that nobody has.
+/// The waiter is paused past its session TTL, and finds the lock free when it resumes.
 #[test]
 fn a_waiter_whose_session_has_ended_begins_a_new_one() {
     let mut config = two_clients("consul-no-delay", 10, 25);
@@ -162,9 +162,9 @@ fn a_waiter_whose_session_has_ended_begins_a_new_one() {
     assert_eq!(grants(&output), 2);
 }
 
-/// Each job is done at the moment at which the lease is renewed.
+/// Each job finishes just as the lease is being renewed.
 #[test]
-fn a_release_that_meets_a_renewal_succeeds() {
+fn a_release_that_races_with_a_renewal_succeeds() {
     for seed in 0..5 {
         let mut config = two_clients("kubernetes", 14, 2);
         (config.seed, config.jobs, config.renewals) = (seed, 20, 7);
@@ -174,9 +174,9 @@ fn a_release_that_meets_a_renewal_succeeds() {
     }
 }
 
-/// While nobody answers, its name is written into the object.
+/// The candidate's identity is written to the object, but the response is lost.
 #[test]
-fn a_leader_who_has_not_heard_of_it_does_not_wait_for_himself() {
+fn a_leader_unaware_of_its_election_does_not_wait_for_itself() {
     let mut config = two_clients("kubernetes", 15, 1);
     (config.clients, config.jobs, config.renewals) = (1, 2, 7);
     let target = Target::Some { role: "server".to_owned(), share: Share::All };
@@ -188,9 +188,9 @@ fn a_leader_who_has_not_heard_of_it_does_not_wait_for_himself() {
     assert!(grants(&output) == 2 && last_ns < 15 * SECOND as u64, "{last_ns}");
 }
 
-/// The master has given it the lock, and ended its session since.
+/// The master granted the lock and has since ended the session.
 #[test]
-fn a_waiter_in_jeopardy_is_not_told_that_it_has_the_lock() {
+fn a_waiter_in_jeopardy_does_not_report_a_grant() {
     let mut config = two_clients("chubby-no-delay", 12, 9);
     config.faults = vec![after_grant(What::Pause { cause: PauseCause::Gc }, role("waiter"), 8, 40)];
     let (output, _) = judged(&config);
@@ -202,9 +202,9 @@ fn a_waiter_in_jeopardy_is_not_told_that_it_has_the_lock() {
     assert_eq!(grants(&output), 2);
 }
 
-/// The master dies when it is asked to take the lock back.
+/// The master crashes on receiving the release.
 #[test]
-fn a_release_outlives_the_master() {
+fn a_release_survives_a_master_failover() {
     let mut config = two_clients("chubby-no-delay", 12, 4);
     let when = When::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
     config.faults =

@@ -1,4 +1,4 @@
-//! A batch behind a lock for each item: what the locks save, and what they cost.
+//! Benefits and costs of per-item locks in a batch.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use fencepost_sim::fault::{Fault, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Five workers and a hundred accounts of about a second each; 0.3 ms there and back.
+/// Configures five workers and 100 accounts of about 1 s each, with a 0.3 ms round trip.
 fn config(lock: &str) -> RunConfig {
     let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("batch").unwrap());
     let (one_way, second) = (Duration::from_micros(150), Duration::from_secs(1));
@@ -50,7 +50,7 @@ fn each_account_is_done_once_under_a_lock_of_its_own() {
 }
 
 #[test]
-fn without_a_lock_the_idle_repeat_what_others_are_at() {
+fn without_a_lock_idle_workers_duplicate_running_jobs() {
     let counts = finished(&config("none")).counts;
     assert!(counts.duplicate_runs > 0);
     assert!(counts.writes_refused > 0, "and the key discards it");
@@ -59,13 +59,13 @@ fn without_a_lock_the_idle_repeat_what_others_are_at() {
 #[test]
 fn an_acquire_costs_one_round_trip() {
     let times = finished(&config("redis")).times;
-    // A few more where somebody found an account taken.
+    // Allow a few extra attempts for accounts that were already locked.
     assert!((30_000_000..60_000_000).contains(&times.acquiring_ns), "{}", times.acquiring_ns);
     assert!((30_000_000..60_000_000).contains(&times.releasing_ns), "{}", times.releasing_ns);
 }
 
 #[test]
-fn what_a_dead_worker_leaves_somebody_else_does() {
+fn another_worker_finishes_a_dead_workers_job() {
     let when = When::Point { name: "work".to_owned(), passing: 50 };
     let target = Target::Role("holder".to_owned());
     let faults = vec![Fault { what: What::Kill, target, when, lasts_ns: Some(SECOND) }];

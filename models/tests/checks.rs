@@ -1,6 +1,6 @@
-//! What locks, their clients and the resource do. All in one program, which is built in a fraction of the time that one for each file takes.
+//! Integration tests of the models. They share one binary, which builds much faster than one per file.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod again;
 mod agreed_locks;

@@ -1,4 +1,4 @@
-//! What a client knows of a request when its connection is over.
+//! Request outcomes after a connection ends.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -18,13 +18,12 @@ struct Answer;
 
 impl Message for Answer {}
 
-/// A client asks a server, which answers and then ends: killed, or by itself. After a minute the client asks again, and
-/// once more.
+/// A server responds once, then exits or is killed. A minute later, the client sends two more requests.
 fn later_answers(kill: bool) -> [Result<(), NoReply>; 2] {
     let mut world = World::new(1);
     world.add_node("server", move |node| async move {
         let inbox = node.bind::<Traced<u32>, Answer>("service");
-        let (client, Incoming::Message(_)) = inbox.recv().await else { panic!("nobody asked") };
+        let (client, Incoming::Message(_)) = inbox.recv().await else { panic!("expected a request") };
         client.send(Answer);
         if kill {
             std::future::pending::<()>().await;
@@ -55,8 +54,8 @@ fn later_answers(kill: bool) -> [Result<(), NoReply>; 2] {
     found.take().unwrap()
 }
 
-/// Its kernel closes what a dead process had, so its client learns of the death only from its next request. What became
-/// of that one nobody knows; the one after it is not even sent.
+/// The kernel closes a dead process's sockets, so the client notices only on its next request. That request
+/// is indeterminate, and the following one is not sent.
 #[test]
 fn the_first_request_after_the_end_of_a_server_is_lost_and_the_next_one_is_not_sent() {
     for kill in [true, false] {
@@ -64,7 +63,7 @@ fn the_first_request_after_the_end_of_a_server_is_lost_and_the_next_one_is_not_s
     }
 }
 
-/// What becomes of a write that is sent after this has ended the ledger, and it is back.
+/// Returns the outcome of a write sent after the ledger has restarted from this fault.
 fn write_after(what: What) -> (Vec<&'static str>, u64) {
     let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
     let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
@@ -93,9 +92,9 @@ fn a_pool_replaces_a_connection_that_a_killed_ledger_has_closed() {
 }
 
 #[test]
-fn a_write_on_a_connection_of_which_the_ledger_knows_nothing_any_more_is_of_unknown_outcome() {
+fn a_write_on_a_half_open_connection_is_indeterminate() {
     // A host that loses power closes nothing.
     let (outcomes, end_ns) = write_after(What::PowerOff);
-    assert_eq!(outcomes, ["info"], "and nobody tries it again");
-    assert!(end_ns < 30 * SECOND, "nobody waits for anything that never comes");
+    assert_eq!(outcomes, ["info"], "the write is not retried");
+    assert!(end_ns < 30 * SECOND, "the run does not stall");
 }

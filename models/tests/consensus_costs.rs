@@ -1,4 +1,4 @@
-//! What locks on consensus cost: messages and writes for each acquire, and how long nobody gets the lock when somebody dies.
+//! Costs of consensus-based locks: messages and fsyncs per acquire, and downtime after a crash.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ fn config(lock: &str) -> RunConfig {
     RunConfig::new(7, lock, workload, FenceMode::Off)
 }
 
-/// The requests of each acquire of a client that is alone, and how often the leader synced its log meanwhile.
+/// Returns the number of requests and leader fsyncs for each uncontended acquire.
 fn costs(lock: &str) -> Vec<(u64, u64)> {
     let config = RunConfig { clients: 1, jobs: 3, ..config(lock) };
     let requests = Rc::new(RefCell::new(Vec::<(OpId, u64)>::new()));
@@ -49,7 +49,7 @@ fn costs(lock: &str) -> Vec<(u64, u64)> {
     acquires(&output).into_iter().map(of_acquire).collect()
 }
 
-/// Each acquire that succeeded, with its time.
+/// Returns each successful acquire with its time.
 fn acquires(output: &RunOutput) -> Vec<(OpId, Range<u64>)> {
     let mut invoked = BTreeMap::new();
     let mut done = Vec::new();
@@ -64,18 +64,18 @@ fn acquires(output: &RunOutput) -> Vec<(OpId, Range<u64>)> {
 }
 
 #[test]
-fn an_acquire_costs_what_its_protocol_says() {
+fn acquire_costs_match_the_protocol() {
     // A lease and a key; then, with the session open, only the key.
     assert_eq!(costs("etcd"), [(2, 2), (1, 1), (1, 1)]);
-    // A session, a node and a look at the directory; then without the session.
+    // Create a session and a znode, then list the children. Later acquires reuse the session.
     assert_eq!(costs("zookeeper"), [(3, 2), (2, 1), (2, 1)]);
-    // A session for each lock: created, then the key is read, taken, and read again.
+    // Each acquire creates a session, then reads, acquires and rereads the key.
     assert_eq!(costs("consul"), [(4, 2); 3]);
-    // A look at the object, and a write.
+    // One read of the object and one write.
     assert_eq!(costs("kubernetes"), [(2, 1); 3]);
 }
 
-/// The longest time in seconds that somebody waited for a lock that is taken for a moment only, while somebody died.
+/// Returns the longest wait, in seconds, for a briefly held lock in a run with a crash.
 fn longest_wait_s(lock: &str, target: &str, what: What, when: When) -> f64 {
     let mut config = RunConfig { clients: 2, jobs: 60, ..config(lock) };
     config.work = Duration::from_millis(100)..=Duration::from_millis(200);
@@ -86,12 +86,12 @@ fn longest_wait_s(lock: &str, target: &str, what: What, when: When) -> f64 {
 }
 
 #[test]
-fn how_long_nobody_gets_the_lock_when_its_holder_dies() {
+fn downtime_after_a_holder_crash() {
     let died = |lock| {
         let when = When::Event { name: "grant".to_owned(), occurrence: 5, after_ns: S / 20 };
         longest_wait_s(lock, "holder", What::Kill, when)
     };
-    // With a lease of 10 s. It may have been renewed a third of it ago.
+    // The lease is 10 s, and up to a third of it has elapsed since the last renewal.
     for (lock, expected) in [
         ("etcd", 6.5..10.7),
         // Sessions end with the next tick.
@@ -107,11 +107,11 @@ fn how_long_nobody_gets_the_lock_when_its_holder_dies() {
 }
 
 #[test]
-fn how_long_nobody_gets_the_lock_when_its_leader_dies() {
+fn downtime_after_a_leader_crash() {
     let died = |lock| longest_wait_s(lock, "leader", What::PowerOff, When::Time { ns: 3 * S });
     for (lock, expected) in [
-        // An election time-out, and time-outs of clients that had asked the dead one. If that was the holder, who wanted to
-        // give the lock back, the others wait for the end of his lease.
+        // One election timeout, plus the timeouts of requests to the dead leader. If a release was among
+        // them, the other clients wait for the lease to expire.
         ("etcd", 1.0..13.5),
         // Five ticks of 2 s.
         ("zookeeper", 10.0..18.0),
@@ -124,7 +124,7 @@ fn how_long_nobody_gets_the_lock_when_its_leader_dies() {
 }
 
 #[test]
-fn a_process_that_dies_is_missed_at_once_where_servers_keep_connections() {
+fn persistent_peer_connections_detect_a_crash_immediately() {
     let died = |lock| longest_wait_s(lock, "leader", What::Kill, When::Time { ns: 3 * S });
     let waited = died("zookeeper");
     assert!(waited < 9.0, "{waited} s");

@@ -1,4 +1,4 @@
-//! What locks on consensus promise, whatever happens to their servers, as long as disks keep what they say.
+//! Guarantees of consensus-based locks under any server fault, provided that fsync is honest.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use proptest::sample::select;
 
 const MS: i64 = 1_000_000;
 
-/// Locks whose servers grant to one at a time, with a greater token each time.
+/// Locks that guarantee mutual exclusion and increasing tokens.
 const LOCKS: [&str; 6] = ["etcd", "etcd-unchecked", "zookeeper", "zookeeper-herd", "consul", "chubby"];
 
 fn ms(range: std::ops::Range<i64>) -> impl Strategy<Value = i64> {
@@ -83,7 +83,7 @@ proptest! {
     #![proptest_config(cases(150))]
 
     #[test]
-    fn one_owner_at_a_time_and_greater_tokens(
+    fn grants_are_exclusive_and_tokens_increase(
         seed in 0_u64..1_000_000, lock in select(LOCKS.to_vec()), faults in faults(),
     ) {
         let analysis = judged(&RunConfig { faults, ..config(seed, lock) });
@@ -94,12 +94,12 @@ proptest! {
         prop_assert_eq!(analysis.counts.lost_debits, 0, "the fence loses nothing");
         if lock.starts_with("etcd") {
             prop_assert_ne!(contract.tenure, Line::Broken, "no lease ends before its time");
-            prop_assert_ne!(contract.truth, Line::Broken, "whoever is told that he has the lock has it");
+            prop_assert_ne!(contract.truth, Line::Broken, "an acknowledgement implies ownership");
         }
     }
 
     #[test]
-    fn in_a_healthy_world_nobody_meets_another_holder(
+    fn no_double_holders_without_faults(
         seed in 0_u64..1_000_000,
         lock in select([&LOCKS[..], &["consul-no-delay", "chubby-no-delay", "kubernetes"]].concat()),
         clients in 2_u32..6,

@@ -1,4 +1,4 @@
-//! Every run ends: no call lasts for ever, and no job is tried for ever.
+//! Termination: every call and every retry loop is bounded.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +17,7 @@ fn config(lock: &str, workload: &str) -> RunConfig {
     RunConfig::new(1, catalogue::lock(lock).unwrap(), workload, FenceMode::Off)
 }
 
-/// A moment after the first grant a node is gone.
+/// Takes a node down shortly after the first grant.
 fn without(mut config: RunConfig, node: &str, what: What, lasts_ns: Option<i64>) -> RunConfig {
     let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 / 10 };
     config.faults = vec![Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns }];
@@ -65,7 +65,7 @@ fn without_its_ledger_a_run_ends_when_every_job_was_given_up() {
 }
 
 #[test]
-fn a_call_of_a_service_that_is_gone_has_an_end_and_so_have_the_renewals_beside_it() {
+fn a_call_to_a_dead_service_ends_and_so_do_its_renewals() {
     let config = without(config("redis", "invoice"), "downstream", What::PowerOff, None);
     let longest_ns = (*config.work.end() + config.timeout).as_nanos() as u64;
     let output = run(&config);
@@ -84,7 +84,7 @@ fn a_call_of_a_service_that_is_gone_has_an_end_and_so_have_the_renewals_beside_i
 }
 
 #[test]
-fn without_its_lock_server_a_run_ends_when_nobody_waits_any_more() {
+fn without_its_lock_server_a_run_ends_when_all_waiters_give_up() {
     for what in [What::Kill, What::PowerOff, What::Isolate] {
         let output = run(&without(config("redis", "ledger"), "redis", what, None));
         assert_eq!((output.end, open(&output, F::Acquire)), (RunEnd::Quiescent, 0));
@@ -93,7 +93,7 @@ fn without_its_lock_server_a_run_ends_when_nobody_waits_any_more() {
 }
 
 #[test]
-fn a_lease_that_is_too_short_for_the_work_is_not_tried_for_ever() {
+fn retries_are_bounded_when_the_lease_is_shorter_than_the_work() {
     let mut config = config("redis-no-renewal", "invoice");
     config.lease = Duration::from_secs(1);
     config.work = Duration::from_secs(3)..=Duration::from_secs(3);
@@ -106,7 +106,7 @@ fn a_lease_that_is_too_short_for_the_work_is_not_tried_for_ever() {
 }
 
 #[test]
-fn an_outage_within_their_patience_costs_nobody_a_job() {
+fn an_outage_within_the_retry_budget_loses_no_job() {
     for (node, workload) in [("ledger", "ledger"), ("redis", "ledger"), ("downstream", "invoice")] {
         for what in [What::Kill, What::PowerOff, What::Isolate] {
             let output = run(&without(config("redis", workload), node, what, Some(60_000_000_000)));

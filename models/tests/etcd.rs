@@ -1,4 +1,4 @@
-//! etcd: when a lease ends that nobody renews any more.
+//! Expiry of etcd leases that are no longer renewed.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use fencepost_sim::fault::{Fault, Target, What, When};
 
 const MS: i64 = 1_000_000;
 
-/// A lease ends at a turn of the leader, each half a second, and by a write.
+/// The leader checks for expiry every 500 ms, and revocation requires a write.
 const TURN_AND_WRITE: Duration = Duration::from_millis(510);
 
 fn kill(role: &str, after_ms: i64) -> Fault {
@@ -22,7 +22,8 @@ fn first(entries: &[Entry], is_it: impl Fn(&Event) -> bool) -> Duration {
     Duration::from_nanos(entries.iter().find(|entry| is_it(&entry.event)).unwrap().time_ns)
 }
 
-/// Since the grant, and since somebody else leads, if that happens: when the lease of a holder that dies at once has ended.
+/// Returns when the lease of a holder that crashes immediately expires, relative to the grant and to the
+/// leader change, if any.
 fn life_of_a_lease(seed: u64, lease: Duration, faults: &[Fault]) -> (Duration, Duration) {
     let workload = catalogue::workload("ledger").unwrap();
     let mut config = RunConfig::new(seed, catalogue::lock("etcd").unwrap(), workload, FenceMode::Off);
@@ -37,11 +38,11 @@ fn life_of_a_lease(seed: u64, lease: Duration, faults: &[Fault]) -> (Duration, D
 }
 
 #[test]
-fn it_ends_within_half_a_second_after_its_ttl_and_never_before() {
+fn a_lease_expires_within_half_a_second_after_its_ttl() {
     for (lease_s, ttl_s) in [(10, 10), (3, 3), (2, 2), (1, 2)] {
         let (lease, ttl) = (Duration::from_secs(lease_s), Duration::from_secs(ttl_s));
         for seed in 0..20 {
-            // It began to run a moment before the lock was granted.
+            // The lease started shortly before the lock was granted.
             let (life, _) = life_of_a_lease(seed, lease, &[]);
             assert!(
                 life + Duration::from_millis(10) >= ttl && life <= ttl + TURN_AND_WRITE,
@@ -52,7 +53,7 @@ fn it_ends_within_half_a_second_after_its_ttl_and_never_before() {
 }
 
 #[test]
-fn a_new_leader_lets_it_run_anew_and_a_second_longer() {
+fn a_new_leader_restarts_the_lease_with_an_extra_second() {
     let ttl = Duration::from_secs(10);
     for seed in 0..20 {
         let (life, under_new_leader) = life_of_a_lease(seed, ttl, &[kill("leader", 5_000)]);

@@ -1,5 +1,4 @@
-//! The ledger's disk: what it confirms stays, whatever happens to its process and its power, and what it
-//! forgets it says.
+//! Ledger durability: acknowledged changes survive crashes and power loss, and lost changes are recorded.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -29,13 +28,13 @@ fn slow_disk() -> RunConfig {
     config
 }
 
-/// A fault of the ledger, so long after the first grant: the first write is applied 1 s after it.
+/// Creates a ledger fault at an offset from the first grant. The first write is applied at offset 1 s.
 fn fault(what: What, after_ms: i64, lasts_ms: i64) -> Fault {
     let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS as i64 };
     Fault { what, target: Target::Node("ledger".to_owned()), when, lasts_ns: Some(lasts_ms * MS as i64) }
 }
 
-/// When, in milliseconds, the ledger was back, and with what.
+/// Returns the time, in milliseconds, and the state of each recovery.
 fn recoveries(output: &RunOutput) -> Vec<(u64, &Recover)> {
     let mut found = Vec::new();
     for entry in &output.entries {
@@ -47,7 +46,7 @@ fn recoveries(output: &RunOutput) -> Vec<(u64, &Recover)> {
 }
 
 #[test]
-fn a_power_off_during_the_first_fsync_leaves_the_write_or_not_and_that_is_said() {
+fn recovery_records_whether_a_write_survived_power_loss_during_fsync() {
     let left = (0..20).map(|seed| {
         let mut config = RunConfig { seed, ..slow_disk() };
         config.faults = vec![fault(What::PowerOff, 1_500, 2_000)];
@@ -61,9 +60,9 @@ fn a_power_off_during_the_first_fsync_leaves_the_write_or_not_and_that_is_said()
 }
 
 #[test]
-fn what_a_killed_ledger_left_in_the_page_cache_is_synced_before_anybody_reads_it() {
+fn recovery_syncs_the_page_cache_before_serving_reads() {
     let mut config = slow_disk();
-    // Killed in the middle of the fsync; its successor loses power as soon as it has answered a read.
+    // Kill the ledger during the fsync, then cut the power once the new process has served a read.
     config.faults = vec![fault(What::Kill, 1_100, 100), fault(What::PowerOff, 9_000, 500)];
     let output = run(&config);
     let found = recoveries(&output);
@@ -81,7 +80,7 @@ fn what_a_killed_ledger_left_in_the_page_cache_is_synced_before_anybody_reads_it
 }
 
 #[test]
-fn what_a_power_off_after_a_kill_takes_back_or_leaves_nobody_has_heard_of() {
+fn power_loss_after_a_kill_affects_only_unobserved_writes() {
     let mut config = slow_disk();
     config.faults = vec![fault(What::Kill, 1_100, 100), fault(What::PowerOff, 1_500, 500)];
     let output = run(&config);
@@ -105,7 +104,7 @@ proptest! {
     #![proptest_config(cases(128))]
 
     #[test]
-    fn nothing_that_was_confirmed_is_taken_back(
+    fn acknowledged_changes_are_never_lost(
         seed in 0u64..1_000_000,
         workload in prop::sample::select(vec!["ledger", "invoice"]),
         fence in prop::sample::select(vec![FenceMode::Off, FenceMode::ReadWrite, FenceMode::Cas]),

@@ -1,4 +1,5 @@
-//! What sessions of PostgreSQL do to each other. The figures come from a server of version 15.18, asked in the same way.
+//! Interactions between PostgreSQL sessions. Expected values come from the same statements on PostgreSQL
+//! 15.18.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -24,17 +25,18 @@ const SCHEMA: &[&str] = &[
     "CREATE SEQUENCE tok",
 ];
 
-/// Who says what, and after how many milliseconds at the earliest: a session says one thing after the other.
+/// Statements, each with its session and earliest start in milliseconds. A session runs its statements in
+/// order.
 type Script = &'static [(u64, char, &'static str)];
 
-/// What was answered, in its order: `2.0s A: 70`.
+/// Runs a script and returns the responses in order, formatted as `2.0s A: 70`.
 fn psql(script: Script, faults: &[Fault]) -> Vec<String> {
     let mut world = World::new(1);
     let server = add_server(&mut world, "postgres", SCHEMA);
     answers(world, |_| server, script, faults)
 }
 
-/// The same where the primary has a standby: sessions from `S` on are there.
+/// Runs a script against a primary and a standby. Sessions from `S` onwards connect to the standby.
 fn psql_on_two(script: Script, faults: &[Fault]) -> Vec<String> {
     let mut world = World::new(1);
     let [primary, standby] = add_pair(&mut world, SCHEMA);
@@ -85,7 +87,7 @@ fn answers(
     Rc::into_inner(answers).expect("the world is gone").into_inner()
 }
 
-/// The rows that came back, or how many were changed.
+/// Formats the returned rows or the affected row count.
 fn told(rows: &Rows) -> String {
     if rows.rows.is_empty() {
         return format!("({})", rows.count);
@@ -94,10 +96,10 @@ fn told(rows: &Rows) -> String {
     rows.rows.iter().map(line).collect::<Vec<_>>().join(" ")
 }
 
-/// The last thing that a session was told.
+/// Returns the last response of a session.
 fn last(answers: &[String], session: char) -> &str {
     let of_session = |answer: &&String| answer.contains(&format!("s {session}: "));
-    answers.iter().rfind(of_session).expect("it was told something")
+    answers.iter().rfind(of_session).expect("the session has a response")
 }
 
 fn step(by_s: i64) -> Fault {
@@ -204,13 +206,13 @@ fn pg_advisory_locks_count_and_queue() {
         (500, 'A', "SELECT pg_advisory_unlock_shared(1)"),
     ];
     let answers = psql(script, &[]);
-    assert_eq!(last(&answers, 'C'), "0.2s C: false", "somebody waits who goes first");
+    assert_eq!(last(&answers, 'C'), "0.2s C: false", "a queued waiter has priority");
     assert_eq!(last(&answers, 'B'), "0.4s B: null", "two locks need two unlocks");
     assert_eq!(last(&answers, 'A'), "0.5s A: false");
 }
 
 #[test]
-fn pg_an_error_gives_back_what_the_transaction_has_locked_but_not_what_the_session_has() {
+fn pg_an_error_releases_transaction_locks_but_not_session_locks() {
     let script: Script = &[
         (0, 'A', "BEGIN"),
         (0, 'A', "SELECT pg_advisory_xact_lock(1)"),
@@ -224,7 +226,7 @@ fn pg_an_error_gives_back_what_the_transaction_has_locked_but_not_what_the_sessi
 }
 
 #[test]
-fn pg_who_has_waited_for_a_second_finds_the_deadlock() {
+fn pg_a_waiter_detects_a_deadlock_after_one_second() {
     let deadlock = |second_waits_at: u64| {
         let script = vec![
             (0, 'A', "BEGIN"),
@@ -242,7 +244,7 @@ fn pg_who_has_waited_for_a_second_finds_the_deadlock() {
 }
 
 #[test]
-fn pg_the_victim_of_a_deadlock_keeps_what_its_session_has_locked() {
+fn pg_the_victim_of_a_deadlock_keeps_its_session_locks() {
     let script: Script = &[
         (0, 'A', "SELECT pg_advisory_lock(1)"),
         (0, 'B', "SELECT pg_advisory_lock(2)"),
@@ -256,7 +258,7 @@ fn pg_the_victim_of_a_deadlock_keeps_what_its_session_has_locked() {
 }
 
 #[test]
-fn pg_server_timers_go_by_the_wall_clock() {
+fn pg_server_timers_use_the_wall_clock() {
     let wait = |faults: &[Fault]| {
         let script: Script = &[
             (0, 'A', "SELECT pg_advisory_lock(1)"),
@@ -294,7 +296,7 @@ fn pg_a_fence_in_another_table_is_as_old_as_the_command() {
 }
 
 #[test]
-fn pg_a_lease_that_is_reckoned_before_a_wait_is_over_when_it_begins() {
+fn pg_a_lease_computed_before_a_wait_starts_expired() {
     let acquired_twice = |acquire: &'static str, blocker: &'static str| {
         let script = vec![
             (0, 'X', "BEGIN"),
@@ -320,7 +322,7 @@ fn pg_a_lease_that_is_reckoned_before_a_wait_is_over_when_it_begins() {
 }
 
 #[test]
-fn pg_a_job_is_claimed_twice_unless_the_claim_looks_at_the_row_itself() {
+fn pg_a_job_is_claimed_twice_unless_the_claim_checks_the_row_itself() {
     let claims = |sql: &'static str| {
         let script = vec![(0, 'A', "BEGIN"), (0, 'A', sql), (100, 'B', sql), (500, 'A', "COMMIT")];
         last(&psql(script.leak(), &[]), 'B').split(": ").last().unwrap_or_default().to_owned()
@@ -336,7 +338,7 @@ fn pg_a_job_is_claimed_twice_unless_the_claim_looks_at_the_row_itself() {
 }
 
 #[test]
-fn pg_a_key_that_somebody_is_about_to_take_is_waited_for() {
+fn pg_an_insert_waits_for_an_uncommitted_duplicate_key() {
     let second = |sql: &'static str, end: &'static str| {
         let insert = "INSERT INTO paid (invoice, amount) VALUES (7, 120)";
         let script = vec![(0, 'A', "BEGIN"), (0, 'A', insert), (100, 'B', sql), (500, 'A', end)];
@@ -370,7 +372,7 @@ fn pg_a_sequence_jumps_after_a_crash_and_repeats_what_was_not_flushed() {
 }
 
 #[test]
-fn pg_what_a_dead_client_has_asked_for_is_done_all_the_same() {
+fn pg_a_dead_clients_statement_still_executes() {
     let kill = Fault {
         what: What::Kill,
         target: Target::Node("session-B".to_owned()),
@@ -451,7 +453,7 @@ fn pg_a_session_that_is_terminated_loses_its_lock_at_once() {
     assert_eq!(answers[1..], ["0.1s B: false", "0.2s B: true", "0.3s B: true", "0.4s A: 57P01"]);
 }
 
-/// The standby hears nothing of its primary from 0.5 s on.
+/// Partitions the standby from its primary at 0.5 s.
 fn cut_off() -> Fault {
     Fault {
         what: What::Cut { to: Target::Node("primary".to_owned()), both_ways: true },
@@ -462,7 +464,7 @@ fn cut_off() -> Fault {
 }
 
 #[test]
-fn pg_who_is_cancelled_while_he_waits_for_the_standby_has_committed_all_the_same() {
+fn pg_a_cancelled_commit_that_waits_for_the_standby_is_still_committed() {
     let outcome = |interrupt: &'static str| {
         let script = vec![
             (0, 'A', "SELECT 1"),
@@ -476,8 +478,8 @@ fn pg_who_is_cancelled_while_he_waits_for_the_standby_has_committed_all_the_same
     };
     let waits = ["1.5s B: 100", "1.5s B: (0)"];
     let cancelled = outcome("SELECT pg_cancel_backend(1)");
-    assert_eq!(cancelled[..2], waits, "nobody sees it while it waits, and its locks are held");
-    assert!(cancelled.contains(&"2.0s A: (1)".to_owned()), "he is told that it is committed: {cancelled:?}");
+    assert_eq!(cancelled[..2], waits, "a waiting commit is invisible and keeps its locks");
+    assert!(cancelled.contains(&"2.0s A: (1)".to_owned()), "the commit reports success: {cancelled:?}");
     assert_eq!(last(&cancelled, 'D'), "2.5s D: 70");
     let terminated = outcome("SELECT pg_terminate_backend(1)");
     assert!(terminated.contains(&"2.0s A: 57P01".to_owned()), "{terminated:?}");
@@ -504,8 +506,8 @@ fn pg_a_standby_has_advisory_locks_of_its_own_and_a_session_keeps_them_when_it_i
 }
 
 #[test]
-fn pg_a_sequence_begins_anew_where_the_standby_knows_of_it() {
-    // 32 numbers are logged ahead: with the 34th the log has another word of it, and the standby does not get that.
+fn pg_a_sequence_resumes_from_its_replicated_value() {
+    // 32 values are logged in advance. The 34th writes a new WAL record, which the standby does not receive.
     let mut script = vec![(0, 'A', "SET synchronous_commit = local"), (0, 'A', "SELECT nextval('tok')")];
     script.extend((0..64).map(|_| (1_000, 'A', "SELECT nextval('tok')")));
     script.extend([(2_000, 'S', "SELECT pg_promote()"), (2_000, 'S', "SELECT nextval('tok')")]);

@@ -1,4 +1,4 @@
-//! Raft: its invariants hold whatever happens as long as disks keep what they say, and are seen to break if not.
+//! Raft's invariants hold under any fault if fsync is honest, and violations are detected otherwise.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ const RULES: Rules = Rules {
     flaw: None,
 };
 
-/// All words that were said, in their order.
+/// A state machine that stores all commands in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Words(Vec<u64>);
 
@@ -44,16 +44,16 @@ impl Machine for Words {
     }
 }
 
-/// What the members of a group have seen, from outside.
+/// External observations of a group's members.
 #[derive(Debug, Default)]
 struct Notes {
     next: u64,
     confirmed: BTreeSet<u64>,
-    /// What each member has in the end.
+    /// The final state of each member.
     states: BTreeMap<NodeId, Words>,
-    /// How often somebody did not hear what had been confirmed before it asked.
+    /// The number of reads that missed a previously acknowledged write.
     stale: u32,
-    /// At the end nobody speaks, so that everybody can hear everything.
+    /// Proposals stop near the end, so that all members can catch up.
     is_silence: bool,
 }
 
@@ -62,7 +62,7 @@ struct Outcome {
     breaches: Vec<Breach>,
 }
 
-/// A group in which everybody talks all the time, and now and then listens.
+/// A group whose members propose continuously and read occasionally.
 fn talk(seed: u64, members: usize, rules: Rules, faults: &[Fault], trusts_disks: bool) -> Outcome {
     let mut world = World::new(seed);
     world.set_latency(Latency::Uniform(Duration::from_micros(100)..=Duration::from_micros(900)));
@@ -112,7 +112,7 @@ async fn speak(node: Node, member: Rc<Member<Words>>, notes: Rc<RefCell<Notes>>)
     }
 }
 
-/// Whoever listens hears everything that was confirmed before.
+/// Checks that a read observes every previously acknowledged write.
 async fn listen(node: Node, member: Rc<Member<Words>>, notes: Rc<RefCell<Notes>>) {
     loop {
         node.idle(Duration::from_millis(250)).await;
@@ -169,9 +169,9 @@ proptest! {
         let Outcome { notes, .. } = talk(seed, members, rules, &faults, true);
         prop_assert!(notes.confirmed.len() > 20, "they get on: {}", notes.confirmed.len());
         prop_assert_eq!(notes.stale, 0, "a read shows all that was done before it");
-        prop_assert_eq!(notes.states.len(), members, "everybody takes part again");
+        prop_assert_eq!(notes.states.len(), members, "all members rejoin");
         let first = notes.states.values().next().unwrap();
-        prop_assert!(notes.states.values().all(|state| state == first), "everybody has the same state");
+        prop_assert!(notes.states.values().all(|state| state == first), "all members converge");
         let mut once = first.0.clone();
         once.sort_unstable();
         prop_assert!(once.windows(2).all(|pair| pair[0] < pair[1]), "nothing was done twice");
@@ -179,7 +179,7 @@ proptest! {
     }
 }
 
-/// Whoever has the worst luck: members lose power, or are cut off, every few seconds, while disks are slow.
+/// A harsh schedule: disks are slow, and members lose power or are partitioned every few seconds.
 fn bad_luck(seed: u64) -> Vec<Fault> {
     let mut stream = Stream::new(seed, Concern::Faults, 0);
     let mut faults = Vec::new();
@@ -200,7 +200,7 @@ fn bad_luck(seed: u64) -> Vec<Fault> {
     faults
 }
 
-/// Runs until something breaks, and tells what was the first.
+/// Runs until an invariant is violated, and returns it.
 fn first_breach(rules: Rules, more: &[Fault]) -> Option<Invariant> {
     (0..60).find_map(|seed| {
         let faults = [more, &bad_luck(seed)].concat();
@@ -209,9 +209,9 @@ fn first_breach(rules: Rules, more: &[Fault]) -> Option<Invariant> {
 }
 
 #[test]
-fn each_mistake_breaks_an_invariant_that_it_concerns() {
+fn each_flaw_violates_a_related_invariant() {
     use Invariant::*;
-    // The others need schedules of their own: these stand beside the algorithm.
+    // The other flaws need specific schedules, and are covered by Raft's unit tests.
     let expected: [(Flaw, &[Invariant]); 4] = [
         (Flaw::ForgetsVote, &[TermsAndVotes, ElectionSafety]),
         (Flaw::ForgetsTerm, &[TermsAndVotes]),
@@ -227,7 +227,7 @@ fn each_mistake_breaks_an_invariant_that_it_concerns() {
 }
 
 #[test]
-fn a_disk_that_lies_loses_what_was_committed() {
+fn a_lying_fsync_loses_committed_entries() {
     let lies = Fault {
         what: What::LyingFsync,
         target: Target::Some { role: "member".to_owned(), share: Share::Majority },

@@ -1,4 +1,4 @@
-//! The Redis model in a world: who owns the lock is a matter of the server's clock.
+//! A single Redis server in full runs, where ownership follows the server's clock.
 
 use crate::support::cases;
 use fencepost_checker::analysis::Line;
@@ -26,7 +26,7 @@ fn with(mut config: RunConfig, fault: Fault) -> (RunOutput, Analysis) {
     (output, analysis)
 }
 
-/// A fault of a node at the moment of the second grant, when the holder has begun to work.
+/// Creates a fault that fires at the second grant, when the holder has started to work.
 fn at_second_grant(what: What, node: &str, lasts_ns: Option<i64>) -> Fault {
     let when = When::Event { name: "grant".to_owned(), occurrence: 2, after_ns: SECOND / 4 };
     Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns }
@@ -41,7 +41,7 @@ fn ends(entries: &[Entry]) -> Vec<(u64, EndCause)> {
 }
 
 #[test]
-fn a_healthy_service_keeps_every_line_of_the_contract() {
+fn a_healthy_service_upholds_every_guarantee() {
     for lock in ["redis", "redis-unchecked", "redis-timer", "redis-no-renewal"] {
         let output = run(&config(lock));
         let analysis = analyse(&output.header, &output.entries).unwrap();
@@ -55,7 +55,7 @@ fn a_healthy_service_keeps_every_line_of_the_contract() {
 }
 
 #[test]
-fn a_tenure_ends_one_millisecond_after_its_deadline_though_nobody_touches_it() {
+fn an_untouched_tenure_expires_one_millisecond_after_its_deadline() {
     let mut config = config("redis-no-renewal");
     (config.clients, config.jobs) = (1, 1);
     let stop = Fault {
@@ -68,14 +68,14 @@ fn a_tenure_ends_one_millisecond_after_its_deadline_though_nobody_touches_it() {
     let granted = output.entries.iter().find(|entry| matches!(entry.event, Event::Grant(_))).unwrap().time_ns;
     let (ended, cause) = ends(&output.entries)[0];
     assert_eq!(cause, EndCause::Expired);
-    // The deadline is a whole millisecond of the wall clock, at which the key still lives; the active cycle may
-    // delete it at that very millisecond.
+    // The key is still valid during the millisecond of its deadline, but the active expire cycle may delete
+    // it within that millisecond.
     let deadline = (granted / 1_000_000 + 10_000) * 1_000_000;
     assert!((deadline..=deadline + 1_000_000).contains(&ended), "{ended} against {deadline}");
 }
 
 #[test]
-fn a_step_over_the_deadline_is_the_services_fault() {
+fn a_step_past_the_deadline_is_blamed_on_the_service() {
     let step = at_second_grant(What::ClockStep { by_ns: 31 * SECOND }, "redis", None);
     let (output, analysis) = with(config("redis"), step);
     assert!(ends(&output.entries).iter().any(|(_, cause)| *cause == EndCause::Clock));
@@ -113,9 +113,9 @@ fn a_step_back_revives_a_key_that_is_still_in_memory() {
     assert_eq!(kinds, ["grant", "clock", "revive", "released"]);
 }
 
-/// The expire cycle looks ten times a second, whatever it has waited for before.
+/// The expire cycle runs ten times per second, regardless of earlier deadlines.
 #[test]
-fn a_key_that_is_dead_is_gone_a_tick_later_though_the_clock_was_stepped_back_before_it_was_set() {
+fn an_expired_key_is_deleted_within_a_tick_despite_an_earlier_backward_step() {
     let step = |occurrence, after_s: i64, by_s: i64| Fault {
         what: What::ClockStep { by_ns: by_s * SECOND },
         target: Target::Node("redis".to_owned()),
@@ -125,7 +125,7 @@ fn a_key_that_is_dead_is_gone_a_tick_later_though_the_clock_was_stepped_back_bef
     let mut config = config("redis-no-renewal");
     config.clients = 1;
     config.work = std::time::Duration::from_secs(2)..=std::time::Duration::from_secs(2);
-    // The second grant has a deadline a minute before that of the first one, and nobody is left to release it.
+    // The second grant's deadline is a minute before the first's, and no client is left to release it.
     let mut kill = at_second_grant(What::Kill, "client-1", None);
     kill.target = Target::Role("holder".to_owned());
     config.faults = vec![step(1, 1, -60), kill, step(2, 12, -5)];
@@ -135,7 +135,7 @@ fn a_key_that_is_dead_is_gone_a_tick_later_though_the_clock_was_stepped_back_bef
 }
 
 #[test]
-fn a_killed_server_has_forgotten_its_grants() {
+fn a_killed_server_loses_its_grants() {
     let kill = at_second_grant(What::Kill, "redis", Some(SECOND));
     let (output, analysis) = with(config("redis"), kill);
     assert_eq!(output.end, RunEnd::Quiescent, "clients find the server again");
@@ -148,7 +148,7 @@ fn a_killed_server_has_forgotten_its_grants() {
 }
 
 #[test]
-fn a_server_that_is_killed_for_good_stops_everybody() {
+fn a_permanently_dead_server_blocks_all_clients() {
     let mut config = config("redis");
     config.limit = std::time::Duration::from_secs(60);
     let kill = at_second_grant(What::Kill, "redis", None);
@@ -157,7 +157,7 @@ fn a_server_that_is_killed_for_good_stops_everybody() {
     assert!(analysis.waiting_at_end > 0);
 }
 
-/// When nobody could acquire, in milliseconds from the start.
+/// Returns when the lock was unavailable, in milliseconds from the start.
 fn blocks(output: &RunOutput) -> Vec<(u64, bool)> {
     let block = |entry: &Entry| match &entry.event {
         Event::Block(block) => Some((entry.time_ns / 1_000_000, block.blocked)),
@@ -172,7 +172,7 @@ fn at(what: What, node: &str, from_s: i64, to_s: i64) -> Fault {
 }
 
 #[test]
-fn a_server_that_is_cut_off_is_as_stuck_as_one_that_is_stopped() {
+fn a_partitioned_server_is_as_unavailable_as_a_paused_one() {
     let stuck = |what: What| {
         let (output, analysis) = with(config("redis"), at(what, "redis", 0, 60));
         assert_eq!(blocks(&output), [(0, true), (60_000, false)]);
@@ -183,7 +183,7 @@ fn a_server_that_is_cut_off_is_as_stuck_as_one_that_is_stopped() {
 }
 
 #[test]
-fn a_server_that_is_stopped_and_cut_off_can_be_used_when_both_are_over() {
+fn a_paused_and_partitioned_server_is_available_once_both_faults_end() {
     let mut config = config("redis");
     let stop = at(What::Pause { cause: PauseCause::Sigstop }, "redis", 10, 40);
     config.faults = vec![stop, at(What::Isolate, "redis", 20, 60)];
@@ -191,13 +191,13 @@ fn a_server_that_is_stopped_and_cut_off_can_be_used_when_both_are_over() {
 }
 
 #[test]
-fn a_client_that_is_cut_off_alone_keeps_nobody_else_from_the_lock() {
+fn one_partitioned_client_does_not_block_the_others() {
     let (output, _) = with(config("redis"), at(What::Isolate, "client-1", 5, 20));
     assert_eq!(blocks(&output), []);
 }
 
 #[test]
-fn a_paused_server_executes_what_arrived_when_it_runs_again() {
+fn a_paused_server_executes_buffered_commands_on_resume() {
     let pause = at_second_grant(What::Pause { cause: PauseCause::Sigstop }, "redis", Some(4 * SECOND));
     let (output, analysis) = with(config("redis"), pause);
     assert_eq!(output.end, RunEnd::Quiescent);
@@ -207,7 +207,7 @@ fn a_paused_server_executes_what_arrived_when_it_runs_again() {
 }
 
 #[test]
-fn the_ledger_keeps_its_record_and_its_bar_over_a_kill_and_a_power_off() {
+fn the_record_and_highest_token_survive_a_kill_and_a_power_loss() {
     for what in [What::Kill, What::PowerOff] {
         let mut config = config("redis");
         config.fence = FenceMode::ReadWrite;
@@ -231,7 +231,7 @@ fn a_deadline_timer_stops_the_work_when_renewals_fail() {
     };
     let mut config = config("redis-timer");
     config.work = std::time::Duration::from_secs(20)..=std::time::Duration::from_secs(20);
-    // Cut off once it holds the lock.
+    // Partition the client once it holds the lock.
     let mut cut = cut;
     cut.target = Target::Role("holder".to_owned());
     cut.when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND };
@@ -248,7 +248,7 @@ fn a_deadline_timer_stops_the_work_when_renewals_fail() {
 }
 
 #[test]
-fn a_fault_at_a_release_hits_the_one_who_releases() {
+fn a_fault_at_a_release_targets_the_releasing_client() {
     for seed in 0..20 {
         let mut config = config("redis");
         config.seed = seed;
@@ -277,7 +277,7 @@ proptest! {
     #![proptest_config(cases(64))]
 
     #[test]
-    fn whatever_the_clients_suffer_the_service_keeps_its_contract(
+    fn the_service_upholds_its_contract_under_any_client_fault(
         seed in 0u64..1_000_000,
         lock in prop::sample::select(vec!["redis", "redis-unchecked", "redis-timer", "redis-no-renewal"]),
         passing in 1i64..6,

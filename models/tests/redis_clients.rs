@@ -1,4 +1,4 @@
-//! What the connections of a Redis client do to its lock, as it was measured with real clients and servers.
+//! Effects of a Redis client's connections on its lock, as measured with real clients and servers.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 const SECOND: i64 = 1_000_000_000;
 const LEASE: Duration = Duration::from_secs(30);
 
-/// One client that does one job, while something goes wrong from the start.
+/// One client with one job, under a fault that is active from the start.
 fn run_alone(lock: &str, seed: u64, what: What, target: &str, lasts_ns: i64) -> RunOutput {
     let workload = catalogue::workload("ledger").unwrap();
     let mut config = RunConfig::new(seed, catalogue::lock(lock).unwrap(), workload, FenceMode::Off);
@@ -22,24 +22,25 @@ fn run_alone(lock: &str, seed: u64, what: What, target: &str, lasts_ns: i64) -> 
     run(&config)
 }
 
-/// When the client was told that it has the lock.
+/// Returns the time at which the acquire completed.
 fn told_after(output: &RunOutput) -> Duration {
     let told = |event: &Event| matches!(event, Event::Ok(op) if op.f == F::Acquire);
     Duration::from_nanos(output.entries.iter().find(|entry| told(&entry.event)).unwrap().time_ns)
 }
 
-/// F15: a paused server finds an acquire and the release that takes it back in two sockets, and reads them in any order.
+/// A resumed server finds an acquire and its compensating release on two sockets, and reads them in any
+/// order.
 #[test]
-fn redis_f15_a_release_on_another_connection_sometimes_leaves_an_orphan() {
+fn a_release_on_another_connection_sometimes_leaves_an_orphan() {
     let pause = What::Pause { cause: PauseCause::Sigstop };
     let waits = (0..40).map(|seed| told_after(&run_alone("redis", seed, pause.clone(), "redis", 3 * SECOND)));
     let orphans = waits.filter(|wait| *wait > LEASE).count();
     assert!((1..40).contains(&orphans), "{orphans} of 40");
 }
 
-/// F19: the reply to the acquire is lost. The library sends it once more and is refused, and the key stays.
+/// The response to the acquire is lost. The library's retry is rejected, and the key remains.
 #[test]
-fn redis_f19_a_command_that_is_sent_again_finds_its_own_key() {
+fn a_command_that_is_sent_again_finds_its_own_key() {
     let lose_reply = || What::HoldMessage { to: Target::Node("client-1".to_owned()) };
     for seed in 0..10 {
         let waits = ["redis-command-retry", "redis"]
@@ -50,7 +51,7 @@ fn redis_f19_a_command_that_is_sent_again_finds_its_own_key() {
     }
 }
 
-/// The holder sleeps through the end of its lease, and its wall clock is set back meanwhile.
+/// The holder is paused past its lease while its wall clock is set back.
 #[test]
 fn a_wall_clock_that_is_set_back_lets_a_late_write_through() {
     let lost_debits = |lock: &str| -> u64 {
@@ -71,7 +72,7 @@ fn a_wall_clock_that_is_set_back_lets_a_late_write_through() {
             ];
             let output = run(&config);
             let analysis = analyse(&output.header, &output.entries).unwrap();
-            assert!(!analysis.blame.client && !analysis.blame.service, "{lock}: nobody's code is wrong");
+            assert!(!analysis.blame.client && !analysis.blame.service, "{lock}: no code is blamed");
             analysis.counts.lost_debits
         };
         (0..10).map(of_seed).sum()

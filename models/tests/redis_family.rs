@@ -1,4 +1,4 @@
-//! What one Redis server promises by itself, and what the whole family does in a healthy world.
+//! Guarantees of a single Redis server, and of the whole family without faults.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -19,18 +19,18 @@ use proptest::test_runner::TestRunner;
 
 const MS: i64 = 1_000_000;
 
-/// What can cut a tenure short though the server does what it should.
+/// A cause that can end a tenure early on a correct server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
-    /// The server's clock does not run as it should.
+    /// The server's clock is faulty.
     Clock,
-    /// The server's process or host has died, and its disk did not have everything.
+    /// The server crashed and lost data that was not durable.
     Loss,
-    /// A client changes a lock without comparing whose it is.
+    /// A client modifies the lock without an owner check.
     Stranger,
 }
 
-/// The clients that do that.
+/// The clients that omit the owner check.
 const STRANGERS: [&str; 10] = [
     "redis-plain-del",
     "redis-del-retry",
@@ -44,7 +44,7 @@ const STRANGERS: [&str; 10] = [
     "redis-getset-mine",
 ];
 
-/// What could have cut a tenure short in this run.
+/// Returns the possible causes of an early end in this run.
 fn possible(output: &RunOutput, lock: &str) -> BTreeSet<Cause> {
     let redis = output.header.nodes.iter().position(|name| name == "redis").unwrap();
     let of_server = output.entries.iter().filter_map(|entry| match entry.event {
@@ -58,7 +58,7 @@ fn possible(output: &RunOutput, lock: &str) -> BTreeSet<Cause> {
     of_server.chain(STRANGERS.contains(&lock).then_some(Cause::Stranger)).collect()
 }
 
-/// What a blame says that has cut a tenure short: one of these.
+/// Returns the causes of an early end that are consistent with a blame.
 fn named(blame: Blame) -> &'static [Cause] {
     match blame {
         Blame::Service(ServiceFault::EarlyEnd(how)) => match how {
@@ -88,7 +88,7 @@ fn soon() -> impl Strategy<Value = When> {
     })
 }
 
-/// What happens to clients and messages, and a server that stands still: none of it touches a tenure.
+/// Faults that cannot shorten a tenure: client faults, message faults and server pauses.
 fn troubles() -> impl Strategy<Value = Fault> {
     let client = || select(vec!["holder", "waiter"]).prop_map(|role| Target::Role(role.to_owned()));
     let redis = || Just(Target::Node("redis".to_owned()));
@@ -111,7 +111,7 @@ fn troubles() -> impl Strategy<Value = Fault> {
     })
 }
 
-/// What does, if it comes at a bad moment.
+/// Faults that can shorten a tenure, depending on their timing.
 fn blows() -> impl Strategy<Value = Fault> {
     let step = ms(-60_000..60_000).prop_map(|by_ns| What::ClockStep { by_ns });
     let rate = (-200_000_i64..200_000).prop_map(|ppm| What::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm });
@@ -124,7 +124,7 @@ fn blows() -> impl Strategy<Value = Fault> {
     })
 }
 
-/// Runs with one server, whatever its clients and its disk.
+/// Generates single-server runs with any client and persistence mode.
 fn runs() -> impl Strategy<Value = RunConfig> {
     let locks: Vec<_> = LOCKS.iter().filter(|lock| lock.family.name == "redis").collect();
     let disk = select(vec!["none", "rdb", "no", "everysec", "always"]);
@@ -146,7 +146,7 @@ fn judged(config: &RunConfig) -> (RunOutput, Analysis) {
 }
 
 #[test]
-fn only_a_clock_a_loss_or_a_stranger_cuts_a_tenure_short_and_the_blame_says_which() {
+fn an_early_end_is_blamed_on_the_clock_data_loss_or_a_missing_owner_check() {
     let seen = RefCell::new(BTreeSet::new());
     let check = |config: RunConfig| {
         let (output, analysis) = judged(&config);
@@ -168,11 +168,11 @@ fn only_a_clock_a_loss_or_a_stranger_cuts_a_tenure_short_and_the_blame_says_whic
     assert_eq!(seen.into_inner(), BTreeSet::from([Cause::Clock, Cause::Loss, Cause::Stranger]));
 }
 
-/// The clients that overwrite a lock which somebody takes between their two commands. It needs no fault.
+/// The clients that overwrite a lock acquired between their two commands, even without a fault.
 const NEVER_SAFE: [&str; 4] =
     ["redis-getset", "redis-getset-mine", "redis-setnx-repair", "redis-get-then-set"];
 
-/// All others of the family: with one server, with replicas, and with several servers.
+/// The rest of the family: single-server, replicated and multi-server locks.
 fn safe_if_healthy() -> Vec<&'static str> {
     let is_redis = |family: &str| matches!(family, "redis" | "redis-sentinel" | "redlock");
     let locks = LOCKS.iter().filter(|lock| is_redis(lock.family.name)).map(|lock| lock.name);
@@ -182,9 +182,9 @@ fn safe_if_healthy() -> Vec<&'static str> {
 proptest! {
     #![proptest_config(cases(200))]
 
-    /// No pause, no clock that jumps, no server that forgets, and work and messages that fit into the lease.
+    /// There are no pauses, clock steps or data loss, and work and messages fit within the lease.
     #[test]
-    fn in_a_healthy_world_nobody_meets_another_holder(
+    fn no_double_holders_without_faults(
         seed in 0_u64..1_000_000,
         lock in select(safe_if_healthy()),
         clients in 2_u32..6,
@@ -199,10 +199,10 @@ proptest! {
         config.work = Duration::from_millis(1)..=Duration::from_millis(lease_ms / 2);
         config.latency = Duration::from_micros(latency_us)..=Duration::from_micros(3 * latency_us);
         config.drift_ppm = -drift..=drift;
-        // Who counts his lease from his first attempt often gets the lock too late, and asks again.
+        // A client that counts its lease from its first attempt often acquires too late and retries.
         config.limit = Duration::from_secs(3_600);
         if lock.name.ends_with("waitaof") {
-            // Nobody can wait for a log that is not written.
+            // Waiting for the log requires it to be enabled.
             let persistence = lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
             config.settings.choose(persistence, "always");
         }

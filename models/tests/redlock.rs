@@ -1,4 +1,4 @@
-//! Redlock on five simulated servers: what real ones showed (`redis_f…`), and what a healthy world must never show.
+//! Redlock on five simulated servers, compared with the behaviour of real ones.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Two clients with one job each, who do not renew their lease: the setting of Martin Kleppmann's examples.
+/// Two clients with one job each and no renewal, as in Martin Kleppmann's examples.
 fn two_clients(lock: &str, lease_ms: u64, work_ms: u64) -> RunConfig {
     let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
     let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
@@ -69,7 +69,7 @@ fn granted(entries: &[Entry]) -> impl Iterator<Item = (u64, &Op)> {
     })
 }
 
-/// "5-node Redlock, sequential, loopback: validity 9897 of 10 000".
+/// Measured with five nodes, contacted sequentially over loopback: a validity of 9,897 of 10,000 ms.
 #[test]
 fn the_validity_is_the_ttl_less_the_drift_and_the_time_that_it_took() {
     for lock in ["redlock", "redlock-rb"] {
@@ -80,10 +80,10 @@ fn the_validity_is_the_ttl_less_the_drift_and_the_time_that_it_took() {
     }
 }
 
-/// Kleppmann's first example, on real servers: the clock of the third one jumps by 11 s, and there are two holders; by
-/// 9 s, and there is one, for the second that is left.
+/// Kleppmann's first example, measured on real servers: an 11 s clock step on the third server causes a
+/// double holder. After a 9 s step, exclusion holds for the remaining second.
 #[test]
-fn redis_f16_a_clock_that_jumps_over_the_lease_lets_a_second_client_in() {
+fn a_clock_that_jumps_over_the_lease_lets_a_second_client_in() {
     let after_jump = |by_s: i64| {
         let mut config = two_clients("redlock", 10_000, 900);
         config.faults = only_the_third_is_shared();
@@ -98,10 +98,10 @@ fn redis_f16_a_clock_that_jumps_over_the_lease_lets_a_second_client_in() {
     assert_eq!(over.findings[0].blame, Blame::Service(ServiceFault::EarlyEnd(EndCause::Clock)));
 }
 
-/// Kleppmann's second example, taken literally: the client is stopped after it has asked, and finds five yeses when all
-/// keys have run out. It looks at its clock and sees that.
+/// Kleppmann's second example, taken literally: the client is paused after sending its requests, and reads
+/// five successes after all keys have expired. Its elapsed-time check detects this.
 #[test]
-fn redis_f16_a_pause_before_the_answers_are_read_is_noticed() {
+fn a_pause_before_reading_the_responses_is_detected() {
     let mut config = two_clients("redlock", 1_000, 800);
     config.faults = vec![pause("waiter", "second-look", 1_500_000_000)];
     let (_, analysis) = judged(&config);
@@ -109,9 +109,9 @@ fn redis_f16_a_pause_before_the_answers_are_read_is_noticed() {
     assert_eq!(analysis.contract.truth, Line::Kept);
 }
 
-/// The same with a library that does not look a second time.
+/// Kleppmann's second example with a library that omits the elapsed-time check.
 #[test]
-fn redis_f16_without_a_second_look_at_the_clock_it_is_not() {
+fn a_pause_goes_undetected_without_the_elapsed_time_check() {
     let mut config = two_clients("redlock-node", 1_000, 800);
     config.faults = vec![pause("waiter", "second-look", 1_500_000_000)];
     let (_, analysis) = judged(&config);
@@ -121,9 +121,9 @@ fn redis_f16_without_a_second_look_at_the_clock_it_is_not() {
     assert!(matches!(blame, Blame::ClientBug { bug: ClientBug::WrongConclusion, .. }), "{blame:?}");
 }
 
-/// What Kleppmann meant: the same pause once the client has looked.
+/// The case that Kleppmann meant: the pause follows the elapsed-time check.
 #[test]
-fn redis_f16_a_pause_after_the_second_look_lets_a_second_client_in() {
+fn a_pause_after_the_elapsed_time_check_admits_a_second_holder() {
     let mut config = two_clients("redlock", 1_000, 100);
     config.faults = vec![pause("holder", "before-write", 1_500_000_000)];
     let (_, analysis) = judged(&config);
@@ -131,9 +131,9 @@ fn redis_f16_a_pause_after_the_second_look_lets_a_second_client_in() {
     assert_eq!(analysis.findings[0].blame, Blame::Holder);
 }
 
-/// A client that times itself by its wall clock can be fooled: that is set back by two seconds while it is stopped.
+/// The client measures elapsed time on its wall clock, which is set back by 2 s during the pause.
 #[test]
-fn redis_f16_a_wall_clock_that_is_set_back_hides_the_pause() {
+fn a_wall_clock_that_is_set_back_hides_the_pause() {
     let holders = |lock| {
         let mut config = two_clients(lock, 1_000, 800);
         let when = When::Point { name: "second-look".to_owned(), passing: 1 };
@@ -160,10 +160,10 @@ fn restart_of_the_shared_server(persistence: &str, down_ns: i64) -> Analysis {
     judged(&config).1
 }
 
-/// On real servers: without persistence there are two holders, and with a log there are not, since a kill leaves the page
-/// cache alone.
+/// Measured on real servers: there are two holders without persistence, but not with an AOF, because the page
+/// cache survives a kill.
 #[test]
-fn redis_f17_a_server_that_restarts_empty_lets_a_second_client_in() {
+fn a_server_that_restarts_empty_lets_a_second_client_in() {
     let empty = restart_of_the_shared_server("none", SECOND);
     assert_eq!(empty.counts.double_holders, 1);
     assert_eq!(empty.findings[0].blame, Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten)));
@@ -173,15 +173,15 @@ fn redis_f17_a_server_that_restarts_empty_lets_a_second_client_in() {
     }
 }
 
-/// The other remedy of the documentation.
+/// Delayed restart, the other remedy in the Redis documentation.
 #[test]
-fn a_server_that_stays_away_for_a_lease_may_have_forgotten_everything() {
+fn a_restart_delayed_by_one_lease_needs_no_persistence() {
     assert_eq!(restart_of_the_shared_server("none", 10 * SECOND).counts.double_holders, 0);
 }
 
 /// Three of five servers have forgotten the key: the other two cannot extend the lock.
 #[test]
-fn redis_f18_an_extension_on_two_of_five_servers_fails() {
+fn an_extension_on_two_of_five_servers_fails() {
     let mut config = two_clients("redlock", 10_000, 9_000);
     (config.clients, config.renewals) = (1, 3);
     config.faults = ["redis-1", "redis-2", "redis-3"]
@@ -197,9 +197,9 @@ fn redis_f18_an_extension_on_two_of_five_servers_fails() {
     assert!(matches!(renewals.first(), Some(Event::Fail(_))), "{renewals:?}");
 }
 
-/// redlock-py throws an exception if any server does not answer, and leaves the keys that it has on the others.
+/// redlock-py raises an exception if any server does not respond, and leaves its keys on the others.
 #[test]
-fn one_dead_server_of_five_stops_redlock_py_and_nobody_else() {
+fn one_dead_server_of_five_stops_only_redlock_py() {
     let finished = |lock| {
         let mut config = two_clients(lock, 10_000, 100);
         config.limit = Duration::from_secs(60);
@@ -215,7 +215,7 @@ fn restarts_slowly(config: &mut RunConfig) {
     config.settings.set(setting(config, "redis_loading"), 100 * SECOND, 100 * SECOND);
 }
 
-/// The same exception for a server that answers, and executes nothing since it is loading its data.
+/// redlock-py also raises if a server rejects commands because it is loading its data.
 #[test]
 fn one_loading_server_of_five_stops_redlock_py_too() {
     let finished = |lock| {
@@ -230,9 +230,9 @@ fn one_loading_server_of_five_stops_redlock_py_too() {
     assert_eq!((finished("redlock-py"), finished("redlock")), (1, 2));
 }
 
-/// It is not somebody else's because three servers say that they are busy.
+/// Three loading errors do not imply that another client holds the lock.
 #[test]
-fn servers_that_are_loading_do_not_say_whose_the_lock_is() {
+fn loading_errors_say_nothing_about_ownership() {
     let mut config = two_clients("redlock", 10_000, 9_000);
     (config.clients, config.renewals) = (1, 3);
     restarts_slowly(&mut config);
@@ -244,8 +244,8 @@ fn servers_that_are_loading_do_not_say_whose_the_lock_is() {
     assert!(!output.entries.iter().any(|entry| is_refused(&entry.event)));
 }
 
-/// Three clients at the same moment: now and then none of them gets three of the five servers. Who gives its keys back at
-/// once is through in no time; node-redlock finds its own keys in its way, for two seconds.
+/// Three simultaneous clients sometimes split the vote. A client that releases its keys immediately recovers
+/// quickly, whereas node-redlock is blocked by its own keys for 2 s.
 #[test]
 fn a_client_that_keeps_the_keys_of_a_failed_try_waits_for_itself() {
     let longest_wait_ms = |lock| {

@@ -1,4 +1,4 @@
-//! Clients that are killed and restarted: what they do with the job whose write was in flight.
+//! Restart policies for a job whose write was in flight when the client was killed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn runs(workload: &'static str, restart: RestartPolicy) -> impl Iterator<Item = 
     (0..SEEDS).map(move |seed| run(&config(workload, restart, seed)))
 }
 
-/// The writes and charges of a run, by number, and those that may have been carried out.
+/// Returns the writes and charges of a run by ID, and those that may have been applied.
 fn changes(output: &RunOutput) -> (BTreeMap<OpId, &Op>, Vec<&Op>) {
     let (mut all, mut failed) = (BTreeMap::new(), Vec::new());
     for entry in &output.entries {
@@ -48,7 +48,7 @@ fn changes(output: &RunOutput) -> (BTreeMap<OpId, &Op>, Vec<&Op>) {
     (all, possible)
 }
 
-/// How often each worker sent a change for each job that was not refused.
+/// Counts the changes that were not rejected, per worker and job.
 fn tries(output: &RunOutput) -> BTreeMap<(WorkerId, JobId), usize> {
     let mut tries = BTreeMap::new();
     for op in changes(output).1 {
@@ -57,7 +57,7 @@ fn tries(output: &RunOutput) -> BTreeMap<(WorkerId, JobId), usize> {
     tries
 }
 
-/// What the ledger holds in the end.
+/// Returns the final contents of the ledger.
 fn final_record(output: &RunOutput) -> Record {
     let mut record = Record { version: 0, balance: 0, debits: Vec::new() };
     for entry in &output.entries {
@@ -77,7 +77,7 @@ fn double_debits(output: &RunOutput) -> u64 {
 }
 
 #[test]
-fn a_client_that_forgets_sends_nothing_twice() {
+fn forget_sends_nothing_twice() {
     let mut open = 0;
     for workload in ["ledger", "invoice"] {
         for output in runs(workload, RestartPolicy::Forget) {
@@ -95,7 +95,7 @@ fn a_client_that_forgets_sends_nothing_twice() {
 }
 
 #[test]
-fn a_client_that_asks_does_each_job_once() {
+fn ask_does_each_job_once() {
     for workload in ["ledger", "invoice"] {
         for output in runs(workload, RestartPolicy::Ask) {
             let jobs = if workload == "ledger" { 12 } else { 4 };
@@ -106,7 +106,7 @@ fn a_client_that_asks_does_each_job_once() {
 }
 
 #[test]
-fn a_client_that_does_it_again_says_what_it_repeats_and_debits_twice() {
+fn redo_records_its_retry_and_debits_twice() {
     let mut doubled = 0;
     for workload in ["ledger", "invoice"] {
         for output in runs(workload, RestartPolicy::Redo) {
@@ -118,7 +118,7 @@ fn a_client_that_does_it_again_says_what_it_repeats_and_debits_twice() {
                 assert_eq!((all[&earlier].job, all[&earlier].f), (op.job, op.f));
             }
             let retries = all.values().filter(|op| op.retry_of.is_some()).count() as u64;
-            assert!(double_debits(&output) <= retries, "nobody doubles without repeating");
+            assert!(double_debits(&output) <= retries, "every double debit needs a retry");
             doubled += double_debits(&output);
         }
     }
@@ -126,7 +126,7 @@ fn a_client_that_does_it_again_says_what_it_repeats_and_debits_twice() {
 }
 
 #[test]
-fn doing_it_again_is_harmless_where_the_charge_has_a_key_or_a_version() {
+fn redo_is_harmless_with_a_key_or_a_version() {
     for fence in [FenceMode::Idempotency, FenceMode::Cas] {
         for seed in 0..SEEDS {
             let mut config = config("invoice", RestartPolicy::Redo, seed);
@@ -139,7 +139,7 @@ fn doing_it_again_is_harmless_where_the_charge_has_a_key_or_a_version() {
 }
 
 #[test]
-fn a_client_that_dies_while_it_gives_the_lock_back_has_done_its_job() {
+fn a_crash_during_release_does_not_repeat_the_job() {
     for restart in [RestartPolicy::Forget, RestartPolicy::Ask, RestartPolicy::Redo] {
         let mut config = config("ledger", restart, 1);
         (config.clients, config.jobs) = (1, 1);

@@ -1,4 +1,4 @@
-//! Redis with replicas and Sentinel, against what was measured with 7.0.15: what a failover costs, and what it loses.
+//! Failover time and data loss of Redis with Sentinel, compared with measurements of version 7.0.15.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
 const SECOND: i64 = 1_000_000_000;
 const SEEDS: std::ops::Range<u64> = 0..8;
 
-/// Workers who hold the lock for `work` each, under a lease that nobody need renew.
+/// Configures workers that each hold the lock for `work`, with a lease that needs no renewal.
 fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -> RunConfig {
     let lock = catalogue::lock(lock).unwrap();
     let workload = catalogue::workload("ledger").unwrap();
@@ -40,7 +40,7 @@ fn pause() -> What {
     What::Pause { cause: PauseCause::Sigstop }
 }
 
-/// What a run tells of its servers, in milliseconds.
+/// The server events of a run, with times in milliseconds.
 struct Told {
     output: RunOutput,
     analysis: Analysis,
@@ -62,7 +62,7 @@ impl Told {
         self.output.header.nodes[server.0 as usize] == "redis-1"
     }
 
-    /// Grants, and whether it was the first primary that made them.
+    /// Returns the grants, and whether the original primary issued each.
     fn grants(&self) -> Vec<(f64, bool, Tenure)> {
         self.all(|at_ms, event| match event {
             Event::Grant(grant) => Some((at_ms, self.is_first_primary(grant.server), grant.clone())),
@@ -70,7 +70,7 @@ impl Told {
         })
     }
 
-    /// When a replica was promoted that knew of a grant.
+    /// Returns when a replica that had a grant was promoted.
     fn promotions(&self) -> Vec<f64> {
         self.all(|at_ms, event| match event {
             Event::Authority(it) if it.acknowledges && !self.is_first_primary(it.server) => Some(at_ms),
@@ -78,7 +78,7 @@ impl Told {
         })
     }
 
-    /// When the first primary lost grants, and which.
+    /// Returns the grants that the original primary lost, with their times.
     fn forgotten(&self) -> Vec<(f64, Hold)> {
         self.all(|at_ms, event| match event {
             Event::End(end) if end.cause == EndCause::Forgotten && self.is_first_primary(end.server) => {
@@ -88,7 +88,7 @@ impl Told {
         })
     }
 
-    /// From when on nobody could acquire, and from when on somebody could.
+    /// Returns when the lock became unavailable and available.
     fn blocks(&self) -> Vec<(f64, bool)> {
         let blocks = self.all(|at_ms, event| match event {
             Event::Block(block) => Some((at_ms, block.blocked)),
@@ -99,7 +99,7 @@ impl Told {
 }
 
 #[test]
-fn redis_f9_a_replica_reads_nothing_of_a_dead_key_and_keeps_it() {
+fn a_replica_hides_an_expired_key_but_keeps_it() {
     let mut replica = Keyspace::default();
     replica.replicate(&Change::Stored { key: "lock".into(), value: "a".into(), deadline_ms: Some(2_000) });
     assert_eq!(replica.read_only(2_001, "lock"), None);
@@ -108,7 +108,7 @@ fn redis_f9_a_replica_reads_nothing_of_a_dead_key_and_keeps_it() {
 
 /// A lease of 60 s. The replicas' clocks are 50 s ahead: once one of them is promoted, the lock is free.
 #[test]
-fn redis_f10_a_promoted_replica_with_a_fast_clock_grants_a_lock_that_is_held() {
+fn a_promoted_replica_with_a_fast_clock_grants_a_lock_that_is_held() {
     for seed in SEEDS {
         let work = Duration::from_secs(40);
         let mut config = config("redis-sentinel", seed, work, &[("sentinel_down_after", 9 * SECOND)]);
@@ -126,7 +126,7 @@ fn redis_f10_a_promoted_replica_with_a_fast_clock_grants_a_lock_that_is_held() {
 
 /// The primary hangs for 8 s. Measured: promoted after 1.86 s; demoted 10.03 and 10.06 s after its return.
 #[test]
-fn redis_f11_a_failover_takes_two_seconds_and_the_old_primary_another_ten() {
+fn a_failover_takes_two_seconds_and_the_old_primary_another_ten() {
     let (mut promoted_s, mut demoted_s) = (Vec::new(), Vec::new());
     for seed in SEEDS {
         let work = Duration::from_secs(30);
@@ -141,8 +141,9 @@ fn redis_f11_a_failover_takes_two_seconds_and_the_old_primary_another_ten() {
     assert!(demoted_s.iter().all(|s| (10.0..=10.1).contains(s)), "{demoted_s:?}");
 }
 
-/// The primary hangs from 5 s to 13 s. A client that still has its address takes the lock there again and again, until it
-/// is demoted; the others ask Sentinel after `timeout`. Returns what the old primary has granted since its return.
+/// The primary hangs from 5 s to 13 s. A client with its cached address keeps acquiring there until the
+/// demotion, while the others query Sentinel after `timeout`. Returns the old primary's grants since it
+/// resumed.
 fn grants_after_return(seed: u64, min_replicas: i64, timeout: Duration) -> (Told, Vec<(f64, Hold)>) {
     let settings = [("sentinel_down_after", SECOND), ("redis_min_replicas", min_replicas)];
     let mut config = config("redis-sentinel-stale", seed, Duration::from_millis(200), &settings);
@@ -155,7 +156,7 @@ fn grants_after_return(seed: u64, min_replicas: i64, timeout: Duration) -> (Told
 }
 
 #[test]
-fn redis_f11_what_the_old_primary_grants_after_its_return_is_lost() {
+fn grants_by_a_resumed_old_primary_are_lost() {
     for seed in SEEDS {
         let (told, late) = grants_after_return(seed, 0, Duration::from_secs(1));
         assert!(late.len() > 10, "seed {seed}: {late:?}");
@@ -170,7 +171,7 @@ fn redis_f11_what_the_old_primary_grants_after_its_return_is_lost() {
 
 /// Measured: a request that was sent before the return is granted (5 of 5), and nothing after that.
 #[test]
-fn redis_f12_min_replicas_stop_all_but_what_has_already_arrived() {
+fn min_replicas_rejects_all_but_buffered_requests() {
     let mut was_granted = Vec::new();
     for seed in SEEDS {
         let (_, late) = grants_after_return(seed, 1, Duration::from_secs(20));
@@ -183,7 +184,7 @@ fn redis_f12_min_replicas_stop_all_but_what_has_already_arrived() {
 
 /// Measured with `min-replicas-max-lag 10`: refused from 10.77 s on.
 #[test]
-fn redis_f13_a_primary_refuses_writes_when_its_replicas_hang() {
+fn a_primary_refuses_writes_when_its_replicas_hang() {
     for seed in SEEDS {
         let work = Duration::from_secs(1);
         let mut config = config("redis-sentinel", seed, work, &[("redis_min_replicas", 1)]);
@@ -196,10 +197,10 @@ fn redis_f13_a_primary_refuses_writes_when_its_replicas_hang() {
     }
 }
 
-/// Measured: a step of 12 s forward refuses writes for 1.0 s though nothing is wrong; after one of 60 s back nobody
-/// notices for at least 25 s that the replicas hang.
+/// Measured: a 12 s forward step makes a healthy primary reject writes for 1.0 s. After a 60 s backward step,
+/// hung replicas go undetected for at least 25 s.
 #[test]
-fn redis_f13_a_step_of_the_clock_refuses_too_much_or_too_little() {
+fn a_clock_step_defeats_the_replica_lag_check() {
     for seed in SEEDS {
         let work = Duration::from_secs(1);
         let mut config = config("redis-sentinel", seed, work, &[("redis_min_replicas", 1)]);
@@ -217,7 +218,7 @@ fn redis_f13_a_step_of_the_clock_refuses_too_much_or_too_little() {
 
 /// Two clients get the same token, one from each primary.
 #[test]
-fn redis_f20_both_sides_of_a_split_brain_hand_out_the_same_token() {
+fn both_sides_of_a_split_brain_hand_out_the_same_token() {
     for seed in SEEDS {
         let (told, late) = grants_after_return(seed, 0, Duration::from_secs(1));
         let grants = told.grants();
@@ -230,9 +231,8 @@ fn redis_f20_both_sides_of_a_split_brain_hand_out_the_same_token() {
     }
 }
 
-/// The primary is restarted, empty, and its replicas copy it: from 9.0 s on they say that they are up to date. But the
-/// stream goes on only with the first acknowledgement, at 9.3 s. Returns how many of the tokens that the primary had
-/// handed out when it died its successor did not know.
+/// The primary restarts empty, and its replicas report a completed resync from 9.0 s. Streaming resumes only
+/// with the first acknowledgement, at 9.3 s. Returns the number of issued tokens that the successor lacks.
 fn lost_tokens(seed: u64, dies_ms: i64) -> u64 {
     let work = Duration::from_millis(10);
     let mut config = config("redis-sentinel", seed, work, &[("sentinel_down_after", 3 * SECOND)]);
@@ -247,14 +247,14 @@ fn lost_tokens(seed: u64, dies_ms: i64) -> u64 {
 
 /// Measured: lost in 3 of 12 runs 0.3 s after the copy, in 4 of 8 after 0.05 s, and in none after 1.6 s.
 #[test]
-fn redis_f21_a_replica_that_has_just_copied_its_primary_may_miss_all_that_came_since() {
+fn a_freshly_resynced_replica_may_miss_all_later_writes() {
     assert!(SEEDS.map(|seed| lost_tokens(seed, 9_280)).sum::<u64>() > 0);
     assert_eq!(SEEDS.map(|seed| lost_tokens(seed, 10_600)).sum::<u64>(), 0);
 }
 
-/// The primary is killed after 6 s, and is back a tenth of a second later, long before Sentinel takes it for dead. After
-/// 25 s its host loses power, and a replica takes its place. Returns the last token that was handed out before the kill,
-/// and the first ones of the restarted primary and of its successor.
+/// The primary is killed at 6 s and restarts 0.1 s later, long before Sentinel marks it down. At 25 s it
+/// loses power and a replica is promoted. Returns the last token before the kill, and the first tokens of the
+/// restarted primary and its successor.
 fn tokens_after_restart(seed: u64, persistence: &str) -> [u64; 3] {
     let mut config =
         config("redis-sentinel", seed, Duration::from_millis(10), &[("sentinel_down_after", SECOND)]);
@@ -272,7 +272,7 @@ fn tokens_after_restart(seed: u64, persistence: &str) -> [u64; 3] {
     ]
 }
 
-/// The page on replication warns of it: a primary that keeps nothing on its disk must not be started again by itself.
+/// The replication documentation warns against automatically restarting a primary without persistence.
 #[test]
 fn a_primary_that_comes_back_empty_empties_its_replicas() {
     for seed in 0..3 {
@@ -298,15 +298,15 @@ fn double_holders_after_an_outage(lock: &str) -> u64 {
     SEEDS.map(of_seed).sum()
 }
 
-/// `WAIT` counts who has a grant in memory, `WAITAOF` who has it on a disk.
+/// `WAIT` counts copies in memory, and `WAITAOF` copies on disk.
 #[test]
-fn only_waitaof_outlives_the_end_of_all_servers() {
+fn only_waitaof_survives_a_power_loss_of_all_servers() {
     assert!(double_holders_after_an_outage("redis-sentinel-wait") > 0);
     assert_eq!(double_holders_after_an_outage("redis-sentinel-waitaof"), 0);
 }
 
-/// The first primary hangs for 8 s, is replaced, comes back and becomes a replica. Then it is started again, and the others
-/// are gone: it is the primary with what its disk has. Returns the last token of its successor, and the next one.
+/// The original primary hangs for 8 s, is replaced and rejoins as a replica. With the others down, it then
+/// restarts as primary from its disk. Returns its successor's last token and the next one.
 fn tokens_of_a_former_primary(seed: u64, persistence: &str) -> (u64, u64) {
     let settings = [("sentinel_down_after", SECOND), ("sentinel_failover_timeout", 5 * SECOND)];
     let mut config = config("redis-sentinel", seed, Duration::from_millis(200), &settings);
@@ -324,7 +324,7 @@ fn tokens_of_a_former_primary(seed: u64, persistence: &str) -> (u64, u64) {
 }
 
 #[test]
-fn a_former_primary_keeps_on_its_disk_what_it_has_copied() {
+fn a_former_primary_persists_replicated_data() {
     for seed in 0..2 {
         let (last, next) = tokens_of_a_former_primary(seed, "always");
         assert!(last > 50 && next == last + 1, "seed {seed}: {last} and {next}");

@@ -1,8 +1,8 @@
-//! What storage systems of the real world do with a request that comes too late, beside the fence that does the same. So a result for a
-//! fence is one for them; `docs/storage.md` says where each is used.
+//! Checks that models of real storage systems treat stale requests like the equivalent fence, so that results
+//! for the fence carry over. See `docs/storage.md`.
 //!
-//! Holders get the tokens 1, 2 and 3. Each claims the resource (reads it, with its token) before it writes; but who is late does not
-//! know it.
+//! Holders have tokens 1, 2 and 3. Each claims the resource, by reading with its token, before it writes. A
+//! stale holder does not know that it is stale.
 
 use fencepost_checker::history::{
     Debit, DebitId, FenceMode, Hold, JobId, OpId, RefuseReason, WorkerId, Write,
@@ -13,11 +13,11 @@ use fencepost_models::resources::ledger::{Ledger, Request, Response};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-/// A storage system, as far as it keeps somebody out.
+/// The fencing behaviour of a storage system.
 trait Storage: Default {
-    /// A holder claims it, or reads it if there is nothing to claim.
+    /// Claims the resource for a holder, or only reads it if the system has no claims.
     fn read(&mut self, token: u64) -> bool;
-    /// A holder writes, the so many-th time since it has read this version.
+    /// Writes for a holder, given the version that it read and its write count since.
     fn write(&mut self, token: u64, serial: u64, read: u64) -> bool;
 }
 
@@ -39,8 +39,8 @@ impl Storage for Row {
     }
 }
 
-/// A JournalNode of HDFS (`Journal.java`): `newEpoch` wants a larger epoch than the one promised, a write that of the last writer, and
-/// a larger serial number than the last one.
+/// An HDFS JournalNode (`Journal.java`). `newEpoch` requires an epoch above the promised one. A write
+/// requires the last writer's epoch and an increasing serial number.
 #[derive(Default)]
 struct JournalNode {
     promised: u64,
@@ -65,8 +65,8 @@ impl Storage for JournalNode {
     }
 }
 
-/// A partition of Kafka (`ProducerAppendInfo.java`). It hears of a new epoch only with the first batch of that producer, whose numbers
-/// begin at 0.
+/// A Kafka partition (`ProducerAppendInfo.java`). It learns of a new epoch only from that producer's first
+/// batch, whose sequence numbers start at 0.
 #[derive(Default)]
 struct Partition {
     epoch: u64,
@@ -88,15 +88,16 @@ impl Storage for Partition {
     }
 }
 
-/// Ledgers of BookKeeper: who takes over fences the last one before he reads it, and that is never undone. Then he writes to a new one.
+/// BookKeeper ledgers. A new writer permanently fences the last ledger before reading it, then writes to a
+/// new one.
 #[derive(Default)]
 struct Ledgers {
-    /// Whose ledger is open.
+    /// The owner of the open ledger.
     writer: u64,
 }
 
 impl Storage for Ledgers {
-    /// He finds the last ledger by its number in the metadata, which only grows.
+    /// The writer finds the last ledger by its increasing ID in the metadata.
     fn read(&mut self, writer: u64) -> bool {
         let is_next = writer > self.writer;
         self.writer = self.writer.max(writer);
@@ -126,7 +127,7 @@ impl Storage for Generations {
     }
 }
 
-/// What a holder does next.
+/// A holder's next operation.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Read,
@@ -137,10 +138,10 @@ fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
     vec((0..3_usize, prop_oneof![Just(Step::Read), Just(Step::Write)]), 1..40)
 }
 
-/// Both are asked the same, and give the same answers.
+/// Checks that the system and the fence respond identically to the same requests.
 fn agree<S: Storage>(mode: FenceMode, steps: &[(usize, Step)]) -> Result<(), TestCaseError> {
     let (mut real, mut ledger) = (S::default(), Ledger::new(fence(mode), 100));
-    // The version that each has read, and how often it has written since.
+    // Each holder's last read version and its write count since.
     let mut holders = [None; 3];
     for (number, (holder, step)) in steps.iter().enumerate() {
         let token = *holder as u64 + 1;
@@ -163,11 +164,11 @@ fn agree<S: Storage>(mode: FenceMode, steps: &[(usize, Step)]) -> Result<(), Tes
                     ask(Request::Write { token: Some(token), serial: 0, write, only_if_unchanged: false });
                 let is_accepted = answer == Response::Done;
                 prop_assert_eq!(real.write(token, written + 1, version), is_accepted);
-                // It knows the version that it has made.
+                // The writer knows the version that it created.
                 holders[*holder] =
                     Some(if is_accepted { (version + 1, written + 1) } else { (version, written) });
             }
-            // Nobody claims twice, or writes to what he has not read.
+            // A holder never claims twice or writes without reading.
             (Step::Read, Some(_)) | (Step::Write, None) => {}
         }
     }
@@ -201,10 +202,10 @@ proptest! {
     }
 }
 
-/// An object of S3 has a checksum of its content for a version (`If-Match`). So who has slept while it was changed and changed back does
-/// not notice; a version that grows shows it.
+/// S3's `If-Match` compares a content checksum, so a paused client misses a change that was reverted. An
+/// increasing version detects it.
 #[test]
-fn an_etag_does_not_tell_what_was_changed_back() {
+fn an_etag_has_the_aba_problem() {
     let mut ledger = Ledger::new(fence(FenceMode::Cas), 100);
     let mut ask =
         |request| ledger.handle(&Traced { op: OpId(0), worker: WorkerId(0), hold: Some(Hold(1)), request }).1;

@@ -1,4 +1,4 @@
-//! Whatever goes wrong: a run ends, it is the same twice, and what it records hangs together.
+//! Under random faults, every run terminates, is deterministic and records a consistent history.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use proptest::test_runner::TestCaseResult;
 
 const MS: i64 = 1_000_000;
 
-/// Not every run has all of them: a fault that names somebody who is not there does nothing.
+/// Not every run has all of these targets. A fault with a missing target does nothing.
 fn targets() -> impl Strategy<Value = Target> {
     let node = select(vec!["redis", "redis-1", "redis-2", "sentinel-1", "ledger", "client-1", "client-2"]);
     let roles = vec!["holder", "waiter", "server", "primary", "replica", "leader"];
@@ -76,9 +76,9 @@ pub fn faults() -> impl Strategy<Value = Vec<Fault>> {
     prop::collection::vec(fault, 1..5)
 }
 
-/// What Redis servers do for their disks, and with their memory; and when Sentinels replace one.
+/// Redis persistence, memory and Sentinel failover settings.
 fn servers(lock: &'static LockInfo) -> impl Strategy<Value = Settings> {
-    // Who waits until a log is synced gets no lock where nobody syncs one.
+    // A client that waits for an AOF fsync never acquires if no server syncs.
     let is_patient = lock.name.ends_with("waitaof");
     let persistence =
         select(vec!["everysec", "always", "none", "rdb", "no"][..if is_patient { 3 } else { 5 }].to_vec());
@@ -130,7 +130,7 @@ fn configs(locks: &[&'static str]) -> impl Strategy<Value = RunConfig> {
             if lock.name.ends_with("waitaof") {
                 config.timeout = Duration::from_secs(5);
             }
-            // Where the counter of the tokens is evicted, a fence refuses whoever comes next, again and again.
+            // If the token counter is evicted, a fence keeps rejecting later holders.
             (config.attempts, config.limit) = (20, Duration::from_secs(3_600));
             config.fsync = Duration::ZERO..=Duration::from_millis(fsync_ms);
             config
@@ -155,8 +155,8 @@ fn open_operations(output: &RunOutput) -> BTreeMap<OpId, (WorkerId, F)> {
     open
 }
 
-/// Whether a worker's first process still runs at the end: a later one does not know what an earlier one has
-/// begun.
+/// Returns `true` if a worker's first incarnation is still running. Later ones do not complete its
+/// operations.
 fn is_first_and_runs(output: &RunOutput, worker: WorkerId) -> bool {
     let mine = output.header.workers[worker.0 as usize].node;
     output.entries.iter().fold(true, |runs, entry| match entry.event {
@@ -169,7 +169,7 @@ fn is_first_and_runs(output: &RunOutput, worker: WorkerId) -> bool {
     }) && stops(output, mine).is_multiple_of(2)
 }
 
-/// How often a node was stopped and resumed; it is stopped while that is odd.
+/// Counts a node's pauses and resumes. An odd count means that it is paused.
 fn stops(output: &RunOutput, mine: NodeId) -> usize {
     let counts = |event: &Event| match event {
         Event::Nemesis(Nemesis::Stop { node, .. } | Nemesis::Resume { node }) => *node == mine,
@@ -178,7 +178,7 @@ fn stops(output: &RunOutput, mine: NodeId) -> usize {
     output.entries.iter().filter(|entry| counts(&entry.event)).count()
 }
 
-/// How often a worker sent a change for a job that was not refused.
+/// Counts a worker's changes for a job, excluding rejected ones.
 fn tries(output: &RunOutput) -> BTreeMap<(WorkerId, JobId), u64> {
     let mut tries = BTreeMap::new();
     for entry in &output.entries {
@@ -208,10 +208,10 @@ fn hangs_together(config: &RunConfig) -> TestCaseResult {
         let twice = tries(&output).into_iter().find(|(_, tries)| *tries > 1);
         prop_assert_eq!(twice, None, "a client that forgets sends nothing twice");
     }
-    // Servers that cannot agree any more try it for ever, though nobody asks them.
+    // A cluster without a quorum retries forever, even without client requests.
     let is_restless =
         ETCD.contains(&config.lock.name) && config.faults.iter().any(|it| it.lasts_ns.is_none());
-    // Who has the lock only once a disk or a replica has it, and never hears of that, goes on asking.
+    // A client that needs a disk or replica acknowledgement keeps retrying if none arrives.
     let keeps_waiting = |what: &What| match what {
         What::SlowDisk { .. } | What::FullDisk => config.lock.name.ends_with("-waitaof"),
         What::Cut { .. }
@@ -224,14 +224,14 @@ fn hangs_together(config: &RunConfig) -> TestCaseResult {
     };
     let is_in_vain = config.faults.iter().any(|it| it.lasts_ns.is_none() && keeps_waiting(&it.what));
     let has_ended = output.end == RunEnd::Quiescent || is_restless || is_in_vain;
-    prop_assert!(has_ended, "everybody comes to an end, or gives up: {:?}", output.end);
+    prop_assert!(has_ended, "every worker finishes or gives up: {:?}", output.end);
     let mut open = open_operations(&output).into_values();
     let waits = |(worker, f): &(WorkerId, F)| {
-        // A deadline timer breaks off a call, and then nobody waits for it.
+        // A deadline timer cancels a call, which then never completes.
         let is_broken_off = *f == F::Call && config.lock.check == CheckDepth::Timer;
         is_first_and_runs(&output, *worker) && !is_broken_off
     };
-    prop_assert!(is_in_vain || open.find(waits).is_none(), "nobody waits for ever");
+    prop_assert!(is_in_vain || open.find(waits).is_none(), "no worker waits forever");
     Ok(())
 }
 
@@ -240,7 +240,7 @@ const ONE_SERVER: &[&str] =
 const REPLICAS: &[&str] =
     &["redis-sentinel", "redis-sentinel-wait", "redis-sentinel-waitaof", "redis-sentinel-stale"];
 
-/// What servers that agree promise, as long as their disks are honest.
+/// Checks the guarantees of a consensus cluster, which assume honest disks.
 fn has_one_owner_and_greater_tokens(config: &RunConfig) -> TestCaseResult {
     if config.trusts_disks() {
         let output = run(config);
@@ -251,7 +251,7 @@ fn has_one_owner_and_greater_tokens(config: &RunConfig) -> TestCaseResult {
     Ok(())
 }
 
-// Where nobody cleans up, somebody may wait for ever.
+// Without cleanup, a client may wait forever.
 const ZOOKEEPER: &[&str] = &[
     "zookeeper",
     "zookeeper-ignores-suspended",
@@ -267,7 +267,7 @@ proptest! {
     #![proptest_config(cases(256))]
 
     #[test]
-    fn what_a_run_records_hangs_together(config in configs(ONE_SERVER)) {
+    fn histories_are_consistent(config in configs(ONE_SERVER)) {
         hangs_together(&config)?;
     }
 }
@@ -277,12 +277,12 @@ proptest! {
     #![proptest_config(cases(64))]
 
     #[test]
-    fn what_a_run_with_replicas_records_does_so_too(config in configs(REPLICAS)) {
+    fn histories_with_replicas_are_consistent(config in configs(REPLICAS)) {
         hangs_together(&config)?;
     }
 
     #[test]
-    fn what_a_run_with_zookeeper_records_does_so_too(config in configs(ZOOKEEPER)) {
+    fn zookeeper_histories_are_consistent(config in configs(ZOOKEEPER)) {
         hangs_together(&config)?;
         if config.lock.name != "zookeeper-sequence" {
             has_one_owner_and_greater_tokens(&config)?;
@@ -290,7 +290,7 @@ proptest! {
     }
 
     #[test]
-    fn what_a_run_with_etcd_records_does_so_too(config in configs(ETCD)) {
+    fn etcd_histories_are_consistent(config in configs(ETCD)) {
         hangs_together(&config)?;
         has_one_owner_and_greater_tokens(&config)?;
     }

@@ -1,4 +1,4 @@
-//! Scheduled tasks behind a lock that is tried once: what clocks, minimum holds and leases make of them.
+//! Effects of clock skew, minimum hold times and leases on scheduled tasks.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ fn config(seed: u64, fence: FenceMode) -> RunConfig {
     RunConfig { jobs: 10, work: task..=task, lease, ..RunConfig::new(seed, lock, workload, fence) }
 }
 
-/// The clocks are up to a quarter of a second off, one way or the other.
+/// Skews the clocks by up to 250 ms in either direction.
 fn apart(seed: u64, fence: FenceMode) -> RunConfig {
     RunConfig { clock_offset_ns: -SECOND / 4..=SECOND / 4, ..config(seed, fence) }
 }
@@ -36,7 +36,7 @@ fn all(config: impl Fn(u64) -> RunConfig) -> Vec<Analysis> {
 }
 
 #[test]
-fn with_clocks_that_agree_each_tick_is_run_once() {
+fn synchronized_clocks_run_each_tick_once() {
     for run in all(|seed| config(seed, FenceMode::Off)) {
         let counts = run.counts;
         assert_eq!((counts.jobs, counts.duplicate_runs, counts.jobs_missed), (10, 0, 0));
@@ -45,7 +45,7 @@ fn with_clocks_that_agree_each_tick_is_run_once() {
 }
 
 #[test]
-fn a_clock_that_is_late_runs_a_tick_again_though_no_two_ever_held_the_lock() {
+fn a_lagging_clock_repeats_a_tick_without_a_double_holder() {
     let runs = all(|seed| apart(seed, FenceMode::Off));
     assert!(runs.iter().any(|run| run.counts.duplicate_runs > 0));
     for run in runs {
@@ -62,7 +62,7 @@ fn a_clock_that_is_late_runs_a_tick_again_though_no_two_ever_held_the_lock() {
 }
 
 #[test]
-fn a_lock_that_is_held_for_longer_than_the_clocks_are_apart_keeps_the_late_one_out() {
+fn a_minimum_hold_above_the_skew_prevents_duplicate_runs() {
     let held = Duration::from_millis(600);
     for run in all(|seed| RunConfig { lock_at_least: held, ..apart(seed, FenceMode::Off) }) {
         assert_eq!((run.counts.duplicate_runs, run.counts.double_debits, run.counts.jobs_missed), (0, 0, 0));
@@ -86,7 +86,7 @@ fn killed(seed: u64) -> RunConfig {
 }
 
 #[test]
-fn a_dead_holder_costs_the_ticks_that_come_before_its_lease_is_over() {
+fn ticks_are_missed_until_a_dead_holders_lease_expires() {
     for run in all(killed) {
         assert_eq!((run.counts.jobs, run.counts.jobs_missed), (7, 3), "35 s are three ticks and a half");
         assert_eq!((run.counts.jobs_finished, run.counts.duplicate_runs), (6, 0));
@@ -102,7 +102,7 @@ fn a_dead_holder_costs_the_ticks_that_come_before_its_lease_is_over() {
 }
 
 #[test]
-fn nobody_waits_for_the_lock() {
+fn no_client_waits_for_the_lock() {
     let output = run(&config(0, FenceMode::Off));
     let acquires =
         output.entries.iter().filter(|entry| matches!(&entry.event, Event::Invoke(op) if op.f == F::Acquire));

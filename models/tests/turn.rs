@@ -1,4 +1,4 @@
-//! What else could have come of a moment.
+//! Reseeding a run to explore other continuations.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// The holder is stopped at its second write.
+/// The holder is paused at its second write.
 fn config(turn: Option<Turn>) -> RunConfig {
     let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
     let fault = Fault {
@@ -28,7 +28,7 @@ fn stops(entries: &[Entry]) -> impl Iterator<Item = u64> {
 }
 
 #[test]
-fn until_its_luck_turns_a_run_is_the_same() {
+fn a_run_is_unchanged_until_it_is_reseeded() {
     let own = run(&config(None)).entries;
     let stopped_ns = stops(&own).next().unwrap();
     for (at_ns, is_stopped) in [(stopped_ns - 1, false), (stopped_ns + 1, true)] {

@@ -1,4 +1,4 @@
-//! ZooKeeper: when sessions end, and how long nobody leads.
+//! ZooKeeper session expiry and leader failover times.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
 
 const SEEDS: std::ops::Range<u64> = 0..10;
 
-/// Two workers, the first of whom holds the lock for a minute if nothing happens to him.
+/// Configures two workers. Without a fault, the first holds the lock for a minute.
 fn config(seed: u64, faults: Vec<Fault>) -> RunConfig {
     let (lock, workload) = (catalogue::lock("zookeeper").unwrap(), catalogue::workload("ledger").unwrap());
     let work = Duration::from_secs(60);
@@ -29,7 +29,7 @@ fn fault(what: What, role: &str, at_s: i64) -> Fault {
     Fault { what, target: Target::Role(role.to_owned()), when, lasts_ns: None }
 }
 
-/// The times at which such things happened, in seconds.
+/// Returns the times of matching events, in seconds.
 fn times(config: &RunConfig, is_one: impl Fn(&Event) -> bool) -> Vec<f64> {
     let entries = run(config).entries;
     entries.iter().filter(|entry| is_one(&entry.event)).map(|entry| entry.time_ns as f64 / 1e9).collect()
@@ -43,10 +43,10 @@ fn is_renewal(event: &Event) -> bool {
     matches!(event, Event::Grant(_) | Event::Renew(_))
 }
 
-/// The last sign of life reaches the leader within half a tick, and the session ends at the first tick that is more than its
-/// time after that.
+/// The last heartbeat reaches the leader within half a tick. The session expires at the first tick more than
+/// one session timeout later.
 #[test]
-fn a_session_ends_between_its_time_and_a_tick_later() {
+fn a_session_expires_within_a_tick_after_its_timeout() {
     for seed in SEEDS {
         let config = config(seed, vec![fault(What::Kill, "holder", 20)]);
         let last_s = times(&config, is_renewal).into_iter().rfind(|at_s| *at_s < 20.0).unwrap();
@@ -72,10 +72,10 @@ fn a_leader_that_dies_is_replaced_within_a_second_and_a_silent_one_after_ten() {
     }
 }
 
-/// Somebody leaves the queue and comes back at once, when there is a leader again: as many nodes are there as before, and not
-/// the same ones. Where only their number is looked at, nobody has the lock ever again in some of these runs.
+/// After an election, a client leaves the queue and rejoins immediately, so the children change but their
+/// count does not. A watch that compared only the count would leave some of these runs stuck forever.
 #[test]
-fn who_watches_a_directory_sees_that_one_node_was_replaced_by_another() {
+fn a_child_watch_detects_a_replaced_node() {
     for seed in 0..60 {
         let config = RunConfig {
             lock: catalogue::lock("zookeeper-herd").unwrap(),
@@ -89,9 +89,9 @@ fn who_watches_a_directory_sees_that_one_node_was_replaced_by_another() {
     }
 }
 
-/// It cannot know when the last one has heard of them.
+/// The new leader cannot know when its predecessor last heard from each session.
 #[test]
-fn a_new_leader_lets_all_sessions_run_anew() {
+fn a_new_leader_restarts_all_session_timeouts() {
     for seed in SEEDS {
         let faults = vec![fault(What::Kill, "holder", 20), fault(What::Kill, "leader", 28)];
         let ended_s = times(&config(seed, faults), is_expiry)[0];

@@ -1,4 +1,4 @@
-//! Messages cost no memory: whatever a connection needs it has after the first of them.
+//! A connection does not allocate after its first messages.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use fencepost_sim::{Incoming, Message, World};
 struct Num(u64);
 impl Message for Num {}
 
-/// How often memory is allocated in a world in which so many questions are asked and answered in time.
+/// Counts the allocations in a run with this many successful round trips.
 fn allocations(questions: u64) -> u64 {
     let measured = allocation_counter::measure(|| {
         let mut world = World::new(1);

@@ -1,4 +1,4 @@
-//! What each fault of the catalogue does that is more than a beginning and an end, and whom it picks.
+//! The effects and target selection of compound faults.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use fencepost_sim::{EPOCH_NS, Incoming, Notice};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// How far off the wall clock of a node is, in whole milliseconds, at the end of each second.
+/// Returns a node's wall clock offset, in whole milliseconds, at the end of each second.
 fn wall_errors(what: What, lasts: Option<std::time::Duration>, seconds: u64) -> Vec<i64> {
     let mut stage = Stage::new(1).node("a", |_, _| async {}).fault(what, node("a"), at(secs(1)), lasts);
     let probe = stage.world.probe();
@@ -32,7 +32,7 @@ fn a_slew_moves_the_wall_clock_without_a_step_and_ends_by_itself() {
 }
 
 #[test]
-fn a_strobe_steps_there_and_back_and_leaves_the_clock_right() {
+fn a_strobe_alternates_steps_and_leaves_no_offset() {
     let strobe = What::ClockStrobe { by_ns: 5 * SECOND, every_ns: SECOND };
     assert_eq!(wall_errors(strobe, Some(ms(3_500)), 6), [5_000, 0, 5_000, 0, 0, 0]);
 }
@@ -46,7 +46,7 @@ fn a_ramp_goes_up_and_stays_until_its_end() {
 }
 
 #[test]
-fn a_flapping_link_is_cut_and_healed_over_and_over() {
+fn a_flapping_link_is_repeatedly_cut_and_healed() {
     let flap = What::Flap { every_ns: SECOND };
     let log = Stage::new(1)
         .node("a", |_, _| async {})
@@ -61,7 +61,7 @@ fn a_flapping_link_is_cut_and_healed_over_and_over() {
     );
 }
 
-/// Five servers and a client that reaches all of them; what a fault that is aimed at the servers does.
+/// Returns the effects of a fault that targets five servers, all reachable by one client.
 fn hit(what: What, target: impl Fn(Share) -> Target, share: Share, seed: u64) -> Vec<Notice> {
     let mut stage = Stage::new(seed);
     for name in ["s1", "s2", "s3", "s4", "s5"] {
@@ -83,7 +83,7 @@ fn some_servers(share: Share) -> Target {
 }
 
 #[test]
-fn chance_picks_as_many_as_the_share_says_and_not_always_the_same() {
+fn a_share_selects_a_random_subset_of_the_right_size() {
     for (share, number) in [(Share::One, 1), (Share::Minority, 2), (Share::Majority, 3), (Share::All, 5)] {
         let killed = |seed| hit(What::Kill, some_servers, share, seed);
         assert_eq!(killed(1).len(), number);
@@ -129,7 +129,7 @@ fn a_slow_link_delays_and_a_losing_one_delays_by_retransmission() {
 }
 
 #[test]
-fn datagrams_come_twice_or_late_only_where_a_fault_makes_them() {
+fn datagrams_are_duplicated_or_reordered_only_under_a_fault() {
     let numbers = |what: Option<What>| {
         let mut stage = Stage::new(5).node("server", |node, log| async move {
             let port = node.datagrams::<Num>("port");
@@ -163,7 +163,7 @@ fn datagrams_come_twice_or_late_only_where_a_fault_makes_them() {
 }
 
 #[test]
-fn a_fault_that_nobody_can_suffer_does_not_strike() {
+fn a_fault_without_a_target_does_not_fire() {
     let mut stage = Stage::new(1)
         .node("a", |node, _| async move {
             let inbox = inbox(&node);
@@ -176,9 +176,9 @@ fn a_fault_that_nobody_can_suffer_does_not_strike() {
     assert_eq!(stage.world.struck(), [false, false, true]);
 }
 
-/// The list of kinds cannot be forgotten: serde knows them all, and says so when it is asked for another one.
+/// serde lists all variants in its unknown-variant error, so a new kind cannot be overlooked.
 #[test]
-fn random_schedules_know_every_kind_of_fault() {
+fn random_schedules_cover_every_kind_of_fault() {
     let error =
         serde_json::from_str::<What>(r#"{ "kind": "none" }"#).expect_err("there is no such kind").to_string();
     let all: BTreeSet<&str> = error.split('`').skip(3).step_by(2).collect();

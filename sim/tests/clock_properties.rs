@@ -1,5 +1,5 @@
-//! Whatever happens to clocks, each is a chain of straight pieces: a wall clock steps and turns only where an
-//! observer is told so, and a monotonic clock never steps while its host has power.
+//! Clocks are piecewise linear under any fault. A wall clock steps or changes rate only with a fault event,
+//! and a monotonic clock never steps while its host has power.
 
 use std::cell::RefCell;
 use std::ops::Range;
@@ -11,14 +11,14 @@ use fencepost_sim::fault::{Fault, What};
 use fencepost_sim::{EPOCH_NS, Notice, Probe};
 use proptest::prelude::*;
 
-/// What a clock must show, from the notices alone.
+/// The expected clock reading, derived only from fault events.
 #[derive(Clone, Copy, Debug)]
 struct Piece {
     true_ns: u64,
     /// In millionths of a nanosecond, so that nothing is rounded.
     local: i128,
     gain_ppm: i64,
-    /// How many pieces there were: each rounds once.
+    /// The number of segments, each of which rounds once.
     pieces: i128,
 }
 
@@ -53,7 +53,7 @@ fn notice(clocks: &Clocks, probe: &Probe, notice: &Notice) {
             wall.next(now, 0, wall_ppm);
             monotonic.next(now, 0, monotonic_ppm);
         }
-        // Only a power loss lets this host's process start anew.
+        // Only a power loss restarts this host's process.
         Notice::Restart { node: FIRST } => *monotonic = Piece::starting_at(now, 0, monotonic.gain_ppm),
         _ => {}
     }
@@ -93,7 +93,7 @@ fn run(seed: u64, drift_ppm: (i64, i64), faults: &[Fault]) {
                 clocks.borrow().0.assert_shows(now, node.wall_ns());
                 clocks.borrow().1.assert_shows(now, shown as i64);
                 node.mark("round");
-                // By true time: a clock that crawls would hardly be looked at.
+                // Use true time, or a very slow clock would rarely be sampled.
                 probe.sleep(ms(7)).await;
             }
         }
@@ -110,7 +110,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn clocks_are_straight_between_what_is_told_of_them(
+    fn clocks_are_linear_between_fault_events(
         seed: u64,
         drift_ppm in (-500_000..500_000i64, -500_000..500_000i64),
         faults in schedules(clock_kinds(), 12),

@@ -33,12 +33,12 @@ fn a_step_over_a_wall_timer_fires_it_at_once() {
 }
 
 #[test]
-fn a_step_back_puts_a_wall_timer_off() {
+fn a_step_back_postpones_a_wall_timer() {
     assert_eq!(alarm().fault(step(-60 * SECOND), node("a"), at(secs(2)), None).run(), ["70s alarm"]);
 }
 
 #[test]
-fn a_step_that_is_taken_back_leaves_the_clock_as_it_was() {
+fn a_reverted_step_leaves_the_clock_unchanged() {
     let steps = alarm().fault(step(4 * SECOND), node("a"), at(secs(2)), Some(secs(3)));
     assert_eq!(steps.run(), ["10s alarm"]);
 }
@@ -128,7 +128,7 @@ fn overlapping_rates_add_up_and_in_the_end_the_clock_has_its_own_rate() {
 }
 
 #[test]
-fn an_observer_sees_a_wall_clock_reach_a_reading_though_the_process_is_stopped() {
+fn an_observer_can_await_the_wall_clock_of_a_paused_process() {
     let stage = Stage::new(1).node("a", |_, _| async {});
     let (log, probe) = (stage.log.clone(), stage.log.probe().clone());
     stage.log.probe().spawn(async move {
@@ -158,7 +158,7 @@ fn a_sleep_counts_from_its_call_not_from_its_first_poll() {
 }
 
 #[test]
-fn extreme_steps_stop_at_the_ends_of_the_clock() {
+fn extreme_steps_saturate() {
     let mut stage = Stage::new(1)
         .node("a", |node, log| async move {
             node.sleep(secs(10)).await;

@@ -1,4 +1,4 @@
-//! What Linux' TCP lets a process see of its peer: sessions, half-closed connections, full buffers, and silence.
+//! Linux TCP behaviour as a process sees it: sessions, half-close, full buffers and silent peers.
 
 use std::future::pending;
 
@@ -20,7 +20,7 @@ where
     })
 }
 
-/// Answers until the client is done, and then closes.
+/// Responds until the client is done, then closes.
 async fn echo(_: Node, log: Log, client: Connection<Num, Num>) {
     loop {
         match client.recv().await {
@@ -46,7 +46,7 @@ fn a_listener_gives_each_client_a_session_of_its_own() {
 }
 
 #[test]
-fn clients_of_a_stopped_process_are_connected_and_wait_to_be_accepted() {
+fn clients_of_a_paused_process_connect_and_wait_to_be_accepted() {
     let log = sessions(Stage::new(1), echo)
         .node("client", |node, log| async move {
             let server = connect(&node, "server").await;
@@ -60,7 +60,7 @@ fn clients_of_a_stopped_process_are_connected_and_wait_to_be_accepted() {
 }
 
 #[test]
-fn whoever_was_not_accepted_when_the_process_died_is_reset() {
+fn unaccepted_connections_are_reset_when_the_process_dies() {
     let log = sessions(Stage::new(1), echo)
         .node("client", |node, log| async move {
             let server = connect(&node, "server").await;
@@ -73,7 +73,7 @@ fn whoever_was_not_accepted_when_the_process_died_is_reset() {
 }
 
 #[test]
-fn a_client_may_say_that_it_is_done_and_still_read_the_answer() {
+fn a_client_can_read_the_response_after_a_half_close() {
     let log = sessions(Stage::new(1), |node, log, client| async move {
         let mut sum = 0;
         while let Ok(Num(number)) = client.recv().await {
@@ -96,7 +96,7 @@ fn a_client_may_say_that_it_is_done_and_still_read_the_answer() {
 }
 
 #[test]
-fn the_first_request_after_an_orderly_end_is_sent_and_the_second_is_not() {
+fn the_first_request_after_a_graceful_close_is_sent_and_the_second_is_not() {
     let log = sessions(Stage::new(1), |_, _, _| async {})
         .node("client", |node, log| async move {
             let server = connect(&node, "server").await;
@@ -114,13 +114,13 @@ fn the_first_request_after_an_orderly_end_is_sent_and_the_second_is_not() {
 }
 
 #[test]
-fn a_process_that_closes_with_something_unread_resets_its_peer() {
+fn closing_with_unread_data_resets_the_peer() {
     let log = Stage::new(1)
         .echo("server", ms(20))
         .node("client", |node, log| async move {
             let server = connect(&node, "server").await;
             server.send(Num(1));
-            // The answer comes, and nobody reads it.
+            // The response arrives but is not read.
             log.add(format_args!("{:?}", server.recv_within(ms(10)).await == Err(NoMessage::TimedOut)));
             node.sleep(ms(50)).await;
         })
@@ -129,7 +129,7 @@ fn a_process_that_closes_with_something_unread_resets_its_peer() {
 }
 
 #[test]
-fn that_the_peer_is_gone_can_be_noticed_while_its_last_words_wait() {
+fn a_close_is_detectable_before_buffered_messages_are_read() {
     let log = Stage::new(1)
         .node("server", |node, _| async move {
             let inbox = inbox(&node);
@@ -177,7 +177,7 @@ fn a_sender_finds_the_buffers_full_until_the_reader_is_back() {
     assert_eq!(log, ["1.195s read 100000"]);
 }
 
-/// A server that holds a session whose client's host is gone for good, and when it notices.
+/// Returns when a server detects that a client's host is permanently down.
 fn notices(settings: impl Fn(&Connection<Num, Num>) + Copy + 'static) -> Vec<String> {
     sessions(Stage::new(1), move |_, log, client| async move {
         settings(&client);
@@ -193,7 +193,7 @@ fn notices(settings: impl Fn(&Connection<Num, Num>) + Copy + 'static) -> Vec<Str
 }
 
 #[test]
-fn a_silent_peer_is_held_for_ever_unless_somebody_asks() {
+fn a_silent_peer_is_never_detected_without_probes() {
     assert_eq!(notices(|_| ()), [""; 0]);
     assert_eq!(notices(|client| client.set_user_timeout(Some(secs(3)))), [""; 0]);
     assert_eq!(notices(|client| client.set_keepalive(Some(Keepalive::default()))), ["7875.003s TimedOut"]);
@@ -202,7 +202,7 @@ fn a_silent_peer_is_held_for_ever_unless_somebody_asks() {
 }
 
 #[test]
-fn an_inbox_can_ask_for_its_clients_too() {
+fn an_inbox_can_probe_its_clients() {
     let log = Stage::new(1)
         .node("server", |node, log| async move {
             let inbox = inbox(&node);
@@ -222,7 +222,7 @@ fn an_inbox_can_ask_for_its_clients_too() {
 }
 
 #[test]
-fn if_only_the_way_back_is_cut_a_request_is_executed_and_its_sender_never_hears_of_it() {
+fn a_cut_return_path_loses_the_response_to_an_executed_request() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -273,7 +273,7 @@ fn a_slow_link_is_slower_both_ways_and_as_fast_as_before_in_the_end() {
 }
 
 #[test]
-fn nodes_of_one_host_talk_to_each_other_whatever_happens_to_its_links() {
+fn link_faults_do_not_affect_loopback() {
     let mut stage = Stage::new(1).latency(Latency::Constant(ms(1))).node("other", |_, _| async {});
     let host = stage.world.add_host();
     let log = stage.log.clone();
@@ -297,7 +297,7 @@ fn nodes_of_one_host_talk_to_each_other_whatever_happens_to_its_links() {
 }
 
 #[test]
-fn an_inbox_can_close_all_its_connections_and_serve_whoever_comes_again() {
+fn an_inbox_can_close_all_connections_and_accept_new_ones() {
     let log = Stage::new(1)
         .node("server", |node, _| async move {
             let inbox = inbox(&node);

@@ -1,11 +1,11 @@
-//! Datagrams: heartbeats and gossip for which nobody answers.
+//! Unreliable datagrams, as used for heartbeats and gossip.
 
 use std::future::pending;
 
 use crate::support::*;
 use fencepost_sim::fault::What;
 
-/// A node that sends 1, 2, 3 and so on, 10 ms apart, and one that tells what it gets.
+/// One node sends 1, 2, 3 and so on, 10 ms apart, and another logs what it receives.
 fn heartbeats(what: What) -> Vec<String> {
     Stage::new(1)
         .node("monitor", |node, log| async move {
@@ -29,25 +29,25 @@ fn heartbeats(what: What) -> Vec<String> {
 }
 
 #[test]
-fn what_is_sent_into_a_cut_is_gone() {
+fn a_cut_link_drops_datagrams() {
     assert_eq!(heartbeats(cut("monitor")), ["1ms 1 from 1", "11ms 2 from 1", "41ms 5 from 1"]);
 }
 
 #[test]
-fn one_may_arrive_twice() {
+fn a_datagram_may_be_duplicated() {
     let log = heartbeats(What::DuplicatePackets { percent: 100 });
     let twice = ["21ms 3 from 1", "21ms 3 from 1", "31ms 4 from 1", "31ms 4 from 1"];
     assert_eq!(log[2..6], twice);
 }
 
 #[test]
-fn one_may_be_overtaken() {
+fn datagrams_may_be_reordered() {
     let log = heartbeats(What::ReorderPackets { percent: 100, by_ns: ns(ms(15)) });
     assert_eq!(log[2..], ["36ms 3 from 1", "41ms 5 from 1", "46ms 4 from 1"]);
 }
 
 #[test]
-fn a_port_that_nobody_opened_swallows_everything() {
+fn an_unbound_port_drops_datagrams() {
     let log = Stage::new(1)
         .node("nobody", |_, _| async {})
         .node("sender", |node, log| async move {

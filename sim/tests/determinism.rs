@@ -1,4 +1,4 @@
-//! The same seed gives the same run: again, on another thread, and whatever ran before.
+//! A seed determines its run, regardless of the thread and of earlier runs.
 
 use std::cell::Cell;
 use std::thread;
@@ -30,7 +30,7 @@ fn busy(seed: u64) -> Stage {
     stage.fault(What::Kill, node("server"), at(ms(700)), for_ms(100))
 }
 
-/// What a run is compared by.
+/// The fingerprint by which runs are compared.
 fn run(mut stage: Stage) -> (u64, Vec<String>) {
     stage.world.run(secs(60));
     (stage.world.digest(), stage.log.lines())
@@ -58,7 +58,7 @@ fn different_seeds_give_different_runs() {
     assert_eq!(digests.len(), 20);
 }
 
-/// The canary: node code that looks at something outside of its world is caught by the comparison.
+/// A canary: the comparison must catch node code that reads state outside its world.
 #[test]
 fn a_planted_nondeterminism_is_noticed() {
     thread_local!(static RUNS: Cell<u64> = const { Cell::new(0) });
@@ -78,7 +78,7 @@ fn a_planted_nondeterminism_is_noticed() {
 }
 
 #[test]
-fn another_fault_does_not_reshuffle_what_it_does_not_touch() {
+fn adding_a_fault_does_not_perturb_unrelated_randomness() {
     let drawn = |stage: Stage| -> Vec<String> {
         let log = run(stage.node("z", |node, log| async move {
             for _ in 0..10 {

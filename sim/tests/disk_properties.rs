@@ -1,7 +1,7 @@
-//! A careful program keeps its log through any random mishap, as long as its disk does not lie.
+//! A careful program keeps its log under random faults, provided that fsync is honest.
 //!
-//! It appends records, syncs now and then, and takes note of what was acknowledged. At each start, and after an
-//! fsync that failed, it writes everything anew: what can be read need not be durable.
+//! It appends records, syncs periodically and tracks acknowledgements. It rewrites the log on startup and
+//! after a failed fsync, because readable data is not necessarily durable.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -13,17 +13,17 @@ use proptest::prelude::*;
 
 const RECORD: usize = 8;
 
-/// What is known outside the simulated world.
+/// Observations kept outside the simulated world.
 #[derive(Debug, Default, PartialEq)]
 struct Witness {
     written: Cell<u64>,
     acknowledged: Cell<u64>,
     lost_power: Cell<bool>,
-    /// How often a log was found that was not empty, and how often with less than what was acknowledged.
+    /// The number of recoveries that found a non-empty log, and of those that lacked acknowledged records.
     found: Cell<u32>,
     broken_promises: Cell<u32>,
-    /// How often more was found than the program had written since it last read its log. A disk that lies can do that:
-    /// it keeps the new name of a file, and its content from an earlier time.
+    /// The number of recoveries that found more than the program had written since its last read. A lying
+    /// disk can cause this by keeping a file's new name with older contents.
     revivals: Cell<u32>,
     most: Cell<u64>,
 }
@@ -36,7 +36,7 @@ struct Program {
 }
 
 impl Program {
-    /// Reads as far as the log makes sense: its end may be torn.
+    /// Reads the valid prefix of the log, whose tail may be torn.
     fn start(node: Node, witness: Rc<Witness>) -> Self {
         let log = node.disk().read("log");
         let makes_sense = |(record, number): &(&[u8], u64)| *record == number.to_be_bytes();
@@ -140,7 +140,7 @@ fn a_lying_sync_does_lose_what_it_acknowledged() {
 }
 
 #[test]
-fn the_log_grows_and_is_found_again() {
+fn the_log_grows_and_is_recovered() {
     let (_, witness) = run(1, &[fault(What::Kill, node("a"), at(secs(1)), for_ms(1))]);
     assert!(witness.written.get() > 300 && witness.found.get() == 1, "{witness:?}");
 }

@@ -1,5 +1,4 @@
-//! What is written lies in the page cache; what was synced survives a power loss; disks can be full, slow, lie
-//! and fail.
+//! The page cache, durability across power loss, and full, slow, lying and failing disks.
 
 use crate::support::*;
 use fencepost_sim::fault::What;
@@ -24,7 +23,7 @@ fn disk(seed: u64, first: impl AsyncFn(Node, Log) + Copy + 'static) -> Stage {
     stage
 }
 
-/// All that "file" can hold after a power loss at 100 ms.
+/// Returns the possible contents of "file" after a power loss at 100 ms.
 fn left(stage: impl Fn(u64) -> Stage) -> Vec<String> {
     let last_word = |seed| {
         let log = stage(seed).fault(What::PowerOff, node("a"), at(ms(100)), for_ms(1)).run();
@@ -56,7 +55,7 @@ fn a_kill_loses_nothing_that_was_written() {
 }
 
 #[test]
-fn a_power_loss_leaves_what_was_synced_and_any_beginning_of_the_rest() {
+fn a_power_loss_keeps_synced_data_and_any_prefix_of_the_rest() {
     let stage = |seed| {
         disk(seed, async |node, _| {
             make_durable(&node, "old").await;
@@ -81,7 +80,7 @@ fn a_new_file_is_safe_once_its_directory_was_synced_too() {
 }
 
 #[test]
-fn a_file_that_was_replaced_with_care_is_the_old_or_the_new_one_whenever_the_power_goes() {
+fn replace_is_atomic_under_power_loss() {
     for step in 0..50 {
         let careful = disk(step, async |node, log| {
             make_durable(&node, "old").await;
@@ -110,7 +109,7 @@ fn a_sync_covers_what_the_file_held_when_it_began() {
 }
 
 #[test]
-fn a_server_can_sync_in_the_background_and_ask_whether_that_lasts() {
+fn a_server_can_poll_a_background_sync() {
     let log = disk(1, async |node, log| {
         append(&node, "a");
         let (sync, other) = (node.disk().fsync("file"), log.clone());
@@ -126,7 +125,7 @@ fn a_server_can_sync_in_the_background_and_ask_whether_that_lasts() {
 }
 
 #[test]
-fn a_sync_that_was_under_way_at_a_power_loss_is_never_heard_of() {
+fn a_sync_interrupted_by_power_loss_never_completes() {
     let log = disk(1, async |node, log| {
         append(&node, "x");
         node.disk().fsync("file").await.expect("nothing is wrong");
@@ -203,7 +202,7 @@ fn a_killed_process_changes_no_file_any_more() {
     assert_eq!(log, ["0ns boots", "101ms found \"written\""]);
 }
 
-/// What each of five writes and syncs says, 20 ms apart; from 30 ms to 70 ms, the disk has a fault.
+/// Returns the results of five writes and syncs, 20 ms apart, with a disk fault from 30 to 70 ms.
 fn troubled(what: What) -> Vec<String> {
     let stage = disk(1, async |node, log| {
         for _ in 0..5 {
@@ -220,7 +219,7 @@ fn troubled(what: What) -> Vec<String> {
 const FINE: &str = "Ok(()) Ok(())";
 
 #[test]
-fn a_full_disk_takes_nothing_more_until_there_is_room() {
+fn a_full_disk_rejects_writes_until_there_is_space() {
     let full = "Err(Full) Ok(())";
     let log = troubled(What::FullDisk);
     let said = [FINE, FINE, full, full, FINE].into_iter().zip([10, 30, 50, 70, 90]);
@@ -235,14 +234,14 @@ fn a_slow_disk_takes_longer_for_each_sync() {
 }
 
 #[test]
-fn a_failing_sync_says_so_once() {
+fn a_sync_failure_is_reported_once() {
     let failed = "Ok(()) Err(Failed)";
     let log = troubled(What::FailingFsync);
     let said = [FINE, FINE, failed, FINE, FINE].into_iter().zip([10, 30, 50, 70, 90]);
     assert_eq!(log[1..], said.map(|(said, at)| format!("{at}ms {said}")).collect::<Vec<_>>());
 }
 
-/// Two syncs, of which the second says that all is well.
+/// Syncs twice. The second sync reports success.
 fn synced_twice(seed: u64) -> Stage {
     disk(seed, async |node, _| {
         make_durable(&node, "a").await;
@@ -268,7 +267,7 @@ fn a_sync_that_succeeds_after_a_failed_one_does_not_make_up_for_it() {
 }
 
 #[test]
-fn a_backup_brings_back_what_was_there_and_nothing_else() {
+fn a_restore_yields_exactly_the_backed_up_files() {
     let log = disk(1, async |node, _| {
         make_durable(&node, "old").await;
         node.sleep(ms(50)).await;

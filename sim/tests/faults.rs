@@ -1,4 +1,4 @@
-//! When a fault begins and whom it hits.
+//! Fault triggers and targets.
 
 use crate::support::*;
 use fencepost_sim::World;
@@ -21,7 +21,7 @@ fn at_a_time() {
 }
 
 #[test]
-fn at_the_entry_of_the_nth_passing_of_a_point() {
+fn on_the_nth_entry_to_a_point() {
     let log = stepper(Stage::new(1), "a").fault(pause(), node("a"), point("step", 3), for_ms(100)).observed();
     assert_eq!(
         log.run(),
@@ -57,7 +57,7 @@ fn some_time_after_the_nth_occurrence_of_an_event() {
 }
 
 #[test]
-fn passings_of_other_nodes_do_not_count() {
+fn entries_by_other_nodes_do_not_count() {
     let log = stepper(stepper(Stage::new(1), "a"), "b").fault(What::Kill, node("b"), point("step", 2), None);
     assert_eq!(log.run(), ["10ms a1", "10ms b1", "20ms a2", "30ms a3", "40ms a4"]);
 }
@@ -80,7 +80,7 @@ fn holders() -> Stage {
 }
 
 #[test]
-fn a_role_means_whoever_plays_it_when_the_fault_fires() {
+fn a_role_is_resolved_when_the_fault_fires() {
     for (time, victim) in [(10, "a"), (20, "b"), (30, "a"), (40, "b")] {
         let log = holders().fault(pause(), role("holder"), at(ms(time)), for_ms(500)).run();
         let last = log.last().unwrap();
@@ -89,7 +89,7 @@ fn a_role_means_whoever_plays_it_when_the_fault_fires() {
 }
 
 #[test]
-fn passings_are_counted_over_all_who_play_the_role() {
+fn entries_are_counted_across_all_nodes_in_the_role() {
     let log = holders().fault(What::Kill, role("holder"), point("write", 3), None).run();
     assert_eq!(log, ["15ms a wrote", "25ms b wrote", "45ms b wrote"]);
 }
@@ -115,7 +115,7 @@ fn marking_holders() -> Stage {
 #[test]
 fn a_fault_at_an_event_hits_the_holder_whose_event_it_is() {
     for (name, occurrence, after, begins, victim) in [
-        // At 15 ms a is the holder no more, and b is one a moment later.
+        // At 15 ms, a has left the role and b is about to enter it.
         ("release", 1, 0, 15, 0),
         ("release", 2, 0, 25, 1),
         // Long after its own tenure, in that of the other one.
@@ -129,7 +129,7 @@ fn a_fault_at_an_event_hits_the_holder_whose_event_it_is() {
 }
 
 #[test]
-fn a_fault_at_an_event_of_somebody_else_finds_its_role_when_it_begins() {
+fn a_fault_at_another_nodes_event_resolves_its_role_on_firing() {
     let log = marking_holders()
         .node("c", |node, _| async move {
             node.enter_role("waiter");
@@ -150,13 +150,13 @@ fn the_other_end_of_a_cut_is_bound_to_the_event_too() {
 }
 
 #[test]
-fn a_fault_whose_role_nobody_plays_waits_for_the_first_who_does() {
+fn a_fault_waits_for_a_node_to_enter_a_vacant_role() {
     let log = holders().fault(pause(), role("holder"), at(ms(0)), for_ms(100)).observed().run();
     assert_eq!(log[0], "5ms Stop { node: NodeId(0), cause: Gc }");
 }
 
 #[test]
-fn a_fault_that_waited_lets_no_code_run_on_in_a_process_that_it_stops() {
+fn a_deferred_pause_takes_effect_before_more_code_runs() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.sleep(ms(5)).await;
@@ -186,7 +186,7 @@ fn a_role_that_was_left_at_once_was_never_seen() {
 }
 
 #[test]
-fn a_killed_node_plays_no_role_any_more() {
+fn a_killed_node_loses_its_roles() {
     let log = Stage::new(1)
         .node("a", |node, _| async move {
             node.enter_role("holder");
@@ -257,7 +257,7 @@ fn a_schedule_is_data() {
 
 #[test]
 #[should_panic(expected = "a fault names a node that does not exist: \"nobdy\"")]
-fn a_misspelt_node_is_a_mistake_of_the_builder() {
+fn an_unknown_node_name_panics() {
     let mut world = World::new(1);
     world.add_node("nobody", |_| async {});
     world.add_faults(&[fault(What::Kill, node("nobdy"), at(ms(1)), None)]);

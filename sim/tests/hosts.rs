@@ -49,7 +49,7 @@ fn power_brings_all_processes_back() {
 }
 
 #[test]
-fn a_garbage_collection_stops_one_process_and_the_hypervisor_all_of_them() {
+fn gc_pauses_one_process_and_the_hypervisor_all_of_them() {
     let stopped = |cause| {
         let log = neighbours().fault(What::Pause { cause }, node("one"), at(ms(1_500)), Some(secs(10))).run();
         ["one", "two", "other"].map(|name| beats_of(&log, name)[1].starts_with("11.5s"))
@@ -59,7 +59,7 @@ fn a_garbage_collection_stops_one_process_and_the_hypervisor_all_of_them() {
 }
 
 #[test]
-fn a_monotonic_clock_starts_anew_with_the_power_and_a_wall_clock_goes_on() {
+fn a_power_cycle_resets_the_monotonic_clock_but_not_the_wall_clock() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             let wall_s = (node.wall_ns() - fencepost_sim::EPOCH_NS) / 1_000_000_000;
@@ -74,7 +74,7 @@ fn a_monotonic_clock_starts_anew_with_the_power_and_a_wall_clock_goes_on() {
 }
 
 #[test]
-fn processes_of_one_host_see_one_disk_and_talk_though_the_host_is_cut_off() {
+fn processes_share_a_disk_and_communicate_on_a_partitioned_host() {
     let mut stage = Stage::new(1);
     let host = stage.world.add_host();
     let log = stage.log.clone();

@@ -1,11 +1,10 @@
-//! A kill ends a process without its code, a termination asks it to end; a power-off ends a host; a restart brings back
-//! what the disk has.
+//! Kills, graceful termination, power loss and restarts.
 
 use crate::support::*;
 use fencepost_sim::fault::What;
 use fencepost_sim::{Connection, Disconnected, Incoming, Latency, Node};
 
-/// Tries everything that code can do when it is dropped.
+/// Attempts every side effect in its destructor.
 struct Destructor {
     node: Node,
     to_server: Connection<Num, Num>,
@@ -56,7 +55,7 @@ fn destructors_of_a_killed_process_have_no_effect() {
 }
 
 #[test]
-fn a_kill_at_a_point_lets_no_code_run_on_not_even_beside_it() {
+fn a_kill_at_a_point_also_stops_concurrent_code() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             let step = async {
@@ -74,7 +73,7 @@ fn a_kill_at_a_point_lets_no_code_run_on_not_even_beside_it() {
 }
 
 #[test]
-fn peers_of_a_killed_process_read_what_arrived_and_then_its_end() {
+fn peers_of_a_killed_process_read_buffered_data_and_then_eof() {
     let log = Stage::new(1)
         .node("server", |node, _| async move {
             let inbox = inbox(&node);
@@ -115,7 +114,7 @@ fn a_killed_process_refuses_connections_until_it_is_back() {
 }
 
 #[test]
-fn a_request_to_connect_that_was_under_way_meets_the_process_that_is_there_when_it_arrives() {
+fn a_connect_in_flight_reaches_the_incarnation_running_on_arrival() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -149,7 +148,7 @@ fn a_host_without_power_is_silent_and_answers_old_connections_with_a_reset_once_
             node.sleep(ms(20)).await;
             server.send(Num(1));
             log.add(format_args!("{:?}", node.timeout(ms(50), server.recv()).await));
-            // The client's kernel still tries: for the fourth time 1.6 s after the first.
+            // The client's kernel retransmits, for the fourth time 1.6 s after the first.
             log.add(format_args!("{:?}", server.recv().await));
         })
         .fault(What::PowerOff, node("server"), at(ms(10)), for_ms(1000))
@@ -173,7 +172,7 @@ fn connecting_to_a_host_without_power_waits_until_it_is_back() {
 }
 
 #[test]
-fn whoever_sends_to_a_host_that_stays_without_power_gives_up_after_a_quarter_of_an_hour() {
+fn sending_to_a_powered_off_host_times_out_after_15_minutes() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -203,7 +202,7 @@ fn a_restart_runs_the_boot_closure_again_as_a_new_incarnation() {
 }
 
 #[test]
-fn a_pause_of_the_dead_does_not_reach_the_next_incarnation() {
+fn pausing_a_dead_process_does_not_affect_the_next_incarnation() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.work("step", ms(100)).await;
@@ -239,7 +238,7 @@ fn a_host_has_power_again_when_its_last_outage_is_over() {
 }
 
 #[test]
-fn what_a_host_without_power_had_still_to_send_is_lost_with_what_follows_it() {
+fn a_power_loss_drops_unsent_data_and_everything_after_it() {
     let log = Stage::new(1)
         .latency(Latency::Constant(ms(5)))
         .node("server", |node, log| async move {
@@ -259,7 +258,7 @@ fn what_a_host_without_power_had_still_to_send_is_lost_with_what_follows_it() {
                 node.sleep(ms(10)).await;
             }
         })
-        // 0 arrives before the cut and 1 into it; 2 is on its way when the power goes.
+        // 0 arrives before the cut, 1 is dropped by it, and 2 is in flight at the power loss.
         .fault(cut("server"), node("client"), at(ms(18)), for_ms(100))
         .fault(What::PowerOff, node("client"), at(ms(32)), for_ms(10))
         .run();
@@ -267,7 +266,7 @@ fn what_a_host_without_power_had_still_to_send_is_lost_with_what_follows_it() {
 }
 
 #[test]
-fn what_a_killed_process_had_sent_still_arrives() {
+fn data_sent_before_a_kill_still_arrives() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move {
@@ -311,7 +310,7 @@ fn a_handle_of_a_dead_incarnation_stays_dead_after_the_restart() {
     );
 }
 
-/// Saves what it has when it is asked to end, which takes it 20 ms, and again when it is started.
+/// Saves its state on termination, which takes 20 ms, and again on startup.
 fn careful() -> Stage {
     Stage::new(1).node("careful", |node, log| async move {
         log.add(format_args!("has {:?}", node.disk().list()));
@@ -328,7 +327,7 @@ fn careful() -> Stage {
 }
 
 #[test]
-fn who_is_asked_to_end_does_so_in_his_own_time() {
+fn a_terminated_process_can_shut_down_gracefully() {
     let log = careful().fault(What::Terminate, node("careful"), at(ms(10)), for_ms(50)).observed().run();
     assert_eq!(
         log,
@@ -345,7 +344,7 @@ fn who_is_asked_to_end_does_so_in_his_own_time() {
 }
 
 #[test]
-fn who_has_not_ended_in_time_is_killed() {
+fn a_process_is_killed_after_its_grace_period() {
     let log = careful().fault(What::Terminate, node("careful"), at(ms(10)), for_ms(15)).observed().run();
     assert_eq!(
         log,
@@ -361,7 +360,7 @@ fn who_has_not_ended_in_time_is_killed() {
 }
 
 #[test]
-fn a_stopped_process_hears_that_it_shall_end_when_it_runs_again() {
+fn a_paused_process_receives_termination_on_resume() {
     let log = careful()
         .fault(pause(), node("careful"), at(ms(5)), for_ms(95))
         .fault(What::Terminate, node("careful"), at(ms(10)), None)
@@ -370,7 +369,7 @@ fn a_stopped_process_hears_that_it_shall_end_when_it_runs_again() {
 }
 
 #[test]
-fn who_stays_can_be_asked_again() {
+fn a_surviving_process_can_be_terminated_again() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.terminated().await;
@@ -387,7 +386,7 @@ fn who_stays_can_be_asked_again() {
 }
 
 #[test]
-fn who_does_not_listen_ends_at_once_and_his_peers_hear_of_it() {
+fn termination_without_a_handler_exits_at_once_and_closes_connections() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -404,7 +403,7 @@ fn who_does_not_listen_ends_at_once_and_his_peers_hear_of_it() {
 }
 
 #[test]
-fn a_process_that_ends_itself_is_started_again_by_whoever_watches_over_it() {
+fn the_supervisor_restarts_a_process_that_exits() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.sleep(ms(10)).await;

@@ -1,4 +1,4 @@
-//! A hundred thousand worlds in one process leave nothing behind.
+//! Running 100,000 worlds in one process leaks no memory.
 
 mod support;
 
@@ -8,13 +8,13 @@ use std::time::Duration;
 use fencepost_sim::fault::What;
 use support::*;
 
-/// What the process has in memory, in bytes; nothing where the system does not tell.
+/// Returns the process's memory use in bytes, or `None` if the platform does not report it.
 fn resident() -> Option<u64> {
     let pages = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse::<u64>().ok()?;
     Some(4096 * pages)
 }
 
-/// A small run with everything in it that could be left over: connections, tasks, files, a death.
+/// Runs a small world with everything that could leak: connections, tasks, files and a kill.
 fn tiny(seed: u64) {
     let mut stage = Stage::new(seed)
         .echo("server", Duration::ZERO)

@@ -35,7 +35,7 @@ fn a_connection_delivers_in_order_however_latencies_vary() {
 }
 
 #[test]
-fn two_connections_have_no_mutual_order() {
+fn two_connections_are_not_ordered_relative_to_each_other() {
     let orders: BTreeSet<Vec<String>> = (0..50)
         .map(|seed| {
             let log = Stage::new(seed)
@@ -69,7 +69,7 @@ fn a_link_may_have_its_own_latency_one_way() {
 }
 
 #[test]
-fn a_held_message_takes_with_it_what_follows_on_its_connection() {
+fn a_held_message_blocks_later_ones_on_its_connection() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
@@ -89,7 +89,7 @@ fn a_held_message_takes_with_it_what_follows_on_its_connection() {
 }
 
 #[test]
-fn a_message_that_is_held_for_ever_is_nothing_to_wait_for() {
+fn a_message_held_forever_does_not_keep_the_run_alive() {
     let mut stage = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
@@ -99,7 +99,7 @@ fn a_message_that_is_held_for_ever_is_nothing_to_wait_for() {
 }
 
 #[test]
-fn a_held_message_lets_other_connections_and_the_way_back_alone() {
+fn a_held_message_affects_neither_other_connections_nor_the_return_path() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -135,7 +135,7 @@ fn a_held_message_is_executed_though_its_client_gave_up() {
 }
 
 #[test]
-fn what_is_sent_into_a_cut_link_arrives_in_order_when_it_is_sent_again() {
+fn data_sent_over_a_cut_link_is_retransmitted_in_order() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
@@ -154,7 +154,7 @@ fn what_is_sent_into_a_cut_link_arrives_in_order_when_it_is_sent_again() {
     );
 }
 
-/// A client that asks every 10 ms and logs the answers.
+/// A client that sends a request every 10 ms and logs the responses.
 fn asking(what: What) -> Vec<String> {
     Stage::new(1)
         .echo("server", ms(0))
@@ -194,7 +194,7 @@ fn an_isolated_node_is_cut_off_both_ways() {
 }
 
 #[test]
-fn a_link_is_whole_when_its_last_cut_is_healed() {
+fn a_link_recovers_when_its_last_cut_is_healed() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
@@ -205,19 +205,19 @@ fn a_link_is_whole_when_its_last_cut_is_healed() {
 }
 
 #[test]
-fn a_reset_that_is_lost_is_not_repeated() {
+fn a_lost_reset_is_not_retransmitted() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
         .fault(cut("server"), node("client"), at(ms(15)), for_ms(1000))
-        // The answer to 1 lies there unread.
+        // The response to 1 is still unread.
         .fault(What::Kill, node("client"), at(ms(25)), None)
         .run();
     assert_eq!(log, ["11ms got 1"]);
 }
 
 #[test]
-fn an_end_of_file_that_is_lost_is_repeated() {
+fn a_lost_fin_is_retransmitted() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
@@ -245,7 +245,7 @@ fn connecting_waits_for_the_link_in_both_directions() {
 }
 
 #[test]
-fn connecting_to_nobody_is_refused() {
+fn connecting_to_an_unbound_service_is_refused() {
     let log = Stage::new(1)
         .node("server", |_, _| async {})
         .node("client", |node, log| async move {
@@ -263,7 +263,7 @@ fn a_client_that_gives_up_connecting_leaves_no_connection() {
             .node("server", |node, log| async move {
                 let inbox = inbox(&node);
                 while let (peer, Incoming::Ended(how)) = inbox.recv().await {
-                    // A connection that was accepted is over; one that was not never was.
+                    // An accepted connection has ended, and any other was never established.
                     log.add(format_args!("{how:?} {}", peer.connection()));
                 }
             })
@@ -272,7 +272,7 @@ fn a_client_that_gives_up_connecting_leaves_no_connection() {
                 std::future::pending::<()>().await;
             })
             .run();
-        // The answer comes after 2 ms, just too late for whoever waits no longer than that.
+        // The response takes 2 ms, just too late for a timeout of that length.
         let accepted = if patience > 2 { 1 } else { 0 };
         assert_eq!(log.len(), accepted, "after {patience} ms: {log:?}");
     }
@@ -292,7 +292,7 @@ fn a_connection_that_is_dropped_delivers_what_it_sent_and_then_ends() {
 }
 
 #[test]
-fn a_service_that_is_dropped_closes_its_connections_and_can_be_offered_again() {
+fn a_dropped_service_closes_its_connections_and_can_be_rebound() {
     let log = Stage::new(1)
         .node("server", |node, _| async move {
             let first = inbox(&node);
@@ -320,7 +320,7 @@ fn a_service_that_is_dropped_closes_its_connections_and_can_be_offered_again() {
 
 #[test]
 #[should_panic(expected = "wrong message type")]
-fn a_client_of_another_protocol_is_a_mistake_of_the_builder() {
+fn a_message_type_mismatch_panics() {
     struct Other;
     impl fencepost_sim::Message for Other {}
     Stage::new(1)

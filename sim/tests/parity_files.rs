@@ -1,13 +1,11 @@
-//! The simulated disk does what Linux does: each story is told twice, on a simulated disk and on real files in a
-//! temporary folder, and both must come to the same end.
+//! Differential tests of the simulated disk against real files in a temporary directory on Linux.
 //!
-//! What cannot be compared:
-//! - what a power loss leaves, what a lying disk loses, and what a failed fsync forgets: nobody here can cut the
-//!   power of this machine or put a bad disk into it;
-//! - how long an fsync takes: that is the real disk's own affair;
-//! - a write that fits only in part: Linux writes that part, or empties the file first and then has no room; the
-//!   simulated disk changes nothing;
-//! - a full disk, where no small file system can be mounted (that takes root).
+//! Not compared:
+//! - Data loss from power failures, lying disks and failed fsyncs, which tests cannot cause on real hardware.
+//! - Fsync latency, which depends on the device.
+//! - Writes that fit only partly. Linux writes a prefix, or truncates the file and then fails, whereas the
+//!   simulated disk changes nothing.
+//! - A full disk, if no small file system can be mounted (which requires root).
 #![cfg(unix)]
 
 #[path = "parity_files/real.rs"]
@@ -26,7 +24,7 @@ use proptest::prelude::*;
 type Result<T = ()> = std::result::Result<T, DiskError>;
 type Syncing = Pin<Box<dyn Future<Output = Result>>>;
 
-/// What a process can do with files.
+/// The file operations under test.
 trait Files {
     fn write(&self, file: &str, content: &[u8]) -> Result;
     fn append(&self, file: &str, content: &[u8]) -> Result;
@@ -41,8 +39,8 @@ trait Files {
     fn sync_directory(&self) -> Syncing;
 }
 
-/// What a story comes to, told on both; `room` is the size of the disks in bytes, where that matters.
-fn told_twice<T>(room: Option<usize>, story: impl AsyncFn(Rc<dyn Files>) -> T + 'static) -> Option<T>
+/// Runs a script on both disks and returns its result. `room` is the capacity in bytes, if limited.
+fn run_on_both<T>(room: Option<usize>, story: impl AsyncFn(Rc<dyn Files>) -> T + 'static) -> Option<T>
 where
     T: Debug + PartialEq + 'static,
 {
@@ -54,7 +52,7 @@ where
 }
 
 fn both<T: Debug + PartialEq + 'static>(story: impl AsyncFn(Rc<dyn Files>) -> T + 'static) -> T {
-    told_twice(None, story).expect("everybody has a temporary folder")
+    run_on_both(None, story).expect("a temporary directory is available")
 }
 
 #[test]
@@ -70,7 +68,7 @@ fn appends_stay_in_their_order_and_can_be_read_at_once() {
 }
 
 #[test]
-fn a_file_can_be_cut_off_and_grow_with_zeros() {
+fn a_file_can_be_truncated_and_zero_extended() {
     let read: Result<_> = both(async |files| {
         files.write("file", b"abcdef")?;
         files.truncate("file", 2)?;
@@ -83,7 +81,7 @@ fn a_file_can_be_cut_off_and_grow_with_zeros() {
 }
 
 #[test]
-fn a_rename_takes_the_place_of_the_file_that_was_there() {
+fn a_rename_replaces_the_existing_file() {
     let found: Result<_> = both(async |files| {
         files.write("state", b"old")?;
         files.write("state.new", b"new")?;
@@ -97,7 +95,7 @@ fn a_rename_takes_the_place_of_the_file_that_was_there() {
 }
 
 #[test]
-fn what_was_synced_and_what_was_written_since_is_there_when_the_file_is_opened_again() {
+fn synced_and_unsynced_data_is_visible_after_reopening() {
     let read: Result<_> = both(async |files| {
         files.append("log", b"synced")?;
         let syncing = files.fsync("log");
@@ -109,7 +107,7 @@ fn what_was_synced_and_what_was_written_since_is_there_when_the_file_is_opened_a
 }
 
 #[test]
-fn what_is_not_there_is_missing() {
+fn a_missing_file_is_reported() {
     let said = both(async |files| {
         let done =
             [files.truncate("x", 1), files.rename("x", "y"), files.remove("x"), files.fsync("x").await];
@@ -119,11 +117,11 @@ fn what_is_not_there_is_missing() {
 }
 
 #[test]
-fn a_full_disk_takes_no_more_until_something_goes() {
+fn a_full_disk_rejects_writes_until_space_is_freed() {
     const PAGE: [u8; 4096] = [1; 4096];
-    let said = told_twice(Some(4 * PAGE.len()), async |files| {
+    let said = run_on_both(Some(4 * PAGE.len()), async |files| {
         let mut said: Vec<Result> = (0..5).map(|_| files.append("log", &PAGE)).collect();
-        // Neither changing what is there nor a file without content needs room.
+        // Overwrites and empty files need no space.
         said.extend([files.write_at("log", 100, b"x"), files.write("empty", b"")]);
         said.extend([files.truncate("log", 2 * PAGE.len()), files.write("other", &PAGE)]);
         said.extend([files.append("log", &PAGE), files.append("log", &PAGE)]);
@@ -176,7 +174,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_is_done_both_disks_say_and_hold_the_same(steps in steps()) {
+    fn both_disks_agree_on_random_operations(steps in steps()) {
         both(async move |files| {
             let said: Vec<Result> = steps.iter().map(|step| take(&*files, step)).collect();
             let held: Vec<_> = files.list().into_iter().map(|file| (files.read(&file), file)).collect();

@@ -1,12 +1,12 @@
-//! Simulated connections do what Linux' TCP does: each story is told twice, between simulated hosts and between two
-//! network namespaces of this machine, and both must come to the same end.
+//! Differential tests of simulated connections against Linux TCP between two network namespaces.
 //!
-//! What cannot be compared:
-//! - anything without the right to make network namespaces (that takes root and `ip`): then only the simulated half
-//!   is told;
-//! - a host without power: a namespace that goes takes its sockets along politely;
-//! - instants to the millisecond: this machine has other things to do, so times are whole seconds and may be late;
-//! - what takes minutes: the last of 15 retries, keepalive by its defaults. They were measured by hand.
+//! Not compared:
+//! - Anything, if namespaces cannot be created (which requires root and `ip`). Only the simulated half runs
+//!   then.
+//! - Power loss, because removing a namespace closes its sockets gracefully.
+//! - Millisecond timing. The machine may be loaded, so times are whole seconds and may be late.
+//! - Behaviour that takes minutes: the last of 15 retries, and default keepalive. These were measured
+//!   separately.
 #![cfg(target_os = "linux")]
 
 #[path = "parity_sockets/real.rs"]
@@ -28,23 +28,23 @@ type Later<T> = Pin<Box<dyn Future<Output = T>>>;
 trait Hosts {
     /// A connection: the client's end and the server's.
     fn connect(&self) -> Later<[Rc<dyn Socket>; 2]>;
-    /// What a client hears that connects to nobody.
+    /// Returns the result of connecting to a closed port.
     fn connect_to_nobody(&self) -> Later<ConnectError>;
-    /// What a client reads whose server stops listening before it accepts.
+    /// Returns what a client reads if the server stops listening before it accepts.
     fn connect_to_a_quitter(&self) -> Later<Disconnected>;
-    /// The mishap of the story begins.
+    /// Starts the script's fault.
     fn mishap(&self);
     fn sleep(&self, time: Duration) -> Later<()>;
-    /// Since the story began.
+    /// Returns the time since the script started.
     fn elapsed(&self) -> Duration;
 }
 
 /// One end of a connection. Messages are single bytes.
 trait Socket {
-    /// Tells whether the kernel took it.
+    /// Returns `true` if the kernel accepted the message.
     fn send(&self, message: u8) -> bool;
     fn recv(&self) -> Later<Result<u8, Disconnected>>;
-    /// What is there to be read within a moment.
+    /// Reads with a short timeout.
     fn recv_soon(&self) -> Later<Option<Result<u8, Disconnected>>>;
     fn finish(&self);
     fn close(&self);
@@ -52,19 +52,19 @@ trait Socket {
     fn set_user_timeout(&self, timeout: Duration);
 }
 
-/// A link that is cut for a while, once the story says so.
+/// A temporary partition that the script triggers.
 #[derive(Clone, Copy, Debug)]
 enum Cut {
-    /// Nothing gets from the client to the server.
+    /// Drops packets from the client to the server.
     There(Duration),
-    /// Nothing gets from the server to the client.
+    /// Drops packets from the server to the client.
     Back(Duration),
 }
 
 const FOR_EVER: Duration = Duration::from_secs(1000);
 
-/// What a story comes to, told on both; `cut` is the mishap in it.
-fn told_twice<T>(cut: Option<Cut>, story: impl AsyncFn(Rc<dyn Hosts>) -> T + 'static) -> T
+/// Runs a script on both networks, with `cut` as its fault, and returns its result.
+fn run_on_both<T>(cut: Option<Cut>, story: impl AsyncFn(Rc<dyn Hosts>) -> T + 'static) -> T
 where
     T: Debug + PartialEq + 'static,
 {
@@ -77,7 +77,7 @@ where
 }
 
 fn both<T: Debug + PartialEq + 'static>(story: impl AsyncFn(Rc<dyn Hosts>) -> T + 'static) -> T {
-    told_twice(None, story)
+    run_on_both(None, story)
 }
 
 fn secs(secs: u64) -> Duration {
@@ -94,7 +94,7 @@ fn is_about(time: Duration, expected: Duration) -> bool {
 }
 
 #[test]
-fn messages_arrive_in_order_and_then_the_end() {
+fn messages_arrive_in_order_before_eof() {
     let read = both(async |hosts| {
         let [client, server] = hosts.connect().await;
         (1..=3).for_each(|number| assert!(client.send(number)));
@@ -105,7 +105,7 @@ fn messages_arrive_in_order_and_then_the_end() {
 }
 
 #[test]
-fn whoever_closes_with_something_unread_resets_its_peer_which_reads_what_it_had() {
+fn closing_with_unread_data_resets_the_peer_after_its_buffered_data() {
     let read = both(async |hosts| {
         let [client, server] = hosts.connect().await;
         client.send(1);
@@ -119,7 +119,7 @@ fn whoever_closes_with_something_unread_resets_its_peer_which_reads_what_it_had(
 }
 
 #[test]
-fn the_first_message_after_an_orderly_end_is_taken_and_the_second_is_not() {
+fn the_first_send_after_a_graceful_close_succeeds_and_the_second_fails() {
     let taken = both(async |hosts| {
         let [client, server] = hosts.connect().await;
         server.close();
@@ -132,7 +132,7 @@ fn the_first_message_after_an_orderly_end_is_taken_and_the_second_is_not() {
 }
 
 #[test]
-fn a_client_that_is_done_still_gets_its_answer() {
+fn a_half_closed_client_still_receives_its_response() {
     let read = both(async |hosts| {
         let [client, server] = hosts.connect().await;
         client.send(1);
@@ -145,13 +145,13 @@ fn a_client_that_is_done_still_gets_its_answer() {
 }
 
 #[test]
-fn nobody_is_refused_and_whoever_was_not_accepted_is_reset() {
+fn a_closed_port_refuses_and_an_unaccepted_connection_is_reset() {
     let heard = both(async |hosts| (hosts.connect_to_nobody().await, hosts.connect_to_a_quitter().await));
     assert_eq!(heard, (ConnectError::Refused, Disconnected::Reset));
 }
 
 #[test]
-fn what_is_sent_into_a_cut_arrives_when_it_is_sent_again() {
+fn data_sent_over_a_cut_link_is_retransmitted() {
     let story = async |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
         hosts.mishap();
@@ -161,12 +161,12 @@ fn what_is_sent_into_a_cut_arrives_when_it_is_sent_again() {
         let read = [server.recv().await, server.recv().await, server.recv().await];
         (read, is_about(hosts.elapsed() - began, ms(1_400)))
     };
-    let read = told_twice(Some(Cut::There(secs(1))), story);
+    let read = run_on_both(Some(Cut::There(secs(1))), story);
     assert_eq!(read, ([Ok(1), Ok(2), Err(Disconnected::Closed)], true));
 }
 
 #[test]
-fn a_sender_that_hears_nothing_soon_stops_sending_though_all_would_arrive() {
+fn a_sender_stalls_without_acks_even_if_its_data_arrives() {
     let story = async |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
         hosts.mishap();
@@ -176,11 +176,11 @@ fn a_sender_that_hears_nothing_soon_stops_sending_though_all_would_arrive() {
         client.send(2);
         (first, server.recv_soon().await, server.recv().await)
     };
-    assert_eq!(told_twice(Some(Cut::Back(secs(2))), story), (Some(Ok(1)), None, Ok(2)));
+    assert_eq!(run_on_both(Some(Cut::Back(secs(2))), story), (Some(Ok(1)), None, Ok(2)));
 }
 
 #[test]
-fn a_reset_that_is_lost_is_learnt_by_whoever_writes_and_by_nobody_else() {
+fn only_a_write_detects_a_lost_reset() {
     let story = async |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
         client.send(1);
@@ -191,11 +191,11 @@ fn a_reset_that_is_lost_is_learnt_by_whoever_writes_and_by_nobody_else() {
         let reader = client.recv_soon().await;
         (reader, client.send(2), client.recv().await)
     };
-    let heard = told_twice(Some(Cut::Back(ms(500))), story);
+    let heard = run_on_both(Some(Cut::Back(ms(500))), story);
     assert_eq!(heard, (None, true, Err(Disconnected::Reset)));
 }
 
-/// How long a server takes to give a client up that is out of reach, and whether that is about as long as expected.
+/// Checks that a server gives up on an unreachable client after about the expected time.
 fn gives_up(expected: u64, sends: bool, settings: impl Fn(&dyn Socket) + 'static) {
     let story = async move |hosts: Rc<dyn Hosts>| {
         let [client, server] = hosts.connect().await;
@@ -211,7 +211,7 @@ fn gives_up(expected: u64, sends: bool, settings: impl Fn(&dyn Socket) + 'static
         assert!(is_about(hosts.elapsed() - began, secs(expected)), "after {:?}", hosts.elapsed() - began);
         end
     };
-    assert_eq!(told_twice(Some(Cut::There(FOR_EVER)), story), Err(Disconnected::TimedOut));
+    assert_eq!(run_on_both(Some(Cut::There(FOR_EVER)), story), Err(Disconnected::TimedOut));
 }
 
 fn keepalive(idle: u64, interval: u64, count: u32) -> Keepalive {
@@ -219,12 +219,12 @@ fn keepalive(idle: u64, interval: u64, count: u32) -> Keepalive {
 }
 
 #[test]
-fn keepalive_gives_up_after_its_questions() {
+fn keepalive_gives_up_after_its_probes() {
     gives_up(3, false, |server| server.set_keepalive(keepalive(1, 1, 2)));
 }
 
 #[test]
-fn a_user_time_out_counts_instead_of_the_number_of_questions() {
+fn a_user_timeout_overrides_the_probe_count() {
     gives_up(4, false, |server| {
         server.set_keepalive(keepalive(2, 2, 9));
         server.set_user_timeout(secs(1));
@@ -232,7 +232,7 @@ fn a_user_time_out_counts_instead_of_the_number_of_questions() {
 }
 
 #[test]
-fn a_user_time_out_limits_how_long_something_stays_unacknowledged() {
+fn a_user_timeout_bounds_unacknowledged_data() {
     gives_up(2, true, |server| {
         server.set_keepalive(keepalive(1, 1, 1));
         server.set_user_timeout(secs(2));

@@ -1,4 +1,4 @@
-//! A pause stops all code of a process; clocks, timers and the kernel go on.
+//! A pause suspends all code of a process, while clocks, timers and the kernel keep running.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ fn a_sleep_that_is_overdue_ends_at_the_resume() {
 }
 
 #[test]
-fn a_sleep_that_is_not_yet_due_is_not_put_off() {
+fn a_sleep_that_is_not_yet_due_is_not_postponed() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.sleep(ms(100)).await;
@@ -43,7 +43,7 @@ fn a_sleep_that_is_not_yet_due_is_not_put_off() {
 }
 
 #[test]
-fn both_clocks_go_on_while_the_process_is_stopped() {
+fn both_clocks_advance_during_a_pause() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             let (wall, monotonic) = (node.wall_ns(), node.monotonic_ns());
@@ -74,7 +74,7 @@ fn overlapping_pauses_end_with_the_last_one() {
 }
 
 #[test]
-fn a_time_out_passes_during_the_pause_but_what_arrived_wins() {
+fn a_buffered_message_wins_over_a_timeout_that_expired_during_the_pause() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -90,7 +90,7 @@ fn a_time_out_passes_during_the_pause_but_what_arrived_wins() {
 }
 
 #[test]
-fn the_kernel_accepts_and_buffers_while_the_process_is_stopped() {
+fn the_kernel_accepts_and_buffers_during_a_pause() {
     let log = Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -107,7 +107,7 @@ fn the_kernel_accepts_and_buffers_while_the_process_is_stopped() {
 }
 
 #[test]
-fn a_pause_at_a_point_stops_the_whole_process_and_then_all_that_is_overdue_races() {
+fn a_pause_at_a_point_suspends_the_process_and_overdue_tasks_then_race() {
     let seen = orders(|seed| {
         Stage::new(seed)
             .node("a", |node, log| async move {
@@ -126,7 +126,7 @@ fn a_pause_at_a_point_stops_the_whole_process_and_then_all_that_is_overdue_races
     assert_eq!(seen, both.map(|order| order.map(str::to_owned).to_vec()).into());
 }
 
-/// Runs the same pause with many seeds; which orders were seen?
+/// Runs the same pause with many seeds and returns the observed orders.
 fn orders(build: impl Fn(u64) -> Stage) -> BTreeSet<Vec<String>> {
     (0..200).map(|seed| build(seed).run()).collect()
 }
@@ -198,7 +198,7 @@ fn an_overdue_timer_and_an_arrival_run_in_either_order() {
 }
 
 #[test]
-fn a_computation_that_does_not_yield_lets_no_timer_go_off() {
+fn a_computation_that_does_not_yield_starves_timers() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             let (watchdog, watchdog_log) = (node.clone(), log.clone());
@@ -215,7 +215,7 @@ fn a_computation_that_does_not_yield_lets_no_timer_go_off() {
 }
 
 #[test]
-fn a_stop_of_a_busy_process_is_told_apart_from_its_computation() {
+fn a_pause_of_a_busy_process_is_distinguished_from_its_computation() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.work("step", ms(20)).await;

@@ -1,4 +1,4 @@
-//! Random small worlds under random fault schedules keep what the crate promises.
+//! The simulator's invariants hold in small random worlds under random faults.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -11,18 +11,18 @@ use fencepost_sim::fault::{Fault, What};
 use fencepost_sim::{HostId, Incoming, Latency, Message, Node, NodeId, Notice, RunEnd, World};
 use proptest::prelude::*;
 
-/// The number of a message on its connection, from 1 on; what a dead process sends has none.
+/// A message's sequence number on its connection, from 1. Messages from a dead process have none.
 #[derive(Clone)]
 struct Numbered(u64);
 
 impl Message for Numbered {}
 
-/// What a world is made from.
+/// The parameters of a world.
 #[derive(Clone, Debug)]
 struct Plan {
     seed: u64,
     nodes: u32,
-    /// Node 0 is on host 0, node 1 on host 1 and so on, and then from host 0 on again.
+    /// Nodes are assigned to hosts round-robin.
     hosts: u32,
     latency_ms: (u64, u64),
     fsync_ms: (u64, u64),
@@ -30,16 +30,16 @@ struct Plan {
     faults: Vec<Fault>,
 }
 
-/// Watches a world from outside and knows what must hold.
+/// An external observer that checks the invariants.
 #[derive(Default)]
 struct Witness {
-    /// The latest incarnation of each node, whether it is stopped, and whether it lives.
+    /// The latest incarnation of each node, and whether it is paused and alive.
     incarnations: RefCell<BTreeMap<u32, (u64, bool, bool)>>,
     monotonic: RefCell<BTreeMap<u32, u64>>,
-    /// What each node wrote last, and what of it an honest `fsync` acknowledged.
+    /// Each node's latest write, and the part that an honest `fsync` acknowledged.
     written: RefCell<BTreeMap<u32, u64>>,
     synced: RefCell<BTreeMap<u32, u64>>,
-    /// Whether the disk of each node lies, and how often it was said to.
+    /// Whether each node's disk lies, and the number of fault events that said so.
     lies: RefCell<BTreeMap<u32, (bool, u32)>>,
     /// Whether the node's host lost power since the last boot.
     lost_power: RefCell<BTreeMap<u32, bool>>,
@@ -67,7 +67,7 @@ impl Witness {
             Notice::PowerOff { node } => {
                 change(node, &|state| state.2 = false);
                 self.lost_power.borrow_mut().insert(node.0, true);
-                // It starts anew with the host.
+                // It resets with the host.
                 self.monotonic.borrow_mut().remove(&node.0);
             }
             Notice::Disk { node, lies, .. } => {
@@ -75,7 +75,7 @@ impl Witness {
                 let entry = all.entry(node.0).or_default();
                 *entry = (*lies, entry.1 + u32::from(*lies));
                 if *lies {
-                    // It may take what replaces a file for durable, and lose both.
+                    // The node may wrongly consider a replacement durable, and lose both versions.
                     self.synced.borrow_mut().remove(&node.0);
                 }
             }
@@ -93,7 +93,7 @@ impl Witness {
 }
 
 impl Life {
-    /// Called after each await: only code of a process that lives and runs gets here.
+    /// Asserts that the process is alive and not paused. Called after each await.
     fn runs(&self, what: impl std::fmt::Display) {
         let id = self.node.id().0;
         let (incarnation, stopped, lives) = self.witness.incarnations.borrow()[&id];
@@ -158,7 +158,7 @@ impl Life {
                     Ok(Ok(Numbered(got))) => {
                         answered += 1;
                         assert_eq!(got, answered, "in order and at most once");
-                        assert!(got <= sent, "nobody answers what was not asked");
+                        assert!(got <= sent, "every response has a request");
                     }
                     Ok(Err(end)) => {
                         assert_eq!(connection.recv().await.map(|_| ()), Err(end), "nothing after the end");
@@ -172,7 +172,7 @@ impl Life {
         }
     }
 
-    /// Tells others something now and then, and hears nothing that nobody said.
+    /// Sends occasional messages, and checks that every received one was sent.
     async fn gossip(self, nodes: u32) {
         let port = self.node.datagrams::<Numbered>("gossip");
         for number in 1.. {
@@ -201,7 +201,7 @@ impl Life {
             assert_eq!(counter, written, "the page cache survives a kill");
         }
         assert_eq!(disk.length("tomb"), None, "a destructor had an effect");
-        // An fsync may have failed, and nobody lived to hear of it.
+        // An fsync may have failed after its caller died.
         self.write_anew(&file, counter).await;
         loop {
             if disk.append(&file, &[1]).is_ok() {
@@ -236,7 +236,7 @@ impl Life {
         self.witness.lies.borrow().get(&self.node.id().0).copied().unwrap_or_default()
     }
 
-    /// An `fsync` has succeeded: that is a promise if the disk has not lied since it began.
+    /// Records a successful `fsync`, which guarantees durability unless the disk has lied since it began.
     fn synced(&self, before: (bool, u32), counter: u64) {
         self.runs("synced");
         if !before.0 && before == self.lies() {
@@ -245,7 +245,7 @@ impl Life {
     }
 }
 
-/// Tries to act when it is dropped; of a dead process nothing of it may be seen.
+/// Attempts side effects on drop, none of which may be visible if the process is dead.
 struct LastWord {
     life: Life,
     connection: Rc<fencepost_sim::Connection<Numbered, Numbered>>,
@@ -257,7 +257,7 @@ impl Drop for LastWord {
         if !node.is_alive() {
             self.connection.send(Numbered(0));
             node.datagrams::<Numbered>("gossip").send(NodeId(0), Numbered(0));
-            node.disk().append("tomb", &[1]).expect("the dead are not told");
+            node.disk().append("tomb", &[1]).expect("a dead process sees no error");
             node.enter_role("ghost");
             node.mark("round");
             let other = self.life.clone();
@@ -307,7 +307,7 @@ fn run(plan: &Plan, is_traced: bool) -> (u64, Vec<String>) {
     (world.digest(), log.lines())
 }
 
-/// All but a backup that is restored: that takes back what every promise about disks is about.
+/// All faults except a backup restore, which voids every durability guarantee.
 fn honest_kinds() -> Vec<What<Range<i64>>> {
     kinds().into_iter().filter(|kind| !matches!(kind, What::RestoreBackup)).collect()
 }
@@ -332,10 +332,10 @@ fn plan() -> impl Strategy<Value = Plan> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// The assertions are in the world's code and in its witness. A world that is traced takes no short cut for messages
-    /// that arrive where nothing is wrong.
+    /// The assertions are in the node code and the observer. Tracing disables the fast path for messages on
+    /// healthy links.
     #[test]
-    fn a_random_world_keeps_every_promise_and_does_it_again_under_observation(plan in plan()) {
+    fn invariants_hold_with_and_without_tracing(plan in plan()) {
         let (first, second) = (run(&plan, false), run(&plan, true));
         prop_assert_eq!(first.0, second.0);
         prop_assert_eq!(first.1, second.1);
@@ -343,7 +343,7 @@ proptest! {
 }
 
 #[test]
-fn the_random_worlds_are_busy_enough_to_mean_something() {
+fn the_random_worlds_are_not_vacuous() {
     let drift_ppm = vec![(0, 0); 4];
     let plan = Plan {
         seed: 1,
@@ -356,6 +356,6 @@ fn the_random_worlds_are_busy_enough_to_mean_something() {
     };
     let (_, log) = run(&plan, false);
     for what in ["serves 5 of", "answers", "goes on", "synced", "wakes", "hears 9 of", "reads Closed of"] {
-        assert!(log.iter().any(|line| line.contains(what)), "nobody {what}");
+        assert!(log.iter().any(|line| line.contains(what)), "no log line contains {what}");
     }
 }

@@ -1,4 +1,4 @@
-//! Tasks of a process: started, given up, waiting for heartbeats; and what observers see of them.
+//! Spawning, aborting and observing tasks, and background tasks.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;
@@ -8,7 +8,7 @@ use crate::support::*;
 use fencepost_sim::{Incoming, PacketStep, RunEnd, Trace};
 
 #[test]
-fn a_task_can_be_given_up_where_it_waits() {
+fn a_task_can_be_aborted_at_an_await() {
     struct Witness(Log);
     impl Drop for Witness {
         fn drop(&mut self) {
@@ -32,7 +32,7 @@ fn a_task_can_be_given_up_where_it_waits() {
 }
 
 #[test]
-fn a_task_that_has_ended_takes_no_other_one_with_it() {
+fn aborting_a_finished_task_affects_no_other_task() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             let first = node.spawn(async {});
@@ -49,7 +49,7 @@ fn a_task_that_has_ended_takes_no_other_one_with_it() {
 }
 
 #[test]
-fn a_task_may_give_itself_up_and_start_another_one_with_its_last_breath() {
+fn a_task_may_abort_itself_and_spawn_another() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             let own: Rc<RefCell<Option<fencepost_sim::Task>>> = Rc::default();
@@ -94,7 +94,7 @@ fn a_run_ends_when_only_heartbeats_are_left() {
 }
 
 #[test]
-fn no_run_goes_on_for_a_watcher_who_asks_a_dead_host_over_and_over() {
+fn polling_a_dead_host_in_the_background_does_not_keep_the_run_alive() {
     let mut stage = Stage::new(1)
         .node("server", |node, log| async move {
             let inbox = inbox(&node);
@@ -121,7 +121,7 @@ fn no_run_goes_on_for_a_watcher_who_asks_a_dead_host_over_and_over() {
     assert_eq!(stage.world.probe().now_ns() / 1_000_000, 2_500);
 }
 
-/// A client asks, and is gone for good before the answer comes: when the run ends.
+/// Returns when a run ends in which the client goes down permanently before its response arrives.
 fn end_of_a_run_with_a_dead_client(ignoring_endings: bool) -> u64 {
     let mut stage = Stage::new(1)
         .node("server", move |node, _| async move {
@@ -142,20 +142,20 @@ fn end_of_a_run_with_a_dead_client(ignoring_endings: bool) -> u64 {
 }
 
 #[test]
-fn a_run_waits_for_a_kernel_that_tries_in_vain_only_if_somebody_wants_to_know_how_it_ends() {
+fn retransmissions_keep_the_run_alive_only_if_a_task_awaits_their_outcome() {
     assert_eq!(end_of_a_run_with_a_dead_client(true), 5);
     assert!(end_of_a_run_with_a_dead_client(false) > 900);
 }
 
 #[test]
-fn a_stopped_process_runs_each_task_once_after_its_resume() {
+fn a_paused_process_runs_each_task_once_after_it_resumes() {
     let polls = Rc::new(Cell::new(0));
     let count = polls.clone();
     let stage = Stage::new(1)
         .node("a", move |node, log| {
             let count = count.clone();
             async move {
-                // Three timers wake one task while the process is stopped.
+                // Three timers wake one task while the process is paused.
                 let timers = [1, 2, 3].map(|time| Box::pin(node.sleep(secs(time))));
                 let mut timers = Vec::from(timers);
                 std::future::poll_fn(|cx| {

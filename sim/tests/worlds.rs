@@ -1,4 +1,4 @@
-//! Worlds begin, stop, go on, end, and do not meet.
+//! The lifecycle and isolation of worlds.
 
 use std::cell::Cell;
 use std::future::{pending, poll_fn};
@@ -10,7 +10,7 @@ use crate::support::*;
 use fencepost_sim::fault::What;
 use fencepost_sim::{Incoming, Node, RunEnd, World};
 
-/// A world full of everything that could keep it alive: each closure and task holds a share of `token`.
+/// Builds a world with every potential reference cycle. Each closure and task holds a clone of `token`.
 fn crowded(token: &Rc<Cell<u32>>) -> Stage {
     let share = token.clone();
     let mut stage = Stage::new(1)
@@ -60,7 +60,7 @@ fn crowded(token: &Rc<Cell<u32>>) -> Stage {
 }
 
 #[test]
-fn a_world_that_is_dropped_is_freed_with_all_that_was_pending_in_it() {
+fn dropping_a_world_frees_all_pending_work() {
     for limit in [0, 1, 30, 55, 105, 300, 10_000] {
         let token = Rc::new(Cell::new(0));
         let weak: Weak<_> = Rc::downgrade(&token);
@@ -79,7 +79,7 @@ fn a_world_that_never_ran_is_freed_too() {
 }
 
 #[test]
-fn messages_that_nobody_read_are_freed_with_their_world() {
+fn unread_messages_are_freed_with_their_world() {
     struct Parcel(#[allow(dead_code, reason = "it is only carried")] Arc<()>);
     impl fencepost_sim::Message for Parcel {}
     let token = Arc::new(());
@@ -153,7 +153,7 @@ fn handles_may_outlive_their_world_and_do_nothing() {
 }
 
 #[test]
-fn worlds_on_one_thread_do_not_meet() {
+fn worlds_on_one_thread_are_isolated() {
     let build = |seed| {
         Stage::new(seed).echo("server", ms(1)).node("client", |node, log| async move {
             let server = connect(&node, "server").await;
@@ -178,7 +178,7 @@ fn worlds_on_one_thread_do_not_meet() {
 }
 
 #[test]
-fn a_world_inside_of_a_node_of_another_world_is_a_world_of_its_own() {
+fn a_nested_world_is_independent() {
     let log = Stage::new(1)
         .node("a", |node, log| async move {
             node.sleep(ms(5)).await;
@@ -195,7 +195,7 @@ fn a_world_inside_of_a_node_of_another_world_is_a_world_of_its_own() {
 }
 
 #[test]
-fn a_run_says_why_it_ended_and_a_later_one_goes_on_from_there() {
+fn a_run_reports_why_it_ended_and_can_be_continued() {
     let mut stage = Stage::new(1).node("a", |node, log| async move {
         node.sleep(ms(10)).await;
         log.probe().stop();
@@ -229,7 +229,7 @@ fn a_world_that_makes_no_progress_is_stopped() {
 
 #[test]
 #[should_panic(expected = "no progress: simulated time is stalled at 7000000 ns")]
-fn code_that_sleeps_for_no_time_for_ever_is_stopped() {
+fn an_endless_loop_of_zero_sleeps_panics() {
     Stage::new(1)
         .node("a", |node, _| async move {
             node.sleep(ms(7)).await;
@@ -242,7 +242,7 @@ fn code_that_sleeps_for_no_time_for_ever_is_stopped() {
 
 #[test]
 #[should_panic(expected = "duplicate node name \"a\"")]
-fn names_are_given_once() {
+fn a_duplicate_node_name_panics() {
     let mut world = World::new(1);
     world.add_node("a", |_| async {});
     world.add_node("a", |_| async {});

@@ -1,6 +1,6 @@
-//! Whose fault a finding is, and what excuses a holder.
+//! Blame attribution, and the faults that excuse a holder.
 //!
-//! In most stories *A* takes the lock at 0 with a lease of 10 s, and *B* gets it at 11 s.
+//! In most histories, *A* acquires at 0 s with a 10 s lease, and *B* acquires at 11 s.
 
 mod client;
 mod clock;

@@ -1,4 +1,4 @@
-//! The instants at which one thing turns into another, and the counts that are easily confused.
+//! Boundary instants, and counts that are easily confused.
 
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Line;
@@ -68,7 +68,7 @@ fn after_a_failed_check_a_write_ignores_it_and_a_read_is_an_act_after_the_loss()
 }
 
 #[test]
-fn an_answer_at_the_deadline_is_late() {
+fn a_response_at_the_deadline_is_late() {
     for (told, expected) in [(9_999, (7, client(A, ClientBug::Overstayed))), (10_000, (8, Blame::Holder))] {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
@@ -96,7 +96,7 @@ fn a_lock_delay_is_kept_from_its_last_instant_on() {
 }
 
 #[test]
-fn whatever_loses_a_grant_begins_a_lock_delay() {
+fn any_loss_of_a_grant_starts_a_lock_delay() {
     use EndCause::{Clock, Deleted, Evicted, Expired, Extended, Forgotten, Released};
     for cause in [Expired, Evicted, Forgotten, Clock, Released, Deleted, Extended] {
         let mut story = Story::new();
@@ -123,7 +123,7 @@ fn a_debit_that_was_refused_is_not_lost() {
 }
 
 #[test]
-fn a_refused_debit_that_somebody_read_and_that_is_gone_is_lost_only_if_it_was_not_refused() {
+fn a_debit_rejected_once_and_then_acknowledged_can_be_lost() {
     // It was sent twice: refused once, and applied once; then it is gone.
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -137,7 +137,7 @@ fn a_refused_debit_that_somebody_read_and_that_is_gone_is_lost_only_if_it_was_no
 }
 
 #[test]
-fn a_promise_lasts_to_its_last_instant() {
+fn a_guarantee_lasts_to_its_last_instant() {
     for (ended, line) in [(10_000, Line::Broken), (10_001, Line::Kept)] {
         let mut story = Story::new();
         story.takes(0, A, 1);

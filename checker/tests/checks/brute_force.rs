@@ -1,4 +1,4 @@
-//! Windows, pairs and times against a clock that looks at every millisecond.
+//! Compares overlaps and durations with a reference that samples every millisecond.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,7 @@ use proptest::prelude::*;
 use crate::story::*;
 
 const END: u64 = 40;
-/// Only intervals longer than this count as *over*; without a round trip it is the grain of the service's
-/// time.
+/// Only longer intervals count as *over*. Without a round trip, this is the service's time granularity.
 const TOLERANCE: u64 = 3;
 
 /// An interval in milliseconds, half-open.
@@ -60,7 +59,7 @@ impl Scene {
         let mut story = Story::new();
         story.lock().granularity_ns = TOLERANCE * MS;
         for (hold, scene) in (0..).zip(&self.holds) {
-            // Whose it is, is known from the beginning.
+            // The grant's worker is known from the start.
             let op = story.op(WorkerId(scene.worker), F::Read, hold);
             story.tell(0, Event::Invoke(op));
         }
@@ -94,7 +93,7 @@ impl Scene {
         for (worker, stops) in [A, B, C].into_iter().zip(&self.stops) {
             stops.iter().for_each(|&(from, to)| story.is_stopped(from, to, worker));
         }
-        // The service says something, so that its view can be told.
+        // Record a service event, so that ownership is known.
         story.authority(0, 999, OTHER_SERVER, false);
         story
     }
@@ -103,7 +102,7 @@ impl Scene {
         self.holds.iter().filter(|hold| has(&hold.owns, t)).collect()
     }
 
-    /// One that owns twice is one: it may take a lock that it has once more.
+    /// A worker with two grants counts once, because locks may be reentrant.
     fn owning_workers(&self, t: u64) -> usize {
         self.owners(t).iter().map(|hold| hold.worker).collect::<BTreeSet<_>>().len()
     }
@@ -166,7 +165,7 @@ fn sums(runs: &[Interval]) -> (u64, u64) {
 
 proptest! {
     #[test]
-    fn beliefs_are_swept_as_by_a_slow_clock(scene in scenes()) {
+    fn beliefs_match_the_reference(scene in scenes()) {
         let analysis = scene.tell().analyse();
         let windows: Vec<_> = runs(|t| scene.believing_workers(t) > 1);
         let found: Vec<_> = analysis.windows.iter().map(|w| (w.from_ns / MS, w.to_ns / MS)).collect();
@@ -185,7 +184,7 @@ proptest! {
     }
 
     #[test]
-    fn views_are_compared_as_by_a_slow_clock(scene in scenes()) {
+    fn ownership_and_belief_times_match_the_reference(scene in scenes()) {
         let times = scene.tell().analyse().times;
         let (mut stale, mut ghost) = ((0, 0), (0, 0));
         for hold in &scene.holds {
@@ -199,7 +198,7 @@ proptest! {
     }
 
     #[test]
-    fn waiting_is_judged_as_by_a_slow_clock(scene in scenes()) {
+    fn waiting_times_match_the_reference(scene in scenes()) {
         let times = scene.tell().analyse().times;
         let (stuck, blocked) = (runs(|t| scene.is_stuck(t)), runs(|t| scene.is_blocked(t)));
         prop_assert_eq!((times.stuck_ns, times.stuck_over_ns), sums(&stuck));
@@ -211,7 +210,7 @@ proptest! {
     }
 
     #[test]
-    fn every_finding_of_a_pair_is_explained_or_said_not_to_be(scene in scenes()) {
+    fn every_overlap_is_blamed_or_marked_unexplained(scene in scenes()) {
         let analysis = scene.tell().analyse();
         prop_assert_eq!(analysis.findings_total as usize, analysis.pairs.len());
         for finding in &analysis.findings {

@@ -1,4 +1,4 @@
-//! Each line of the contract, kept and broken.
+//! Each guarantee of the contract, upheld and violated.
 
 use fencepost_checker::analysis::{Contract, Line};
 use fencepost_checker::history::*;
@@ -9,7 +9,7 @@ fn contract(story: &Story) -> Contract {
     story.analyse().contract
 }
 
-/// Two holders in good order.
+/// Two holders without a violation.
 fn in_order() -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -55,7 +55,7 @@ fn tenure_breaks_with_an_early_end() {
 }
 
 #[test]
-fn a_declared_rate_shortens_the_promise_by_its_part_of_the_lease() {
+fn a_declared_rate_bound_shortens_the_guarantee_proportionally() {
     for (ended, line) in [(8_000, Line::Broken), (8_001, Line::Kept)] {
         let mut story = Story::new();
         story.lock().clock_rate_bound_ppm = 200_000;
@@ -66,7 +66,7 @@ fn a_declared_rate_shortens_the_promise_by_its_part_of_the_lease() {
 }
 
 #[test]
-fn tokens_that_nobody_was_told_are_unknown() {
+fn tokens_never_returned_to_a_client_are_unknown() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
@@ -89,7 +89,7 @@ fn tenure_counts_from_the_last_acknowledged_renewal() {
     story.takes(0, A, 1);
     let renewal = story.is_renewing(5_000, A, 1);
     story.expires(12_000, 1);
-    assert_eq!(contract(&story).tenure, Line::Kept, "nobody was told");
+    assert_eq!(contract(&story).tenure, Line::Kept, "the renewal was not acknowledged");
     story.is_told(12_500, &renewal, 15_000, None);
     assert_eq!(contract(&story).tenure, Line::Broken, "the reply arrives when the tenure is over");
 }
@@ -107,7 +107,7 @@ fn a_tenure_that_does_not_expire_must_not_be_ended() {
 }
 
 #[test]
-fn truth_breaks_with_an_acknowledgement_of_nothing() {
+fn truth_breaks_with_an_acknowledgement_without_a_grant() {
     let mut story = in_order();
     let op = story.asks(20_000, A, 3);
     story.tell(20_002, Event::Ok(op));
@@ -115,7 +115,7 @@ fn truth_breaks_with_an_acknowledgement_of_nothing() {
 }
 
 #[test]
-fn truth_breaks_with_an_acknowledgement_of_what_came_true_later() {
+fn truth_breaks_with_an_acknowledgement_before_the_grant() {
     for (granted, line) in [(3_000, Line::Broken), (1, Line::Kept)] {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
@@ -126,7 +126,7 @@ fn truth_breaks_with_an_acknowledgement_of_what_came_true_later() {
 }
 
 #[test]
-fn truth_is_kept_by_an_acknowledgement_of_what_was_true() {
+fn truth_is_kept_by_an_acknowledgement_of_past_ownership() {
     let mut story = in_order();
     let op = story.asks(20_000, A, 3);
     story.granted(20_001, &op);
@@ -135,7 +135,7 @@ fn truth_is_kept_by_an_acknowledgement_of_what_was_true() {
     assert_eq!(contract(&story).truth, Line::Kept, "it was owner in between");
 }
 
-/// As a Redlock without a second look at the clock does it: the lock was its own, but its lease is over by now.
+/// Like Redlock without the elapsed-time check: the client did own the lock, but the lease has expired.
 #[test]
 fn truth_breaks_when_a_library_concludes_what_its_own_clock_denies() {
     let told = |decider, set_back_ms: i64| {
@@ -172,7 +172,7 @@ fn tokens_break_when_they_repeat() {
 }
 
 #[test]
-fn a_history_without_the_service_cannot_tell() {
+fn guarantees_are_unknown_without_service_records() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.tell(2, Event::Ok(Op { token: Some(1), ..op }));
@@ -184,7 +184,7 @@ fn a_history_without_the_service_cannot_tell() {
 }
 
 #[test]
-fn without_a_service_nothing_is_promised() {
+fn without_a_service_no_guarantee_applies() {
     let mut story = Story::new();
     story.lock().service = false;
     let op = story.asks(0, A, 1);
@@ -238,7 +238,7 @@ fn conditional_writes() {
 }
 
 #[test]
-fn a_bar_that_falls_in_a_crash() {
+fn a_crash_that_lowers_the_highest_token() {
     for (bar, line) in [(Some(2), Line::Kept), (Some(1), Line::Broken), (None, Line::Broken)] {
         let mut story = Story::fenced(FenceMode::Write);
         story.takes(0, A, 2);

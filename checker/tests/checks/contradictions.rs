@@ -1,4 +1,4 @@
-//! Histories that contradict themselves, each with the two entries that do; and those that only look so.
+//! Contradictory histories with their conflicting entries, and similar histories that are consistent.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ fn found(story: &Story) -> Contradiction {
     story.judge().map(drop).expect_err("it contradicts itself")
 }
 
-/// The indices of the earlier and the later entry, and what they say.
+/// Returns the indices of the earlier and later entries, and their conflict.
 fn said(story: &Story) -> (Option<u64>, Option<u64>, Conflict) {
     let Contradiction { earlier, later, conflict } = found(story);
     (earlier.map(|place| place.index), later.map(|place| place.index), conflict)
@@ -30,7 +30,7 @@ fn ok(token: Option<u64>) -> Answer {
 }
 
 #[test]
-fn an_answer_before_its_question() {
+fn a_completion_before_its_invocation() {
     let mut story = Story::new();
     let op = story.op(A, F::Read, 1);
     story.tell(10, Event::Ok(op.clone()));
@@ -41,7 +41,7 @@ fn an_answer_before_its_question() {
 }
 
 #[test]
-fn two_answers_to_one_question() {
+fn two_completions_of_one_invocation() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
@@ -56,7 +56,7 @@ fn two_answers_to_one_question() {
 }
 
 #[test]
-fn an_outcome_that_is_learnt_later_and_one_that_is_told_twice_are_none() {
+fn resolved_and_repeated_outcomes_are_consistent() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(10, A, 1, 0, &[1]);
@@ -84,7 +84,7 @@ fn an_operation_number_that_is_used_twice() {
 }
 
 #[test]
-fn an_answer_that_is_about_something_else() {
+fn a_completion_that_differs_from_its_invocation() {
     type Edit = (fn(&mut Op), fn(Op) -> Conflict);
     let edits: [Edit; 4] = [
         (|op| op.worker = B, |op| Conflict::OtherWorker { op: op.op, asked: A, here: B }),
@@ -114,7 +114,7 @@ fn an_answer_that_is_about_something_else() {
 }
 
 #[test]
-fn an_effect_before_its_question() {
+fn an_effect_before_its_invocation() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(20, A, 1, 0, &[1]);
@@ -130,7 +130,7 @@ fn an_effect_before_its_question() {
 }
 
 #[test]
-fn an_effect_that_nobody_asked_for_is_a_fault_or_a_missing_record() {
+fn an_effect_without_an_invocation_is_a_fault_or_a_missing_record() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let mut write = story.sends(20, A, 1, 0, &[1]);
@@ -140,7 +140,7 @@ fn an_effect_that_nobody_asked_for_is_a_fault_or_a_missing_record() {
 }
 
 #[test]
-fn a_resource_that_carries_out_a_request_as_somebody_elses() {
+fn a_resource_that_attributes_a_request_to_another_worker() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let mut write = story.sends(20, A, 1, 0, &[1]);
@@ -178,14 +178,14 @@ fn an_end_without_a_grant() {
 }
 
 #[test]
-fn an_end_at_a_server_that_had_the_grant_in_any_way_is_none() {
+fn an_end_at_any_server_that_had_the_grant_is_consistent() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.authority(1_000, 1, OTHER_SERVER, true);
     let end = |server, cause| Event::End(End { server, lock: LOCK, hold: Hold(1), cause, by: By::default() });
     story.tell(2_000, end(SERVER, EndCause::Forgotten));
     story.tell(3_000, end(OTHER_SERVER, EndCause::Expired));
-    // Told once more, and by a server of the same service that never had it.
+    // The end is recorded again, and by a server of the same service that never had the grant.
     story.tell(3_001, end(OTHER_SERVER, EndCause::Expired));
     story.tell(4_000, end(node_of(C), EndCause::Forgotten));
     passes(&story);
@@ -243,20 +243,20 @@ fn a_grant_of_two_locks() {
 }
 
 #[test]
-fn a_token_that_is_not_the_one_of_the_grant() {
+fn a_token_that_differs_from_the_grants() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
     story.is_told(2, &op, LEASE_MS, Some(7));
     let conflict = Conflict::OtherToken { hold: Hold(1), granted: 1, told: 7 };
     assert_eq!(said(&story), (Some(1), Some(2), conflict));
-    // A token from elsewhere may be another one.
+    // A token from a separate source may differ.
     story.lock().tokens = TokenOrigin::Apart;
     passes(&story);
 }
 
 #[test]
-fn a_token_of_any_of_several_servers_is_none() {
+fn a_token_from_any_of_several_servers_is_consistent() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
@@ -290,7 +290,7 @@ fn two_values_of_one_version() {
 }
 
 #[test]
-fn a_version_that_goes_back() {
+fn a_decreasing_version() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(100, A, 1, (0, 7), &[1]);
@@ -300,22 +300,22 @@ fn a_version_that_goes_back() {
 }
 
 #[test]
-fn a_resource_that_lost_something_may_count_again() {
-    // It says so.
+fn a_resource_that_lost_data_may_reuse_versions() {
+    // The resource records the loss.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(100, A, 1, (0, 1), &[1]);
     story.recovers(150, None, &[]);
     story.writes(200, A, 1, (0, 1), &[2]);
     passes(&story);
-    // It does not, but lets somebody see it.
+    // A read reveals the loss.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(100, A, 1, (0, 1), &[1]);
     story.reads(150, A, 1, &[]);
     story.writes(200, A, 1, (0, 1), &[2]);
     passes(&story);
-    // Or lets somebody see that an invoice is not charged any more.
+    // A read reveals that an invoice is no longer charged.
     let mut story = Story::new();
     story.takes(0, A, 1);
     for (t, id) in [(100, 1), (200, 2)] {
@@ -328,7 +328,7 @@ fn a_resource_that_lost_something_may_count_again() {
 }
 
 #[test]
-fn a_read_that_is_answered_late_shows_an_older_version() {
+fn a_delayed_read_response_shows_an_older_version() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let read = story.op(B, F::Read, 2);
@@ -342,13 +342,13 @@ fn a_read_that_is_answered_late_shows_an_older_version() {
 }
 
 #[test]
-fn a_lease_of_no_time() {
+fn a_lease_of_zero_duration() {
     let mut story = Story::new();
     story.lock().ttl_ns = 0;
     assert_eq!(said(&story), (None, None, Conflict::NoLease));
     let message = "the header has a lease of 0 ns: a lease must be longer than zero";
     assert_eq!(found(&story).to_string(), message);
-    // Without a service nobody grants a lease.
+    // Without a service there are no leases.
     story.lock().service = false;
     passes(&story);
 
@@ -376,7 +376,7 @@ fn entries_that_are_not_in_order() {
 }
 
 #[test]
-fn faults_that_are_told_once_too_often_are_none() {
+fn duplicate_fault_records_are_consistent() {
     let mut story = Story::new();
     let (node, from, to) = (node_of(A), SERVER, node_of(A));
     for fault in [
@@ -393,7 +393,7 @@ fn faults_that_are_told_once_too_often_are_none() {
 }
 
 #[test]
-fn a_worker_that_acts_under_anothers_grant_is_none() {
+fn acting_under_another_workers_grant_is_consistent() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.believes(10, B, 1);
@@ -405,7 +405,7 @@ fn a_worker_that_acts_under_anothers_grant_is_none() {
 }
 
 #[test]
-fn what_is_long_over_is_not_called_a_contradiction() {
+fn evicted_records_cause_no_false_contradiction() {
     let mut story = Story::new();
     story.takes(0, A, 0);
     story.expires(5, 0);
@@ -422,13 +422,13 @@ fn what_is_long_over_is_not_called_a_contradiction() {
     let revived = Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by: By::default() };
     story.tell(60_002, Event::Revive(revived));
     passes(&story);
-    // What is new is still known to be new.
+    // New IDs are still recognised as new.
     story.expires(60_003, 9_999);
     assert!(matches!(said(&story).2, Conflict::EndWithoutGrant { hold: Hold(9_999), .. }));
 }
 
 #[test]
-fn lines_are_named_if_there_are_any() {
+fn messages_include_line_numbers_if_available() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.tell(5, Event::Invoke(op));

@@ -1,4 +1,4 @@
-//! Each count and each time.
+//! The counts and durations of an analysis.
 
 use fencepost_checker::analysis::Window;
 use fencepost_checker::finding::{Blame, FindingKind, ResourceFault};
@@ -7,7 +7,7 @@ use fencepost_checker::history::*;
 use crate::story::*;
 
 #[test]
-fn nothing_happens_in_good_order() {
+fn a_clean_history_has_no_anomalies() {
     let mut story = Story::fenced(FenceMode::ReadWrite);
     story.takes(0, A, 1);
     story.reads(10, A, 1, &[]);
@@ -30,7 +30,7 @@ fn nothing_happens_in_good_order() {
 }
 
 #[test]
-fn the_usual_disaster() {
+fn a_stale_write_loses_a_debit() {
     let mut story = Story::new();
     story.late_write();
     let analysis = story.analyse();
@@ -62,7 +62,7 @@ fn an_overlap_shorter_than_a_round_trip_is_shown() {
 }
 
 #[test]
-fn an_overlap_of_no_time_is_none() {
+fn a_zero_length_overlap_does_not_count() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(10_001, 1);
@@ -74,7 +74,7 @@ fn an_overlap_of_no_time_is_none() {
 }
 
 #[test]
-fn a_double_grant_of_no_time_is_none() {
+fn a_zero_length_double_grant_does_not_count() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let op = story.asks(9_000, B, 2);
@@ -133,7 +133,7 @@ fn a_refused_write_is_stale_or_a_conflict() {
 }
 
 #[test]
-fn a_stale_write_without_a_token_cannot_be_seen() {
+fn a_stale_write_without_a_token_is_undetectable() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(10_001, 1);
@@ -172,7 +172,7 @@ fn a_destroyed_version_counts_each_time() {
 }
 
 #[test]
-fn a_debit_of_unknown_outcome_may_be_gone_unless_it_was_read() {
+fn an_indeterminate_debit_may_be_missing_unless_it_was_read() {
     for was_read in [false, true] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -190,7 +190,7 @@ fn a_debit_of_unknown_outcome_may_be_gone_unless_it_was_read() {
 }
 
 #[test]
-fn a_debit_that_somebody_writes_back_is_destroyed_but_not_lost() {
+fn a_restored_debit_is_destroyed_but_not_lost() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(100, A, 1, (0, 1), &[1]);
@@ -228,7 +228,7 @@ fn a_debit_that_certainly_failed_is_in_the_ledger() {
 }
 
 #[test]
-fn a_debit_that_nobody_invoked_is_in_the_ledger() {
+fn a_debit_without_an_invocation_is_in_the_ledger() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(100, A, 1, (0, 1), &[1]);
@@ -238,7 +238,7 @@ fn a_debit_that_nobody_invoked_is_in_the_ledger() {
 }
 
 #[test]
-fn a_balance_that_is_not_what_the_debits_leave() {
+fn a_balance_that_does_not_match_the_debits() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = Write { base_version: Some(0), debit: debit(1), balance: 991, debits: ids(&[1]) };
@@ -252,7 +252,7 @@ fn a_balance_that_is_not_what_the_debits_leave() {
 }
 
 #[test]
-fn a_round_trip_under_a_fault_is_no_measure() {
+fn a_round_trip_under_a_fault_is_not_measured() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.reads(100, A, 1, &[]);
@@ -269,7 +269,7 @@ fn a_round_trip_under_a_fault_is_no_measure() {
 }
 
 #[test]
-fn a_round_trip_over_a_bad_link_or_to_a_bad_disk_is_no_measure() {
+fn a_round_trip_with_a_degraded_link_or_disk_is_not_measured() {
     let links = |slower_by_ns, [lost_percent, duplicated_percent, reordered_percent]: [u32; 3]| {
         let node = node_of(A);
         Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent }

@@ -1,4 +1,4 @@
-//! What is told of the data behind a lock.
+//! Analysis of the data that a lock protects.
 
 mod charges;
 mod fences;

@@ -1,4 +1,4 @@
-//! Histories as text: without loss, and without a panic on any text.
+//! History serialization: lossless round trips, and no panic on any input.
 
 use std::sync::Arc;
 
@@ -270,7 +270,7 @@ fn fences() -> impl Strategy<Value = FenceMode> {
     prop::sample::select(FenceMode::ALL.to_vec())
 }
 
-/// One change to a text: cut it, replace a byte, or put one in.
+/// A mutation of the text: a truncation, a replaced byte or an inserted byte.
 fn mutate(mut text: Vec<u8>, changes: &[(prop::sample::Index, u8, u8)]) -> Vec<u8> {
     for (place, kind, byte) in changes {
         if text.is_empty() {
@@ -289,7 +289,7 @@ fn mutate(mut text: Vec<u8>, changes: &[(prop::sample::Index, u8, u8)]) -> Vec<u
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back(entries in histories()) {
+    fn histories_round_trip(entries in histories()) {
         let header = Story::new().header;
         let written = text(&header, &entries);
         let (read_header, read_entries) = jsonl::read(&written[..]).unwrap();
@@ -330,7 +330,7 @@ proptest! {
     }
 }
 
-/// The fault of a history whose text was edited.
+/// Returns the error from reading an edited history.
 fn fault(edit: impl Fn(&mut Vec<String>)) -> (u64, Problem, String) {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -370,7 +370,7 @@ fn another_version() {
 }
 
 #[test]
-fn a_line_that_is_cut_off() {
+fn a_truncated_line() {
     let cut = |lines: &mut Vec<String>| lines[3].truncate(20);
     assert!(matches!(fault(cut), (4, Problem::CutOff, _)));
     assert!(matches!(
@@ -416,7 +416,7 @@ fn entries_out_of_order() {
 }
 
 #[test]
-fn bytes_that_are_no_text() {
+fn invalid_utf8() {
     let mut text = text(&Story::new().header, &[]);
     text.extend_from_slice(b"{\"index\":\xff}\n");
     let error = jsonl::read(&text[..]).unwrap_err();
@@ -425,7 +425,7 @@ fn bytes_that_are_no_text() {
 }
 
 #[test]
-fn blank_lines_are_passed_over() {
+fn blank_lines_are_skipped() {
     let mut text = text(&Story::new().header, &[]);
     text.extend_from_slice(b"\n  \r\n");
     assert_eq!(jsonl::read(&text[..]).unwrap().1, []);

@@ -1,4 +1,4 @@
-//! What is told of a lock: who owns it, who believes, and where the two part.
+//! Analysis of lock ownership, belief and their divergence.
 
 mod again;
 mod meetings;

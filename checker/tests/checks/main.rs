@@ -1,4 +1,4 @@
-//! Hand-written histories with what a right checker must say of them.
+//! Scripted and random histories with their expected analyses.
 
 mod blame;
 mod boundaries;

@@ -1,4 +1,4 @@
-//! Memory follows what is open, not the length of the history.
+//! Memory use depends on the open grants and operations, not on the length of the history.
 
 use fencepost_checker::Checker;
 use fencepost_checker::history::Hold;
@@ -24,7 +24,7 @@ fn a_hundred_thousand_holds_leave_few_records() {
 }
 
 #[test]
-fn a_thousand_meetings_leave_few_records() {
+fn a_thousand_overlaps_leave_few_records() {
     let mut story = Story::new();
     for n in 0..1_000 {
         let (t, older, newer) = (100 * n, 2 * n, 2 * n + 1);
@@ -40,7 +40,7 @@ fn a_thousand_meetings_leave_few_records() {
 }
 
 #[test]
-fn who_booked_a_debit_is_remembered_as_long_as_that_may_be_lost() {
+fn the_writer_of_a_debit_is_retained_while_it_can_be_lost() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);

@@ -1,8 +1,7 @@
-//! Random histories: a small world in which anything may go wrong, told entry by entry.
+//! A generator of random histories in which any component may misbehave.
 //!
-//! A history is made from steps, each a number that says what happens next and how. Steps mean something in
-//! whatever order they come, so that a history can be made smaller by leaving steps out; and the smallest
-//! number of each choice is the plainest one.
+//! Each step is a number that encodes an action and its parameters. Any sequence of steps is valid, so a
+//! history can be shrunk by removing steps. Smaller numbers select simpler choices.
 
 mod disaster;
 mod resource;
@@ -22,16 +21,15 @@ const SERVERS: [NodeId; 2] = [NodeId(0), NodeId(4)];
 const BANK: NodeId = NodeId(5);
 const NODES: u32 = 6;
 
-/// What happens next, and how.
+/// An encoded action and its parameters.
 pub type Step = (u8, u64);
 
-/// What kind of world it is.
+/// The constraints on generated histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Records {
-    /// What is recorded can be true: code of a machine that is stopped or dead is still, and a resource says
-    /// when it lost something.
+    /// The history is realistic: paused and dead nodes run no code, and a resource records its data loss.
     Honest,
-    /// Anything is recorded.
+    /// The history is unconstrained.
     Any,
 }
 
@@ -46,7 +44,7 @@ pub fn history(records: Records, setup: u64, steps: &[Step]) -> (Header, Vec<Ent
     (world.header, world.entries)
 }
 
-/// A number that is used up by the choices that are made with it.
+/// A number whose entropy is consumed by successive choices.
 struct Dice(u64);
 
 impl Dice {
@@ -57,12 +55,12 @@ impl Dice {
         choice as usize
     }
 
-    /// One of several; the first ones are the plainest.
+    /// Picks an option. Earlier options are simpler.
     fn of<T: Clone>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len())].clone()
     }
 
-    /// One that is there; the last one is the plainest.
+    /// Picks an existing item. The last is the simplest.
     fn last_of<'a, T>(&mut self, all: &'a mut [T]) -> Option<&'a mut T> {
         let newest = 4.min(all.len());
         if newest == 0 {
@@ -73,13 +71,13 @@ impl Dice {
         all.get_mut(place)
     }
 
-    /// True once in so many times.
+    /// Returns `true` with the given odds.
     fn rarely(&mut self, n: usize) -> bool {
         self.below(n) == n - 1
     }
 }
 
-/// All that can happen; what stands there several times happens more often.
+/// All actions. Repeated entries have more weight.
 const STEPS: &[fn(&mut World, &mut Dice)] = &[
     World::takes,
     World::takes,
@@ -133,7 +131,7 @@ struct Sent {
     op: Op,
     at_ns: u64,
     is_answered: bool,
-    /// What the resource or the service said to it last.
+    /// The latest response from the resource or service.
     said: Option<Said>,
 }
 
@@ -174,7 +172,7 @@ struct World {
     sent: Vec<Sent>,
     tenancies: Vec<Tenancy>,
     accounts: Vec<Account>,
-    /// What each worker read last, of which resource.
+    /// Each worker's latest read of each resource.
     reads: Vec<Option<(ResourceId, Record)>>,
     still: BTreeSet<NodeId>,
     tokens: u64,
@@ -250,7 +248,7 @@ impl World {
         if dice.rarely(5) { SERVERS[1] } else { SERVERS[0] }
     }
 
-    /// The grant under which a worker acts: its own last one, or anybody's.
+    /// Picks the grant under which a worker acts: its own latest, or an arbitrary one.
     fn tenancy(&self, worker: WorkerId, dice: &mut Dice) -> Option<Tenancy> {
         if dice.rarely(8) {
             return dice.last_of(&mut self.tenancies.clone()).cloned();

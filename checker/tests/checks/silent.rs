@@ -1,4 +1,4 @@
-//! Services and resources that record nothing, or little: what can be told of them nevertheless.
+//! Inference from histories in which the service or resource records little or nothing.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind, ServiceFault};
@@ -7,7 +7,7 @@ use fencepost_checker::history::*;
 use crate::story::*;
 use crate::verdict::*;
 
-/// A whole acquire of which the service says nothing.
+/// Records a complete acquire without any service event.
 fn is_told_so(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let op = story.asks(t, worker, hold);
     story.is_told(t + 2, &op, t + LEASE_MS, Some(hold));
@@ -18,7 +18,7 @@ fn double_grant() -> (u8, Blame) {
 }
 
 #[test]
-fn a_silent_service_granted_twice_if_it_said_so_within_anothers_lease() {
+fn an_acknowledgement_within_another_lease_implies_a_double_grant() {
     for (told, expected) in [(9_999, double_grant()), (10_000, (7, bug(A, ClientBug::Overstayed).1))] {
         // Whichever of the two was named first.
         for (first, second) in [(1, 2), (2, 1)] {
@@ -33,7 +33,7 @@ fn a_silent_service_granted_twice_if_it_said_so_within_anothers_lease() {
 }
 
 #[test]
-fn a_service_that_records_is_not_judged_by_what_it_said() {
+fn service_records_take_precedence_over_responses() {
     let mut story = Story::new();
     is_told_so(&mut story, 0, A, 1);
     story.takes(1_000, B, 2);
@@ -43,7 +43,7 @@ fn a_service_that_records_is_not_judged_by_what_it_said() {
 }
 
 #[test]
-fn who_gave_the_lock_up_before_another_one_was_told_was_not_granted_it_twice() {
+fn giving_up_before_the_next_acknowledgement_is_no_double_grant() {
     for is_release in [true, false] {
         for (gone, rule) in [(4_999, 7), (5_001, 2)] {
             let mut story = Story::new();
@@ -64,7 +64,7 @@ fn who_gave_the_lock_up_before_another_one_was_told_was_not_granted_it_twice() {
 }
 
 #[test]
-fn a_silent_service_is_not_to_blame_for_what_both_did_after_their_time() {
+fn a_silent_service_is_not_blamed_for_requests_after_both_leases() {
     let mut story = Story::new();
     is_told_so(&mut story, 0, A, 1);
     is_told_so(&mut story, 1_000, B, 2);
@@ -77,7 +77,7 @@ fn a_silent_service_is_not_to_blame_for_what_both_did_after_their_time() {
 }
 
 #[test]
-fn a_resource_that_only_refused_has_recorded_what_it_did() {
+fn a_resource_that_records_only_rejections_is_not_silent() {
     let mut story = Story::fenced(FenceMode::Write);
     story.takes(0, A, 1);
     let write = story.sends(10, A, 1, 0, &[1]);
@@ -87,8 +87,8 @@ fn a_resource_that_only_refused_has_recorded_what_it_did() {
     assert_eq!((analysis.data_known, analysis.contract.resource), (true, Line::Kept));
 }
 
-/// *B* is told at `told` that it has the lock; *A* renews at `renewed` what it believes to have until 13 s.
-/// The service confirmed both, and is the root; what *A* did is beside it.
+/// *B*'s acquire completes at `told`. *A* renews at `renewed` and believes until 13 s. The service
+/// acknowledged both and is the root cause, so *A*'s behaviour is secondary.
 fn renews_late(told: u64, renewed: (u64, u64)) -> Story {
     let mut story = Story::new();
     is_told_so(&mut story, 0, A, 1);
@@ -100,14 +100,14 @@ fn renews_late(told: u64, renewed: (u64, u64)) -> Story {
     story
 }
 
-/// Root and what is beside it.
+/// Returns the root cause and the other matching rules.
 fn rulings(story: &Story) -> (u8, Vec<(u8, Blame)>) {
     let finding = &story.analyse().findings[0];
     (finding.rule, finding.also.clone())
 }
 
 #[test]
-fn who_was_late_when_the_other_one_came_is_late_until_it_renews() {
+fn a_holder_that_is_late_at_the_overlap_stays_late_until_it_renews() {
     let late = || renews_late(11_000, (12_000, 12_002));
     let overstayed = bug(A, ClientBug::Overstayed);
     assert_eq!(rulings(&late()), (2, vec![(7, overstayed.1)]));
@@ -119,7 +119,7 @@ fn who_was_late_when_the_other_one_came_is_late_until_it_renews() {
 }
 
 #[test]
-fn who_was_in_time_when_the_other_one_came_is_not_late_if_it_renews() {
+fn a_holder_that_is_in_time_at_the_overlap_and_renews_is_not_late() {
     assert_eq!(rulings(&renews_late(9_500, (9_900, 10_500))), (2, vec![]));
 }
 
@@ -135,7 +135,7 @@ fn a_belief_is_not_stale_where_no_owner_is_recorded() {
 }
 
 #[test]
-fn a_grant_that_does_not_say_what_caused_it_is_a_promise_all_the_same() {
+fn a_grant_without_a_recorded_cause_still_carries_its_guarantee() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     let (server, lock, hold, ttl_ns) = (SERVER, LOCK, Hold(1), Some(LEASE_MS * MS));

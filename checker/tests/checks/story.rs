@@ -1,9 +1,9 @@
-//! Histories told step by step, in milliseconds.
+//! A builder for scripted histories, with times in milliseconds.
 //!
-//! Node 0 serves the lock; the workers *A*, *B*, *C* run on nodes 1, 2, 3; node 4 is a second server. A step
-//! may be told in any order: the story is sorted by time before it is read. Whole operations take 2 ms:
-//! invoked at `t`, carried out at `t + 1`, acknowledged at `t + 2`. Hold *n* has token *n*, debit *n* settles
-//! invoice *n* with 10, and the lease is 10 s.
+//! Node 0 serves the lock, workers *A*, *B* and *C* run on nodes 1 to 3, and node 4 is a second server. Steps
+//! may be added in any order and are sorted by time. A complete operation is invoked at `t`, executed at `t +
+//! 1` and acknowledged at `t + 2`. Hold *n* has token *n*, debit *n* charges 10 to invoice *n*, and the lease
+//! is 10 s.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub struct Story {
     operations: u64,
 }
 
-/// A request to the ledger that is on its way.
+/// A ledger request in flight.
 #[derive(Clone)]
 pub struct Sent {
     pub op: Op,
@@ -138,7 +138,7 @@ impl Story {
         }
     }
 
-    /// A whole acquire: waits from `t`, is granted at `t + 1`, believes from `t + 2`.
+    /// Records a complete acquire: invoked at `t`, granted at `t + 1` and believed from `t + 2`.
     pub fn takes(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
         self.takes_with_token(t, worker, hold, hold)
     }
@@ -178,7 +178,7 @@ impl Story {
         op
     }
 
-    /// A renewal that is carried out at `t + 1`; its reply is still to come.
+    /// Records a renewal that executes at `t + 1`, without its response.
     pub fn is_renewing(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
         let op = self.op(worker, F::Renew, hold);
         self.tell(t, Event::Invoke(op.clone()));
@@ -236,7 +236,7 @@ impl Story {
         self.nemesis(to, Nemesis::Resume { node });
     }
 
-    /// A whole read of the ledger, which holds these debits.
+    /// Records a complete read that returns these debits.
     pub fn reads(&mut self, t: u64, worker: WorkerId, hold: u64, debits: &[u64]) -> Op {
         let op = self.op(worker, F::Read, hold);
         self.tell(t, Event::Invoke(op.clone()));
@@ -248,7 +248,7 @@ impl Story {
         op
     }
 
-    /// Asks for an invoice, and is told which debits for it there are in a version of the ledger.
+    /// Records a query that returns an invoice's debits at a version of the ledger.
     pub fn asks_whether_charged(
         &mut self,
         t: u64,
@@ -263,7 +263,7 @@ impl Story {
         self.tell(t + 2, Event::Ok(Op { value: Some(Value::Charged(charged)), ..op }));
     }
 
-    /// A whole write from one version to the next: the last debit is the new one.
+    /// Records a complete write from one version to the next. The last debit is the new one.
     pub fn writes(
         &mut self,
         t: u64,
@@ -298,7 +298,7 @@ impl Story {
         self.charges_again(t, (worker, hold), id, invoice, None)
     }
 
-    /// Sends a charge of an invoice, because the outcome of an earlier one is unknown.
+    /// Retries an indeterminate charge.
     pub fn charges_again(
         &mut self,
         t: u64,
@@ -360,7 +360,7 @@ impl Story {
         self.tell(t + 1, Event::Fail(op.clone()));
     }
 
-    /// Takes back that it was recorded how a request was sent.
+    /// Removes the recorded invocation of a request.
     pub fn forgets_sending(&mut self, sent: &Sent) {
         self.entries.retain(|entry| !matches!(&entry.event, Event::Invoke(op) if op.op == sent.op.op));
     }
@@ -374,9 +374,9 @@ impl Story {
         self.tell(t, Event::Recover(Recover { resource: LEDGER, bar, record: Arc::new(record) }));
     }
 
-    /// The usual disaster: *A* reads an empty ledger under hold 1, its lease ends at 10.001 s, *B* books
-    /// debit 2 under hold 2 until 12.3 s, and *A* writes debit 1 over it at 13 s. What *A* was up to in
-    /// between is up to the test.
+    /// Records the classic lost update. *A* reads an empty ledger under hold 1, and its lease expires at
+    /// 10.001 s. *B* applies debit 2 under hold 2 by 12.3 s, and *A* overwrites it with debit 1 at 13 s. The
+    /// test decides what *A* does in between.
     pub fn late_write(&mut self) {
         self.takes(0, A, 1);
         self.reads(10, A, 1, &[]);

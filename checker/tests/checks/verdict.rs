@@ -1,4 +1,4 @@
-//! What the checker says of a story, and the words for what it should say.
+//! Helpers for extracting findings and stating expected verdicts.
 
 use fencepost_checker::Analysis;
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Finding, FindingKind};
@@ -10,7 +10,7 @@ pub const PAUSE: Option<Assumption> = Some(Assumption::BoundedPause);
 pub const DELAY: Option<Assumption> = Some(Assumption::BoundedDelay);
 pub const CLOCK: Option<Assumption> = Some(Assumption::ClockDoesNotJump);
 
-/// What a late write over somebody else's does.
+/// The finding caused by a stale write that overwrites another.
 pub const HARM: [FindingKind; 3] =
     [FindingKind::Overlap, FindingKind::DestroyedUpdate, FindingKind::LostDebit];
 
@@ -20,14 +20,14 @@ pub fn of(analysis: &Analysis, kind: FindingKind) -> &Finding {
     found.unwrap_or_else(|| panic!("no {kind:?} in {:#?}", analysis.findings))
 }
 
-/// The finding of a kind of which there is one.
+/// Returns the only finding of a kind.
 pub fn only(analysis: &Analysis, kind: FindingKind) -> &Finding {
     let found = analysis.findings.iter().filter(|finding| finding.kind == kind);
     assert!(found.count() < 2, "more than one {kind:?}");
     of(analysis, kind)
 }
 
-/// Rule, blame and assumption of the finding of a kind of which there is one.
+/// Returns the rule, blame and assumption of the only finding of a kind.
 pub fn judged(analysis: &Analysis, kind: FindingKind) -> (u8, Blame, Option<Assumption>) {
     let finding = only(analysis, kind);
     (finding.rule, finding.blame, finding.assumption)

@@ -1,8 +1,7 @@
-//! A Redis server does what a real one does. Each test names the row of measurements that it repeats: redis-server
-//! 7.0.15 on Linux, with stopped processes, stepped clocks and delayed fsyncs. F14 is the fourteenth, M3 one of the
-//! series behind them.
+//! Compares the Redis server model with measurements of redis-server 7.0.15 on Linux, taken with paused
+//! processes, stepped clocks and delayed fsyncs.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod stage;
 
@@ -17,16 +16,16 @@ use stage::{Client, Stage, config, set_nx};
 
 const SECOND: i64 = 1_000_000_000;
 const STOP: What = What::Pause { cause: PauseCause::Sigstop };
-/// What `PTTL` replies of a key that is not there.
+/// The `PTTL` of a missing key.
 const GONE: i64 = -2;
 
 fn step(by_ms: i64) -> What {
     What::ClockStep { by_ns: by_ms * 1_000_000 }
 }
 
-/// M12: at its exact deadline a key can be read, with `PTTL` 0; a millisecond later it is gone.
+/// Measured: a key is readable at its exact deadline, with `PTTL` 0, and gone a millisecond later.
 #[test]
-fn redis_f01_a_key_lives_through_the_millisecond_of_its_deadline() {
+fn a_key_lives_through_the_millisecond_of_its_deadline() {
     let client = async |redis: Client| {
         redis.at(10).await;
         assert!(redis.acquires("key", 500).await);
@@ -39,9 +38,9 @@ fn redis_f01_a_key_lives_through_the_millisecond_of_its_deadline() {
     Stage::new("none").client(client).run();
 }
 
-/// M2: a lease of 30 s after 0.2 s and a step by 29 s has 799 ms left; after one by 31 s anybody gets the lock.
+/// Measured: after 0.2 s and a 29 s step, a 30 s lease has 799 ms left. After a 31 s step, the lock is free.
 #[test]
-fn redis_f02_a_step_of_the_clock_moves_all_leases_at_once() {
+fn a_step_of_the_clock_moves_all_leases_at_once() {
     let held = async |redis: Client| {
         assert!(redis.acquires("key", 30_000).await);
         redis.at(201).await;
@@ -57,9 +56,10 @@ fn redis_f02_a_step_of_the_clock_moves_all_leases_at_once() {
     Stage::new("none").fault(step(31_000), 100, 100).client(free).run();
 }
 
-/// M2: 91 s back, and a lease of 2 s is held 3 s later, with 89 997 ms left; with the right time it is free at once.
+/// Measured: after a 91 s step back, a 2 s lease still has 89,997 ms left 3 s later. Correcting the clock
+/// frees it immediately.
 #[test]
-fn redis_f03_a_step_back_keeps_a_lock_for_as_long() {
+fn a_backward_step_extends_a_lock_by_the_same_amount() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 2_000).await);
         redis.at(3_003).await;
@@ -70,9 +70,9 @@ fn redis_f03_a_step_back_keeps_a_lock_for_as_long() {
     Stage::new("none").fault(step(-91_000), 100, 5_000).client(client).run();
 }
 
-/// M1: after 2 s without a process a lease of 60 s has 57.8 s left, and one of 1.5 s is over.
+/// Measured: after 2 s of downtime, a 60 s lease has 57.8 s left and a 1.5 s lease has expired.
 #[test]
-fn redis_f04_time_goes_on_while_the_server_is_down() {
+fn leases_elapse_while_the_server_is_down() {
     let client = async |redis: Client| {
         assert!(redis.acquires("long", 60_000).await && redis.acquires("short", 1_500).await);
         redis.at(2_200).await;
@@ -83,10 +83,10 @@ fn redis_f04_time_goes_on_while_the_server_is_down() {
     Stage::new("always").fault(What::Kill, 150, 2_150).client(client).run();
 }
 
-/// M13: a log brings back what had expired, if the clock is an hour behind then: 340 ms after the end of its lease a
-/// key has 3 599 660 ms left.
+/// Measured: loading the AOF with the clock an hour behind revives expired keys. 340 ms after its expiry, a
+/// key has 3,599,660 ms left.
 #[test]
-fn redis_f05_a_restart_with_an_old_clock_revives_what_had_expired() {
+fn a_restart_with_an_old_clock_revives_expired_keys() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 1_000).await);
         redis.at(1_340).await;
@@ -96,10 +96,10 @@ fn redis_f05_a_restart_with_an_old_clock_revives_what_had_expired() {
     stage.client(client).run();
 }
 
-/// M1: without a log a killed server has what was in its last snapshot, and that is made after 300 s if there were 100
+/// Measured: without an AOF, a killed server recovers its last snapshot, which is taken after 300 s and 100
 /// changes.
 #[test]
-fn redis_f06_a_killed_server_has_nothing_newer_than_its_snapshot() {
+fn a_killed_server_has_nothing_newer_than_its_snapshot() {
     let client = async |redis: Client| {
         for number in 0..100 {
             assert!(redis.acquires(&format!("old-{number}"), 1_000_000).await);
@@ -116,9 +116,9 @@ fn redis_f06_a_killed_server_has_nothing_newer_than_its_snapshot() {
     Stage::new("rdb").fault(What::Kill, 303_000, 303_050).client(client).run();
 }
 
-/// M1: a server that is asked to end (SIGTERM) saves a snapshot first, if it makes any.
+/// Measured: on SIGTERM, a server first saves a snapshot if snapshots are enabled.
 #[test]
-fn redis_f06_a_server_that_is_asked_to_end_saves_what_it_has() {
+fn sigterm_saves_a_snapshot() {
     let left = |persistence, what| {
         let client = async |redis: Client| {
             assert!(redis.acquires("key", 60_000).await);
@@ -132,10 +132,10 @@ fn redis_f06_a_server_that_is_asked_to_end_saves_what_it_has() {
     assert_eq!(left("none", What::Terminate), GONE);
 }
 
-/// `prepareForShutdown`: a log is written and synced, whatever `appendfsync` says, so that not even a loss of power right
-/// after it takes anything. Without room for a snapshot the server stays, and all that it has.
+/// `prepareForShutdown` writes and syncs the AOF regardless of `appendfsync`, so even an immediate power loss
+/// is harmless. If there is no space for a snapshot, the server keeps running with its data.
 #[test]
-fn what_a_server_does_last_is_done_when_it_ends() {
+fn shutdown_makes_data_durable_before_exit() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 60_000).await);
         redis.at(1_000).await;
@@ -157,8 +157,8 @@ fn what_a_server_does_last_is_done_when_it_ends() {
     full().fault(What::Terminate, 2_500, 2_500).client(is_gone).run();
 }
 
-/// Sets one key after the other until the server is killed; tells how many were acknowledged, and how many of them are
-/// gone when it is back.
+/// Sets keys until the server is killed. Reports how many were acknowledged, and how many of those are
+/// missing after the restart.
 async fn acknowledged_and_lost(redis: &Client) -> (usize, usize) {
     let (mut acknowledged, mut lost) = (0, 0);
     while redis.try_ask(set_nx(&acknowledged.to_string(), 1_000_000)).await.is_ok() {
@@ -172,10 +172,10 @@ async fn acknowledged_and_lost(redis: &Client) -> (usize, usize) {
     (acknowledged, lost)
 }
 
-/// M3: each fsync takes 4 s, one is under way, 40 keys are set within a second, and the process is killed. With
-/// `everysec` all 40 are lost, though the disk is well and the kernel, too; with `always` and `no` none.
+/// Measured: during a 4 s fsync, 40 keys are set within a second and the process is killed. `everysec` loses
+/// all 40, although the disk and kernel are healthy. `always` and `no` lose none.
 #[test]
-fn redis_f07_a_kill_during_an_fsync_takes_what_was_acknowledged_meanwhile() {
+fn a_kill_during_an_fsync_loses_writes_acknowledged_meanwhile() {
     let slow = |persistence| Stage::new(persistence).fault(What::SlowDisk { by_ns: 4 * SECOND }, 0, 60_000);
     let everysec = async |redis: Client| {
         // This one is written, and the fsync begins.
@@ -194,9 +194,9 @@ fn redis_f07_a_kill_during_an_fsync_takes_what_was_acknowledged_meanwhile() {
     slow("always").fault(What::Kill, 17_000, 17_100).client(always).run();
 }
 
-/// M4: 160 writes a second and an fsync each second; after a step back by 20 s there is none for 20.73 s.
+/// Measured at 160 writes and one fsync per second: after a 20 s step back, there is no fsync for 20.73 s.
 #[test]
-fn redis_f08_everysec_does_not_sync_until_a_clock_that_was_set_back_has_caught_up() {
+fn everysec_does_not_sync_until_a_clock_that_was_set_back_has_caught_up() {
     let client = async |redis: Client| {
         while redis.node.monotonic_ns() < 35 * SECOND as u64 {
             redis.ask(Command::Set { key: "key".into(), value: "x".into(), px: None }).await;
@@ -210,10 +210,10 @@ fn redis_f08_everysec_does_not_sync_until_a_clock_that_was_set_back_has_caught_u
     assert!((20_000..21_020).contains(&(after[0] - 5_300)) && is_each_second(&after), "{after:?}");
 }
 
-/// M10: the client has given up, or is dead, before a stopped server runs again. The key is set all the same, and its
-/// TTL counts from then on.
+/// Measured: if the client times out or dies before a paused server resumes, the key is still set, and its
+/// TTL starts at the resume.
 #[test]
-fn redis_f14_what_has_arrived_is_executed_though_nobody_waits_for_it() {
+fn a_buffered_command_executes_after_its_client_is_gone() {
     let gives_up = async |redis: Client| {
         redis.at(200).await;
         let reply = redis.impatient(100).try_ask(set_nx("given up", 5_000)).await;
@@ -232,10 +232,10 @@ fn redis_f14_what_has_arrived_is_executed_though_nobody_waits_for_it() {
     stage.fault_of("client-2", What::Kill, 300, 1_000).run();
 }
 
-/// M10: an acquire, and on another connection its release; in 3 of 20 runs the release came first, and the lock was left.
-/// Here it does in every other run: a process that runs again finds its connections in any order.
+/// Measured: a release on another connection overtook its acquire in 3 of 20 runs, orphaning the lock. In the
+/// model it does so in half of the runs, because a resumed process reads its connections in random order.
 #[test]
-fn redis_f15_a_release_on_another_connection_can_overtake_its_acquire() {
+fn a_release_on_another_connection_can_overtake_its_acquire() {
     let left = |seed| {
         let client = async |redis: Client| {
             redis.at(200).await;
@@ -252,7 +252,7 @@ fn redis_f15_a_release_on_another_connection_can_overtake_its_acquire() {
     assert!((1..100).contains(&left), "{left} of 100");
 }
 
-/// Of ten seeds, how many double holders and token faults there are with a client that does not renew.
+/// Counts double holders and token faults over ten seeds, with a client that does not renew.
 fn harm(persistence: &str, faults: &[Fault]) -> (u64, u64) {
     let mut harm = (0, 0);
     for seed in 0..10 {
@@ -268,7 +268,7 @@ fn harm(persistence: &str, faults: &[Fault]) -> (u64, u64) {
     harm
 }
 
-/// The server is gone for a tenth of a second, some time after the third grant.
+/// Takes the server down for 0.1 s, some time after the third grant.
 fn gone(what: What, after_ms: i64) -> Fault {
     Fault {
         what,
@@ -278,10 +278,10 @@ fn gone(what: What, after_ms: i64) -> Fault {
     }
 }
 
-/// M15: a server is killed and started again while somebody holds the lock. Without persistence there are two holders
-/// then, with a log there are not.
+/// Measured: restarting a server while the lock is held causes a double holder without persistence, but not
+/// with an AOF.
 #[test]
-fn redis_f17_a_log_keeps_the_lock_over_a_restart() {
+fn a_log_keeps_the_lock_over_a_restart() {
     let (holders, token_faults) = harm("none", &[gone(What::Kill, 250)]);
     assert!(holders > 0 && token_faults > 0, "{holders} and {token_faults}");
     for persistence in ["no", "everysec", "always"] {
@@ -289,10 +289,10 @@ fn redis_f17_a_log_keeps_the_lock_over_a_restart() {
     }
 }
 
-/// M3 and M4, and what they cost: a process that is killed during an fsync, and a host that loses power after its clock
-/// was set back. Under `always` neither costs anything.
+/// Covers a kill during an fsync, and a power loss after a backward clock step. Neither loses data under
+/// `always`.
 #[test]
-fn what_everysec_loses_are_locks_and_always_keeps_them() {
+fn everysec_loses_locks_and_always_keeps_them() {
     let from_the_start = |what| Fault {
         what,
         target: Target::Node("redis".to_owned()),
@@ -311,9 +311,9 @@ fn what_everysec_loses_are_locks_and_always_keeps_them() {
     assert_eq!(harm("everysec", &without_power[1..]).0, 0);
 }
 
-/// M17: 24 000 refused `SET NX` under `always` cost 3 fsyncs.
+/// Measured: 24,000 rejected `SET NX` commands under `always` cost 3 fsyncs.
 #[test]
-fn redis_f22_a_refused_set_nx_writes_nothing() {
+fn a_refused_set_nx_writes_nothing() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 1_000_000).await);
         for _ in 0..1_000 {
@@ -323,9 +323,10 @@ fn redis_f22_a_refused_set_nx_writes_nothing() {
     assert_eq!(Stage::new("always").client(client).run().fsyncs_ms.borrow().len(), 1);
 }
 
-/// M17: one connection gets 341 `SET NX` a second through under `always`, one fsync each; 50 connections share them.
+/// Measured under `always`: one connection achieves 341 `SET NX` per second, with one fsync each. 50
+/// connections share their fsyncs.
 #[test]
-fn always_syncs_once_for_all_that_arrived_meanwhile() {
+fn always_batches_concurrent_writes_into_one_fsync() {
     let client = async |redis: Client| {
         for number in 0..100 {
             let key = format!("{}-{number}", redis.node.name());
@@ -342,9 +343,9 @@ fn always_syncs_once_for_all_that_arrived_meanwhile() {
     assert!((100..300).contains(&fsyncs), "{fsyncs} for 1 000 keys");
 }
 
-/// M1.
+/// Observed on the real server.
 #[test]
-fn a_restarted_server_knows_its_keys_and_no_scripts() {
+fn a_restart_keeps_keys_but_not_scripts() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 60_000).await);
         let release = || Script::CompareAndDelete { key: "key".into(), value: "x".into() };
@@ -357,10 +358,10 @@ fn a_restarted_server_knows_its_keys_and_no_scripts() {
     Stage::new("everysec").fault(What::Kill, 100, 150).client(client).run();
 }
 
-/// A power loss takes what was not synced: under `everysec` that of the last second, under `always` nothing, unless the
-/// disk lies.
+/// A power loss discards unsynced writes: the last second's under `everysec`, and none under `always` unless
+/// fsync lies.
 #[test]
-fn what_a_power_loss_takes_is_up_to_the_fsync() {
+fn the_fsync_policy_determines_what_a_power_loss_discards() {
     let client = async |redis: Client| {
         redis.at(1_300).await;
         assert!(redis.acquires("old", 60_000).await);
@@ -389,8 +390,8 @@ fn what_a_power_loss_takes_is_up_to_the_fsync() {
     assert!(0 < old && old <= new, "{old} and {new}");
 }
 
-/// Sets a key at 1.5 s, when the last fsync was half a second ago, and waits for the next one with `WAITAOF 1 0 3000`. Tells
-/// when it was answered, in milliseconds, and how many copies there were.
+/// Sets a key at 1.5 s, half a second after an fsync, and waits for the next with `WAITAOF 1 0 3000`. Returns
+/// the response time in milliseconds and the number of copies.
 fn waitaof(words: &[(&str, &str)]) -> Vec<i64> {
     let client = async |redis: Client| {
         redis.at(1_000).await;
@@ -409,12 +410,12 @@ fn waitaof(words: &[(&str, &str)]) -> Vec<i64> {
     Stage::of(&config(1, "redis", words)).client(client).run().told.take()
 }
 
-/// The page on `WAITAOF`, and `waitaofCommand`.
+/// Sources: the `WAITAOF` documentation and `waitaofCommand`.
 #[test]
-fn waitaof_is_answered_when_the_log_is_synced() {
+fn waitaof_returns_when_the_log_is_synced() {
     let with = |persistence| waitaof(&[("redis_persistence", persistence)]);
     assert_eq!(with("rdb"), [1_500, -1], "there is no log");
-    assert_eq!(with("no"), [4_500, 0], "nobody syncs it");
+    assert_eq!(with("no"), [4_500, 0], "the log is never synced");
     let [at_ms, 1] = with("always")[..] else { panic!() };
     assert!(at_ms < 1_510, "{at_ms}");
     let [at_ms, 1] = with("everysec")[..] else { panic!() };
@@ -425,8 +426,7 @@ fn waitaof_is_answered_when_the_log_is_synced() {
     assert!(at_ms < 1_510, "the bug of 7.4: {at_ms}");
 }
 
-/// A server that cannot write its log takes no writes until it can; under `always` it ends itself, and is started
-/// again.
+/// A server rejects writes while it cannot write its AOF. Under `always`, it exits and is restarted.
 #[test]
 fn a_full_disk_stops_the_writers() {
     let client = async |redis: Client| {
@@ -453,7 +453,7 @@ fn a_full_disk_stops_the_writers() {
 }
 
 #[test]
-fn who_asks_a_server_that_loads_its_data_is_told_so() {
+fn a_loading_server_returns_an_error() {
     let mut config = config(1, "redis", &[("redis_persistence", "always")]);
     let loading = config.lock.family.settings.iter().find(|setting| setting.name == "redis_loading").unwrap();
     config.settings.set(loading, 2 * SECOND, 2 * SECOND);
@@ -469,7 +469,7 @@ fn who_asks_a_server_that_loads_its_data_is_told_so() {
     Stage::of(&config).fault(What::Kill, 100, 200).client(client).run();
 }
 
-/// A stage whose server has this policy, and others that fill its memory once in 10 s.
+/// Creates a server with this eviction policy, whose memory other clients fill every 10 s.
 fn crowded(policy: &str) -> Stage {
     let mut config = config(1, "redis", &[("redis_maxmemory", policy)]);
     let turnover =
@@ -480,7 +480,7 @@ fn crowded(policy: &str) -> Stage {
 
 /// `evict.c`: a lock is a key like all others.
 #[test]
-fn a_cache_evicts_a_lock_that_nobody_asks_for() {
+fn a_cache_evicts_an_idle_lock() {
     let client = async |redis: Client| {
         assert!(redis.acquires("alone", 60_000).await && redis.acquires("wanted", 60_000).await);
         redis.at(6_000).await;
@@ -492,9 +492,10 @@ fn a_cache_evicts_a_lock_that_nobody_asks_for() {
     crowded("allkeys-lru").client(client).run();
 }
 
-/// `server.c` and `script.c`: what stores nothing is not refused, even by a script, unless that begins with flags.
+/// `server.c` and `script.c`: commands that store nothing are allowed, even in a script, unless it declares
+/// flags.
 #[test]
-fn a_full_memory_that_evicts_nothing_grants_no_lock_and_takes_one_back() {
+fn full_memory_without_eviction_rejects_acquires_but_allows_releases() {
     let client = async |redis: Client| {
         assert!(redis.acquires("key", 60_000).await);
         redis.at(11_000).await;

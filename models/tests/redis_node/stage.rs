@@ -1,4 +1,4 @@
-//! A Redis server, and clients that send it commands as somebody does who measures a real one.
+//! A test fixture with a Redis server and clients that send raw commands.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -25,16 +25,16 @@ pub struct Stage {
     seen: Rc<Seen>,
 }
 
-/// What came of it.
+/// The result of a run.
 #[derive(Default)]
 pub struct Seen {
     /// When fsyncs began, in milliseconds from the start.
     pub fsyncs_ms: RefCell<Vec<u64>>,
-    /// What clients told.
+    /// The values that clients reported.
     pub told: RefCell<Vec<i64>>,
 }
 
-/// The settings of a run whose server is set to these words.
+/// Builds a run's settings from these choices.
 pub fn config(seed: u64, lock: &str, words: &[(&str, &str)]) -> RunConfig {
     let workload = catalogue::workload("ledger").unwrap();
     let mut config = RunConfig::new(seed, catalogue::lock(lock).unwrap(), workload, FenceMode::Off);
@@ -67,7 +67,7 @@ impl Stage {
         Stage { world, faults: Vec::new(), clients: 0, finished: Rc::default(), seen }
     }
 
-    /// Something befalls the server, from one millisecond to another; for ever if they are the same.
+    /// Injects a server fault between two times in milliseconds. Equal times make it permanent.
     pub fn fault(self, what: What, from_ms: i64, to_ms: i64) -> Self {
         self.fault_of("redis", what, from_ms, to_ms)
     }
@@ -79,7 +79,7 @@ impl Stage {
         self
     }
 
-    /// A client that does this, and must come to its end.
+    /// Adds a client, which must run to completion.
     pub fn client(mut self, script: impl AsyncFn(Client) + Copy + 'static) -> Self {
         self.clients += 1;
         let (finished, seen) = (self.finished.clone(), self.seen.clone());
@@ -93,7 +93,7 @@ impl Stage {
         self
     }
 
-    /// Runs until all clients are through.
+    /// Runs until all clients have finished.
     pub fn run(mut self) -> Rc<Seen> {
         self.world.add_faults(&self.faults);
         self.world.run(Duration::from_secs(600));
@@ -115,17 +115,17 @@ impl Client {
         Client { node: node.clone(), seen: seen.clone(), redis }
     }
 
-    /// Another connection, on which it gives up sooner.
+    /// Opens another connection with a shorter timeout.
     pub fn impatient(&self, patience_ms: u64) -> Client {
         Client::new(&self.node, &self.seen, Duration::from_millis(patience_ms))
     }
 
-    /// Tells something to whoever runs the stage.
+    /// Reports a value to the test.
     pub fn tell(&self, what: i64) {
         self.seen.told.borrow_mut().push(what);
     }
 
-    /// Waits until so many milliseconds after the start.
+    /// Waits until a time given in milliseconds from the start.
     pub async fn at(&self, ms: u64) {
         let now = Duration::from_nanos(self.node.monotonic_ns());
         self.node.sleep(Duration::from_millis(ms).saturating_sub(now)).await;

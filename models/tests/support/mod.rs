@@ -1,5 +1,4 @@
-//! What several tests need: how many random cases there are, and a second opinion on the ledger, whose states are
-//! rebuilt from its own entries.
+//! Shared test support: the number of random cases, and an independent reconstruction of the ledger's states.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +6,19 @@ use fencepost_checker::history::{Event, F, Nemesis, NodeId, OpId, Record, Recove
 use fencepost_models::harness::run::RunOutput;
 use proptest::prelude::ProptestConfig;
 
-/// How many random cases: thousands now and then, with `FENCEPOST_CASES`.
+/// The number of random cases, which `FENCEPOST_CASES` overrides for longer runs.
 pub fn cases(usually: u32) -> ProptestConfig {
     let cases = std::env::var("FENCEPOST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig { cases: cases.unwrap_or(usually), failure_persistence: None, ..ProptestConfig::default() }
 }
 
-/// What the ledger holds after each of its entries, as they and its clients tell it.
+/// The ledger's state after each entry, according to the history.
 #[derive(Default)]
 pub struct Witness {
     states: Vec<(Option<u64>, Record)>,
-    /// After which state each operation was applied.
+    /// The state after which each operation was applied.
     applied: BTreeMap<OpId, usize>,
-    /// The state that somebody has seen or was told of.
+    /// The state that a client has read or had acknowledged.
     confirmed: usize,
     pub restarts: u64,
     pub recoveries: u64,

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use super::{Files, Result, Syncing};
 
-/// Tells a story in a temporary folder; if it must be of a certain size, on a file system of its own.
+/// Runs a script in a temporary directory, on its own file system if the capacity is limited.
 pub fn tell<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>) -> Option<T> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let _mounted = match room {
@@ -28,7 +28,7 @@ pub fn tell<T>(room: Option<usize>, story: Rc<impl AsyncFn(Rc<dyn Files>) -> T>)
     }
 }
 
-/// A small file system in memory, for as long as this lives.
+/// A small in-memory file system, unmounted on drop.
 struct Mounted(PathBuf);
 
 impl Mounted {
@@ -47,7 +47,7 @@ impl Drop for Mounted {
     }
 }
 
-/// Opens a file anew for everything that is done to it.
+/// Reopens the file for each operation.
 struct Folder(PathBuf);
 
 fn known<T>(result: io::Result<T>) -> Result<T> {

@@ -1,4 +1,4 @@
-//! Real sockets in two network namespaces that a cable joins.
+//! Real sockets in two linked network namespaces.
 
 use std::cell::RefCell;
 use std::fs::File;
@@ -20,7 +20,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use super::{Cut, FOR_EVER, Hosts, Later, Socket, ms, secs};
 
-/// Tells a story between two namespaces, if there can be any.
+/// Runs a script between two namespaces, if they can be created.
 pub fn tell<T>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T>) -> Option<T> {
     let cable = Rc::new(Cable::new()?);
     let story = pin!(story(Rc::new(Namespaces { cable, cut, began: Instant::now() })));
@@ -32,11 +32,11 @@ pub fn tell<T>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T>) ->
 
 const NAMES: [&str; 2] = ["client", "server"];
 const ADDRESSES: [&str; 2] = ["10.9.0.1", "10.9.0.2"];
-/// The addresses of the network cards, and one that is nobody's.
+/// The MAC addresses of both interfaces, and an unused one.
 const CARDS: [&str; 2] = ["02:00:00:00:00:0a", "02:00:00:00:00:0b"];
 const NOBODY: &str = "02:00:00:00:00:0f";
 
-/// Two namespaces, for as long as this lives.
+/// A pair of namespaces, removed on drop.
 struct Cable {
     namespaces: [String; 2],
 }
@@ -66,7 +66,7 @@ impl Cable {
         ip(&format!("-n {} {command}", self.namespaces[side]))
     }
 
-    /// Does something on one side.
+    /// Runs code in one side's namespace.
     fn on<T>(&self, side: usize, act: impl FnOnce() -> T) -> T {
         let enter = |path: &str| {
             let namespace = File::open(path).expect("the namespace is there");
@@ -90,7 +90,7 @@ impl Drop for Cable {
     }
 }
 
-/// Addresses what a side sends to a network card: if it is not the other side's, that one does not take it.
+/// Sets the destination MAC address of a side's packets. The peer drops them unless the address is its own.
 fn aim(namespace: &str, side: usize, card: &str) -> bool {
     let other = ADDRESSES[1 - side];
     ip(&format!("-n {namespace} neigh replace {other} lladdr {card} dev cable nud permanent"))
@@ -130,7 +130,7 @@ impl Hosts for Namespaces {
     }
 
     fn connect_to_nobody(&self) -> Later<ConnectError> {
-        let refused = self.dial().expect_err("nobody listens").kind() == ErrorKind::ConnectionRefused;
+        let refused = self.dial().expect_err("no listener").kind() == ErrorKind::ConnectionRefused;
         Box::pin(ready(if refused { ConnectError::Refused } else { ConnectError::TimedOut }))
     }
 

@@ -17,7 +17,7 @@ impl Message for Byte {}
 
 const SERVER: NodeId = NodeId(1);
 
-/// The story is nobody's code: it acts for both processes.
+/// The script runs outside any node and drives both processes.
 struct Stage {
     probe: Probe,
     client: Node,
@@ -26,7 +26,7 @@ struct Stage {
 
 struct End(Rc<RefCell<Option<Connection<Byte, Byte>>>>, Probe);
 
-/// Tells a story on two simulated hosts.
+/// Runs a script on two simulated hosts.
 pub fn tell<T: 'static>(cut: Option<Cut>, story: Rc<impl AsyncFn(Rc<dyn Hosts>) -> T + 'static>) -> T {
     let (end, accepted) = (Rc::new(RefCell::new(None)), Rc::new(RefCell::default()));
     let mut world = World::new(1);
@@ -95,7 +95,7 @@ impl Hosts for Stage {
     fn connect_to_nobody(&self) -> Later<ConnectError> {
         let client = self.client.clone();
         Box::pin(
-            async move { client.connect::<Byte, Byte>(SERVER, "nobody").await.expect_err("nobody listens") },
+            async move { client.connect::<Byte, Byte>(SERVER, "nobody").await.expect_err("no listener") },
         )
     }
 

@@ -1,4 +1,4 @@
-//! A small stage for tests: a world whose links take 1 ms, a log in true time, and short names for faults.
+//! A test fixture: a world with 1 ms links, a log in true time, and fault constructors.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 
@@ -22,7 +22,7 @@ impl Message for Num {
     }
 }
 
-/// What happened, in true time.
+/// An event log in true time.
 #[derive(Clone)]
 pub struct Log {
     probe: Probe,
@@ -76,7 +76,7 @@ impl Stage {
         self
     }
 
-    /// A node that offers "echo", works for `work` on each request, and logs what it gets.
+    /// Adds a node that serves "echo", works for `work` on each request, and logs what it receives.
     pub fn echo(self, name: &str, work: Duration) -> Self {
         self.node(name, move |node, log| async move {
             let inbox = inbox(&node);
@@ -100,7 +100,7 @@ impl Stage {
         self
     }
 
-    /// Also logs what faults do.
+    /// Also logs fault events.
     pub fn observed(mut self) -> Self {
         let log = self.log.clone();
         self.world.observe_faults(move |notice| log.add(format_args!("{notice:?}")));
@@ -125,7 +125,7 @@ pub fn inbox(node: &Node) -> Inbox<Num, Num> {
 
 /// A connection to the service "echo" of a node.
 pub async fn connect(node: &Node, to: &str) -> Connection<Num, Num> {
-    node.connect(node.lookup(to), "echo").await.expect("somebody listens")
+    node.connect(node.lookup(to), "echo").await.expect("the service is bound")
 }
 
 pub fn ms(ms: u64) -> Duration {

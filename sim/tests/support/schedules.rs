@@ -1,4 +1,4 @@
-//! Faults that nobody would think of: every kind, drawn at random.
+//! Random schedules of every kind of fault.
 
 use std::ops::Range;
 
@@ -8,7 +8,7 @@ use proptest::sample::select;
 
 use super::{ms, ns, secs};
 
-/// Every kind of fault, with a range in the place of each number.
+/// Every kind of fault, with a range for each parameter.
 pub fn kinds() -> Vec<What<Range<i64>>> {
     let (step, rate) = (-ns(secs(10))..ns(secs(10)), -900_000..900_000);
     let (short, percent) = (ns(ms(1))..ns(ms(300)), 0..101);
@@ -46,7 +46,7 @@ pub fn kinds() -> Vec<What<Range<i64>>> {
     ]
 }
 
-/// One of these kinds, with numbers.
+/// Generates one of these kinds with concrete parameters.
 pub fn whats(kinds: Vec<What<Range<i64>>>) -> impl Strategy<Value = What> {
     (select(kinds), targets()).prop_flat_map(|(kind, other)| {
         let mut ranges = Vec::new();
@@ -62,7 +62,7 @@ pub fn whats(kinds: Vec<What<Range<i64>>>) -> impl Strategy<Value = What> {
     })
 }
 
-/// `n0` or `n1`, a writer, some of the writers or of the nodes, or nobody.
+/// Generates a target: `n0` or `n1`, a writer, a subset of the writers or nodes, or a vacant role.
 pub fn targets() -> impl Strategy<Value = Target> {
     let shares =
         vec![Share::One, Share::Minority, Share::MinorityThird, Share::Majority, Share::All, Share::All];
@@ -88,7 +88,7 @@ fn whens() -> impl Strategy<Value = When> {
     ]
 }
 
-/// Up to so many faults of these kinds.
+/// Generates a bounded number of faults of these kinds.
 pub fn schedules(kinds: Vec<What<Range<i64>>>, most: usize) -> impl Strategy<Value = Vec<Fault>> {
     let lasts = proptest::option::weighted(0.9, (0..1_500u64).prop_map(|time| ns(ms(time))));
     let fault = (whats(kinds), targets(), whens(), lasts);

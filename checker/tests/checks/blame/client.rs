@@ -1,4 +1,4 @@
-//! Rule 7: a client that should have known better, by its deadline, its last look, or the news.
+//! Rule 7: a client that ignores its deadline, its last check or a loss notification.
 
 use fencepost_checker::finding::{ClientBug, FindingKind};
 use fencepost_checker::history::*;
@@ -18,7 +18,7 @@ fn rule_7_no_check() {
 }
 
 #[test]
-fn rule_7_no_check_since_the_read_though_it_was_stopped() {
+fn rule_7_no_check_since_the_read_despite_a_pause() {
     let mut story = Story::new();
     story.checks(5, A, 1, true);
     story.is_stopped(500, 12_500, A);
@@ -83,7 +83,7 @@ fn rule_7_acts_after_its_release() {
 }
 
 #[test]
-fn rule_7_releases_with_a_write_on_its_way() {
+fn rule_7_releases_with_a_write_in_flight() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(10, A, 1, 0, &[1]);
@@ -158,7 +158,7 @@ fn an_older_renewal_does_not_shorten_the_deadline() {
     story.takes(0, A, 1);
     let old = story.is_renewing(3_000, A, 1);
     story.renews(6_000, A, 1);
-    // Its answer was long on its way.
+    // The response was delayed.
     story.is_told(7_000, &old, 13_000, None);
     story.reads(8_000, A, 1, &[]);
     story.expires(16_002, 1);
@@ -167,7 +167,7 @@ fn an_older_renewal_does_not_shorten_the_deadline() {
     story.ceases(15_500, A, 1);
     let analysis = story.analyse();
     assert!(analysis.findings.is_empty(), "{:?}", analysis.findings);
-    // A second later the deadline is over.
+    // A second later, the deadline has passed.
     let mut story = Story::new();
     story.takes(0, A, 1);
     let old = story.is_renewing(3_000, A, 1);
@@ -180,7 +180,7 @@ fn an_older_renewal_does_not_shorten_the_deadline() {
 }
 
 #[test]
-fn a_refused_renewal_is_news_without_a_lost_entry() {
+fn a_rejected_renewal_signals_the_loss_without_a_lost_entry() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.reads(10, A, 1, &[]);
@@ -197,7 +197,7 @@ fn a_refused_renewal_is_news_without_a_lost_entry() {
 }
 
 #[test]
-fn a_renewal_wipes_a_failed_check() {
+fn a_renewal_clears_a_failed_check() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.reads(10, A, 1, &[]);

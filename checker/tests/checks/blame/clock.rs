@@ -1,4 +1,4 @@
-//! Rule 8, a clock that does not jump: for which overrun the error of a clock accounts, and for which it does not.
+//! Rule 8, clock faults: the overruns that a clock error does and does not excuse.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{ClientBug, FindingKind};
@@ -28,7 +28,7 @@ fn rule_8_a_clock_that_runs_slow() {
 
 #[test]
 fn rule_8_clocks_that_drift_within_the_declared_bound() {
-    // The service's clock may run fast by a fifth: it keeps its promise, and no fault was injected.
+    // The service's clock may run 20 % fast, so its guarantee holds. No fault was injected.
     let mut story = Story::new();
     story.lock().clock_rate_bound_ppm = 200_000;
     story.takes(0, A, 1);
@@ -44,7 +44,7 @@ fn rule_8_clocks_that_drift_within_the_declared_bound() {
     assert_eq!(analysis.contract.tenure, Line::Kept);
 }
 
-/// *A* is let through by a check at 12.9 s, writes over *B*'s debit at 13 s, and its wall clock was stepped.
+/// *A*'s wall clock is stepped. It passes a check at 12.9 s and overwrites *B*'s debit at 13 s.
 fn let_through(by_ns: i64) -> Story {
     let mut story = Story::new();
     story.nemesis(200, Nemesis::ClockStep { node: node_of(A), by_ns });
@@ -104,7 +104,7 @@ fn renewals_that_are_due_by_a_slow_clock_come_late() {
 }
 
 #[test]
-fn a_check_says_what_its_own_clock_showed_if_that_was_not_left_alone() {
+fn a_check_under_a_clock_fault_is_judged_by_the_clients_clock() {
     let second = 1_000_000_000;
     for (by_ns, deadline, expected) in [
         // Set back by too little, but its clock had not reached the deadline.

@@ -1,4 +1,4 @@
-//! Rule 8, bounded network delay: renewals and answers that were on their way for too long.
+//! Rule 8, bounded network delay: delayed renewals and responses.
 
 use fencepost_checker::finding::{ClientBug, FindingKind};
 use fencepost_checker::history::*;
@@ -9,7 +9,7 @@ use crate::verdict::*;
 
 const LEDGER_NODE: NodeId = NodeId(4);
 
-/// A renewal of *A* that gets no answer.
+/// Records a renewal by *A* that gets no response.
 pub fn renewal_without_answer(story: &mut Story, t: u64) -> Op {
     let op = story.op(A, F::Renew, 1);
     story.tell(t, Event::Invoke(op.clone()));
@@ -103,7 +103,7 @@ fn a_lost_renewal_excuses_no_longer_than_it_would_have_lasted() {
     }
 }
 
-/// *A*'s renewal is sent at `sent` and held on its way; *A* renews that often and believes until 12 s.
+/// *A* renews at the given interval and believes until 12 s. Its renewal sent at `sent` is delayed.
 fn held_renewal(sent: u64, every_ms: Option<u64>) -> Story {
     let mut story = overstayer(12_000);
     story.habits(A).renew_every_ns = every_ms.map(|ms| ms * MS);
@@ -120,7 +120,7 @@ fn a_lost_renewal_excuses_only_if_it_was_sent_before_the_deadline() {
 }
 
 #[test]
-fn a_renewal_every_no_time_at_all_is_no_habit_of_renewing() {
+fn a_zero_renewal_interval_means_no_renewal() {
     assert_eq!(overlap(&held_renewal(9_000, Some(1))), holder(DELAY));
     for every_ms in [Some(0), None] {
         assert_eq!(overlap(&held_renewal(9_000, every_ms)), bug(A, ClientBug::Overstayed), "{every_ms:?}");
@@ -129,7 +129,7 @@ fn a_renewal_every_no_time_at_all_is_no_habit_of_renewing() {
 
 #[test]
 fn a_renewal_that_was_given_up_before_the_cut_was_not_lost_by_it() {
-    // It is sent at 3 s, and its worker waits for the answer until 4 s.
+    // The renewal is sent at 3 s and times out at 4 s.
     for (from, expected) in [(3_999, holder(DELAY)), (4_001, bug(A, ClientBug::Overstayed))] {
         let mut story = overstayer(12_000);
         story.habits(A).renew_every_ns = Some(3_000 * MS);
@@ -141,7 +141,7 @@ fn a_renewal_that_was_given_up_before_the_cut_was_not_lost_by_it() {
 
 #[test]
 fn an_acknowledged_renewal_leaves_only_those_that_were_sent_after_it() {
-    // What was sent before is of no use any more; the next ones are due by the habit.
+    // Earlier renewals no longer matter. Later ones are due at the declared interval.
     let mut story = Story::new();
     story.habits(A).renew_every_ns = Some(3_000 * MS);
     story.takes(0, A, 1);
@@ -156,7 +156,7 @@ fn an_acknowledged_renewal_leaves_only_those_that_were_sent_after_it() {
 }
 
 #[test]
-fn an_answer_after_the_deadline_excuses_until_the_first_due_check() {
+fn a_response_after_the_deadline_excuses_until_the_first_due_check() {
     let told_late = || {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);

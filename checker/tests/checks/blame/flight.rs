@@ -1,4 +1,4 @@
-//! Rule 8, bounded network delay: what a worker sent rightly, and was still on its way when its time was over.
+//! Rule 8, bounded network delay: valid requests that are still in flight at the deadline.
 
 use fencepost_checker::finding::ClientBug;
 use fencepost_checker::history::*;
@@ -34,7 +34,7 @@ fn two_findings_of_one_cause_agree() {
 }
 
 #[test]
-fn a_write_that_is_still_unanswered_is_on_its_way() {
+fn a_write_without_a_response_is_in_flight() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.checks(9_000, A, 1, true);
@@ -47,7 +47,7 @@ fn a_write_that_is_still_unanswered_is_on_its_way() {
 }
 
 #[test]
-fn code_that_runs_on_after_the_late_answer_is_not_excused_by_it() {
+fn a_late_response_does_not_excuse_running_on_afterwards() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(9_000, A, 1, 0, &[1]);
@@ -60,15 +60,15 @@ fn code_that_runs_on_after_the_late_answer_is_not_excused_by_it() {
 }
 
 #[test]
-fn a_request_that_was_answered_in_time_is_not_on_its_way() {
+fn a_request_completed_in_time_is_not_in_flight() {
     let mut story = overstayer(12_000);
     story.reads(9_000, A, 1, &[]);
     assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
 }
 
 #[test]
-fn a_request_that_takes_no_time_is_not_on_its_way() {
-    // The pause alone would do; but a timer is excused by one at its deadline only.
+fn an_instantaneous_request_is_not_in_flight() {
+    // The pause is long enough, but it excuses a timer only if it spans the deadline.
     for (answered, expected) in [(12_001, holder(DELAY)), (12_000, bug(A, ClientBug::Overstayed))] {
         let mut story = Story::new();
         story.habits(A).check = CheckDepth::Timer;
@@ -86,7 +86,7 @@ fn a_request_that_takes_no_time_is_not_on_its_way() {
 }
 
 #[test]
-fn a_client_that_looks_without_the_habit_is_excused_by_an_act_on_its_way() {
+fn a_request_in_flight_excuses_a_client_with_an_undeclared_check() {
     for depth in [CheckDepth::None, CheckDepth::Timer] {
         for (is_checked, expected) in [(true, holder(DELAY)), (false, bug(A, ClientBug::Overstayed))] {
             let mut story = Story::new();
@@ -106,7 +106,7 @@ fn a_client_that_looks_without_the_habit_is_excused_by_an_act_on_its_way() {
 }
 
 #[test]
-fn a_call_on_its_way_excuses_if_it_was_held_or_a_link_was_down_meanwhile() {
+fn a_call_in_flight_excuses_if_it_was_held_or_partitioned() {
     let away = |trouble: &dyn Fn(&mut Story, OpId)| {
         let mut story = Story::new();
         story.takes(0, A, 1);

@@ -1,4 +1,4 @@
-//! Rule 8, bounded pause: for which overrun a stop accounts, and for which it does not.
+//! Rule 8, bounded pause: the overruns that a pause does and does not excuse.
 
 use fencepost_checker::finding::{Assumption, ClientBug, FindingKind};
 use fencepost_checker::history::*;
@@ -21,7 +21,7 @@ fn rule_8_a_pause_between_check_and_write() {
 }
 
 #[test]
-fn rule_8_a_timer_cannot_fire_while_its_process_is_stopped() {
+fn rule_8_a_timer_cannot_fire_while_its_process_is_paused() {
     let mut story = Story::new();
     story.habits(A).check = CheckDepth::Timer;
     story.is_stopped(500, 12_999, A);
@@ -30,7 +30,7 @@ fn rule_8_a_timer_cannot_fire_while_its_process_is_stopped() {
 }
 
 #[test]
-fn a_stop_before_the_deadline_excuses_nothing() {
+fn a_pause_before_the_deadline_excuses_nothing() {
     let mut story = overstayer(12_000);
     story.is_stopped(100, 101, A);
     assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
@@ -84,8 +84,8 @@ fn a_timer_is_excused_only_at_its_deadline() {
 }
 
 #[test]
-fn the_belief_that_goes_with_a_late_act_has_the_excuse_of_the_act() {
-    // Half a second of a pause between check and write; the rest of the three seconds the write is on its way.
+fn a_belief_shares_the_excuse_of_its_late_request() {
+    // A 0.5 s pause separates check and write. The write is in flight for the rest of the 3 s.
     let story = |is_stopped: bool| {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -105,7 +105,7 @@ fn the_belief_that_goes_with_a_late_act_has_the_excuse_of_the_act() {
 }
 
 #[test]
-fn who_wakes_up_writes_and_gives_the_lock_back_a_little_later_is_excused_for_both() {
+fn a_pause_excuses_both_the_write_and_the_release_that_follow_it() {
     // Without the pause of three seconds it would have been done at 10.011 s, or at 11.501 s.
     for (released, expected) in [(13_010, holder(PAUSE)), (14_500, bug(A, ClientBug::Overstayed))] {
         let mut story = Story::new();
@@ -124,7 +124,7 @@ fn who_wakes_up_writes_and_gives_the_lock_back_a_little_later_is_excused_for_bot
 }
 
 #[test]
-fn an_answer_that_does_not_put_the_deadline_off_changes_nothing() {
+fn a_response_that_does_not_extend_the_deadline_changes_nothing() {
     let mut story = overstayer(12_000);
     story.is_stopped(1_000, 4_000, A);
     let renewal = story.op(A, F::Renew, 1);

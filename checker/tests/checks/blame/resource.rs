@@ -1,4 +1,4 @@
-//! Rules 5 and 6: tokens that could not help, and a resource that did not keep its promise.
+//! Rules 5 and 6: faulty tokens, and a resource that violates its guarantee.
 
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind, ResourceFault, TokenFault};
 use fencepost_checker::history::*;
@@ -59,7 +59,7 @@ fn rule_6_an_acknowledged_write_is_gone_after_a_crash() {
 }
 
 #[test]
-fn rule_6_a_resource_that_shows_the_past() {
+fn rule_6_a_resource_serves_a_stale_read() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);

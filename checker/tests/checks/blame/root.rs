@@ -1,4 +1,4 @@
-//! Cause, not coincidence: which broken promise is the root of a finding, and which only stands beside it.
+//! Distinguishes the root cause of a finding from coincidental violations.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind, ServiceFault};
@@ -7,7 +7,7 @@ use fencepost_checker::history::*;
 use crate::story::*;
 use crate::verdict::*;
 
-/// A second lock beside the first.
+/// Adds a second lock.
 fn two_locks() -> Story {
     let mut story = Story::new();
     let other = Lock { name: "other".into(), ..story.header.locks[0].clone() };
@@ -15,7 +15,7 @@ fn two_locks() -> Story {
     story
 }
 
-/// A whole acquire of the second lock.
+/// Records a complete acquire of the second lock.
 fn takes_other(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let lock = LockId(1);
     let op = Op { lock: Some(lock), ..story.op(worker, F::Acquire, hold) };
@@ -89,7 +89,7 @@ fn a_deleted_key_is_not_the_cause_when_the_next_grant_comes_after_the_lease() {
 }
 
 #[test]
-fn a_broken_promise_does_not_cover_what_both_did_after_their_time() {
+fn a_violation_does_not_explain_requests_after_both_leases() {
     // The service grants twice; but A and B write long after their leases.
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -104,7 +104,7 @@ fn a_broken_promise_does_not_cover_what_both_did_after_their_time() {
 }
 
 #[test]
-fn a_service_that_applies_less_than_it_told_ends_a_tenure_early() {
+fn a_service_that_applies_a_shorter_ttl_than_it_reports_ends_a_tenure_early() {
     let mut story = Story::new();
     let op = Op { ttl_ns: Some(LEASE_MS * MS), ..story.asks(0, A, 1) };
     let by = By { op: Some(op.op), hold: op.hold };

@@ -1,4 +1,4 @@
-//! Rules 1 to 4: for each a history in which the service, or an operation on somebody else's tenure, is to blame.
+//! Rules 1 to 4: histories that blame the service or an operation on another holder's tenure.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, FindingKind, ServiceFault, TokenFault};
@@ -8,9 +8,9 @@ use crate::story::*;
 use crate::verdict::*;
 
 #[test]
-fn rule_1_a_plain_delete_ends_somebody_elses_tenure() {
+fn rule_1_a_plain_delete_ends_another_holders_tenure() {
     let mut story = Story::new();
-    // A overstays, B takes over, A deletes B's lock, C enters while B is still at it.
+    // A overstays, B takes over, A deletes B's lock, and C acquires while B is still working.
     story.takes(0, A, 1);
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
@@ -47,12 +47,12 @@ fn rule_1_an_extension_without_owner_check_takes_anothers_lock_for_its_own() {
     let analysis = story.analyse();
     let finding = only(&analysis, FindingKind::Overlap);
     assert_eq!((finding.rule, finding.blame), (1, client(A, ClientBug::ExtendedAnothersTenure)));
-    // The server was asked to extend a key, and did. Whose key it was, only the client could have asked.
+    // The server extended the key as requested. The owner check is the client's responsibility.
     assert!(finding.also.contains(&(4, client(A, ClientBug::WrongConclusion))));
 }
 
 #[test]
-fn rule_1_a_lock_is_deleted_beside_somebody_who_never_had_it() {
+fn rule_1_a_lock_is_deleted_while_a_non_owner_believes() {
     let mut story = Story::new();
     // A concludes that it has the lock. B has it, until C deletes it.
     story.believes(0, A, 1);
@@ -72,7 +72,7 @@ fn rule_1_a_lock_is_deleted_beside_somebody_who_never_had_it() {
 }
 
 #[test]
-fn a_takeover_when_the_tenure_is_over_is_nobodys_bug() {
+fn a_takeover_after_expiry_is_not_a_bug() {
     let mut story = Story::new();
     // A candidate judges the lease, and waits long enough: the holder overstayed.
     story.takes(0, A, 1);
@@ -163,7 +163,7 @@ fn rule_3_alone_for_a_holder_that_is_in_time_by_its_own_clock() {
 }
 
 #[test]
-fn rule_3_alone_for_a_holder_that_was_stopped_within_its_time() {
+fn rule_3_alone_for_a_holder_paused_within_its_lease() {
     let node = node_of(A);
     let stop = |story: &mut Story| story.is_stopped(900, 1_900, A);
     let step = |story: &mut Story| story.nemesis(500, Nemesis::ClockStep { node, by_ns: -1 });
@@ -179,7 +179,7 @@ fn rule_3_alone_for_a_holder_that_was_stopped_within_its_time() {
 }
 
 #[test]
-fn rule_3_alone_for_a_write_on_its_way_when_the_tenure_was_cut_short() {
+fn rule_3_alone_for_a_write_in_flight_when_the_tenure_was_cut_short() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(999, A, 1, 0, &[1]);
@@ -224,9 +224,9 @@ fn rule_4_a_library_concludes_what_is_not_true() {
     }
 }
 
-/// The first request was granted, and the answer lost; the client asks again under another name.
+/// The first request is granted but its response is lost. The client retries with a new grant ID.
 #[test]
-fn a_lease_that_nobody_heard_of_does_not_shorten_the_next_one() {
+fn an_unacknowledged_lease_does_not_shorten_the_next_one() {
     let mut story = Story::new();
     let first = story.asks(0, A, 1);
     story.granted(1, &first);
@@ -243,7 +243,7 @@ fn a_lease_that_nobody_heard_of_does_not_shorten_the_next_one() {
 }
 
 #[test]
-fn who_believes_without_a_grant_of_its_own_concluded_wrongly() {
+fn belief_without_a_grant_is_a_wrong_conclusion() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.believes(500, B, 2);
@@ -272,7 +272,7 @@ fn two_workers_under_one_hold_are_two_holders() {
 }
 
 #[test]
-fn who_concludes_rightly_after_an_unknown_answer_is_a_holder() {
+fn a_correct_conclusion_after_an_indeterminate_acquire_makes_a_holder() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);

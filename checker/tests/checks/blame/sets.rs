@@ -1,4 +1,4 @@
-//! The sets of a verdict, and the words for what is in them.
+//! Sets of assumptions and blamed parties, and their descriptions.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use fencepost_checker::finding::*;
 use fencepost_checker::history::{EndCause, WorkerId};
 
 #[test]
-fn a_set_of_assumptions_holds_what_was_put_in_and_nothing_else() {
+fn a_set_of_assumptions_contains_exactly_the_inserted_ones() {
     assert!(Assumptions::default().is_empty());
     for one in Assumption::ALL {
         let mut set = Assumptions::default();
@@ -32,7 +32,7 @@ fn a_set_of_assumptions_is_written_as_a_list() {
 }
 
 #[test]
-fn nobody_is_blamed_until_somebody_is() {
+fn the_blame_set_starts_empty() {
     let mut set = BlameSet::default();
     assert!(set.is_empty());
     set.insert(Blame::Holder);
@@ -41,7 +41,7 @@ fn nobody_is_blamed_until_somebody_is() {
 }
 
 #[test]
-fn each_fault_has_words_of_its_own() {
+fn each_blame_has_a_distinct_phrase() {
     let client = |bug| Blame::ClientBug { of: WorkerId(0), bug };
     let faults = [
         Blame::Holder,

@@ -1,4 +1,4 @@
-//! The table of blame is total: whatever happens in a history that could be true, some rule explains it.
+//! The blame rules are total: they explain every finding in any consistent history.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use proptest::test_runner::{TestError, TestRunner};
 
 use crate::random::{Records, Step, history};
 
-/// How many histories: a million now and then, with `FENCEPOST_CASES=1000000`.
+/// The number of histories. Set `FENCEPOST_CASES=1000000` for a long run.
 fn cases() -> ProptestConfig {
     let cases = std::env::var("FENCEPOST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig {
@@ -26,7 +26,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec((any::<u8>(), any::<u64>()), 0..40)
 }
 
-/// What befalls a log: an entry is dropped, told twice, or changes places with another one.
+/// A corruption of a history: an entry is dropped, duplicated or swapped with another.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
     Drop,
@@ -41,7 +41,7 @@ fn damages() -> impl Strategy<Value = Vec<DamageAt>> {
     prop::collection::vec((kinds, any::<prop::sample::Index>(), any::<prop::sample::Index>()), 1..8)
 }
 
-/// What is left of a history: still in order of time.
+/// Returns the corrupted history, still ordered by time.
 fn damaged(mut entries: Vec<Entry>, damages: &[DamageAt]) -> Vec<Entry> {
     for (damage, place, other) in damages {
         if entries.is_empty() {
@@ -67,7 +67,7 @@ fn numbered(mut entries: Vec<Entry>) -> Vec<Entry> {
     entries
 }
 
-/// Leaves out what can be left out.
+/// Shrinks the input by removing as much as possible.
 fn reduced<T: Clone>(mut all: Vec<T>, fails: impl Fn(Vec<T>) -> bool) -> Vec<T> {
     loop {
         let before = all.len();
@@ -84,14 +84,14 @@ fn reduced<T: Clone>(mut all: Vec<T>, fails: impl Fn(Vec<T>) -> bool) -> Vec<T> 
     }
 }
 
-/// Each entry on a line.
+/// Formats one entry per line.
 fn told(header: &Header, entries: &[Entry]) -> String {
     let mut text = Vec::new();
     fencepost_checker::jsonl::write(header, entries, &mut text).expect("memory takes every byte");
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// Whether no rule explains something in a history that may be true, or the checker panics.
+/// Returns `true` if a consistent history has an unexplained finding, or the checker panics.
 fn is_unexplained(header: &Header, entries: &[Entry]) -> bool {
     let result = std::panic::catch_unwind(|| analyse(header, entries));
     result.map_or(true, |result| result.is_ok_and(|analysis| analysis.blame.unexplained))
@@ -106,7 +106,7 @@ fn failure<T: std::fmt::Debug>(result: Result<(), TestError<T>>) -> Option<T> {
     }
 }
 
-/// Fails with what is left of a history that no rule explains.
+/// Fails with a minimized history that no rule explains.
 fn complain(header: &Header, entries: Vec<Entry>) -> ! {
     let entries = numbered(reduced(entries, |entries| is_unexplained(header, &numbered(entries))));
     let result = std::panic::catch_unwind(|| analyse(header, &entries));
@@ -119,7 +119,7 @@ fn complain(header: &Header, entries: Vec<Entry>) -> ! {
 }
 
 #[test]
-fn some_rule_explains_whatever_happens() {
+fn every_finding_is_explained() {
     let result = TestRunner::new(cases()).run(&(any::<u64>(), steps()), |(setup, steps)| {
         let (header, entries) = history(Records::Honest, setup, &steps);
         prop_assert!(!is_unexplained(&header, &entries));
@@ -136,7 +136,7 @@ fn some_rule_explains_whatever_happens() {
 }
 
 #[test]
-fn some_rule_explains_whatever_is_left_of_a_history() {
+fn every_finding_in_a_corrupted_history_is_explained() {
     let setups = (any::<u64>(), steps(), damages());
     let result = TestRunner::new(cases()).run(&setups, |(setup, steps, damages)| {
         let (header, entries) = history(Records::Any, setup, &steps);
@@ -161,7 +161,7 @@ proptest! {
     }
 }
 
-/// The rules that docs/contract.md has; the last one is that none of them holds.
+/// Reads the rules from `docs/contract.md`, whose last one is the fallback.
 fn rules_of_the_contract() -> BTreeSet<u8> {
     let contract = include_str!("../../../../docs/contract.md");
     let table = contract.split("| # | test in true time").nth(1).expect("it has the table");
@@ -170,7 +170,7 @@ fn rules_of_the_contract() -> BTreeSet<u8> {
     explained.map(|line| line.split('|').nth(1).and_then(|it| it.trim().parse().ok()).expect(line)).collect()
 }
 
-/// Else the property would say nothing.
+/// Otherwise the property would be vacuous.
 #[test]
 fn the_random_histories_reach_every_rule_and_every_kind_of_finding() {
     let mut runner = TestRunner::deterministic();

@@ -1,4 +1,4 @@
-//! Invoices that are charged more than once, and who should have known.
+//! Double charges and their blame.
 
 use fencepost_checker::finding::{ClientBug, FindingKind};
 use fencepost_checker::history::*;
@@ -6,7 +6,7 @@ use fencepost_checker::history::*;
 use crate::story::*;
 use crate::verdict::*;
 
-/// *A* books debit 1 for the invoice 77 and releases; *B* has the lock from 100 ms on.
+/// *A* applies debit 1 for invoice 77 and releases. *B* holds the lock from 100 ms.
 fn charged() -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -19,8 +19,8 @@ fn charged() -> Story {
 }
 
 #[test]
-fn who_sees_that_an_invoice_was_charged_and_charges_it_charges_again() {
-    // It read, or it names the version in which the charge is.
+fn charging_an_invoice_seen_as_charged_is_a_client_bug() {
+    // The client read the charge, or names a version that contains it.
     for (reads, base_version, expected) in
         [(true, None, ClientBug::ChargedAgain), (false, Some(1), ClientBug::ChargedAgain)]
     {
@@ -40,7 +40,7 @@ fn who_sees_that_an_invoice_was_charged_and_charges_it_charges_again() {
 }
 
 #[test]
-fn who_charges_once_more_what_was_confirmed_to_it_does_not_retry() {
+fn repeating_an_acknowledged_charge_is_not_a_retry() {
     for (reads, is_confirmed, expected) in [
         (false, true, ClientBug::DidNotRead),
         (true, true, ClientBug::ChargedAgain),
@@ -63,11 +63,11 @@ fn who_charges_once_more_what_was_confirmed_to_it_does_not_retry() {
 }
 
 #[test]
-fn attempts_of_one_job_are_retries_whatever_they_call_themselves() {
+fn attempts_at_one_job_are_retries_regardless_of_their_labels() {
     let mut story = Story::fenced(FenceMode::Idempotency);
     story.takes(0, A, 1);
     for (t, id) in [(10, 1), (600, 2)] {
-        // A key for each attempt is no idempotence.
+        // A fresh key per attempt is not idempotent.
         let mut charge = story.charges(t, A, 1, id, 77);
         charge.op.idempotency_key = Some(id);
         story.applied(t + 1, &charge, id);
@@ -91,7 +91,7 @@ fn a_key_for_each_attempt_does_not_name_the_invoice() {
 }
 
 #[test]
-fn who_charges_without_having_asked_did_not_read() {
+fn charging_without_a_read_is_a_client_bug() {
     let mut story = Story::new();
     for (t, worker, hold) in [(0, A, 1), (1_000, B, 2)] {
         story.takes(t, worker, hold);
@@ -104,7 +104,7 @@ fn who_charges_without_having_asked_did_not_read() {
 }
 
 #[test]
-fn one_debit_that_is_booked_twice_is_charged_twice() {
+fn a_debit_applied_twice_is_a_double_debit() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let charge = story.charges(10, A, 1, 1, 77);
@@ -116,7 +116,7 @@ fn one_debit_that_is_booked_twice_is_charged_twice() {
 }
 
 #[test]
-fn an_invoice_that_is_in_the_ledger_again_and_again() {
+fn an_invoice_with_many_debits() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     for n in 1..=4 {

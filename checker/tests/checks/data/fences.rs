@@ -1,4 +1,4 @@
-//! What a fence may let through, and what it must still know after a crash.
+//! The requests that a fence may accept, and the state that must survive a crash.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::FindingKind;
@@ -8,7 +8,7 @@ use crate::story::*;
 use crate::verdict::*;
 
 #[test]
-fn a_bar_is_the_highest_token_and_not_the_last_one() {
+fn a_fence_compares_with_the_highest_token_not_the_last() {
     // 5, then 3 (a broken fence), then 4: below 5, though above the last one.
     let mut story = Story::fenced(FenceMode::Write);
     story.takes_with_token(0, A, 1, 5);
@@ -18,7 +18,7 @@ fn a_bar_is_the_highest_token_and_not_the_last_one() {
         write.op.token = Some(token);
         story.applied(100 * n + 1, &write, n);
     }
-    // What the third one destroys is charged to the resource only if the third one broke the fence.
+    // The resource is blamed for the third write's damage only if that write violated the fence.
     story.releases(900, A, 1);
     story.takes_with_token(1_000, B, 2, 6);
     let mut write = story.sends(1_100, B, 2, 2, &[1, 2, 9]);
@@ -47,7 +47,7 @@ fn a_charge_may_name_no_version_and_a_write_may_not() {
 }
 
 #[test]
-fn what_a_crash_takes_before_anybody_was_told_is_no_broken_promise() {
+fn losing_unacknowledged_state_in_a_crash_is_no_violation() {
     for was_told in [false, true] {
         let mut story = Story::fenced(FenceMode::Write);
         story.takes(0, A, 1);
@@ -67,7 +67,7 @@ fn what_a_crash_takes_before_anybody_was_told_is_no_broken_promise() {
 }
 
 #[test]
-fn an_answer_after_a_crash_promises_the_bar_that_the_crash_took() {
+fn a_response_after_a_crash_acknowledges_the_lost_token() {
     use FenceMode::{Cas, Idempotency, ReadWrite, Write};
     for (fence, bar, is_answered, line) in [
         (Write, None, true, Line::Broken),
@@ -94,8 +94,8 @@ fn an_answer_after_a_crash_promises_the_bar_that_the_crash_took() {
 }
 
 #[test]
-fn a_fence_on_writes_does_not_look_at_reads() {
-    // An old read, of an old version, is what it should be.
+fn a_write_fence_ignores_reads() {
+    // An old read may return an old version.
     let mut story = Story::fenced(FenceMode::Cas);
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);
@@ -103,7 +103,7 @@ fn a_fence_on_writes_does_not_look_at_reads() {
     story.tell(20, Event::Invoke(read.clone()));
     story.tell(21, applied_read(&read, 0));
     assert_eq!(story.analyse().contract.resource, Line::Kept);
-    // The token of a read is not in the bar, and need not be in it after a crash.
+    // A read does not raise the highest token, so its token need not survive a crash.
     let mut story = Story::fenced(FenceMode::Write);
     story.takes(0, A, 1);
     let read = Op { token: Some(1), ..story.op(A, F::Read, 1) };

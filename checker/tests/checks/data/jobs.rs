@@ -1,4 +1,4 @@
-//! What became of the jobs.
+//! Job outcomes.
 
 use fencepost_checker::history::{
     Begin, Charged, DebitId, Event, F, GiveUp, GiveUpReason, Hold, JobId, Op, RefuseReason, Value,
@@ -12,7 +12,7 @@ fn jobs(story: &Story) -> (u64, u64, u64) {
     (counts.jobs_finished, counts.jobs_given_up, counts.jobs_unfinished)
 }
 
-/// A worker has the lock, and the job 7 is asked for.
+/// A worker holds the lock, and job 7 has been requested.
 fn story() -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -23,12 +23,12 @@ fn story() -> Story {
 }
 
 #[test]
-fn a_job_that_was_only_asked_for_is_unfinished() {
+fn a_job_that_was_only_requested_is_unfinished() {
     assert_eq!(jobs(&story()), (0, 0, 1));
 }
 
 #[test]
-fn a_finished_job_stays_finished_whatever_else_is_tried_for_it() {
+fn a_finished_job_stays_finished_after_further_attempts() {
     let mut story = story();
     story.writes(10, A, 1, (0, 1), &[1]);
     let again = story.sends(20, A, 1, 1, &[1]);
@@ -50,10 +50,10 @@ fn a_confirmed_charge_finishes_its_job_once() {
 }
 
 #[test]
-fn a_write_of_unknown_outcome_gives_its_job_up_until_somebody_reads_the_debit() {
+fn an_indeterminate_write_gives_up_its_job_until_the_debit_is_read() {
     let mut story = story();
     let sent = story.sends(20, A, 1, 0, &[7]);
-    assert_eq!(jobs(&story), (0, 1, 0), "it is still on its way");
+    assert_eq!(jobs(&story), (0, 1, 0), "still in flight");
     story.tell(1_000, Event::Info(sent.op.clone()));
     assert_eq!(jobs(&story), (0, 1, 0));
     story.applied(2_000, &sent, 1);
@@ -63,7 +63,7 @@ fn a_write_of_unknown_outcome_gives_its_job_up_until_somebody_reads_the_debit() 
     assert_eq!(jobs(&story), (1, 0, 0));
 }
 
-/// Somebody else may finish it all the same.
+/// Another worker may still finish the job.
 #[test]
 fn a_job_that_one_worker_gives_up_is_given_up_until_another_one_finishes_it() {
     let mut story = story();
@@ -87,10 +87,10 @@ fn a_write_that_certainly_failed_leaves_its_job_unfinished() {
     assert_eq!(jobs(&story), (0, 0, 1));
 }
 
-/// A tick of the clock at which nobody got the lock is missed. Whoever writes, charges or finds the job done has begun,
-/// whether or not the history tells.
+/// A tick at which no worker acquires the lock is missed. Writing, charging or finding the job done implies a
+/// start, even if none is recorded.
 #[test]
-fn a_job_is_missed_if_nobody_ever_began_it() {
+fn a_job_is_missed_if_no_worker_starts_it() {
     let missed = |story: &Story| story.analyse().counts.jobs_missed;
     assert_eq!(missed(&story()), 1);
 
@@ -100,7 +100,7 @@ fn a_job_is_missed_if_nobody_ever_began_it() {
 
     let mut charged = story();
     let sent = charged.charges(20, A, 1, 1, 7);
-    assert_eq!(missed(&charged), 0, "it is still on its way");
+    assert_eq!(missed(&charged), 0, "still in flight");
     charged.applied(21, &sent, 1);
     charged.acknowledged(22, &sent);
     assert_eq!(missed(&charged), 0);
@@ -111,9 +111,9 @@ fn a_job_is_missed_if_nobody_ever_began_it() {
     assert_eq!(missed(&refused), 1, "nothing came of it");
 }
 
-/// Whoever is told that the key is known, or that the invoice is charged, knows that the job is done.
+/// A duplicate-key rejection, or a read that shows the invoice as charged, proves that the job is done.
 #[test]
-fn a_job_is_finished_if_somebody_finds_it_done() {
+fn a_job_is_finished_if_a_worker_finds_it_done() {
     let mut refused = story();
     let sent = refused.charges(20, A, 1, 1, 7);
     refused.refused(21, &sent, RefuseReason::DuplicateKey);

@@ -1,4 +1,4 @@
-//! What is lost, wiped, denied or made up in a ledger, and what only looks so.
+//! Lost, destroyed, omitted and phantom debits, and cases that only resemble them.
 
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind, ResourceFault};
 use fencepost_checker::history::*;
@@ -10,7 +10,7 @@ fn lost(story: &Story) -> u64 {
     story.analyse().counts.lost_debits
 }
 
-/// *A* books debit 1; *B* reads later, and is shown a ledger without it.
+/// *A* applies debit 1, and a later read by *B* omits it.
 fn denied() -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -22,7 +22,7 @@ fn denied() -> Story {
 }
 
 #[test]
-fn a_debit_that_the_last_answer_does_not_show_is_lost() {
+fn a_debit_missing_from_the_last_response_is_lost() {
     let mut story = denied();
     assert_eq!(lost(&story), 1);
     let expected = (6, Blame::Resource(ResourceFault::LostWrite), None);
@@ -32,7 +32,7 @@ fn a_debit_that_the_last_answer_does_not_show_is_lost() {
 }
 
 #[test]
-fn a_write_that_keeps_what_a_read_denied_shows_that_it_is_there() {
+fn a_write_that_keeps_an_omitted_debit_proves_it_exists() {
     let mut story = denied();
     assert_eq!(lost(&story), 1);
     story.writes(200, B, 2, (1, 2), &[1, 2]);
@@ -40,7 +40,7 @@ fn a_write_that_keeps_what_a_read_denied_shows_that_it_is_there() {
 }
 
 #[test]
-fn a_read_on_its_way_neither_denies_a_debit_nor_shows_it() {
+fn a_concurrent_read_proves_nothing_about_a_debit() {
     let mut story = denied();
     let mut read = |t| {
         let op = story.op(B, F::Read, 2);
@@ -57,9 +57,9 @@ fn a_read_on_its_way_neither_denies_a_debit_nor_shows_it() {
     assert_eq!(lost(&story), 0, "it was shown before");
 }
 
-/// It shows what was before the first debit, and was asked for between the two.
+/// The read is invoked between the two debits, and returns the state before the first.
 #[test]
-fn a_read_denies_only_what_was_there_when_it_was_asked_for() {
+fn a_read_can_omit_only_debits_that_preceded_its_invocation() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);
@@ -72,7 +72,7 @@ fn a_read_denies_only_what_was_there_when_it_was_asked_for() {
 }
 
 #[test]
-fn a_debit_of_unknown_outcome_may_be_denied() {
+fn an_indeterminate_debit_may_be_omitted() {
     for (is_confirmed, expected) in [(false, 0), (true, 1)] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -87,7 +87,7 @@ fn a_debit_of_unknown_outcome_may_be_denied() {
 }
 
 #[test]
-fn what_nobody_asked_for_or_was_certainly_refused_cannot_be_lost() {
+fn an_unrequested_or_rejected_debit_cannot_be_lost() {
     for is_asked in [false, true] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -104,8 +104,8 @@ fn what_nobody_asked_for_or_was_certainly_refused_cannot_be_lost() {
     }
 }
 
-/// *A*'s read is shown version 0, though version 1 was there when it was sent at 110 ms, and its last write is
-/// computed from that. The resource comes back from a crash with these debits.
+/// *A*'s read, sent at 110 ms, returns version 0 although version 1 exists, and its last write is based on
+/// that. The resource recovers from a crash with these debits.
 fn reads_version_0(crash: Option<(u64, &[u64])>) -> (u8, Blame) {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -126,7 +126,7 @@ fn reads_version_0(crash: Option<(u64, &[u64])>) -> (u8, Blame) {
 }
 
 #[test]
-fn an_old_answer_shows_the_past_unless_a_crash_brought_the_past_back_meanwhile() {
+fn an_old_version_is_a_stale_read_unless_a_crash_restored_it() {
     let past = (6, Blame::Resource(ResourceFault::ShowedThePast));
     assert_eq!(reads_version_0(None), past);
     assert_eq!(reads_version_0(Some((50, &[1]))), past, "the crash was before, and took nothing");
@@ -135,7 +135,7 @@ fn an_old_answer_shows_the_past_unless_a_crash_brought_the_past_back_meanwhile()
 }
 
 #[test]
-fn a_promise_of_the_service_covers_what_takes_effect_before_its_last_instant() {
+fn a_service_guarantee_covers_effects_before_its_last_instant() {
     // The service grants twice: to A until 10.001 s, to B until 11.001 s.
     for (t, rule) in [(10_999, 2), (11_000, 7)] {
         let mut story = Story::new();
@@ -155,7 +155,7 @@ fn a_finding_in_a_ledger_names_the_resource_and_the_debit() {
     assert_eq!(named, [(FindingKind::LostDebit, Some(LEDGER), Some(DebitId(1)))]);
 }
 
-/// *A* charges invoice 77; later *B* asks, and is told that nobody charged it, from this version of the ledger.
+/// *A* charges invoice 77. *B* later reads it as uncharged, at this version of the ledger.
 fn denied_charge(version: u64) -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -170,7 +170,7 @@ fn denied_charge(version: u64) -> Story {
 }
 
 #[test]
-fn a_charge_that_an_answer_denies_is_lost_unless_a_later_answer_shows_it() {
+fn an_omitted_charge_is_lost_unless_a_later_response_shows_it() {
     for version in [0, 1] {
         let mut story = denied_charge(version);
         let expected = (6, Blame::Resource(ResourceFault::LostWrite), None);
@@ -183,7 +183,7 @@ fn a_charge_that_an_answer_denies_is_lost_unless_a_later_answer_shows_it() {
 }
 
 #[test]
-fn who_charges_again_because_the_resource_denied_the_first_charge_is_not_at_fault() {
+fn a_client_is_not_blamed_for_repeating_a_charge_that_the_resource_omitted() {
     for version in [0, 1] {
         let mut story = denied_charge(version);
         let again = story.charges(120, B, 2, 2, 77);
@@ -196,7 +196,7 @@ fn who_charges_again_because_the_resource_denied_the_first_charge_is_not_at_faul
 }
 
 #[test]
-fn what_was_denied_and_shown_again_is_not_lost_when_another_debit_is_denied() {
+fn a_debit_that_reappeared_is_not_lost_when_another_is_omitted() {
     let mut story = denied();
     story.writes(200, B, 2, (1, 2), &[1, 2]);
     story.reads(210, B, 2, &[1]);
@@ -204,8 +204,8 @@ fn what_was_denied_and_shown_again_is_not_lost_when_another_debit_is_denied() {
 }
 
 #[test]
-fn what_was_read_is_lost_with_a_crash_whatever_stood_there_before() {
-    // Nobody was told what became of debit 2; but it was read, where debit 1 had been.
+fn a_crash_loses_an_observed_debit_that_replaced_another() {
+    // Debit 2 was never acknowledged, but it was read in the position of debit 1.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);

@@ -1,4 +1,4 @@
-//! Two requests to one resource: which of them did wrong, and what excuses the one that came late.
+//! Blame for two conflicting requests to one resource, and excuses for the late one.
 
 use fencepost_checker::finding::{Blame, ClientBug, Finding, FindingKind, ResourceFault, ServiceFault};
 use fencepost_checker::history::*;
@@ -6,13 +6,13 @@ use fencepost_checker::history::*;
 use crate::story::*;
 use crate::verdict::*;
 
-/// The rules that are mentioned beside the root.
+/// Returns the matching rules other than the root cause.
 fn also(finding: &Finding) -> Vec<u8> {
     finding.also.iter().map(|(rule, _)| *rule).collect()
 }
 
 #[test]
-fn who_writes_over_what_it_saw_made_a_wrong_record() {
+fn dropping_an_observed_debit_is_a_wrong_record() {
     for reads in [true, false] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -28,8 +28,8 @@ fn who_writes_over_what_it_saw_made_a_wrong_record() {
 }
 
 #[test]
-fn who_cannot_have_read_what_it_overwrites_under_the_lock_read_before() {
-    // No read is recorded, but what it overwrites was there when it got the lock: somebody else's, or its own.
+fn overwriting_data_older_than_the_grant_implies_an_earlier_read() {
+    // No read is recorded, but the overwritten debit, the client's own or another's, predates the grant.
     for worker in [B, A] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -41,7 +41,7 @@ fn who_cannot_have_read_what_it_overwrites_under_the_lock_read_before() {
     }
 }
 
-/// *A* gives its grant up while a write is on its way, gets the lock again, and has read when the write has not arrived.
+/// *A* abandons its grant with a write in flight, reacquires, and reads before that write arrives.
 fn given_up_and_back() -> (Story, Sent) {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -54,16 +54,16 @@ fn given_up_and_back() -> (Story, Sent) {
 }
 
 #[test]
-fn who_has_given_a_grant_up_does_not_know_what_still_arrives_under_it() {
+fn a_client_cannot_know_about_late_writes_under_an_abandoned_grant() {
     let (mut story, write) = given_up_and_back();
     story.applied(12_000, &write, 1);
     story.writes(13_000, A, 2, (0, 2), &[2]);
     assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), holder(DELAY));
 }
 
-/// Its first write arrives when it has long had the lock again, and written.
+/// The first write arrives long after the client has reacquired and written.
 #[test]
-fn who_has_given_a_grant_up_cannot_call_back_what_it_sent_under_it() {
+fn a_client_cannot_recall_writes_under_an_abandoned_grant() {
     for is_released in [true, false] {
         let (mut story, write) = given_up_and_back();
         story.writes(12_000, A, 2, (0, 1), &[2]);
@@ -76,7 +76,7 @@ fn who_has_given_a_grant_up_cannot_call_back_what_it_sent_under_it() {
 }
 
 #[test]
-fn a_read_in_an_earlier_tenure_of_the_same_grant_is_one_from_before_the_lock() {
+fn a_read_in_an_earlier_tenure_of_the_same_grant_predates_the_lock() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.reads(10, A, 1, &[]);
@@ -84,7 +84,7 @@ fn a_read_in_an_earlier_tenure_of_the_same_grant_is_one_from_before_the_lock() {
     story.takes(11_000, B, 2);
     story.writes(11_100, B, 2, (0, 1), &[2]);
     story.releases(11_200, B, 2);
-    // A's key is back, as A was sure all the time.
+    // A's key is revived, and A never stopped believing.
     story.authority(12_000, 1, SERVER, true);
     story.checks(12_100, A, 1, true);
     story.writes(12_200, A, 1, (0, 2), &[1]);
@@ -98,8 +98,8 @@ fn a_read_in_an_earlier_tenure_of_the_same_grant_is_one_from_before_the_lock() {
 }
 
 #[test]
-fn who_sends_two_writes_of_one_version_does_not_wait_for_the_first_one() {
-    // The second one is confirmed before the release, and carried out after it.
+fn two_writes_from_one_version_imply_that_the_first_was_not_awaited() {
+    // The second write is acknowledged before the release, and applied after it.
     let mut story = Story::new();
     story.takes(0, A, 1);
     let first = story.sends(10, A, 1, 0, &[1]);
@@ -113,8 +113,8 @@ fn who_sends_two_writes_of_one_version_does_not_wait_for_the_first_one() {
 }
 
 #[test]
-fn a_request_of_which_no_sending_is_recorded_was_not_on_its_way() {
-    // B acts under A's grant, which A gave back; only the resource tells of it.
+fn a_request_without_a_recorded_invocation_is_not_in_flight() {
+    // B acts under the grant that A released. Only the resource records this.
     for (is_sent, beside) in [(false, vec![7]), (true, vec![7, 8])] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -133,7 +133,7 @@ fn a_request_of_which_no_sending_is_recorded_was_not_on_its_way() {
 }
 
 #[test]
-fn where_the_service_granted_twice_neither_of_two_that_read_under_their_locks_did_wrong() {
+fn a_double_grant_excuses_both_clients_that_read_under_their_locks() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.takes(5, B, 2);
@@ -146,7 +146,7 @@ fn where_the_service_granted_twice_neither_of_two_that_read_under_their_locks_di
 }
 
 #[test]
-fn a_request_that_is_carried_out_again_after_the_release_is_late_and_not_its_senders_fault() {
+fn a_request_reapplied_after_the_release_is_not_a_client_bug() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.writes(10, A, 1, (0, 1), &[1]);
@@ -158,8 +158,8 @@ fn a_request_that_is_carried_out_again_after_the_release_is_late_and_not_its_sen
 }
 
 #[test]
-fn a_write_that_lands_when_the_promise_is_over_is_late_though_its_sender_had_time_left() {
-    // The service's clock may run fast by a fifth: it promises 8 s of the 10.
+fn a_write_after_the_guarantee_ends_is_late_even_before_the_senders_deadline() {
+    // The service's clock may run 20 % fast, so it guarantees 8 of the 10 s.
     let late = |lands: u64| {
         let mut story = Story::new();
         story.lock().clock_rate_bound_ppm = 200_000;
@@ -176,7 +176,7 @@ fn a_write_that_lands_when_the_promise_is_over_is_late_though_its_sender_had_tim
 }
 
 #[test]
-fn a_write_that_was_held_until_its_tenure_was_cut_short_is_late_and_one_on_its_way_is_not() {
+fn a_write_held_past_an_early_end_is_late_but_one_merely_in_flight_is_not() {
     for (is_held, beside) in [(true, vec![8]), (false, vec![])] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -196,7 +196,7 @@ fn a_write_that_was_held_until_its_tenure_was_cut_short_is_late_and_one_on_its_w
     }
 }
 
-/// The worker counts on 20 s where the service grants 10.
+/// The worker assumes a 20 s lease, but the service grants 10 s.
 fn takes_for_20_s(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let op = story.asks(t, worker, hold);
     story.granted(t + 1, &op);
@@ -204,7 +204,7 @@ fn takes_for_20_s(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
 }
 
 #[test]
-fn a_release_changes_nothing_of_what_was_done_before_it() {
+fn a_release_does_not_affect_earlier_requests() {
     for gives_back in [false, true] {
         let mut story = Story::new();
         takes_for_20_s(&mut story, 0, A, 1);
@@ -239,7 +239,7 @@ fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
 }
 
 #[test]
-fn what_the_resource_lost_by_itself_is_not_the_bug_of_who_wrote_it() {
+fn data_loss_in_the_resource_is_not_the_writers_bug() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.writes(12_000, A, 1, (0, 1), &[1]);
@@ -250,7 +250,7 @@ fn what_the_resource_lost_by_itself_is_not_the_bug_of_who_wrote_it() {
 }
 
 #[test]
-fn what_the_resource_books_though_it_refused_it_is_made_up_whatever_its_sender_did() {
+fn a_debit_applied_despite_rejection_is_always_a_phantom() {
     let mut story = Story::fenced(FenceMode::Write);
     story.takes(0, A, 1);
     let write = story.sends(12_000, A, 1, 0, &[1]);
@@ -262,7 +262,7 @@ fn what_the_resource_books_though_it_refused_it_is_made_up_whatever_its_sender_d
 }
 
 #[test]
-fn a_wrong_sum_is_the_resources_if_it_came_back_with_it_and_else_of_who_wrote_it_first() {
+fn a_wrong_sum_is_blamed_on_the_recovery_or_on_its_first_writer() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let record = Record { version: 0, balance: 990, debits: vec![] };
@@ -290,7 +290,7 @@ fn a_wrong_sum_is_the_resources_if_it_came_back_with_it_and_else_of_who_wrote_it
 }
 
 #[test]
-fn who_writes_a_debit_back_has_put_it_there_and_who_only_moves_it_has_not() {
+fn restoring_a_debit_counts_as_writing_it_but_moving_it_does_not() {
     for (second, owner) in [(&[2][..], 3), (&[1, 2][..], 1)] {
         let mut story = Story::new();
         for (t, worker, hold, base, debits) in [
@@ -312,7 +312,7 @@ fn who_writes_a_debit_back_has_put_it_there_and_who_only_moves_it_has_not() {
 }
 
 #[test]
-fn what_a_crash_took_is_not_destroyed_by_the_next_write() {
+fn a_debit_lost_in_a_crash_is_not_destroyed_by_the_next_write() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(10, A, 1, 0, &[1]);

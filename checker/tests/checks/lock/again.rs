@@ -1,4 +1,4 @@
-//! A worker that takes the lock that it has: it is one owner and one holder.
+//! Reentrant acquires: the worker remains one owner and one holder.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{ClientBug, FindingKind};
@@ -8,7 +8,7 @@ use crate::story::*;
 use crate::verdict::*;
 
 #[test]
-fn a_worker_that_takes_the_lock_that_it_has_is_no_double_grant() {
+fn a_reentrant_acquire_is_not_a_double_grant() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.takes_with_token(100, A, 2, 1);
@@ -19,13 +19,13 @@ fn a_worker_that_takes_the_lock_that_it_has_is_no_double_grant() {
     assert_eq!((analysis.counts.double_holders, analysis.times.double_grant_ns), (0, 0));
     let contract = analysis.contract;
     assert_eq!([contract.exclusion, contract.tokens], [Line::Kept; 2]);
-    // Another worker with the same token is one.
+    // Another worker with the same token does count.
     story.takes_with_token(400, B, 3, 1);
     assert_eq!(story.analyse().counts.token_faults, 1);
 }
 
 #[test]
-fn another_token_of_the_same_worker_is_compared_though_it_has_the_lock() {
+fn a_different_token_on_a_reentrant_grant_is_still_compared() {
     let mut story = Story::new();
     story.takes_with_token(0, A, 1, 5);
     story.takes_with_token(100, A, 2, 4);
@@ -33,7 +33,7 @@ fn another_token_of_the_same_worker_is_compared_though_it_has_the_lock() {
 }
 
 #[test]
-fn only_the_owner_of_a_lock_takes_it_again_and_is_not_stale_by_it() {
+fn only_the_owner_reenters_and_its_earlier_grant_stays_current() {
     for (again, stale) in [(A, 0), (B, 1)] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -53,7 +53,7 @@ fn only_the_owner_of_a_lock_takes_it_again_and_is_not_stale_by_it() {
 }
 
 #[test]
-fn who_still_holds_an_earlier_grant_knows_what_it_did_under_that() {
+fn a_reentrant_holder_knows_its_requests_under_an_earlier_grant() {
     for (is_released, expected) in [(false, ClientBug::OldRead), (true, ClientBug::ReleasedWithOpenWrite)] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -70,7 +70,7 @@ fn who_still_holds_an_earlier_grant_knows_what_it_did_under_that() {
 }
 
 #[test]
-fn who_has_the_lock_twice_knows_what_it_did_under_the_one_that_it_gave_back() {
+fn a_reentrant_holder_knows_its_requests_under_a_released_grant() {
     let gives_back: [fn(&mut Story); 3] = [
         |story| _ = story.releases(120, A, 2),
         |story| story.ceases(120, A, 2),

@@ -1,5 +1,4 @@
-//! Two beliefs that meet: who counts as the older holder, how often a newcomer counts, and what is to blame
-//! where a millisecond decides.
+//! Overlapping beliefs: which holder is older, how overlaps are counted, and blame at boundary instants.
 
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, FindingKind, ServiceFault};
 use fencepost_checker::history::*;
@@ -13,7 +12,7 @@ fn double_holders(story: &Story) -> (u64, u64) {
     (counts.double_holders, counts.double_holders_dormant)
 }
 
-/// Root and what is beside it, of the first overlap.
+/// Returns the root cause and the other matching rules of the first overlap.
 fn rulings(story: &Story) -> (u8, Vec<u8>) {
     let analysis = story.analyse();
     let found = analysis.findings.iter().find(|finding| finding.kind == FindingKind::Overlap);
@@ -21,14 +20,14 @@ fn rulings(story: &Story) -> (u8, Vec<u8>) {
     (finding.rule, finding.also.iter().map(|(rule, _)| *rule).collect())
 }
 
-/// Whether a rule holds for the first overlap, as its root or beside it.
+/// Returns `true` if a rule matches the first overlap, as its root cause or otherwise.
 fn mentions(story: &Story, rule: u8) -> bool {
     let (root, beside) = rulings(story);
     root == rule || beside.contains(&rule)
 }
 
 #[test]
-fn of_two_workers_under_one_grant_the_one_that_asked_for_it_is_the_older_holder() {
+fn the_requester_of_a_shared_grant_is_the_older_holder() {
     for (asks, believes) in [(A, B), (B, A)] {
         for (acts, dormant) in [(asks, 0), (believes, 1)] {
             let mut story = Story::new();
@@ -50,7 +49,7 @@ fn a_newcomer_counts_once_however_often_it_begins_to_believe() {
         story.ceases(t + 500, B, 2);
     }
     assert_eq!(double_holders(&story), (1, 1));
-    // Its first belief was alone.
+    // Its first belief overlapped no other.
     let mut story = Story::new();
     story.believes(0, B, 2);
     story.ceases(500, B, 2);
@@ -61,7 +60,7 @@ fn a_newcomer_counts_once_however_often_it_begins_to_believe() {
 }
 
 #[test]
-fn an_answer_at_the_deadline_comes_too_late_to_tell_of_the_loss() {
+fn a_response_at_the_deadline_is_too_late_to_signal_the_loss() {
     let told = |t: u64, by_check: bool| {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -81,7 +80,7 @@ fn an_answer_at_the_deadline_comes_too_late_to_tell_of_the_loss() {
 }
 
 #[test]
-fn a_belief_that_a_wrong_check_let_go_on_is_the_checks_fault() {
+fn a_belief_prolonged_by_a_wrong_check_is_blamed_on_the_check() {
     for (checked, expected) in [(9_999, ClientBug::Overstayed), (10_500, ClientBug::WrongCheck)] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -94,7 +93,7 @@ fn a_belief_that_a_wrong_check_let_go_on_is_the_checks_fault() {
 }
 
 #[test]
-fn who_stops_at_its_deadline_needs_no_excuse() {
+fn stopping_at_the_deadline_needs_no_excuse() {
     for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -106,7 +105,7 @@ fn who_stops_at_its_deadline_needs_no_excuse() {
 }
 
 #[test]
-fn who_ended_anothers_tenure_did_not_take_it_for_its_own() {
+fn ending_another_holders_tenure_is_not_extending_it() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(10_001, 1);
@@ -118,7 +117,7 @@ fn who_ended_anothers_tenure_did_not_take_it_for_its_own() {
 }
 
 #[test]
-fn who_extends_the_tenure_of_a_third_one_is_not_to_blame_for_that_of_two_others() {
+fn extending_a_third_tenure_does_not_explain_an_unrelated_overlap() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(10_001, 1);
@@ -133,7 +132,7 @@ fn who_extends_the_tenure_of_a_third_one_is_not_to_blame_for_that_of_two_others(
 }
 
 #[test]
-fn two_owners_for_no_time_are_no_double_grant_and_the_next_millisecond_is() {
+fn a_double_grant_needs_a_nonzero_overlap() {
     for (ended, expected) in [(11_001, (7, vec![])), (11_002, (2, vec![7]))] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -173,8 +172,8 @@ fn a_grant_at_the_end_of_the_delay_is_not_within_it() {
 }
 
 #[test]
-fn who_is_told_what_comes_true_later_was_not_told_the_truth() {
-    // Where the service recorded nothing by then, it is found when it grants.
+fn an_acknowledgement_before_its_grant_is_false() {
+    // If the service has recorded nothing yet, the violation is detected at the grant.
     for (granted, is_wrong) in [(1_000, true), (2, false)] {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
@@ -188,7 +187,7 @@ fn who_is_told_what_comes_true_later_was_not_told_the_truth() {
 }
 
 #[test]
-fn who_concludes_alone_what_no_service_recorded_is_wrong() {
+fn a_client_conclusion_without_a_service_record_is_wrong() {
     let mut story = Story::new();
     story.believes(0, A, 1);
     story.believes(1_000, B, 2);
@@ -197,7 +196,7 @@ fn who_concludes_alone_what_no_service_recorded_is_wrong() {
 }
 
 #[test]
-fn two_servers_that_acknowledge_one_grant_that_nobody_asked_for_are_no_double_grant() {
+fn two_authorities_for_one_unrequested_grant_are_no_double_grant() {
     let mut story = Story::new();
     story.authority(0, 1, SERVER, true);
     story.authority(500, 1, OTHER_SERVER, true);
@@ -207,7 +206,7 @@ fn two_servers_that_acknowledge_one_grant_that_nobody_asked_for_are_no_double_gr
 }
 
 #[test]
-fn without_a_deadline_in_the_answer_the_lease_runs_from_its_sending() {
+fn without_a_recorded_deadline_the_lease_starts_at_the_send_time() {
     for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
@@ -221,7 +220,7 @@ fn without_a_deadline_in_the_answer_the_lease_runs_from_its_sending() {
 }
 
 #[test]
-fn who_asks_for_a_grant_owns_it_whoever_named_it_before() {
+fn a_grant_belongs_to_its_requester_despite_earlier_references() {
     let mut story = Story::new();
     story.reads(0, B, 1, &[]);
     story.takes(10, A, 1);
@@ -245,7 +244,7 @@ fn the_death_of_another_machine_leaves_a_belief_alone() {
 }
 
 #[test]
-fn findings_are_told_in_the_order_in_which_they_began() {
+fn findings_are_ordered_by_start_time() {
     let mut story = Story::new();
     story.late_write();
     let analysis = story.analyse();

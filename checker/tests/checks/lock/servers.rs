@@ -56,7 +56,7 @@ fn a_key_that_a_backward_step_brings_back_owns_again() {
 }
 
 #[test]
-fn a_service_that_tells_when_nobody_can_acquire_needs_no_majority() {
+fn recorded_availability_overrides_the_majority_rule() {
     let stuck = |is_told: bool| {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -78,7 +78,7 @@ fn a_service_that_tells_when_nobody_can_acquire_needs_no_majority() {
         story.is_told(8_000, &op, 18_000, Some(3));
         story.analyse().times.stuck_ns / MS
     };
-    // A millisecond until A hears that it has the lock; two seconds with a single server, which is dead.
+    // 1 ms until A's acquire completes, plus 2 s in which the only server is dead.
     assert_eq!(stuck(false), 1 + 2_000 + 1_000);
     assert_eq!(stuck(true), 1 + 2_000);
 }

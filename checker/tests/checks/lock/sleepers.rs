@@ -1,4 +1,4 @@
-//! Holders that sleep through an overlap: dormant if they look before they act again.
+//! Holders that sleep through an overlap. They are dormant if they check their lease before acting again.
 
 use fencepost_checker::finding::{Finding, FindingKind};
 use fencepost_checker::history::*;
@@ -47,7 +47,7 @@ fn a_sleeper_that_never_checks_is_acting_once_it_reads() {
 }
 
 #[test]
-fn a_sleeper_that_looks_first_and_ceases_is_dormant() {
+fn a_sleeper_that_checks_first_and_ceases_is_dormant() {
     let mut story = sleeper();
     story.checks(12_600, A, 1, false);
     story.ceases(12_600, A, 1);
@@ -55,7 +55,7 @@ fn a_sleeper_that_looks_first_and_ceases_is_dormant() {
 }
 
 #[test]
-fn a_sleeper_that_looks_first_and_is_let_through_is_dormant() {
+fn a_sleeper_that_first_passes_a_check_is_dormant() {
     let mut story = sleeper();
     story.checks(12_600, A, 1, true);
     story.writes(12_601, A, 1, (0, 1), &[1]);
@@ -73,7 +73,7 @@ fn a_sleeper_that_never_wakes_up_is_dormant() {
 
 #[test]
 fn each_overlap_of_a_sleeper_is_judged_by_its_own_window() {
-    // It looks between two windows, and acts after both: too late for the second one only.
+    // It checks between two overlaps and acts after both, so only the second is acting.
     let mut story = sleeper();
     story.checks(12_600, A, 1, true);
     story.takes(12_700, C, 3);
@@ -83,8 +83,8 @@ fn each_overlap_of_a_sleeper_is_judged_by_its_own_window() {
 }
 
 #[test]
-fn a_newcomer_is_dormant_only_if_it_is_towards_everybody() {
-    // C meets A and B, both asleep; B looks before it goes on, A does not.
+fn a_newcomer_is_dormant_only_if_all_its_overlaps_are() {
+    // C overlaps A and B, both asleep. B checks before it continues, and A does not.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(10_001, 1);
@@ -107,7 +107,7 @@ fn a_newcomer_is_dormant_only_if_it_is_towards_everybody() {
 }
 
 #[test]
-fn a_newcomer_that_meets_an_acting_holder_is_not_dormant() {
+fn a_newcomer_that_overlaps_an_acting_holder_is_not_dormant() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(10_001, 1);
@@ -119,8 +119,8 @@ fn a_newcomer_that_meets_an_acting_holder_is_not_dormant() {
 }
 
 #[test]
-fn a_second_act_does_not_make_a_first_one_undone() {
-    // Awake, it reads without looking, looks, and reads again: it has acted.
+fn a_checked_request_does_not_undo_an_unchecked_one() {
+    // After waking, it reads, checks and reads again, so it has acted.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.is_stopped(500, 12_500, A);
@@ -132,7 +132,7 @@ fn a_second_act_does_not_make_a_first_one_undone() {
     story.reads(12_800, A, 1, &[]);
     let counts = story.analyse().counts;
     assert_eq!((counts.double_holders, counts.double_holders_dormant), (1, 0));
-    // The other way round it has looked first.
+    // In the opposite order, the check comes first.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.is_stopped(500, 12_500, A);

@@ -1,4 +1,4 @@
-//! Tenures that end, come back, are granted anew, or are told of late.
+//! Tenures that end, are revived or regranted, or are reported late.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, FindingKind, ServiceFault};
@@ -7,7 +7,7 @@ use fencepost_checker::history::*;
 use crate::story::*;
 use crate::verdict::*;
 
-/// The rules that are mentioned beside the root of the overlap.
+/// Returns the overlap's matching rules other than the root cause.
 fn also(story: &Story) -> Vec<u8> {
     let analysis = story.analyse();
     let found = analysis.findings.iter().find(|finding| finding.kind == FindingKind::Overlap);
@@ -19,7 +19,7 @@ fn early(cause: EndCause) -> Blame {
 }
 
 #[test]
-fn an_early_end_is_forgiven_once_the_tenure_is_back() {
+fn an_early_end_is_forgiven_after_a_revival() {
     for is_back in [true, false] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -36,7 +36,7 @@ fn an_early_end_is_forgiven_once_the_tenure_is_back() {
 }
 
 #[test]
-fn an_early_end_stays_the_cause_of_what_began_before_the_tenure_was_back() {
+fn an_early_end_still_explains_findings_before_the_revival() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.expires(9_000, 1);
@@ -47,7 +47,7 @@ fn an_early_end_stays_the_cause_of_what_began_before_the_tenure_was_back() {
 }
 
 #[test]
-fn a_holder_deletes_its_own_key_when_it_likes() {
+fn a_holder_may_delete_its_own_key_at_any_time() {
     for (owner, line) in [(1, Line::Kept), (3, Line::Broken)] {
         let mut story = Story::new();
         story.takes(0, A, 1);
@@ -75,7 +75,7 @@ fn a_takeover_is_early_until_the_lease_is_over() {
     }
 }
 
-/// *A* takes the lock again under its old name at `t`.
+/// *A* reacquires at `t` with its previous grant ID.
 fn takes_again(story: &mut Story, t: u64) -> Op {
     let op = story.asks(t, A, 1);
     story.granted(t + 1, &op);
@@ -83,7 +83,7 @@ fn takes_again(story: &mut Story, t: u64) -> Op {
 }
 
 #[test]
-fn a_grant_anew_under_an_old_name_must_wait_for_the_delay_and_is_the_latest() {
+fn a_regrant_of_an_old_id_respects_the_delay_and_becomes_the_latest() {
     for (granted, line) in [(25_000, Line::Broken), (25_001, Line::Kept)] {
         let mut story = Story::new();
         story.lock().lock_delay_ns = 15_000 * MS;
@@ -99,7 +99,7 @@ fn a_grant_anew_under_an_old_name_must_wait_for_the_delay_and_is_the_latest() {
             story.expires(10_001, 1);
         }
         story.takes(11_000, B, 2);
-        // A second server that grants what is granted already changes nothing.
+        // A second server's record of an existing grant changes nothing.
         let op = story.asks(12_000, A, 1);
         story.granted_by(12_001, &op, OTHER_SERVER);
         story.writes(12_500, B, 2, (0, 1), &[2]);
@@ -109,7 +109,7 @@ fn a_grant_anew_under_an_old_name_must_wait_for_the_delay_and_is_the_latest() {
 }
 
 #[test]
-fn what_a_server_acknowledges_before_it_is_granted_is_the_latest_once_it_is() {
+fn a_hold_acknowledged_before_its_grant_becomes_the_latest_when_granted() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let op = story.asks(1_000, B, 2);
@@ -121,7 +121,7 @@ fn what_a_server_acknowledges_before_it_is_granted_is_the_latest_once_it_is() {
 }
 
 #[test]
-fn a_token_that_comes_with_the_reply_tells_a_stale_write() {
+fn a_token_in_the_response_identifies_a_stale_write() {
     for (is_told, undetectable) in [(true, 0), (false, 1)] {
         let mut story = Story::new();
         story.tokens_come_with_grants = false;
@@ -140,7 +140,7 @@ fn a_token_that_comes_with_the_reply_tells_a_stale_write() {
 
 #[test]
 fn each_grant_that_comes_while_another_one_owns_is_a_double_grant() {
-    // B goes in the instant in which C comes; A is owner all the time.
+    // B's tenure ends as C's begins. A is an owner throughout.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.takes(1_000, B, 2);
@@ -149,7 +149,7 @@ fn each_grant_that_comes_while_another_one_owns_is_a_double_grant() {
     story.expires(9_000, 3);
     story.expires(10_001, 1);
     assert_eq!(story.analyse().counts.double_grants, 2);
-    // B takes twice what it has; A goes first.
+    // B reenters, and A's tenure ends first.
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.takes(1_000, B, 2);
@@ -176,7 +176,7 @@ fn without_a_deadline_in_the_history_the_end_of_the_tenure_is_the_deadline() {
     }
 }
 
-/// *A* is told late, or not, that it has the lock once more, which it believes all the time.
+/// *A* believes throughout and acquires again. The response may be late.
 fn told_again(told: u64) -> Story {
     let mut story = Story::new();
     story.takes(0, A, 1);
@@ -190,13 +190,13 @@ fn told_again(told: u64) -> Story {
 }
 
 #[test]
-fn in_another_tenure_a_belief_begins_anew() {
+fn a_new_tenure_starts_a_new_belief() {
     assert_eq!(overlap(&told_again(29_999)), bug(A, ClientBug::Overstayed));
     assert_eq!(overlap(&told_again(30_000)), holder(DELAY), "the answer came after the deadline");
 }
 
 #[test]
-fn who_concludes_again_what_it_believes_learns_nothing_new() {
+fn a_repeated_conclusion_does_not_start_a_new_belief() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.believes(10_000, A, 1);
@@ -245,7 +245,7 @@ fn a_server_that_grants_is_alive_whether_or_not_its_restart_was_recorded() {
 }
 
 #[test]
-fn the_holder_releases_its_own_lock_by_its_name_alone() {
+fn a_release_without_a_grant_id_is_matched_by_worker() {
     // The release names no grant, and its worker is the holder or not.
     for (worker, line) in [(A, Line::Kept), (C, Line::Broken)] {
         let mut story = Story::new();
@@ -272,11 +272,11 @@ fn each_refused_read_counts() {
 }
 
 #[test]
-fn a_tenure_that_comes_back_beside_another_one_and_ends_at_once_was_cut_short() {
+fn a_revived_tenure_that_overlaps_and_ends_at_once_was_cut_short() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     let by = By { op: Some(op.op), hold: op.hold };
-    // It does not run out.
+    // It does not expire.
     let tenure = Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: Some(1), ttl_ns: None, by };
     story.tell(1, Event::Grant(tenure));
     story.is_told(2, &op, 20_000, Some(1));
@@ -291,8 +291,8 @@ fn a_tenure_that_comes_back_beside_another_one_and_ends_at_once_was_cut_short() 
 }
 
 #[test]
-fn a_grant_that_is_forgotten_at_once_is_the_cause_only_of_harm_beside_another_tenure() {
-    // B's grant at 5.001 s is gone at once; B writes over what A wrote.
+fn an_immediately_lost_grant_explains_only_anomalies_during_another_tenure() {
+    // B's grant at 5.001 s is lost immediately, and B overwrites A's write.
     let read_before = bug(B, ClientBug::ReadBeforeLock);
     let forgot = (3, early(EndCause::Forgotten), Some(Assumption::DurableGrant));
     for (lands, expected) in

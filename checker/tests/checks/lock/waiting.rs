@@ -1,4 +1,4 @@
-//! Who waits in vain: behind a dead holder, a stopped one, a server that is gone, or a lock-delay.
+//! Waiters held up by a dead or paused holder, an unavailable server or a lock-delay.
 
 use fencepost_checker::history::*;
 
@@ -16,7 +16,7 @@ fn a_dead_holder_keeps_a_waiter_stuck() {
     story.asks(11_000, C, 3);
     let analysis = story.analyse();
     let times = analysis.times;
-    // Until the lease is over; and while each reply is on its way: its receiver waits for what it has.
+    // Until the lease expires, plus the time in which each grant's response is in flight.
     assert_eq!(times.stuck_ns, (8_001 + 1 + 2) * MS);
     assert_eq!((times.longest_stuck_ns, times.longest_stuck_from_ns), (8_001 * MS, Some(2_000 * MS)));
     assert_eq!((times.stuck_from_ns, times.stuck_to_ns), (Some(MS), Some(10_502 * MS)));
@@ -25,7 +25,7 @@ fn a_dead_holder_keeps_a_waiter_stuck() {
 }
 
 #[test]
-fn a_stopped_holder_blocks_a_waiter() {
+fn a_paused_holder_blocks_a_waiter() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.is_stopped(1_000, 4_000, A);
@@ -36,7 +36,7 @@ fn a_stopped_holder_blocks_a_waiter() {
 }
 
 #[test]
-fn a_dead_waiter_waits_no_more() {
+fn a_crash_ends_the_wait() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.ceases(1_000, A, 1);
@@ -48,7 +48,7 @@ fn a_dead_waiter_waits_no_more() {
 }
 
 #[test]
-fn who_does_not_learn_what_became_of_its_acquire_waits_no_more() {
+fn an_indeterminate_acquire_ends_the_wait() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     assert_eq!(story.analyse().waiting_at_end, 1);
@@ -57,7 +57,7 @@ fn who_does_not_learn_what_became_of_its_acquire_waits_no_more() {
 }
 
 #[test]
-fn a_waiter_whose_server_is_gone_or_out_of_reach_is_stuck() {
+fn a_waiter_whose_server_is_dead_or_unreachable_is_stuck() {
     let (from, to) = (node_of(B), SERVER);
     let faults = [
         (Nemesis::Kill { node: SERVER }, Nemesis::Restart { node: SERVER }),
@@ -83,7 +83,7 @@ fn a_waiter_whose_server_is_gone_or_out_of_reach_is_stuck() {
 }
 
 #[test]
-fn a_waiter_that_another_one_keeps_waiting_is_not_stuck_by_a_cut_of_somebody_else() {
+fn an_unrelated_partition_does_not_make_a_waiter_stuck() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     story.releases(100, A, 1);
@@ -95,7 +95,7 @@ fn a_waiter_that_another_one_keeps_waiting_is_not_stuck_by_a_cut_of_somebody_els
 }
 
 #[test]
-fn lock_delay_keeps_a_waiter_stuck_though_nobody_owns() {
+fn lock_delay_keeps_a_waiter_stuck_without_an_owner() {
     let mut story = Story::new();
     story.lock().lock_delay_ns = 15_000 * MS;
     story.takes(0, A, 1);

@@ -1,4 +1,4 @@
-//! The usual disaster: a holder is held up, its lease ends, somebody else works, and the holder comes back.
+//! The classic stale holder: it is delayed past its lease, another worker takes over, and it then continues.
 
 use fencepost_checker::history::*;
 
@@ -38,7 +38,7 @@ impl World {
         self.works_as(worker, dice);
     }
 
-    /// What holds a worker up, and what ends that.
+    /// Picks the fault that delays a worker, and the event that ends it.
     fn trouble(&mut self, worker: WorkerId, dice: &mut Dice) -> (Nemesis, Option<Nemesis>) {
         let node = node_of(worker);
         let to = dice.of(&[SERVERS[0], BANK, SERVERS[1]]);

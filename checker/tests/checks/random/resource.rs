@@ -1,4 +1,4 @@
-//! What the resources accept, refuse and lose, as their fences say or not.
+//! Random resource behaviour, which may violate the fence.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use fencepost_checker::history::*;
 use super::{Dice, Said, World};
 
 impl World {
-    /// Carries out what was sent: once, twice, late, or not as the fence says.
+    /// Applies a request, possibly twice, late or in violation of the fence.
     pub(super) fn carry_out(&mut self, dice: &mut Dice) {
         let mut wanted: Vec<Op> = self
             .sent
@@ -37,7 +37,7 @@ impl World {
         }
     }
 
-    /// Why the fence refuses a request, if it does.
+    /// Returns the fence's reason for rejecting a request, if any.
     fn refusal(&self, op: &Op, resource: ResourceId) -> Option<RefuseReason> {
         let account = &self.accounts[resource.0 as usize];
         let fence = self.header.resources[resource.0 as usize].fence;
@@ -108,7 +108,7 @@ impl World {
         self.say(op.op, Said::Yes(shown));
     }
 
-    /// What a read shows: the record, whether an invoice was charged, or now and then the past.
+    /// Returns the result of a read: the record or an invoice's status, occasionally stale.
     fn shown(&mut self, resource: ResourceId, dice: &mut Dice) -> Value {
         let account = &self.accounts[resource.0 as usize];
         let older = account.past.iter().rev().find(|past| past.version < account.record.version);
@@ -145,7 +145,7 @@ impl World {
         self.say(op.op, Said::No);
     }
 
-    /// It is back after a crash, with all or with less. One that is not honest says nothing of it.
+    /// Recovers from a crash, possibly with data loss. A dishonest resource does not record this.
     pub(super) fn recover(&mut self, dice: &mut Dice) {
         let resource = self.resource(dice);
         let account = &mut self.accounts[resource.0 as usize];

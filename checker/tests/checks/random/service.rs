@@ -1,4 +1,4 @@
-//! What the lock service does, rightly or not.
+//! Random lock service behaviour, correct or faulty.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::{Dice, Said, Tenancy, World};
 use crate::story::{LEASE_MS, MS};
 
 impl World {
-    /// Grants an acquire that is open, or was open once.
+    /// Grants a pending or past acquire.
     pub(super) fn grant(&mut self, dice: &mut Dice) {
         let Some(sent) = self.last_sent(F::Acquire, dice) else { return };
         let server = Self::server(dice);
@@ -29,7 +29,7 @@ impl World {
             },
             |place| self.tenancies.remove(place),
         );
-        // A second grant under one name does not mint a second token.
+        // A second grant with the same ID does not mint a second token.
         let token = tenancy.token;
         self.tell(Event::Grant(Tenure { server, lock, hold, token, ttl_ns, by }));
         let mut tenancy = Tenancy { executed_ns, ..tenancy };
@@ -55,7 +55,7 @@ impl World {
         self.renew_for(&sent.op, dice);
     }
 
-    /// Extends the grant that is asked for, or, without an owner check, whatever is there.
+    /// Extends the requested grant or, without an owner check, the current one.
     pub(super) fn renew_for(&mut self, op: &Op, dice: &mut Dice) {
         let own = self.tenancies.iter().position(|tenancy| Some(tenancy.hold) == op.hold);
         let is_unchecked = dice.rarely(8);
@@ -74,14 +74,14 @@ impl World {
         self.say(op.op, Said::Yes(None));
     }
 
-    /// A tenure runs out when its time has come.
+    /// Expires a tenure at its deadline.
     pub(super) fn runs_out(&mut self, dice: &mut Dice) {
         let Some(place) = self.owned(dice) else { return };
         let late_ns = dice.of(&[0, 1, MS]);
         self.run_out(place, late_ns);
     }
 
-    /// All other tenures of a lock run out.
+    /// Expires all other tenures of a lock.
     pub(super) fn all_run_out(&mut self, lock: Option<LockId>, but: Option<Hold>) {
         for place in 0..self.tenancies.len() {
             let tenancy = &self.tenancies[place];
@@ -102,7 +102,7 @@ impl World {
         }
     }
 
-    /// A tenure ends for some reason, or for a release that is on its way.
+    /// Ends a tenure, for a random cause or a release in flight.
     pub(super) fn end(&mut self, dice: &mut Dice) {
         let cause = dice.of(&[
             EndCause::Forgotten,
@@ -121,7 +121,7 @@ impl World {
         self.end_at(place, cause, by);
     }
 
-    /// Carries out a release: of the grant that it names, or, by plain deletion, of whatever is there.
+    /// Releases the named grant or, as a plain delete, the current one.
     pub(super) fn release_for(&mut self, op: &Op, dice: &mut Dice) {
         let owned = |tenancy: &Tenancy| Some(tenancy.hold) == op.hold && !tenancy.servers.is_empty();
         let own = self.tenancies.iter().position(owned);
@@ -145,7 +145,7 @@ impl World {
         self.tell(Event::End(End { server, lock, hold, cause, by }));
     }
 
-    /// Which operation caused it: not every service tells.
+    /// Returns the causing operation, which not every service records.
     fn by(&self, op: &Op, dice: &mut Dice) -> By {
         let (op, hold) = (Some(op.op), op.hold);
         dice.of(&[
@@ -157,7 +157,7 @@ impl World {
         ])
     }
 
-    /// The place of a grant that some server has.
+    /// Picks the index of a grant that some server has.
     fn owned(&self, dice: &mut Dice) -> Option<usize> {
         let mut owned: Vec<usize> =
             (0..self.tenancies.len()).filter(|&place| !self.tenancies[place].servers.is_empty()).collect();

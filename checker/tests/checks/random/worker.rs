@@ -1,4 +1,4 @@
-//! What workers ask, believe and do, carefully or not.
+//! Random worker behaviour, correct or faulty.
 
 use fencepost_checker::history::*;
 
@@ -30,7 +30,7 @@ impl World {
 
     fn asked(&mut self, worker: WorkerId, dice: &mut Dice) -> Op {
         let lock = self.lock(dice);
-        // Most grants have a name of their own; a worker that comes again may use its old one.
+        // Most grants have a fresh ID, but a worker may reuse its previous one.
         let known = self.tenancies.iter().rev().find(|it| it.worker == worker && it.lock == lock);
         let known = known.map(|tenancy| tenancy.hold).filter(|_| dice.rarely(8));
         let hold = known.unwrap_or_else(|| Hold(self.number()));
@@ -45,7 +45,7 @@ impl World {
         }
     }
 
-    /// A whole acquire.
+    /// Records a complete acquire.
     pub(super) fn takes(&mut self, dice: &mut Dice) {
         if let Some(worker) = self.worker(dice) {
             self.takes_as(worker, dice);
@@ -55,7 +55,7 @@ impl World {
     pub(super) fn takes_as(&mut self, worker: WorkerId, dice: &mut Dice) {
         let op = self.asked(worker, dice);
         self.travel();
-        // Most services wait for the end of what they granted.
+        // Most services wait for the previous tenure to end.
         if !dice.rarely(4) {
             self.all_run_out(op.lock, op.hold);
         }
@@ -65,7 +65,7 @@ impl World {
         self.acknowledge_lease(&op, dice);
     }
 
-    /// Answers an acquire or a renewal, whether or not it was granted.
+    /// Completes an acquire or renewal, whether or not it was granted.
     pub(super) fn answer_lease(&mut self, dice: &mut Dice) {
         let f = dice.of(&[F::Acquire, F::Renew]);
         let open: Vec<Sent> =
@@ -136,7 +136,7 @@ impl World {
         Some(op)
     }
 
-    /// A whole renewal.
+    /// Records a complete renewal.
     pub(super) fn renews(&mut self, dice: &mut Dice) {
         let Some(op) = self.lease_op(F::Renew, dice) else { return };
         self.travel();
@@ -145,7 +145,7 @@ impl World {
         self.acknowledge_lease(&op, dice);
     }
 
-    /// A whole release.
+    /// Records a complete release.
     pub(super) fn releases(&mut self, dice: &mut Dice) {
         let Some(op) = self.lease_op(F::Release, dice) else { return };
         self.travel();
@@ -164,7 +164,7 @@ impl World {
         self.tell(Event::Believe(Belief { worker, lock, hold }));
     }
 
-    /// The worker and the grant of a note that it takes.
+    /// Picks the worker and grant for a client-side event.
     fn note(&self, dice: &mut Dice) -> Option<(WorkerId, LockId, Hold)> {
         let worker = self.worker(dice)?;
         let tenancy = self.tenancy(worker, dice)?;
@@ -208,7 +208,7 @@ impl World {
         self.send(op);
     }
 
-    /// A request to a resource, under a grant, or now and then under none.
+    /// Creates a resource request, usually under a grant.
     fn request(&mut self, worker: WorkerId, f: F, dice: &mut Dice) -> Option<Op> {
         if !self.can_act(worker) {
             return None;
@@ -279,7 +279,7 @@ impl World {
         self.sent_charge_as(worker, dice);
     }
 
-    /// A whole request: sent, carried out and answered.
+    /// Records a complete request: invocation, effect and completion.
     pub(super) fn whole(&mut self, op: Option<Op>, dice: &mut Dice) {
         let Some(op) = op else { return };
         self.travel();
@@ -310,7 +310,7 @@ impl World {
         self.whole(op, dice);
     }
 
-    /// The same job again: the same request, or a new one; named as a retry or not.
+    /// Retries a job with the same request or a new one, possibly without labelling it as a retry.
     pub(super) fn retry(&mut self, dice: &mut Dice) {
         let f = dice.of(&[F::Charge, F::Write]);
         let Some(Sent { op: before, .. }) = self.last_sent(f, dice) else { return };
@@ -335,7 +335,7 @@ impl World {
         self.whole(Some(op), dice);
     }
 
-    /// Some operation ends for its worker.
+    /// Completes a random operation.
     pub(super) fn answer(&mut self, dice: &mut Dice) {
         let mut open: Vec<Sent> = self.sent.iter().filter(|sent| !sent.is_answered).cloned().collect();
         let Some(Sent { op, .. }) = dice.last_of(&mut open).cloned() else { return };
@@ -348,7 +348,7 @@ impl World {
         }
     }
 
-    /// What a worker has read, and what it has written, it knows.
+    /// Updates the worker's knowledge from its read or write.
     fn learn(&mut self, op: &Op, answer: Option<&Value>) {
         let Some(resource) = op.resource else { return };
         let record = match (answer, &op.value) {
@@ -363,7 +363,7 @@ impl World {
         self.reads[op.worker.0 as usize] = Some((resource, record));
     }
 
-    /// An operation ends for its worker with what was said to it.
+    /// Completes an operation with the response that it received.
     pub(super) fn answer_truly(&mut self, op: &Op) {
         let Some(sent) = self.sent.iter().find(|sent| sent.op.op == op.op) else { return };
         match sent.said.clone() {

@@ -133,7 +133,7 @@ fn a_host_without_power_sends_nothing_again() {
     rig.with_net(|net, agenda| net.heal(agenda, CLIENTS, SERVERS));
     rig.with_net(|net, agenda| net.power_on(agenda, CLIENTS));
     rig.run_until_idle();
-    assert_eq!(rig.read(server), None, "what was on its way is lost for good");
+    assert_eq!(rig.read(server), None, "data in flight is lost");
     assert!(rig.is_quiet());
 }
 

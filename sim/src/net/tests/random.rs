@@ -217,7 +217,7 @@ proptest! {
                 peer.end.serial == held.end.serial && peer.end.end_index != held.end.end_index
             });
             if let Some(peer) = peer {
-                prop_assert!(held.read <= peer.sent, "nobody reads what was not sent");
+                prop_assert!(held.read <= peer.sent, "only sent data is read");
                 let is_whole = [held, peer].iter().all(|one| {
                     !matches!(driver.rig.net.ending(one.end), Some(Disconnected::Reset | Disconnected::TimedOut))
                 });

@@ -1,7 +1,7 @@
-//! Lessons: a run that teaches something, and the same seed with one thing changed.
+//! Lessons that compare a run with the same seed after one change.
 //!
-//! A [`Lesson`] is a question, an answer and what to change; what is shown of it is the history of the run. The course, one lesson
-//! after the other, is in `lesson/course.rs`.
+//! A [`Lesson`] defines a question, its answer and the change. Timelines and counts come from real runs.
+//! [`COURSE`] lists the lessons in order.
 
 mod course;
 
@@ -15,62 +15,68 @@ pub use course::COURSE;
 use crate::scene::Scene;
 use crate::story::{Emphasis, Step, Story};
 
-/// One thing to understand.
+/// A lesson on one concept.
 #[derive(Clone, Copy, Debug)]
 pub struct Lesson {
-    /// What it is called on the command line.
+    /// The name used on the command line.
     pub name: &'static str,
-    /// One line.
+    /// A one-line title.
     pub title: &'static str,
-    /// Who does what, before anything happens.
+    /// The setup, shown before the question.
     pub intro: &'static str,
-    /// The scenario, lock, fence and seed of the run; the workload is the ledger.
+    /// The built-in scenario to run, always with the `ledger` workload.
     pub scenario: &'static str,
-    /// See [`Lesson::scenario`].
+    /// The name of the lock.
     pub lock: &'static str,
-    /// See [`Lesson::scenario`].
+    /// The name of the fence mode.
     pub fence: &'static str,
-    /// See [`Lesson::scenario`].
+    /// The seed of every run.
     pub seed: u64,
-    /// What is set in all of its runs, as one types it after `--set`.
+    /// The `--set` arguments that apply to every run.
     pub set: &'static [&'static str],
-    /// Words of the story that tell the moment at which it goes wrong; empty if nothing does.
+    /// A substring of [`Step::text`] that identifies the key event. Empty if nothing goes wrong.
+    #[doc(alias = "key_event")]
     pub moment: &'static str,
-    /// To be answered before the run is shown.
+    /// The question to ask before showing the run.
     pub question: &'static str,
-    /// What somebody could think.
+    /// The possible answers.
     pub choices: [&'static str; 3],
-    /// Which of the choices is right, counted from 0.
+    /// The index of the correct choice.
+    #[doc(alias = "correct")]
     pub right: usize,
-    /// Why.
+    /// The explanation of the correct choice.
+    #[doc(alias = "explanation")]
     pub because: &'static str,
-    /// The one thing that is different in the second run.
+    /// The change applied to the second run.
     pub change: Change,
-    /// What the change is, in words.
+    /// A description of that change.
     pub changed: &'static str,
-    /// What a page lets people choose from; the lesson's own run is among them, or close to one.
+    /// The variants offered on the HTML page. One of them equals or approximates the first run.
+    #[doc(alias = "variants")]
     pub knob: &'static [Change],
-    /// Which of them a page begins with.
+    /// The index in `knob` of the initially selected variant.
+    #[doc(alias = "initial_variant")]
     pub begins: usize,
-    /// Numbers to try next, as one types them after `--set`.
+    /// The `--set` arguments suggested as an exercise.
+    #[doc(alias = "exercise")]
     pub own: &'static str,
-    /// What to keep in mind.
+    /// The conclusion.
     pub takeaway: &'static str,
 }
 
-/// The one thing that is changed.
+/// A single change to a lesson's run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Another value of a parameter: `--set KEY=VALUE`.
+    /// Sets a parameter: `--set KEY=VALUE`.
     Set(&'static str),
-    /// Another fence of the ledger.
+    /// Selects a fence mode.
     Fence(&'static str),
-    /// Another lock.
+    /// Selects a lock.
     Lock(&'static str),
 }
 
 impl Change {
-    /// As one types it.
+    /// Formats the change as a command-line flag.
     pub fn flag(self) -> String {
         match self {
             Change::Set(value) => format!("--set {value}"),
@@ -79,7 +85,7 @@ impl Change {
         }
     }
 
-    /// Whether it is about a parameter that somebody has set.
+    /// Returns `true` if the change sets a parameter that also appears in `set`.
     pub fn is_about(self, set: &[String]) -> bool {
         let name = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
         matches!(self, Change::Set(flag) if set.iter().any(|it| name(it) == name(flag)))
@@ -89,15 +95,16 @@ impl Change {
 /// One run of a lesson.
 #[derive(Debug)]
 pub struct Take {
-    /// With the values that were set.
+    /// The scenario, with overrides applied.
     pub scenario: Scenario,
-    /// What was run.
+    /// The lock, fence and workload.
     pub row: Row,
-    /// What the checker found.
+    /// The checker's results.
     pub analysis: Analysis,
-    /// What went wrong, and what came of it.
+    /// The key event and its consequence.
+    #[doc(alias = "key_events")]
     pub moments: Vec<Step>,
-    /// Which of its findings they are from, if it is not the worst one.
+    /// The 1-based number of the finding that `moments` describes, or `None` for the default one.
     pub finding: Option<usize>,
     output: RunOutput,
     from_ns: u64,
@@ -105,28 +112,28 @@ pub struct Take {
 }
 
 impl Take {
-    /// Who had the lock, and who believed it.
+    /// Builds the timeline of ownership and belief.
     pub(crate) fn scene(&self) -> Scene {
         let RunOutput { header, entries, .. } = &self.output;
         Scene::within(header, entries, &self.analysis, self.from_ns, self.to_ns)
     }
 }
 
-/// The lesson of this name.
+/// Looks up a lesson and its index in [`COURSE`] by name.
 pub fn find(name: &str) -> Option<(usize, &'static Lesson)> {
     COURSE.iter().enumerate().find(|(_, lesson)| lesson.name == name)
 }
 
 impl Lesson {
-    /// The letter of the right answer.
+    /// Returns the letter of the correct choice.
     pub fn letter(&self) -> char {
-        ('a'..='c').nth(self.right).expect("one of three choices is right")
+        ('a'..='c').nth(self.right).expect("the correct choice is one of the three")
     }
 
-    /// Runs it with these values set: as it is, and with the one thing changed.
+    /// Runs the lesson with the overrides in `set`, first without and then with its change.
     ///
     /// # Errors
-    /// If a value cannot be set, or makes a run impossible.
+    /// Fails if an override is invalid or makes the run impossible.
     pub fn run(&self, set: &[String]) -> Result<(Take, Take), Box<dyn std::error::Error + Send + Sync>> {
         let before = self.take(set, None, None)?;
         let shown = (before.from_ns, before.to_ns);
@@ -134,10 +141,11 @@ impl Lesson {
         Ok((before, after))
     }
 
-    /// The same seed with each position of the knob, all over the same time.
+    /// Runs each variant in [`Lesson::knob`] with the same seed and timeline window.
     ///
     /// # Errors
-    /// If a value cannot be set, or makes a run impossible: not with the lessons of the course.
+    /// Fails if a variant is invalid or makes the run impossible. No lesson in [`COURSE`] does.
+    #[doc(alias = "run_variants")]
     pub fn turned(&self) -> Result<Vec<Take>, Box<dyn std::error::Error + Send + Sync>> {
         let own = self.take(&[], None, None)?;
         let shown = Some((own.from_ns, own.to_ns));
@@ -172,39 +180,40 @@ impl Lesson {
         let config = scenario.run_config(row, self.seed);
         let output = run::run(&config);
         let analysis = runner::judge(&config, &output)?.analysis;
-        let (story, told_finding) = self.story(&output, &analysis);
+        let (story, finding_number) = self.story(&output, &analysis);
         let finding = story.finding(&analysis);
-        let told = story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary).map(|it| it.time_ns);
+        let step_times =
+            story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary).map(|it| it.time_ns);
         let (from_ns, to_ns) = shown.unwrap_or_else(|| {
-            let scene = Scene::of(&output.header, &output.entries, &analysis, finding, told);
+            let scene = Scene::of(&output.header, &output.entries, &analysis, finding, step_times);
             (scene.from_ns, scene.to_ns)
         });
         let moments = self.moments(&story);
-        Ok(Take { scenario, row, analysis, moments, finding: told_finding, output, from_ns, to_ns })
+        Ok(Take { scenario, row, analysis, moments, finding: finding_number, output, from_ns, to_ns })
     }
 
-    /// The story of the worst finding in which the moment is told that the lesson is about; with its number, if it is not
-    /// the worst of all.
+    /// Returns a story that contains the key event, preferring the most severe finding. If it picks another
+    /// finding, it also returns that finding's number.
     fn story(&self, output: &RunOutput, analysis: &Analysis) -> (Story, Option<usize>) {
         let RunOutput { workload, header, entries, .. } = output;
         let worst = Story::new(workload, header, entries, analysis);
-        if self.moment.is_empty() || self.is_told(&worst) {
+        if self.moment.is_empty() || self.has_key_event(&worst) {
             return (worst, None);
         }
         let others = (1..=analysis.findings.len())
             .map(|number| (Story::of_finding(workload, header, entries, analysis, number), Some(number)));
-        others.into_iter().find(|(story, _)| self.is_told(story)).unwrap_or((worst, None))
+        others.into_iter().find(|(story, _)| self.has_key_event(story)).unwrap_or((worst, None))
     }
 
-    fn is_told(&self, story: &Story) -> bool {
+    fn has_key_event(&self, story: &Story) -> bool {
         story.steps().iter().any(|step| step.text.contains(self.moment))
     }
 
-    /// The moment at which it goes wrong, and what was lost or saved in the end.
+    /// Returns the key event and the last step that causes or prevents an anomaly.
     fn moments(&self, story: &Story) -> Vec<Step> {
-        let is_it = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
+        let is_match = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
         let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted);
-        let (first, last) = (story.steps().iter().find(is_it), story.steps().iter().rfind(is_end));
+        let (first, last) = (story.steps().iter().find(is_match), story.steps().iter().rfind(is_end));
         let mut moments: Vec<Step> = first.into_iter().chain(last).cloned().collect();
         moments.sort_by_key(|step| step.index);
         moments

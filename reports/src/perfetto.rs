@@ -1,6 +1,7 @@
-//! A run for ui.perfetto.dev or chrome://tracing: a process for each node, with bars for what it did.
+//! Exports a run for ui.perfetto.dev or chrome://tracing, with one process per node.
 //!
-//! The format is Chrome's trace event format, JSON: times in microseconds, `X` for something that lasts, `i` for a moment.
+//! The output is JSON in Chrome's trace event format. Times are in microseconds. Phase `X` is a duration and
+//! `i` an instant.
 
 use fencepost_checker::Analysis;
 use fencepost_checker::history::{Entry, Event, Header};
@@ -8,10 +9,10 @@ use serde_json::{Value, json};
 
 use crate::scene::{Scene, Span, Trouble};
 
-/// Tracks of a node, from above.
-const TRACKS: [&str; 4] = ["operations", "believes that it has the lock", "has the lock", "trouble"];
+/// The tracks of each node, from top to bottom.
+const TRACKS: [&str; 4] = ["operations", "believes it holds the lock", "owns the lock", "faults"];
 
-/// The whole run.
+/// Returns the trace of a whole run as JSON.
 pub fn trace(header: &Header, entries: &[Entry], analysis: &Analysis) -> String {
     let scene = Scene::within(header, entries, analysis, 0, analysis.end_ns + 1);
     let mut events = Vec::new();
@@ -25,25 +26,25 @@ pub fn trace(header: &Header, entries: &[Entry], analysis: &Analysis) -> String 
     for lane in &scene.lanes {
         let Some(node) = header.nodes.iter().position(|name| *name == lane.name) else { continue };
         let bar = |track: usize, name: String, span: Span| {
-            let (at, lasts) = (micros(span.from_ns), micros(span.to_ns - span.from_ns));
-            json!({ "ph": "X", "name": name, "pid": node, "tid": track, "ts": at, "dur": lasts })
+            let (at, duration) = (micros(span.from_ns), micros(span.to_ns - span.from_ns));
+            json!({ "ph": "X", "name": name, "pid": node, "tid": track, "ts": at, "dur": duration })
         };
-        events.extend(lane.believed.iter().map(|span| bar(1, "believes it".to_owned(), *span)));
+        events.extend(lane.believed.iter().map(|span| bar(1, "believes".to_owned(), *span)));
         events.extend(lane.owned.iter().map(|(span, token)| {
-            bar(2, token.map_or_else(|| "has it".to_owned(), |token| format!("token {token}")), *span)
+            bar(2, token.map_or_else(|| "owns".to_owned(), |token| format!("token {token}")), *span)
         }));
         events.extend(lane.troubles.iter().map(|(span, trouble)| {
             let name = match trouble {
-                Trouble::Stopped => "stopped",
-                Trouble::Gone => "gone",
-                Trouble::CutOff => "cut off",
+                Trouble::Stopped => "paused",
+                Trouble::Gone => "down",
+                Trouble::CutOff => "partitioned",
             };
             bar(3, name.to_owned(), *span)
         }));
         events.extend(lane.writes.iter().map(|write| {
             let name = match (write.refused, write.does_harm) {
-                (Some(_), _) => "refuses a write",
-                (None, true) => "accepts a write that does harm",
+                (Some(_), _) => "rejects a request",
+                (None, true) => "accepts a write that corrupts data",
                 (None, false) => "accepts a write",
             };
             json!({ "ph": "i", "s": "p", "name": name, "pid": node, "tid": 0, "ts": micros(write.at_ns),
@@ -51,10 +52,10 @@ pub fn trace(header: &Header, entries: &[Entry], analysis: &Analysis) -> String 
         }));
     }
     let text = json!({ "displayTimeUnit": "ms", "traceEvents": events });
-    serde_json::to_string(&text).expect("plain data") + "\n"
+    serde_json::to_string(&text).expect("a JSON value always serialises") + "\n"
 }
 
-/// What workers asked for, from the question to the answer.
+/// Adds a span for each operation, from invocation to completion.
 fn operations(header: &Header, entries: &[Entry], events: &mut Vec<Value>) {
     let mut open = std::collections::BTreeMap::new();
     for entry in entries {
@@ -68,14 +69,14 @@ fn operations(header: &Header, entries: &[Entry], events: &mut Vec<Value>) {
             Event::Info(op) => (op, "info"),
             _ => continue,
         };
-        let Some(asked_ns) = open.remove(&op.op) else { continue };
+        let Some(invoked_ns) = open.remove(&op.op) else { continue };
         let node = header.workers[op.worker.0 as usize].node.0;
-        // Several of one worker can overlap, which bars of one track cannot: these are asynchronous events.
+        // Use async events: a worker's operations can overlap, but `X` events on one track cannot.
         let event = |ph: &str, at_ns: u64| {
             json!({ "ph": ph, "cat": "operation", "id": op.op.0, "name": format!("{:?}", op.f).to_lowercase(),
                     "pid": node, "tid": 0, "ts": micros(at_ns), "args": { "outcome": outcome, "token": op.token } })
         };
-        events.extend([event("b", asked_ns), event("e", entry.time_ns)]);
+        events.extend([event("b", invoked_ns), event("e", entry.time_ns)]);
     }
 }
 

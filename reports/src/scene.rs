@@ -1,39 +1,39 @@
-//! Who had the lock, who believed that he had it, and what stood still: for as long as one finding is about.
+//! Timeline data: each node's ownership, belief, faults and writes within a time window.
 
 use fencepost_checker::chronicle::Chronicle;
 use fencepost_checker::history::{Entry, Event, Header, Nemesis, NodeId, RefuseReason, Value, WorkerId};
 use fencepost_checker::{Analysis, Finding};
 
-/// A part of a run, in nanoseconds.
+/// The timeline of part of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Scene {
     pub(crate) from_ns: u64,
     pub(crate) to_ns: u64,
     pub(crate) lanes: Vec<Lane>,
-    /// When two believed at once.
+    /// The intervals with more than one holder.
     pub(crate) overlaps: Vec<Span>,
 }
 
-/// From one time to another.
+/// A time interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) from_ns: u64,
     pub(crate) to_ns: u64,
 }
 
-/// Everything about one node.
+/// The timeline of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Lane {
     pub(crate) name: String,
     pub(crate) kind: Kind,
-    /// When it believed that it had the lock, and when it had it; with the token.
+    /// The intervals in which it believed that it held the lock. `owned` has its tenures, with their tokens.
     pub(crate) believed: Vec<Span>,
     pub(crate) owned: Vec<(Span, Option<u64>)>,
-    /// When its code stood still, its process was gone, or nobody reached it.
+    /// The intervals in which it was paused, down or partitioned.
     pub(crate) troubles: Vec<(Span, Trouble)>,
-    /// When its clock was stepped, and by how much.
+    /// The time and size of each clock step, in nanoseconds.
     pub(crate) steps: Vec<(u64, i64)>,
-    /// What the resource was asked to write.
+    /// The writes that it received, if it is a resource.
     pub(crate) writes: Vec<Write>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) enum Trouble {
     CutOff,
 }
 
-/// A write that reached the resource.
+/// A write that reached the resource, or any rejected request.
 #[derive(Clone, Debug)]
 pub(crate) struct Write {
     pub(crate) sent_ns: u64,
@@ -59,25 +59,26 @@ pub(crate) struct Write {
     pub(crate) by: WorkerId,
     pub(crate) token: Option<u64>,
     pub(crate) refused: Option<RefuseReason>,
-    /// Whether it took somebody's debit out.
+    /// Whether it overwrote or duplicated a debit.
     pub(crate) does_harm: bool,
 }
 
 impl Scene {
-    /// What a finding is about; the whole run if there is none. `told`: when something happened that matters for it.
+    /// Builds the timeline around `finding`, or of the whole run if it is `None`. `step_times` holds the
+    /// times of the story's steps.
     pub(crate) fn of(
         header: &Header,
         entries: &[Entry],
         analysis: &Analysis,
         finding: Option<&Finding>,
-        told: impl Iterator<Item = u64>,
+        step_times: impl Iterator<Item = u64>,
     ) -> Scene {
         let chronicle = Chronicle::of(header, entries);
-        let (from_ns, to_ns) = window(&chronicle, analysis, finding, told);
+        let (from_ns, to_ns) = window(&chronicle, analysis, finding, step_times);
         Scene::within(header, entries, analysis, from_ns, to_ns)
     }
 
-    /// What happened from one time to another.
+    /// Builds the timeline from `from_ns` to `to_ns`.
     pub(crate) fn within(
         header: &Header,
         entries: &[Entry],
@@ -106,7 +107,7 @@ impl Scene {
                 }
             }
         }
-        add_troubles(&mut lanes, entries, within);
+        add_faults(&mut lanes, entries, within);
         add_writes(&mut lanes, header, entries, &chronicle, from_ns..to_ns);
         for (node, lane) in (0..).zip(&mut lanes) {
             let is_client = header.workers.iter().any(|worker| worker.node == NodeId(node));
@@ -117,9 +118,10 @@ impl Scene {
                 _ => Kind::Server,
             };
         }
-        // Of servers only those in trouble say something here; that the network is cut is seen in all lanes.
-        let is_alone = |lane: &Lane| lane.troubles.iter().all(|(_, trouble)| *trouble == Trouble::CutOff);
-        lanes.retain(|lane| lane.kind != Kind::Server || !is_alone(lane) || !lane.steps.is_empty());
+        // Keep only servers with a fault of their own. A partition is already visible in the other lanes.
+        let has_no_own_fault =
+            |lane: &Lane| lane.troubles.iter().all(|(_, trouble)| *trouble == Trouble::CutOff);
+        lanes.retain(|lane| lane.kind != Kind::Server || !has_no_own_fault(lane) || !lane.steps.is_empty());
         lanes.sort_by_key(|lane| match lane.kind {
             Kind::Client => 0,
             Kind::Server => 1,
@@ -144,12 +146,12 @@ impl Lane {
     }
 }
 
-/// From before the older grant of a finding to after its harm.
+/// Returns a window from before the finding's older grant until after its anomaly.
 fn window(
     chronicle: &Chronicle,
     analysis: &Analysis,
     finding: Option<&Finding>,
-    told: impl Iterator<Item = u64>,
+    step_times: impl Iterator<Item = u64>,
 ) -> (u64, u64) {
     let Some(finding) = finding else { return with_margin(0, analysis.end_ns) };
     let grants: Vec<_> = [finding.older, finding.newer]
@@ -164,23 +166,24 @@ fn window(
     let ends = grants
         .iter()
         .flat_map(|grant| grant.believed.iter().filter_map(|it| it.to).map(|(at, _)| at.time_ns));
-    // Without two grants there is nobody to compare with: then all that led to it is shown.
-    let told: Vec<u64> = if grants.len() < 2 { told.collect() } else { Vec::new() };
-    let from_ns = begins.chain(told.iter().copied()).min().unwrap_or(finding.time_ns).min(finding.time_ns);
-    let to_ns = ends.chain(told.iter().copied()).max().unwrap_or(finding.time_ns).max(finding.time_ns);
+    // Without two grants to bound the window, include every step of the story.
+    let step_times: Vec<u64> = if grants.len() < 2 { step_times.collect() } else { Vec::new() };
+    let from_ns =
+        begins.chain(step_times.iter().copied()).min().unwrap_or(finding.time_ns).min(finding.time_ns);
+    let to_ns = ends.chain(step_times.iter().copied()).max().unwrap_or(finding.time_ns).max(finding.time_ns);
     with_margin(from_ns, to_ns)
 }
 
-/// A picture begins and ends a little apart from what it shows, also where nothing comes after that.
+/// Pads a window, even past the end of the run, so that events at its edges stay visible.
 fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
     let margin_ns = ((to_ns - from_ns) / 12).max(1_000_000);
     (from_ns.saturating_sub(margin_ns), to_ns + margin_ns)
 }
 
-/// Whose trouble begins or ends.
+/// The node and kind of a fault that starts or ends.
 type Change = Option<(NodeId, Trouble)>;
 
-fn add_troubles(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Option<u64>) -> Option<Span>) {
+fn add_faults(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Option<u64>) -> Option<Span>) {
     let mut open: Vec<(NodeId, Trouble, u64)> = Vec::new();
     let mut all: Vec<(NodeId, Trouble, u64, Option<u64>)> = Vec::new();
     for entry in entries {
@@ -208,9 +211,9 @@ fn add_troubles(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Opti
             open.push((node, trouble, entry.time_ns));
         }
         if let Some((node, trouble)) = ends
-            && let Some(place) = open.iter().position(|it| (it.0, it.1) == (node, trouble))
+            && let Some(index) = open.iter().position(|it| (it.0, it.1) == (node, trouble))
         {
-            let (_, _, since_ns) = open.remove(place);
+            let (_, _, since_ns) = open.remove(index);
             all.push((node, trouble, since_ns, Some(entry.time_ns)));
         }
     }
@@ -228,8 +231,8 @@ fn add_writes(
     shown: std::ops::Range<u64>,
 ) {
     let sent = |op| {
-        let is_it = |entry: &&Entry| matches!(&entry.event, Event::Invoke(it) if it.op == op);
-        entries.iter().find(is_it).map(|entry| entry.time_ns)
+        let is_match = |entry: &&Entry| matches!(&entry.event, Event::Invoke(it) if it.op == op);
+        entries.iter().find(is_match).map(|entry| entry.time_ns)
     };
     for entry in entries.iter().filter(|entry| shown.contains(&entry.time_ns)) {
         let (resource, op, by, token, refused) = match &entry.event {

@@ -1,33 +1,29 @@
-//! One run told as a story, line by line, for somebody who has never heard of fencing.
+//! A step-by-step narrative of one run, for readers who are new to fencing.
 //!
-//! A [`Story`] is data: a setting, [`Step`]s with their time and actor, closing [`Section`]s. Whoever shows it
-//! decides how: [`terminal::story`](crate::terminal::story) lays it out in columns.
+//! A [`Story`] is plain data: a setup section, timed [`Step`]s and closing [`Section`]s.
+//! [`terminal::story`](crate::terminal::story) renders it in columns. It is built in stages:
 //!
-//! How it comes about, one module each:
-//! - `plot` knows how everything ends: from the checker's chronicle, and from the answers in the history;
-//! - `telling` walks through the entries and makes a line of each that is worth one, with the
-//!   `sentences` of its family;
-//! - `focus` picks the part of the run that matters, `summary` makes one line of what lies between, `fold` one
-//!   of what is done again and again;
-//! - `setting`, `outcome`, `blame` and `remedy` say what comes before and after.
+//! - `plot` indexes the whole run, so that later stages can look ahead;
+//! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
+//! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
+//! - `setting`, `outcome`, `blame` and `remedy` write the opening and closing sections.
 //!
-//! Nothing here judges: what is a finding and whose fault it is comes from the checker.
+//! Findings and blame come from the checker. This module only describes them.
 //!
-//! Numbers and their units are held together by no-break spaces (U+00A0) in the data; the text for
-//! terminals has plain ones.
+//! A no-break space (U+00A0) joins each number to its unit. The terminal renderer replaces it after wrapping.
 
 pub(crate) mod blame;
 mod cast;
 mod focus;
 mod fold;
+mod narrator;
 mod outcome;
 mod plot;
 mod remedy;
 mod sentences;
 mod setting;
+mod state;
 mod summary;
-mod tale;
-mod telling;
 pub(crate) mod wording;
 
 use fencepost_checker::finding::FindingKind;
@@ -36,11 +32,11 @@ use fencepost_checker::{Analysis, Finding};
 use fencepost_models::workload::WorkloadInfo;
 
 use focus::Focus;
+use narrator::Narrator;
 use plot::Plot;
 pub use remedy::{Advice, Flag};
-use telling::Telling;
 
-/// The story of one run.
+/// The narrative of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
     setting: Section,
@@ -50,14 +46,15 @@ pub struct Story {
     advice: Option<Advice>,
 }
 
-/// What a story is about: one of the checker's findings.
+/// The finding that a story explains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Subject {
-    /// Which one, counted from 1 in the order of [`Analysis::findings`].
+    /// The 1-based position in [`Analysis::findings`].
     pub number: usize,
-    /// How many there are in the run.
+    /// The total number of findings in the run.
+    #[doc(alias = "total")]
     pub of: u64,
-    /// What kind of harm it is.
+    /// The kind of anomaly.
     pub kind: FindingKind,
 }
 
@@ -66,62 +63,65 @@ pub struct Subject {
 pub struct Step {
     /// True time since the start of the run, in nanoseconds.
     pub time_ns: u64,
-    /// The entry that is told: its [`Entry::index`]. Of a summary, the first one that is left out.
+    /// The [`Entry::index`] of the described entry. For a summary, that of the first summarised action.
     pub index: u64,
-    /// Who does it; empty for a summary.
+    /// The name of the acting client, node or resource. Empty for a summary.
     pub actor: String,
-    /// What happens, as a clause whose subject is the actor.
+    /// The event, as a clause that follows the actor's name.
     pub text: String,
-    /// Why it matters; absent if it explains itself.
+    /// The significance of the event, or `None` if it needs no explanation.
     pub note: Option<String>,
-    /// How much it matters.
+    /// The highlighting to apply.
     pub emphasis: Emphasis,
 }
 
-/// How much a step matters, and in which way.
+/// The role of a step in the story, which determines its highlighting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Emphasis {
-    /// It is needed to follow the story.
+    /// An ordinary event, shown for context.
     Plain,
-    /// Several things that happened meanwhile, in one line.
+    /// Several omitted events, condensed into one line.
     Summary,
-    /// Something goes wrong from outside.
+    /// The start or end of an injected fault.
     Fault,
-    /// The story takes a turn.
+    /// A turning point, such as a second holder.
+    #[doc(alias = "TurningPoint")]
     Turn,
-    /// Data is harmed: a debit is wiped out or charged twice.
+    /// A data anomaly: a debit is overwritten or charged twice.
+    #[doc(alias = "Anomaly")]
     Harm,
-    /// A fence, or a look at the clock, stops what would have done harm.
+    /// An anomaly prevented by a fence or a lease check.
+    #[doc(alias = "Prevented")]
     Averted,
 }
 
-/// A heading and what stands below it.
+/// A heading and its paragraphs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
-    /// What stands above it, such as `Whose fault`.
+    /// The heading, such as `Outcome`.
     pub title: String,
-    /// Without line breaks: whoever prints them knows how wide they may be.
+    /// The paragraphs, not yet wrapped.
     pub paragraphs: Vec<String>,
 }
 
-/// The findings of a run, a line each: number, time, kind, and who is at fault.
+/// Returns one line per finding, with its number, time, kind and blamed party.
 pub fn listed(analysis: &Analysis) -> Vec<String> {
     let line = |(number, finding): (usize, &Finding)| {
         let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
         let party = blame::name(finding.blame.party());
-        format!("  {number}  at {when}: {what} (fault of: {party})").replace('\u{a0}', " ")
+        format!("  {number}  at {when}: {what} (blame: {party})").replace('\u{a0}', " ")
     };
     (1..).zip(&analysis.findings).map(line).collect()
 }
 
 impl Story {
-    /// Tells a run from its history and from what the checker found in it: the story of its worst finding.
+    /// Narrates a run, focusing on its most severe finding.
     pub fn new(workload: &WorkloadInfo, header: &Header, entries: &[Entry], analysis: &Analysis) -> Story {
-        Story::told(&Plot::new(header, entries, workload), analysis, None)
+        Story::build(&Plot::new(header, entries, workload), analysis, None)
     }
 
-    /// Tells the story of one finding, counted from 1 in the order of [`Analysis::findings`]; of the worst one
-    /// if there is none of this number.
+    /// Narrates the finding at 1-based position `number` in [`Analysis::findings`], or the most severe one if
+    /// `number` is out of range.
     pub fn of_finding(
         workload: &WorkloadInfo,
         header: &Header,
@@ -129,53 +129,53 @@ impl Story {
         analysis: &Analysis,
         number: usize,
     ) -> Story {
-        Story::told(&Plot::new(header, entries, workload), analysis, Some(number))
+        Story::build(&Plot::new(header, entries, workload), analysis, Some(number))
     }
 
-    fn told(plot: &Plot<'_>, analysis: &Analysis, number: Option<usize>) -> Story {
-        let telling = Telling::of(plot);
-        let focus = Focus::of(plot, &telling, analysis, number);
+    fn build(plot: &Plot<'_>, analysis: &Analysis, number: Option<usize>) -> Story {
+        let narrator = Narrator::of(plot);
+        let focus = Focus::of(plot, &narrator, analysis, number);
         let mut ending = vec![
-            outcome::section(plot, &telling, analysis),
-            blame::section(plot, &telling, &focus, analysis),
+            outcome::section(plot, &narrator, analysis),
+            blame::section(plot, &narrator, &focus, analysis),
         ];
-        let advice = remedy::advice(plot, &telling, &focus);
+        let advice = remedy::advice(plot, &narrator, &focus);
         ending.extend(advice.as_ref().map(remedy::section));
         let subject = focus.finding.map(|finding| Subject {
             number: focus.number,
             of: analysis.findings_total.max(analysis.findings.len() as u64),
             kind: finding.kind,
         });
-        let steps = focus.steps(plot, &telling);
+        let steps = focus.steps(plot, &narrator);
         Story { setting: setting::section(plot), subject, steps, ending, advice }
     }
 
-    /// Who is in the story, and by which rules they play.
+    /// Returns the opening section, which introduces the clients, the lock and the fence.
     pub fn setting(&self) -> &Section {
         &self.setting
     }
 
-    /// What the story is about; nothing if nothing was found in the run.
+    /// Returns the subject of the story, or `None` if the run has no findings.
     pub fn subject(&self) -> Option<Subject> {
         self.subject
     }
 
-    /// The same, with all that the checker knows of it; `analysis` is that of the run.
+    /// Looks up the story's finding in `analysis`, which must belong to the same run.
     pub fn finding<'a>(&self, analysis: &'a Analysis) -> Option<&'a Finding> {
         self.subject().and_then(|subject| analysis.findings.get(subject.number - 1))
     }
 
-    /// The story, in order of time.
+    /// Returns the steps in chronological order.
     pub fn steps(&self) -> &[Step] {
         &self.steps
     }
 
-    /// What came of it, whose fault it was, and what would have helped.
+    /// Returns the closing sections: outcome, blame and, if there is any, advice.
     pub fn ending(&self) -> &[Section] {
         &self.ending
     }
 
-    /// What would have helped; nothing if nothing was found, or nobody knows.
+    /// Returns the suggested fix, or `None` if there is no finding or it is unexplained.
     pub fn advice(&self) -> Option<&Advice> {
         self.advice.as_ref()
     }

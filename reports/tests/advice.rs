@@ -1,4 +1,4 @@
-//! Advice is held to what it says: with each of its flags the finding that it answers is gone.
+//! Verifies that each suggested flag removes the finding that it addresses.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +16,12 @@ fn examine(scenario: &Scenario, row: Row, seed: u64) -> (RunOutput, Analysis) {
     (output, analysis)
 }
 
-/// Whether a run has a finding of that kind by the same party.
+/// Returns `true` if the run has a finding of this kind that blames the same party.
 fn has(analysis: &Analysis, kind: FindingKind, blame: Blame) -> bool {
     analysis.findings.iter().any(|it| it.kind == kind && it.blame.party() == blame.party())
 }
 
-/// The same scenario and seed with a flag of an advice.
+/// Reruns the scenario and seed with a suggested flag.
 fn with(flag: Flag, scenario: &Scenario, row: Row, seed: u64) -> Analysis {
     let mut scenario = scenario.clone();
     let row = match flag {
@@ -35,15 +35,15 @@ fn with(flag: Flag, scenario: &Scenario, row: Row, seed: u64) -> Analysis {
     examine(&scenario, row, seed).1
 }
 
-/// What was tried: each kind of finding with what was blamed, and how often.
+/// The flags, finding kinds and blames that the test covered.
 #[derive(Default)]
-struct Tried {
+struct Coverage {
     flags: usize,
     blames: BTreeSet<String>,
-    in_words: usize,
+    text_only: usize,
 }
 
-fn hold_to(scenario: &Scenario, seeds: u64, tried: &mut Tried) {
+fn verify_advice(scenario: &Scenario, seeds: u64, coverage: &mut Coverage) {
     for row in scenario.rows() {
         for seed in 0..seeds {
             let (output, analysis) = examine(scenario, row, seed);
@@ -56,24 +56,24 @@ fn hold_to(scenario: &Scenario, seeds: u64, tried: &mut Tried) {
                 let RunOutput { workload, header, entries, .. } = &output;
                 let story = Story::of_finding(workload, header, entries, &analysis, number);
                 let advice = story.advice().unwrap();
-                tried.in_words += usize::from(advice.flags.is_empty());
+                coverage.text_only += usize::from(advice.flags.is_empty());
                 for &flag in &advice.flags {
-                    assert_ne!(flag, Flag::Fence(row.fence), "it has that fence");
-                    assert_ne!(flag, Flag::Lock(row.lock.name), "it has that lock");
+                    assert_ne!(flag, Flag::Fence(row.fence), "the run already uses this fence");
+                    assert_ne!(flag, Flag::Lock(row.lock.name), "the run already uses this lock");
                     let fits = !matches!(flag, Flag::Fence(fence) if !applies(row.lock, fence));
                     assert!(fits, "{} has no tokens for {}", row.lock.name, flag.text());
                     let helped = !has(&with(flag, scenario, row, seed), finding.kind, finding.blame);
-                    let place = format!("{} seed {seed} {row:?}", scenario.name);
-                    assert!(helped, "{place}: {name} is still there with {}\n{}", flag.text(), advice.text);
-                    tried.flags += 1;
+                    let context = format!("{} seed {seed} {row:?}", scenario.name);
+                    assert!(helped, "{context}: {name} is still there with {}\n{}", flag.text(), advice.text);
+                    coverage.flags += 1;
                 }
-                tried.blames.insert(name);
+                coverage.blames.insert(name);
             }
         }
     }
 }
 
-/// Scenarios beside the built-in ones, so that each cause is met.
+/// Extra scenarios that cover the remaining causes.
 const OTHERS: &[(&str, &str)] = &[
     (
         "no fault, no care",
@@ -102,26 +102,31 @@ const OTHERS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn each_flag_of_an_advice_takes_its_finding_away() {
-    let mut tried = Tried::default();
+fn each_flag_removes_its_finding() {
+    let mut coverage = Coverage::default();
     for builtin in builtin::all() {
-        hold_to(&builtin.scenario().unwrap(), 2, &mut tried);
+        verify_advice(&builtin.scenario().unwrap(), 2, &mut coverage);
     }
     for (title, rest) in OTHERS {
         let text = format!("format = 1\ntitle = \"{title}\"\nstory = \"s\"\n{rest}");
         let scenario = Scenario::parse(title, "other.toml", &text).unwrap_or_else(|error| panic!("{error}"));
-        hold_to(&scenario, 12, &mut tried);
+        verify_advice(&scenario, 12, &mut coverage);
     }
-    assert!(tried.flags > 500 && tried.in_words > 0, "{} flags, {} in words", tried.flags, tried.in_words);
-    let all: String = tried.blames.iter().map(|name| format!("{name}\n")).collect();
+    assert!(
+        coverage.flags > 500 && coverage.text_only > 0,
+        "{} flags, {} text only",
+        coverage.flags,
+        coverage.text_only
+    );
+    let all: String = coverage.blames.iter().map(|name| format!("{name}\n")).collect();
     for met in ["Holder", "Service", "NoLock", "NoCheck", "RetriedWithoutIdempotence", "Overstayed"] {
         assert!(all.contains(met), "no finding by {met} in\n{all}");
     }
 }
 
-/// That each of them helps is shown above.
+/// The test above verifies that both flags help.
 #[test]
-fn who_runs_a_tick_twice_is_told_of_the_longer_hold_and_of_the_key() {
+fn a_duplicate_tick_suggests_a_minimum_hold_and_an_idempotency_key() {
     let scenario = builtin::find("tick-skew").unwrap().scenario().unwrap();
     let row = scenario.rows()[0];
     let (RunOutput { workload, header, entries, .. }, analysis) = examine(&scenario, row, 0);

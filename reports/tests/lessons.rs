@@ -1,16 +1,16 @@
-//! What the lessons promise is what their runs show.
+//! Verifies that each lesson's runs support its claims.
 
 use fencepost_reports::lesson::{COURSE, Lesson, Take, find};
 use fencepost_reports::terminal::lesson::{View, screens};
 use fencepost_scenarios::command_line::Program;
 
 #[test]
-fn each_lesson_fits_on_screens_that_somebody_reads() {
+fn each_lesson_fits_on_a_few_small_screens() {
     let program = Program::named("fencepost");
-    for (place, lesson) in COURSE.iter().enumerate() {
+    for (index, lesson) in COURSE.iter().enumerate() {
         let (before, after) = lesson.run(&[]).unwrap();
         let screens =
-            screens(place, lesson, &before, &after, View { width: 80, colour: false, program: &program });
+            screens(index, lesson, &before, &after, View { width: 80, colour: false, program: &program });
         assert!(screens.len() <= 8, "{}", lesson.name);
         for screen in screens {
             assert!(screen.lines().count() <= 12, "{}:\n{screen}", lesson.name);
@@ -21,7 +21,7 @@ fn each_lesson_fits_on_screens_that_somebody_reads() {
 }
 
 #[test]
-fn one_change_makes_the_difference_that_the_lesson_tells() {
+fn each_change_has_the_described_effect() {
     for lesson in COURSE {
         let (before, after) = lesson.run(&[]).unwrap();
         let lost = |take: &Take| take.analysis.counts.lost_debits;
@@ -35,13 +35,13 @@ fn one_change_makes_the_difference_that_the_lesson_tells() {
             name => assert!(lost(&before) > 0 && lost(&after) == 0, "{name}"),
         }
         if !lesson.moment.is_empty() {
-            let is_told = before.moments.iter().any(|step| step.text.contains(lesson.moment));
-            assert!(is_told, "{}: {:?}", lesson.name, before.moments);
+            let has_key_event = before.moments.iter().any(|step| step.text.contains(lesson.moment));
+            assert!(has_key_event, "{}: {:?}", lesson.name, before.moments);
         }
     }
 }
 
-/// A shorter wait than the lease never helps, whatever the page lets people choose.
+/// Every variant that waits for less than the lease loses a debit.
 #[test]
 fn only_a_failover_after_the_lease_is_harmless() {
     let (_, lesson) = find("failover").unwrap();
@@ -51,7 +51,7 @@ fn only_a_failover_after_the_lease_is_harmless() {
 }
 
 #[test]
-fn the_numbers_to_try_can_be_set() {
+fn suggested_overrides_are_valid() {
     for lesson in COURSE {
         let set: Vec<String> = lesson.own.split(" --set ").map(str::to_owned).collect();
         assert!(Lesson::run(lesson, &set).is_ok(), "{}: {set:?}", lesson.name);

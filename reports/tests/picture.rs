@@ -1,13 +1,13 @@
-//! A picture shows what it is about.
+//! Verifies that the SVG timeline includes the anomaly.
 
 use fencepost_checker::analyse;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::page::picture;
 use fencepost_scenarios::builtin;
 
-/// With this seed the run ends with that write.
+/// With this seed, the destructive write is the last event of the run.
 #[test]
-fn the_write_that_does_the_harm_is_seen_also_if_nothing_comes_after_it() {
+fn a_destructive_write_at_the_end_of_the_run_is_drawn() {
     let scenario = builtin::load("matrix-delay").unwrap();
     let RunOutput { workload, header, entries, .. } = run(&scenario.run_config(scenario.rows()[0], 0));
     let analysis = analyse(&header, &entries).unwrap();

@@ -1,4 +1,4 @@
-//! Stories of real runs. Each snapshot is to be read as a newcomer reads it.
+//! Narratives of simulated runs. Review each snapshot from a newcomer's point of view.
 
 #![allow(clippy::unwrap_used)]
 
@@ -11,7 +11,7 @@ use fencepost_reports::story::{Emphasis, Story};
 use fencepost_reports::terminal::story::text as printed;
 use fencepost_scenarios::{Row, Scenario, builtin};
 
-/// The run of, for instance, `gc-pause redis off ledger 0 pause=6.3s`.
+/// Runs a case of the form `gc-pause redis off ledger 0 pause=6.3s`.
 fn output(case: &str) -> RunOutput {
     let words: Vec<&str> = case.split_whitespace().collect();
     let [name, lock, fence, workload, seed, ref overrides @ ..] = words[..] else { panic!("{case}") };
@@ -27,7 +27,7 @@ fn output(case: &str) -> RunOutput {
     run(&scenario.run_config(row, seed.parse().unwrap()))
 }
 
-/// The run with seed 0 of a lock of Redis, without a fence, that meets a fault.
+/// Runs the unfenced Redis lock with seed 0 and one fault.
 fn output_with_fault(fault: &str) -> RunOutput {
     output_with_lease("10s", fault)
 }
@@ -45,12 +45,12 @@ fn analysis(output: &RunOutput) -> Analysis {
     analyse(&output.header, &output.entries).unwrap()
 }
 
-fn told(output: &RunOutput) -> Story {
+fn narrate(output: &RunOutput) -> Story {
     Story::new(output.workload, &output.header, &output.entries, &analysis(output))
 }
 
 fn story(case: &str) -> Story {
-    told(&output(case))
+    narrate(&output(case))
 }
 
 macro_rules! stories {
@@ -66,65 +66,65 @@ macro_rules! stories {
 
 stories! {
     without_a_fence_debits_are_lost: "gc-pause redis off ledger 0",
-    a_fence_on_writes_accepts_what_comes_before_the_first_write: "gc-pause redis write ledger 2",
-    a_fence_on_writes_refuses_what_comes_later: "gc-pause redis write ledger 0 pause=15s",
-    a_fence_on_reads_and_writes_refuses: "gc-pause redis read-write ledger 0",
-    a_fence_on_reads_and_writes_refuses_in_the_gap: "gc-pause redis read-write ledger 2",
-    a_condition_on_the_version_refuses: "gc-pause redis cas ledger 0",
+    write_fence_accepts_a_stale_write_in_the_gap: "gc-pause redis write ledger 2",
+    write_fence_rejects_a_stale_write_after_the_gap: "gc-pause redis write ledger 0 pause=15s",
+    read_write_fence_rejects_a_stale_write: "gc-pause redis read-write ledger 0",
+    read_write_fence_closes_the_gap: "gc-pause redis read-write ledger 2",
+    cas_rejects_a_stale_write: "gc-pause redis cas ledger 0",
     an_invoice_is_charged_twice: "gc-pause redis off invoice 0",
-    a_key_refuses_the_second_charge: "gc-pause redis idempotency invoice 0",
-    a_client_never_looks: "gc-pause redis-unchecked off ledger 0",
+    idempotency_key_rejects_the_second_charge: "gc-pause redis idempotency invoice 0",
+    a_client_never_checks_its_lease: "gc-pause redis-unchecked off ledger 0",
     a_pause_shorter_than_the_lease: "gc-pause redis off ledger 0 pause=6.3s",
     the_pause_comes_before_the_check: "pause-before-check redis off ledger 0",
     a_packet_is_late: "delayed-packet redis off ledger 0",
-    a_packet_is_late_and_refused: "delayed-packet redis read-write ledger 0",
-    a_debit_is_read_but_never_confirmed: "delayed-packet redis off ledger 24",
+    a_late_packet_is_rejected: "delayed-packet redis read-write ledger 0",
+    a_debit_is_read_but_never_acknowledged: "delayed-packet redis off ledger 24",
     a_timer_stops_the_work: "gc-pause redis-timer off ledger 0",
     the_slow_call: "slow-downstream redis-naive off invoice 0",
     nothing_happens: "calm redis off ledger 0",
     no_lock_at_all: "calm none off ledger 0",
-    a_grant_that_its_worker_never_hears_of: "retry-sees-own-key redis-command-retry off ledger 0",
-    a_token_is_counted_long_after_the_grant: "token-taken-late redis-token-apart read-write ledger 0",
-    a_worker_dies_before_its_lock_has_a_deadline: "setnx-expire-crash redis-setnx off ledger 0",
-    what_renews_knows_of_the_loss_and_what_writes_does_not: "gc-pause etcd off ledger 0",
-    a_commit_writes_and_gives_the_lock_back: "gc-pause postgres-for-update off ledger 0",
+    a_grant_is_never_acknowledged: "retry-sees-own-key redis-command-retry off ledger 0",
+    a_token_is_issued_long_after_the_grant: "token-taken-late redis-token-apart read-write ledger 0",
+    a_client_crashes_before_setting_the_expiry: "setnx-expire-crash redis-setnx off ledger 0",
+    only_the_renewal_task_detects_the_loss: "gc-pause etcd off ledger 0",
+    a_commit_writes_and_releases_the_lock: "gc-pause postgres-for-update off ledger 0",
     a_lock_without_tokens: "gc-pause redlock off ledger 0",
     a_timer_waits_for_a_renewal: "k8s-leader-overlap kubernetes-2017 off ledger 0",
     a_client_stops_before_its_session_ends: "curator-ignores-suspended zookeeper off ledger 0",
 }
 
 #[test]
-fn notes_stand_right_on_a_wide_terminal() {
+fn notes_get_a_column_on_a_wide_terminal() {
     insta::assert_snapshot!(printed(&story("gc-pause redis off ledger 0"), 120, false));
 }
 
 #[test]
 fn a_holder_is_killed() {
     let fault = "what = \"kill\"\ntarget = \"holder\"\nat = { point = \"before-write\", passing = 2 }\nlasts = \"3s\"";
-    insta::assert_snapshot!(printed(&told(&output_with_fault(fault)), 80, false));
+    insta::assert_snapshot!(printed(&narrate(&output_with_fault(fault)), 80, false));
 }
 
 #[test]
 fn the_server_forgets() {
     let fault = "what = \"kill\"\ntarget = \"redis\"\nat = \"5.5s\"\nlasts = \"1s\"";
-    insta::assert_snapshot!(printed(&told(&output_with_fault(fault)), 80, false));
+    insta::assert_snapshot!(printed(&narrate(&output_with_fault(fault)), 80, false));
 }
 
 #[test]
 fn the_servers_clock_jumps() {
     let fault = "what = \"clock-step\"\ntarget = \"redis\"\nat = \"5.5s\"\nby = \"12s\"\nlasts = \"1s\"";
-    insta::assert_snapshot!(printed(&told(&output_with_fault(fault)), 80, false));
+    insta::assert_snapshot!(printed(&narrate(&output_with_fault(fault)), 80, false));
 }
 
 #[test]
-fn the_holder_is_cut_off() {
+fn the_holder_is_partitioned() {
     let fault = "what = \"isolate\"\ntarget = \"holder\"\nat = \"5.5s\"\nlasts = \"15s\"";
-    insta::assert_snapshot!(printed(&told(&output_with_fault(fault)), 80, false));
+    insta::assert_snapshot!(printed(&narrate(&output_with_fault(fault)), 80, false));
 }
 
-/// What is done again and again between two turns of the story is one line, with the number and the time.
+/// Uninterrupted repetitions become one line with a count and an end time.
 #[test]
-fn a_long_isolation_folds_what_is_repeated() {
+fn repeated_timeouts_are_folded() {
     let fault = "what = \"isolate\"\ntarget = \"holder\"\nat = \"first-grant + 1s\"\nlasts = \"40s\"\n\
                  [parameters]\nlease = \"10s\"\nrenewals = 20\nwork = \"30s\"\ntimeout = \"400ms\"";
     let text = format!(
@@ -132,7 +132,7 @@ fn a_long_isolation_folds_what_is_repeated() {
          fences = [\"off\"]\n[[faults]]\n{fault}\n"
     );
     let scenario = Scenario::parse("fault", "fault.toml", &text).unwrap();
-    let story = told(&run(&scenario.run_config(scenario.rows()[0], 0)));
+    let story = narrate(&run(&scenario.run_config(scenario.rows()[0], 0)));
     let unanswered: Vec<&str> = story
         .steps()
         .iter()
@@ -143,7 +143,7 @@ fn a_long_isolation_folds_what_is_repeated() {
     insta::assert_snapshot!(printed(&story, 120, false));
 }
 
-/// One isolation after the other: the first ones are told, and how many more there were.
+/// The first partitions are shown, and the rest are only counted.
 #[test]
 fn many_faults_of_a_kind_are_counted() {
     let one = |at: u32| {
@@ -155,59 +155,56 @@ fn many_faults_of_a_kind_are_counted() {
          fences = [\"off\"]\n{faults}"
     );
     let scenario = Scenario::parse("fault", "fault.toml", &text).unwrap();
-    let text = printed(&told(&run(&scenario.run_config(scenario.rows()[0], 0))), 80, false);
+    let text = printed(&narrate(&run(&scenario.run_config(scenario.rows()[0], 0))), 80, false);
     assert!(text.contains("more faults"), "{text}");
-    assert!(text.matches("IS CUT").count() < 15 && text.lines().count() < 100, "{text}");
+    assert!(text.matches("IS PARTITIONED").count() < 15 && text.lines().count() < 100, "{text}");
 }
 
-/// Whoever waits in vain is told of: that no data is harmed is not the last word.
+/// A stall is reported even though the data is intact.
 #[test]
-fn the_server_is_gone_for_good() {
+fn the_server_never_restarts() {
     let fault = "what = \"kill\"\ntarget = \"redis\"\nat = \"5.5s\"";
-    let text = printed(&told(&output_with_fault(fault)), 80, false);
-    assert!(text.contains("NOT EVERYBODY FINISHED"), "{text}");
+    let text = printed(&narrate(&output_with_fault(fault)), 80, false);
+    assert!(text.contains("WORK IS UNFINISHED"), "{text}");
     insta::assert_snapshot!(text);
 }
 
-/// A lock that nobody ever got has kept nobody apart.
 #[test]
-fn nobody_was_kept_apart_by_a_lock_that_nobody_got() {
+fn mutual_exclusion_is_not_claimed_without_grants() {
     let gone = "what = \"kill\"\ntarget = \"redis\"\nat = \"0s\"";
-    let text = printed(&told(&output_with_fault(gone)), 80, false);
+    let text = printed(&narrate(&output_with_fault(gone)), 80, false);
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(text.contains("nobody ever got the lock") && !text.contains("kept the workers apart"), "{text}");
+    assert!(text.contains("the lock was never granted") && !text.contains("mutual exclusion held"), "{text}");
 }
 
 #[test]
-fn one_worker_alone_is_kept_apart_from_nobody() {
+fn mutual_exclusion_is_not_claimed_for_one_client() {
     let text = printed(&story("gc-pause redis off ledger 0 clients=1 pause=3h"), 80, false);
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(text.contains("One worker, client-1, books debits"), "{text}");
-    assert!(text.contains("No data was harmed. But not all work"), "{text}");
+    assert!(text.contains("One client, client-1, books debits"), "{text}");
+    assert!(text.contains("The data is intact. But some work"), "{text}");
 }
 
-/// An attempt that ends without a write is no job that is given up, and of very many findings only the first can be
-/// asked for.
+/// An aborted attempt is not an abandoned job, and `--finding` can select only the retained findings.
 #[test]
-fn a_lease_that_is_far_too_short_is_told_in_true_numbers() {
+fn counts_are_accurate_with_a_very_short_lease() {
     let text = printed(&story("gc-pause redis off ledger 0 lease=1ms"), 80, false);
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(text.contains(" attempts stopped") && !text.contains(" jobs given up"), "{text}");
-    assert!(text.contains("Jobs were begun again 775 times."), "twelve jobs: {text}");
-    assert!(text.contains("--finding N tells one of the first, from 1 to 1000."), "{text}");
+    assert!(text.contains(" attempts aborted") && !text.contains(" jobs abandoned"), "{text}");
+    assert!(text.contains("Jobs were restarted 775 times."), "twelve jobs: {text}");
+    assert!(text.contains("--finding N shows the earliest, from 1 to 1000."), "{text}");
 }
 
-/// The service ends the lease in time, though the holder thinks otherwise.
+/// The lease expires on time at the service, although the holder believes otherwise.
 #[test]
 fn the_holders_clock_is_slow() {
     let fault = "what = \"clock-rate\"\ntarget = \"holder\"\nat = \"5.5s\"\nwall_ppm = -900000\n\
                  monotonic_ppm = -900000";
-    let text = printed(&told(&output_with_lease("2s", fault)), 80, false);
-    assert!(text.contains("has run out: the lock is free") && !text.contains("too early"), "{text}");
+    let text = printed(&narrate(&output_with_lease("2s", fault)), 80, false);
+    assert!(text.contains("lease expires: the lock is free") && !text.contains("too early"), "{text}");
     insta::assert_snapshot!(text);
 }
 
-/// Colour adds nothing that is not in the words.
 #[test]
 fn colour_changes_no_word() {
     let story = story("gc-pause redis off ledger 0");
@@ -238,14 +235,13 @@ fn lines_fit() {
     }
 }
 
-/// Whoever walks through the steps needs them in order, with their entries.
 #[test]
 fn steps_are_in_order_and_name_their_entries() {
     for case in
         ["gc-pause redis off ledger 0", "delayed-packet redis off invoice 3", "calm none off ledger 0"]
     {
         let output = output(case);
-        let story = told(&output);
+        let story = narrate(&output);
         let steps = story.steps();
         assert!(steps.is_sorted_by_key(|step| (step.time_ns, step.index)), "{case}");
         for step in steps {
@@ -255,7 +251,7 @@ fn steps_are_in_order_and_name_their_entries() {
     }
 }
 
-/// The story counts debits by itself, to name them; the checker has the last word.
+/// The story counts debits itself in order to name them, so it could diverge from the checker.
 #[test]
 fn the_outcome_agrees_with_the_checker() {
     let cases = ["gc-pause redis off ledger", "gc-pause redis write ledger", "gc-pause none off ledger"];
@@ -263,24 +259,23 @@ fn the_outcome_agrees_with_the_checker() {
         for seed in 0..40 {
             let output = output(&format!("{case} {seed}"));
             let counts = analysis(&output).counts;
-            let text = told(&output).ending()[0].paragraphs.join(" ").replace('\u{a0}', " ");
+            let text = narrate(&output).ending()[0].paragraphs.join(" ").replace('\u{a0}', " ");
             assert_eq!(text.contains("LOST"), counts.lost_debits > 0, "{case} {seed}: {text}");
             assert_eq!(text.contains("TWICE"), counts.double_debits > 0, "{case} {seed}: {text}");
             assert_eq!(text.contains("overwritten"), counts.destroyed_updates > 0, "{case} {seed}: {text}");
             let is_right = counts.lost_debits + counts.double_debits == 0;
-            assert_eq!(text.contains("The balance is right"), is_right, "{case} {seed}: {text}");
+            assert_eq!(text.contains("The balance is correct"), is_right, "{case} {seed}: {text}");
         }
     }
 }
 
-/// Over many seeds, the story comes to its point: the harm that the checker found is among its lines.
 #[test]
-fn the_harm_is_told() {
+fn steps_include_the_anomaly_or_its_prevention() {
     for case in ["gc-pause redis off ledger", "gc-pause redis write ledger", "gc-pause redis off invoice"] {
         for seed in 0..40 {
             let output = output(&format!("{case} {seed}"));
             let analysis = analysis(&output);
-            let story = told(&output);
+            let story = narrate(&output);
             let emphases: BTreeSet<_> = story.steps().iter().map(|step| step.emphasis as u8).collect();
             let harm = analysis.counts.lost_debits + analysis.counts.double_debits > 0;
             assert!(!harm || emphases.contains(&(Emphasis::Harm as u8)), "{case} {seed}");

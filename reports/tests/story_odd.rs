@@ -1,4 +1,4 @@
-//! Stories of histories that no model of ours makes: the teller knows every entry, and never panics.
+//! Narratives of histories that no built-in model produces. Every entry has text, and none causes a panic.
 
 #![allow(clippy::unwrap_used)]
 
@@ -62,8 +62,7 @@ fn nothing_found() -> Analysis {
     analyse(&header(), &[]).unwrap()
 }
 
-/// Every kind of entry that the models do not record (yet), a quarter of a second apart; what is asked is asked right
-/// before the next one.
+/// Builds a history of unusual entries, 250 ms apart. An invocation shares its time with the next entry.
 fn strange_history() -> Vec<Entry> {
     let mut time_ns = 250_000_000;
     let entry = |(index, event)| {
@@ -170,7 +169,7 @@ fn strange_events() -> Vec<Event> {
     ]
 }
 
-/// It makes the story about both grants, from beginning to end.
+/// Returns a finding that puts both grants in focus from start to end.
 fn overlap() -> Finding {
     Finding {
         kind: FindingKind::Overlap,
@@ -192,13 +191,13 @@ fn overlap() -> Finding {
 #[test]
 fn every_kind_of_entry_has_a_sentence() {
     let entries = strange_history();
-    assert!(analyse(&header(), &entries).is_ok(), "it is strange, and could be true");
+    assert!(analyse(&header(), &entries).is_ok(), "the history must not contradict itself");
     let analysis = Analysis { findings: vec![overlap()], ..nothing_found() };
     insta::assert_snapshot!(printed(&Story::new(ledger(), &header(), &entries, &analysis), 80, false));
 }
 
 #[test]
-fn an_empty_history_is_told() {
+fn an_empty_history_is_narrated() {
     let empty = Header {
         schema: SCHEMA.to_owned(),
         nodes: vec![],
@@ -210,7 +209,7 @@ fn an_empty_history_is_told() {
     insta::assert_snapshot!(printed(&Story::new(ledger(), &empty, &[], &analysis), 80, false));
 }
 
-/// Runs of all kinds, made once.
+/// One run for each row of each built-in scenario.
 static RUNS: LazyLock<Vec<RunOutput>> = LazyLock::new(|| {
     let mut runs = Vec::new();
     for builtin in builtin::all() {
@@ -224,7 +223,7 @@ static RUNS: LazyLock<Vec<RunOutput>> = LazyLock::new(|| {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever is left of a history, and in whatever order, it is told.
+    /// Truncated and reordered histories can still be narrated.
     #[test]
     fn nothing_panics(
         run in 0..1000_usize,
@@ -246,7 +245,7 @@ proptest! {
                 entries.swap(one, other);
             }
         }
-        // The findings are those of the whole run: they name what may be missing here.
+        // The findings come from the whole run, so they may refer to missing entries.
         let analysis = analyse(&output.header, &output.entries).unwrap();
         let story = Story::new(ledger(), &header, &entries, &analysis);
         prop_assert!(!printed(&story, 80, true).is_empty());
@@ -254,9 +253,8 @@ proptest! {
     }
 }
 
-/// Whatever the checker blames, there is a sentence for it, and for what would have helped.
 #[test]
-fn every_blame_has_words() {
+fn every_blame_has_an_explanation() {
     let entries = strange_history();
     let of = WorkerId(0);
     let bugs = [

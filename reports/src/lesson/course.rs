@@ -1,54 +1,56 @@
-//! The lessons, in the order in which they build on each other.
+//! The built-in lessons.
 
 use super::{Change, Lesson};
 
-/// All lessons.
+/// All lessons. Each builds on the previous ones.
 pub const COURSE: &[Lesson] = &[
     Lesson {
         name: "calm",
         title: "What the lock is for",
-        intro: "Three workers book debits in one ledger. Each reads the record, works for a while, and writes the \
-                whole record anew with its debit added. Before that it takes a lock. Nothing goes wrong.",
+        intro: "Three clients add debits to one ledger. Each acquires a lock, reads the record, works \
+            for a while, and writes the whole record back with its debit added. No fault is injected.",
         scenario: "calm",
         lock: "redis",
         fence: "off",
         seed: 0,
         set: &[],
         moment: "",
-        question: "How many of the debits are missing in the end?",
+        question: "How many debits are missing at the end?",
         choices: ["none", "some: they all write the same record", "all but the last one"],
         right: 0,
-        because: "While one has the lock, the others wait. So each reads what the one before has written.",
+        because: "While one client holds the lock, the others wait: this is mutual exclusion. Each \
+            client therefore reads what the previous one wrote.",
         change: Change::Lock("none"),
-        changed: "Now everybody works without a lock.",
+        changed: "Now the clients work without a lock.",
         knob: &[Change::Lock("redis"), Change::Lock("none")],
         begins: 0,
         own: "clients=5",
-        takeaway: "A lock does its work as long as nothing goes wrong. All other lessons are about the rest.",
+        takeaway: "A lock prevents lost updates as long as nothing fails. The other lessons show what \
+            happens when something does.",
     },
     Lesson {
         name: "pause",
-        title: "The holder cannot know that its lease has ended",
-        intro: "The lock is a lease of 10 s: it ends by itself unless its holder renews it, so that a worker that died \
-                does not block the others for ever. One worker looks at its clock: 7 s are left. Then its garbage \
-                collector stops it for 15 s, just before it writes.",
+        title: "A paused holder cannot know that its lease has expired",
+        intro: "The lock is a 10 s lease: it expires unless its holder renews it, so that a crashed \
+            client cannot block the others forever. One client checks its lease and has 7 s left. Then, \
+            just before it writes, garbage collection pauses it for 15 s.",
         scenario: "gc-pause",
         lock: "redis",
         fence: "off",
         seed: 150,
         set: &[],
-        moment: "IS STOPPED",
-        question: "What happens to its write when it runs again?",
+        moment: "IS PAUSED",
+        question: "What happens to its write when it resumes?",
         choices: [
-            "Redis refuses it, for the lease is over",
-            "it is written, over what others wrote meanwhile",
-            "the worker looks at its clock, and does not send it",
+            "Redis rejects it, because the lease has expired",
+            "it overwrites what other clients wrote during the pause",
+            "the client notices the expiry and does not send it",
         ],
         right: 1,
-        because: "Redis never sees the write: that goes to the ledger, which knows of no lock. And the worker has \
-                  looked at its clock already; for it, no time has passed.",
+        because: "Redis never sees the write. It goes to the ledger, which knows nothing about the lock. \
+            The client has already checked its lease and is unaware of the pause.",
         change: Change::Set("pause=3s"),
-        changed: "Now the same pause lasts 3 s.",
+        changed: "Now the pause lasts 3 s.",
         knob: &[
             Change::Set("pause=1s"),
             Change::Set("pause=3s"),
@@ -62,30 +64,32 @@ pub const COURSE: &[Lesson] = &[
         ],
         begins: 8,
         own: "lease=30s --set pause=45s",
-        takeaway: "A lease is safe only while no pause is longer than what is left of it, and nobody can promise that.",
+        takeaway: "A lease is safe only if no pause outlasts its remaining time, and a client cannot \
+            guarantee that.",
     },
     Lesson {
         name: "fence",
-        title: "The ledger refuses who comes too late",
-        intro: "The same pause. But each grant of the lock comes with a token: a number that grows from grant to grant. \
-                The worker that was stopped has token 3; others have been served since, up to token 9.",
+        title: "Fencing tokens let the ledger reject stale writes",
+        intro: "A client is paused past its lease, just before it writes. Each grant of the lock carries \
+            a fencing token: a number that increases with every grant. The paused client has token 3. By \
+            the time it resumes, token 9 has been granted, so its write is stale.",
         scenario: "gc-pause",
         lock: "redis",
         fence: "off",
         seed: 150,
         set: &[],
-        moment: "IS STOPPED",
+        moment: "IS PAUSED",
         question: "What must the ledger do so that no debit is lost?",
         choices: [
-            "ask Redis at each write who has the lock",
-            "take the lock itself",
-            "remember the highest token, and refuse smaller ones",
+            "ask Redis who holds the lock before each write",
+            "acquire the lock itself",
+            "remember the highest token and reject lower ones",
         ],
         right: 2,
-        because: "Until now it does nothing (fence off), and debits are lost. Asking Redis would not help: the answer \
-                  can be outdated before the write is done.",
+        because: "This check is called a fence. This run has none, so debits are lost. Asking Redis \
+            would not help: the response can be outdated before the write completes.",
         change: Change::Fence("write"),
-        changed: "Now writes show their token, and the ledger compares.",
+        changed: "Now each write carries its token, and the ledger checks it.",
         knob: &[
             Change::Fence("off"),
             Change::Fence("write"),
@@ -94,81 +98,84 @@ pub const COURSE: &[Lesson] = &[
         ],
         begins: 0,
         own: "pause=30s",
-        takeaway: "Two still believe that they have the lock. A fence does not prevent that: it makes it harmless.",
+        takeaway: "Two clients still believe that they hold the lock. A fence does not prevent double \
+            holders: it rejects their stale writes.",
     },
     Lesson {
         name: "late-write",
-        title: "A fence that sees only writes can be too late",
-        intro: "The ledger compares tokens when somebody writes. Again a worker is stopped before its write, and its \
-                lease ends. The next worker gets the lock and reads the record. The first one wakes up before the second \
-                one has written.",
+        title: "Fencing only the writes leaves a gap",
+        intro: "The ledger checks fencing tokens on writes only. A client is paused before its write, \
+            and its lease expires. A second client acquires the lock and reads the record. The first client \
+            resumes before the second has written.",
         scenario: "gc-pause",
         lock: "redis",
         fence: "write",
         seed: 2,
         set: &[],
         moment: "ACCEPTS client-3's write",
-        question: "The late write arrives with the smaller token. What does the ledger do?",
+        question: "The stale write arrives with the lower token. What does the ledger do?",
         choices: [
-            "it refuses it: a larger token was granted",
-            "it accepts it: it has not seen the larger one yet",
-            "it asks the second worker",
+            "it rejects it: a higher token was granted",
+            "it accepts it: it has not seen the higher token yet",
+            "it asks the second client",
         ],
         right: 1,
-        because: "That comes with the second one's write, which wipes out a debit that it never read.",
+        because: "That arrives with the second client's write, which overwrites a debit it never read.",
         change: Change::Fence("read-write"),
-        changed: "Now reads show their token, too.",
+        changed: "Now reads carry the token too.",
         knob: &[Change::Fence("write"), Change::Fence("read-write"), Change::Fence("cas")],
         begins: 0,
         own: "pause=12s",
-        takeaway: "Show the token with the first read. From then on, whoever came before can change nothing.",
+        takeaway: "Send the token with the first read. From then on, no earlier holder can change the data.",
     },
     Lesson {
         name: "plain-del",
-        title: "A lock that somebody else deletes",
-        intro: "A worker outlives its lease, and the next one gets the lock, as it must. Then the first one is done and \
-                releases: it deletes the key of the lock, without a look at whose it is.",
+        title: "Releasing another client's lock",
+        intro: "A client outlives its lease, and a second client correctly acquires the lock. Then the \
+            first client finishes and releases with a plain DEL: it deletes the lock's key without checking \
+            who owns it.",
         scenario: "plain-del",
         lock: "redis-plain-del",
         fence: "off",
         seed: 1,
         set: &["work=2s..3s"],
-        moment: "without comparing the owner",
-        question: "Who has the lock now?",
-        choices: ["the second worker, as before", "the first worker", "nobody: the next one gets in at once"],
+        moment: "without checking the owner",
+        question: "According to Redis, who holds the lock now?",
+        choices: ["still the second client", "the first client", "no client: the lock is free"],
         right: 2,
-        because: "The key was that of the second worker, whose lease has not ended. It goes on working, and another \
-                  one works beside it.",
+        because: "The key belonged to the second client, whose lease had not expired. It keeps working \
+            while another client acquires the lock.",
         change: Change::Lock("redis"),
-        changed: "Now the release deletes the key only if it has the worker's own value.",
+        changed: "Now a release deletes the key only if it holds the client's own value.",
         knob: &[Change::Lock("redis-plain-del"), Change::Lock("redis")],
         begins: 0,
         own: "lease=30s",
-        takeaway: "The pause still lets two in: that is the lease. All others were the client's mistake, and are gone.",
+        takeaway: "The pause still causes double holders, as with any lease. The others came from the \
+            client's bug, and are gone.",
     },
     Lesson {
         name: "clock-jump",
-        title: "Redlock, and the clock of one server",
-        intro: "A Redlock is held by whoever has its key on three of five Redis servers. The first client reaches only \
-                servers 1 to 3, the second one only 3 to 5. One of them has the lock for 10 s. Then the clock of server \
-                3 jumps forward by 11 s.",
+        title: "Redlock and a clock jump on one server",
+        intro: "A client holds a Redlock once it has set its key on a majority: three of five Redis \
+            servers. One client can reach only servers 1 to 3, the other only 3 to 5. One of them acquires \
+            the lock for 10 s. Then the clock of server 3 jumps forward by 11 s.",
         scenario: "redlock-clock-jump",
         lock: "redlock",
         fence: "off",
         seed: 0,
         set: &[],
         moment: "JUMPS",
-        question: "One clock of five is wrong. Does the lock still hold?",
+        question: "One clock in five is wrong. Does mutual exclusion still hold?",
         choices: [
-            "yes: four servers are right, and they are the majority",
-            "no: the other client gets its third key",
+            "yes: the four correct servers are a majority",
+            "no: the other client also gets a majority",
             "yes, but only until the next renewal",
         ],
         right: 1,
-        because: "For server 3 the lease is over, so it gives its key to the other client. With servers 4 and 5 that makes \
-                  three.",
+        because: "Server 3 expires the key early and grants it to the other client, which now also has \
+            three of the five servers.",
         change: Change::Set("jump=9s"),
-        changed: "Now the clock jumps by 9 s: one second of the lease is left.",
+        changed: "Now the clock jumps by 9 s, which leaves 1 s of the lease.",
         knob: &[
             Change::Set("jump=1s"),
             Change::Set("jump=5s"),
@@ -180,31 +187,32 @@ pub const COURSE: &[Lesson] = &[
         ],
         begins: 6,
         own: "jump=9800ms",
-        takeaway: "Redlock is safe only if no clock jumps by more than the work has to spare. And it has no tokens.",
+        takeaway: "Redlock is safe only if no clock jumps by more than the lease has to spare. It also \
+            has no fencing tokens.",
     },
     Lesson {
         name: "failover",
-        title: "The new primary has never heard of the lock",
-        intro: "Redis has a replica, and Sentinel makes it the primary when the old one has been silent for 1 s. The old \
-                one grants the lock for 30 s to a worker that needs most of them, and loses power before the replica has \
-                heard of it.",
+        title: "A failover loses the lock",
+        intro: "Redis replicates asynchronously. When the primary has been silent for 1 s, Sentinel \
+            promotes a replica: a failover. The primary grants a 30 s lease to a client that needs most of \
+            it, then loses power before the grant is replicated.",
         scenario: "hasty-failover",
         lock: "redis-sentinel",
         fence: "off",
         seed: 1,
         set: &["work=25s..29s", "renewals=1"],
         moment: "LOSES POWER",
-        question: "The next worker asks the new primary for the lock. What does it get?",
+        question: "The next client requests the lock from the new primary. What does it get?",
         choices: [
-            "the lock, with a larger token",
-            "the lock, with the same token as the first one",
-            "nothing until the 30 s are over",
+            "the lock, with a higher token",
+            "the lock, with the same token as the first client",
+            "nothing until the 30 s have passed",
         ],
         right: 1,
-        because: "The replica knows neither the grant nor the counter of the tokens. So it counts from where it was, and \
-                  no fence can tell the two apart.",
+        because: "The replica missed both the grant and the increment of the token counter. It issues \
+            the token again, so a token check cannot distinguish the two holders.",
         change: Change::Set("sentinel_down_after=30s"),
-        changed: "Now Sentinel waits for 30 s: as long as a lease lasts.",
+        changed: "Now Sentinel waits 30 s, the length of the lease.",
         knob: &[
             Change::Set("sentinel_down_after=1s"),
             Change::Set("sentinel_down_after=5s"),
@@ -214,33 +222,36 @@ pub const COURSE: &[Lesson] = &[
         ],
         begins: 0,
         own: "sentinel_down_after=10s",
-        takeaway: "A grant that only one server knows dies with it. Fail over after the lease, or write it to a majority.",
+        takeaway: "A grant stored on one server is lost with it. Wait out the lease before failing over, \
+            or commit each grant to a majority.",
     },
     Lesson {
         name: "token-reuse",
-        title: "Tokens are as good as what counts them",
-        intro: "The network breaks: the primary and one client are on one side, its replicas and the others on the other. \
-                There a replica becomes the primary. Both sides hand out the lock, and the ledger refuses small tokens, \
-                of reads as well as of writes.",
+        title: "Split brain produces duplicate tokens",
+        intro: "A network partition separates the primary and one client from the replicas and the other \
+            clients. A replica is promoted, so two primaries now grant the lock: split brain. The ledger \
+            checks fencing tokens on both reads and writes.",
         scenario: "token-reuse",
         lock: "redis-sentinel",
         fence: "read-write",
         seed: 11,
         set: &[],
         moment: "grants the lock",
-        question: "Does the fence save the debits?",
+        question: "Does the fence prevent lost debits?",
         choices: [
-            "yes: one of the two has the larger token",
-            "no: both sides go on counting from the same number",
-            "yes: the old primary stops by itself",
+            "yes: one of the two holders has the higher token",
+            "no: both primaries count up from the same number",
+            "yes: the old primary steps down",
         ],
         right: 1,
-        because: "Both workers show the same token. It is not smaller than the highest, so both are let through.",
+        because: "Both clients send the same token. It is not below the highest seen, so both are accepted.",
         change: Change::Fence("cas"),
-        changed: "Now the ledger writes only if its record is still the version that was read.",
+        changed: "Now the ledger uses compare-and-set: it accepts a write only if the record's version \
+            is unchanged since the read.",
         knob: &[Change::Fence("off"), Change::Fence("read-write"), Change::Fence("cas")],
         begins: 1,
         own: "away=2s",
-        takeaway: "A fence needs tokens that grow with every grant, whatever fails. Else compare versions of the data.",
+        takeaway: "Fencing needs tokens that increase with every grant, even across failures. Without \
+            them, use compare-and-set.",
     },
 ];

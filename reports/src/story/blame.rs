@@ -1,4 +1,4 @@
-//! Whose fault it was, in plain words.
+//! The closing section that explains the checker's blame.
 
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party};
 use fencepost_checker::history::WorkerId;
@@ -6,21 +6,21 @@ use fencepost_checker::{Analysis, Finding};
 
 use super::Section;
 use super::focus::Focus;
+use super::narrator::Narrator;
 use super::outcome;
 use super::plot::Plot;
-use super::telling::Telling;
 use super::wording::{enumeration, in_words};
 
 pub(super) fn section(
     plot: &Plot<'_>,
-    telling: &Telling<'_>,
+    narrator: &Narrator<'_>,
     focus: &Focus<'_>,
     analysis: &Analysis,
 ) -> Section {
     let mut paragraphs = Vec::new();
     match focus.finding {
         None => {
-            paragraphs.push(innocence(plot, telling, analysis));
+            paragraphs.push(no_findings(plot, narrator, analysis));
             paragraphs.extend(breaches(analysis));
         }
         Some(finding) => {
@@ -32,41 +32,42 @@ pub(super) fn section(
     Section { title: "Whose fault".to_owned(), paragraphs }
 }
 
-/// Nothing was found.
-fn innocence(plot: &Plot<'_>, telling: &Telling<'_>, analysis: &Analysis) -> String {
-    let kept_apart = match plot.cast.header().locks.iter().any(|lock| lock.service) {
-        true if analysis.counts.grants == 0 => ", but nobody ever got the lock",
-        // There is nobody to keep apart.
+/// Describes a run without findings.
+fn no_findings(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> String {
+    let exclusion = match plot.cast.header().locks.iter().any(|lock| lock.service) {
+        true if analysis.counts.grants == 0 => ", but the lock was never granted",
+        // Mutual exclusion is trivial with one client.
         true if plot.cast.header().workers.len() < 2 => "",
-        true => ", and the lock kept the workers apart",
+        true => ", and mutual exclusion held",
         false => "",
     };
-    let stopped = match usize::try_from(analysis.counts.stale_rejected).unwrap_or(usize::MAX) {
+    let rejected = match usize::try_from(analysis.counts.stale_rejected).unwrap_or(usize::MAX) {
         0 => String::new(),
-        1 => format!(" The {} refused one stale request.", plot.cast.resource(None)),
+        1 => format!(" The {} rejected one stale request.", plot.cast.resource(None)),
         number => {
-            format!(" The {} refused {}\u{a0}stale requests.", plot.cast.resource(None), in_words(number))
+            format!(" The {} rejected {}\u{a0}stale requests.", plot.cast.resource(None), in_words(number))
         }
     };
-    match outcome::unfinished(plot, telling, analysis) {
-        None => format!("Nobody's: no harm was done{kept_apart}.{stopped}"),
+    match outcome::unfinished(plot, narrator, analysis) {
+        None => format!("No blame: no anomaly occurred{exclusion}.{rejected}"),
         Some(_) if analysis.waiting_at_end > 0 => format!(
-            "No data was harmed{kept_apart}.{stopped} But not all work was finished: whoever waits for a \
-             lock and never gets it does nothing at all. Nothing in this story judges whose fault that is."
+            "The data is intact{exclusion}.{rejected} But work stalled: at least one client was still \
+             waiting for the lock when the run ended. Blame is assigned only for safety violations, not \
+             for stalls."
         ),
         Some(_) => {
-            format!("No data was harmed{kept_apart}.{stopped} But not all work was finished, as told above.")
+            format!("The data is intact{exclusion}.{rejected} But some work is unfinished (see above).")
         }
     }
 }
 
-/// Promises that were broken, though nobody was harmed.
+/// Lists the guarantees that were violated without causing an anomaly.
 fn breaches(analysis: &Analysis) -> Option<String> {
     let broken = analysis.contract.broken();
     let breaches: Vec<String> = broken.into_iter().map(|promise| promise.breach().to_owned()).collect();
     let what = enumeration(&breaches);
     (!breaches.is_empty())
-        .then(|| format!("The contract was broken, though nobody was harmed by it: {what}."))
+        .then(|| format!("The contract was violated, although no anomaly resulted: {what}."))
 }
 
 fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
@@ -76,7 +77,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
         Blame::Holder => holder(plot, finding),
         Blame::ClientBug { of, bug: ClientBug::NoLock } => {
             format!(
-                "The code of {}, and of the others: they work on shared data without a lock.",
+                "The code of {} and the other clients: they access shared data without a lock.",
                 plot.cast.worker(of)
             )
         }
@@ -90,73 +91,67 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
         Blame::Token(_) => format!("The tokens of {service}: {}.", clause(finding.blame)),
         Blame::Resource(_) => format!("The {ledger}: {}.", clause(finding.blame)),
         Blame::Unexplained => {
-            "No rule explains this. That is a fault of this program: please report it.".to_owned()
+            "No rule explains this finding. This is an internal error: please report it.".to_owned()
         }
     }
 }
 
-/// A blame's phrase with a subject.
+/// Returns the blame's phrase, prefixed with "it" if it lacks a subject.
 fn clause(blame: Blame) -> String {
     let phrase = blame.phrase();
     if phrase.starts_with("its ") { phrase.to_owned() } else { format!("it {phrase}") }
 }
 
-/// Nobody's code is wrong: what was relied upon?
+/// Names the assumption that failed when all code is correct.
 fn holder(plot: &Plot<'_>, finding: &Finding) -> String {
     let who =
-        culprit(plot, finding).map_or_else(|| "the holder".to_owned(), |worker| plot.cast.worker(worker));
-    let (what, relied) = match finding.assumption {
+        late_holder(plot, finding).map_or_else(|| "the holder".to_owned(), |worker| plot.cast.worker(worker));
+    let (what, assumption) = match finding.assumption {
         Some(Assumption::BoundedPause) => (
-            format!("{who} was stopped in the middle of its work, for longer than its lease lasted"),
-            "that no pause is that long",
+            format!("{who} was paused in the middle of its work and overran its lease"),
+            "no pause is that long",
         ),
         Some(Assumption::BoundedDelay) => (
-            format!("a message of {who} was on its way for longer than the lease lasted"),
-            "that no message takes that long",
+            format!("a message to or from {who} did not arrive before its lease ended"),
+            "no message takes that long",
         ),
-        Some(Assumption::ClockDoesNotJump) => (
-            format!("{who} and the lock service had different ideas of the time"),
-            "that both go by the same time",
-        ),
-        Some(Assumption::DurableGrant) => {
-            ("a grant was forgotten".to_owned(), "that what was granted is remembered")
+        Some(Assumption::ClockDoesNotJump) => {
+            (format!("the clocks of {who} and the lock service disagreed"), "both clocks advance together")
         }
+        Some(Assumption::DurableGrant) => ("a grant was lost".to_owned(), "grants survive failures"),
         Some(Assumption::DeadPeersNoticed) => {
-            (format!("nobody noticed what had become of {who}"), "that somebody notices when a peer is dead")
+            (format!("the failure of {who} went undetected"), "failures are detected")
         }
         Some(Assumption::ResourceCooperates) | None => {
-            (format!("{who} was late through no fault of its own"), "that nobody is late")
+            (format!("{who} was delayed by an external cause"), "no holder is late")
         }
     };
     let name = finding.assumption.map(|it| format!(" ({})", it.phrase())).unwrap_or_default();
-    format!(
-        "Nobody's code is wrong: {what}. A lease rests on an assumption that nobody can \
-         enforce: {relied}{name}."
-    )
+    format!("No code is at fault: {what}. A lease assumes, but cannot enforce, that {assumption}{name}.")
 }
 
-/// The older holder.
-fn culprit(plot: &Plot<'_>, finding: &Finding) -> Option<WorkerId> {
+/// Returns the older holder, or the newer one if the finding has no older grant.
+fn late_holder(plot: &Plot<'_>, finding: &Finding) -> Option<WorkerId> {
     let hold = finding.older.or(finding.newer)?;
     plot.worker_of(hold)
 }
 
-/// Further rules that hold, as far as they say anything new: of somebody else, or of another fault.
+/// Lists the other matching rules, omitting those that repeat a party and cause.
 fn also(finding: &Finding) -> Option<String> {
-    let mut said = vec![(finding.blame.party(), clause(finding.blame))];
+    let mut seen = vec![(finding.blame.party(), clause(finding.blame))];
     let mut clauses = Vec::new();
     for &(rule, blame) in &finding.also {
         let (party, clause) = (blame.party(), clause(blame));
-        let is_new = !said.contains(&(party, clause.clone()));
+        let is_new = !seen.contains(&(party, clause.clone()));
         if is_new {
             clauses.push(match blame {
-                Blame::Holder => format!("a holder was late through no fault of its own (rule\u{a0}{rule})"),
+                Blame::Holder => format!("a holder was delayed by an external cause (rule\u{a0}{rule})"),
                 _ => format!("rule\u{a0}{rule} applies ({}: {clause})", name(party)),
             });
-            said.push((party, clause));
+            seen.push((party, clause));
         }
     }
-    (!clauses.is_empty()).then(|| format!("Besides, {}.", enumeration(&clauses)))
+    (!clauses.is_empty()).then(|| format!("In addition, {}.", enumeration(&clauses)))
 }
 
 pub(super) fn name(party: Party) -> &'static str {
@@ -170,25 +165,22 @@ pub(super) fn name(party: Party) -> &'static str {
     }
 }
 
-/// Everybody who is at fault in a run.
+/// Lists all parties that are blamed in a run.
 pub(crate) fn names(analysis: &Analysis) -> String {
     let names: Vec<&str> = analysis.blame.iter().map(name).collect();
-    if names.is_empty() { "nobody".to_owned() } else { names.join(", ") }
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }
 
-/// What else was found in this run.
+/// Points to the run's other findings, if any.
 fn others(analysis: &Analysis) -> Option<String> {
     match usize::try_from(analysis.findings_total.saturating_sub(1)).unwrap_or(usize::MAX) {
         0 => None,
-        1 => {
-            Some("The checker reports one more finding in this run: --finding 1 and 2 tell each.".to_owned())
-        }
+        1 => Some("This run has one more finding: select either with --finding 1 or 2.".to_owned()),
         number => {
             let kept = analysis.findings.len();
-            let each = if kept > number { "each" } else { "one of the first" };
+            let each = if kept > number { "each" } else { "the earliest" };
             Some(format!(
-                "The checker reports {}\u{a0}more findings in this run: --finding\u{a0}N tells {each}, from 1 to \
-                 {kept}.",
+                "This run has {}\u{a0}more findings: --finding\u{a0}N shows {each}, from 1 to {kept}.",
                 in_words(number),
             ))
         }

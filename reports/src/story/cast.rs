@@ -1,4 +1,4 @@
-//! The names of everybody in the story.
+//! Display names and properties of workers, nodes, locks and resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,13 +9,13 @@ use fencepost_checker::history::{
 
 use super::wording::enumeration;
 
-/// Names longer than this are cut: they stand in a column.
+/// Longer names are truncated to fit the actor column.
 const NAME_LENGTH_MAX: usize = 24;
 
-/// Who is who. Everybody has a name, also those whom the header does not list.
+/// The participants of a run. IDs that are missing from the header get fallback names.
 pub(super) struct Cast<'a> {
     header: &'a Header,
-    /// The machines that grant each lock, as far as they were seen to do something.
+    /// The servers of each lock that appear in the history.
     servers: BTreeMap<LockId, BTreeSet<NodeId>>,
 }
 
@@ -43,26 +43,26 @@ impl<'a> Cast<'a> {
         enumeration(&names)
     }
 
-    pub(super) fn habits(&self, worker: WorkerId) -> Option<&'a Worker> {
+    pub(super) fn policy(&self, worker: WorkerId) -> Option<&'a Worker> {
         self.header.workers.get(worker.0 as usize)
     }
 
     pub(super) fn machine_of(&self, worker: WorkerId) -> Option<NodeId> {
-        self.habits(worker).map(|worker| worker.node)
+        self.policy(worker).map(|worker| worker.node)
     }
 
-    /// The workers that run on a machine.
-    pub(super) fn crew(&self, node: NodeId) -> Vec<WorkerId> {
+    /// Returns the workers that run on `node`.
+    pub(super) fn workers_on(&self, node: NodeId) -> Vec<WorkerId> {
         let workers = (0..).zip(&self.header.workers);
         workers.filter(|(_, worker)| worker.node == node).map(|(id, _)| WorkerId(id)).collect()
     }
 
-    /// A machine is called like its only worker.
+    /// Returns the name of a node, or of its worker if it has exactly one.
     pub(super) fn machine(&self, node: NodeId) -> String {
-        match (self.crew(node).as_slice(), self.header.nodes.get(node.0 as usize)) {
+        match (self.workers_on(node).as_slice(), self.header.nodes.get(node.0 as usize)) {
             (&[worker], _) => self.worker(worker),
             (_, Some(name)) => clean(name),
-            (_, None) => format!("machine\u{a0}{node}"),
+            (_, None) => format!("node\u{a0}{node}"),
         }
     }
 
@@ -70,33 +70,32 @@ impl<'a> Cast<'a> {
         self.header.locks.get(lock.unwrap_or_default().0 as usize)
     }
 
-    /// Whether a service grants the lock: not if there is none, and workers only pretend.
+    /// Returns `false` for the unlocked baseline, in which acquiring is a no-op.
     pub(super) fn has_service(&self, lock: Option<LockId>) -> bool {
         self.lock(lock).is_none_or(|lock| lock.service)
     }
 
-    /// Whether a lock ends by itself some time after it was granted or renewed.
+    /// Returns `true` if the lock expires a fixed time after each grant or renewal.
     pub(super) fn is_lease(&self, lock: Option<LockId>) -> bool {
         self.lock(lock).is_none_or(|lock| lock.ttl_ns > 0 && !lock.by_session)
     }
 
-    /// Whether grants of a lock have tokens that a resource could compare.
+    /// Returns `true` if grants carry fencing tokens.
     pub(super) fn has_tokens(&self, lock: Option<LockId>) -> bool {
         self.lock(lock).is_none_or(|lock| lock.tokens != TokenOrigin::None)
     }
 
-    /// The machines that grant a lock.
+    /// Returns the names of the lock's servers.
     pub(super) fn servers(&self, lock: Option<LockId>) -> Vec<String> {
         let servers = self.servers.get(&lock.unwrap_or_default());
         servers.into_iter().flatten().map(|&server| self.machine(server)).collect()
     }
 
-    /// Whether more than one machine grants a lock, so that it matters which one does something.
     pub(super) fn has_several_servers(&self, lock: Option<LockId>) -> bool {
         self.servers.get(&lock.unwrap_or_default()).is_some_and(|servers| servers.len() > 1)
     }
 
-    /// Who grants a lock.
+    /// Returns the server's name if there is exactly one, otherwise `the lock service`.
     pub(super) fn service(&self, lock: Option<LockId>) -> String {
         match self.servers(lock).as_slice() {
             [server] => server.clone(),
@@ -104,7 +103,7 @@ impl<'a> Cast<'a> {
         }
     }
 
-    /// `the lock`, or its name if there are several.
+    /// Returns `the lock`, or `lock NAME` if the run has several.
     pub(super) fn lock_name(&self, lock: Option<LockId>) -> String {
         match (self.header.locks.as_slice(), self.lock(lock)) {
             ([_, _, ..], Some(lock)) => format!("lock {}", clean(&lock.name)),
@@ -122,17 +121,17 @@ impl<'a> Cast<'a> {
         }
     }
 
-    pub(super) fn promises(&self, resource: Option<ResourceId>) -> Option<&'a Resource> {
+    pub(super) fn resource_info(&self, resource: Option<ResourceId>) -> Option<&'a Resource> {
         self.header.resources.get(resource.unwrap_or_default().0 as usize)
     }
 
     pub(super) fn fence(&self, resource: Option<ResourceId>) -> FenceMode {
-        self.promises(resource).map_or(FenceMode::Off, |resource| resource.fence)
+        self.resource_info(resource).map_or(FenceMode::Off, |resource| resource.fence)
     }
 
-    /// What the resource promises.
+    /// Returns the guarantees of the first resource.
     pub(super) fn promise(&self) -> FencePromise {
-        self.promises(None).map_or(FencePromise::NOTHING, Resource::promise)
+        self.resource_info(None).map_or(FencePromise::NOTHING, Resource::promise)
     }
 
     pub(super) fn header(&self) -> &'a Header {
@@ -140,8 +139,8 @@ impl<'a> Cast<'a> {
     }
 }
 
-/// A name from a file, fit for a terminal.
+/// Strips control characters from an untrusted name and truncates it.
 fn clean(name: &str) -> String {
     let name: String = name.chars().filter(|letter| !letter.is_control()).take(NAME_LENGTH_MAX).collect();
-    if name.trim().is_empty() { "somebody".to_owned() } else { name }
+    if name.trim().is_empty() { "unnamed".to_owned() } else { name }
 }

@@ -1,53 +1,53 @@
-//! What a worker does again and again, in one line.
+//! Collapses a client's repeated actions into one line.
 
 use super::Step;
-use super::telling::{Repeat, Told};
+use super::narrator::{Line, Repeat};
 use super::wording::instant;
 
-/// Fewer lines of a kind are shown one by one.
+/// The minimum number of similar lines to collapse.
 const FOLDED_MIN: usize = 3;
 
-/// A line that is shown: of the telling, or a summary.
+/// A line selected for display.
 pub(super) enum Shown<'a> {
-    Told(&'a Told),
+    Line(&'a Line),
     Summary(Step),
 }
 
-/// The lines, with what one worker does several times over before anything else happens in one of them.
+/// Collapses repetitions that no other event interrupts.
 pub(super) fn folded(shown: Vec<Shown<'_>>) -> Vec<Step> {
     let mut steps = Vec::new();
-    let mut stretch: Vec<&Told> = Vec::new();
-    for line in shown {
-        match line {
-            Shown::Told(told) if told.repeat.is_some() && told.step.note.is_none() => stretch.push(told),
-            Shown::Told(told) => {
-                steps.extend(fold(&stretch));
-                stretch.clear();
-                steps.push(told.step.clone());
+    let mut repeats: Vec<&Line> = Vec::new();
+    for item in shown {
+        match item {
+            Shown::Line(line) if line.repeat.is_some() && line.step.note.is_none() => repeats.push(line),
+            Shown::Line(line) => {
+                steps.extend(fold(&repeats));
+                repeats.clear();
+                steps.push(line.step.clone());
             }
             Shown::Summary(step) => {
-                steps.extend(fold(&stretch));
-                stretch.clear();
+                steps.extend(fold(&repeats));
+                repeats.clear();
                 steps.push(step);
             }
         }
     }
-    steps.extend(fold(&stretch));
+    steps.extend(fold(&repeats));
     steps
 }
 
-/// A stretch in which nothing happens but repeats, of one worker or of several in turns.
-fn fold(stretch: &[&Told]) -> Vec<Step> {
-    let mut kinds: Vec<Vec<&Told>> = Vec::new();
-    for told in stretch {
-        match kinds.iter_mut().find(|kind| are_alike(kind[0], told)) {
-            Some(kind) => kind.push(told),
-            None => kinds.push(vec![told]),
+/// Folds consecutive repeatable lines, which may interleave several clients.
+fn fold(repeats: &[&Line]) -> Vec<Step> {
+    let mut kinds: Vec<Vec<&Line>> = Vec::new();
+    for line in repeats {
+        match kinds.iter_mut().find(|kind| are_alike(kind[0], line)) {
+            Some(kind) => kind.push(line),
+            None => kinds.push(vec![line]),
         }
     }
-    let one = |told: &&Told| told.step.clone();
-    let lines = |kind: &Vec<&Told>| match (kind.first(), kind.last()) {
-        (Some(first), Some(last)) if kind.len() >= FOLDED_MIN => vec![together(first, last, kind.len())],
+    let one = |line: &&Line| line.step.clone();
+    let lines = |kind: &Vec<&Line>| match (kind.first(), kind.last()) {
+        (Some(first), Some(last)) if kind.len() >= FOLDED_MIN => vec![collapse(first, last, kind.len())],
         _ => kind.iter().map(one).collect(),
     };
     let mut steps: Vec<Step> = kinds.iter().flat_map(lines).collect();
@@ -55,12 +55,12 @@ fn fold(stretch: &[&Told]) -> Vec<Step> {
     steps
 }
 
-fn are_alike(one: &Told, other: &Told) -> bool {
-    let before = |told: &Told| told.repeat.as_ref().map(|repeat| repeat.before.clone());
+fn are_alike(one: &Line, other: &Line) -> bool {
+    let before = |line: &Line| line.repeat.as_ref().map(|repeat| repeat.before.clone());
     one.hold == other.hold && one.step.actor == other.step.actor && before(one) == before(other)
 }
 
-fn together(first: &Told, last: &Told, times: usize) -> Step {
+fn collapse(first: &Line, last: &Line, times: usize) -> Step {
     let Some(Repeat { before, after }) = &last.repeat else { return first.step.clone() };
     let until = instant(last.step.time_ns);
     Step { text: format!("{before} {times}\u{a0}times until {until}{after}"), ..first.step.clone() }

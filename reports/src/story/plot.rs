@@ -1,4 +1,4 @@
-//! The whole run at a glance: what became of every operation, message and pause.
+//! An index of the whole run, for looking up the outcome of an operation, message or fault.
 
 use std::collections::BTreeMap;
 
@@ -10,24 +10,24 @@ use fencepost_models::workload::{Words, WorkloadInfo};
 
 use super::cast::Cast;
 
-/// Answers that come within this time are told together with what they answer.
+/// A response within this time shares a line with its request.
 pub(super) const AT_ONCE_NS: u64 = 50_000_000;
 
-/// What the teller knows beforehand.
+/// The facts about a run that are computed before narration starts.
 pub(super) struct Plot<'a> {
     pub(super) cast: Cast<'a>,
     pub(super) workload: &'a WorkloadInfo,
     pub(super) chronicle: Chronicle,
     pub(super) entries: &'a [Entry],
-    courses: BTreeMap<OpId, Course<'a>>,
+    lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
 }
 
-/// The course of an operation.
+/// The lifecycle of one operation.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Course<'a> {
+pub(super) struct Lifecycle<'a> {
     pub(super) op: Option<&'a Op>,
     pub(super) invoked_ns: Option<u64>,
-    /// When a resource or a lock service first carried it out or refused it.
+    /// The time at which a resource or lock service first executed or rejected it.
     pub(super) handled_ns: Option<u64>,
     /// The server that first granted a lock for it.
     pub(super) granted_by: Option<NodeId>,
@@ -35,16 +35,16 @@ pub(super) struct Course<'a> {
     pub(super) outcome: Option<Outcome>,
 }
 
-/// What an operation's worker was told in the end.
+/// The result of an operation, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Done,
-    NotDone,
+    Failed,
     Unknown,
 }
 
-impl Course<'_> {
-    /// Whether it was carried out soon after it was asked for.
+impl Lifecycle<'_> {
+    /// Returns `true` if it was handled within [`AT_ONCE_NS`] of its invocation.
     pub(super) fn was_prompt(&self) -> bool {
         match (self.invoked_ns, self.handled_ns) {
             (Some(invoked_ns), Some(handled_ns)) => handled_ns.saturating_sub(invoked_ns) < AT_ONCE_NS,
@@ -52,8 +52,8 @@ impl Course<'_> {
         }
     }
 
-    /// Whether its worker was told soon after it was carried out.
-    pub(super) fn was_answered_promptly(&self) -> bool {
+    /// Returns `true` if it completed within [`AT_ONCE_NS`] of being handled.
+    pub(super) fn completed_promptly(&self) -> bool {
         match (self.handled_ns, self.completed_ns) {
             (Some(handled_ns), Some(completed_ns)) => completed_ns.saturating_sub(handled_ns) < AT_ONCE_NS,
             _ => false,
@@ -63,48 +63,48 @@ impl Course<'_> {
 
 impl<'a> Plot<'a> {
     pub(super) fn new(header: &'a Header, entries: &'a [Entry], workload: &'a WorkloadInfo) -> Self {
-        let mut courses: BTreeMap<OpId, Course<'a>> = BTreeMap::new();
+        let mut lifecycles: BTreeMap<OpId, Lifecycle<'a>> = BTreeMap::new();
         for entry in entries {
             let time_ns = entry.time_ns;
             let mut complete = |op: &Op, outcome| {
-                let course = courses.entry(op.op).or_default();
-                course.completed_ns.get_or_insert(time_ns);
-                course.outcome.get_or_insert(outcome);
+                let lifecycle = lifecycles.entry(op.op).or_default();
+                lifecycle.completed_ns.get_or_insert(time_ns);
+                lifecycle.outcome.get_or_insert(outcome);
             };
             match &entry.event {
                 Event::Ok(op) => complete(op, Outcome::Done),
-                Event::Fail(op) => complete(op, Outcome::NotDone),
+                Event::Fail(op) => complete(op, Outcome::Failed),
                 Event::Info(op) => complete(op, Outcome::Unknown),
                 Event::Invoke(op) => {
-                    let course = courses.entry(op.op).or_default();
-                    course.op.get_or_insert(op);
-                    course.invoked_ns.get_or_insert(time_ns);
+                    let lifecycle = lifecycles.entry(op.op).or_default();
+                    lifecycle.op.get_or_insert(op);
+                    lifecycle.invoked_ns.get_or_insert(time_ns);
                 }
                 other => {
                     if let Some(op) = handled_by(other) {
-                        let course = courses.entry(op).or_default();
-                        course.handled_ns.get_or_insert(time_ns);
+                        let lifecycle = lifecycles.entry(op).or_default();
+                        lifecycle.handled_ns.get_or_insert(time_ns);
                         if let Event::Grant(tenure) = other {
-                            course.granted_by.get_or_insert(tenure.server);
+                            lifecycle.granted_by.get_or_insert(tenure.server);
                         }
                     }
                 }
             }
         }
         let cast = Cast::new(header, entries);
-        Plot { cast, workload, chronicle: Chronicle::of(header, entries), entries, courses }
+        Plot { cast, workload, chronicle: Chronicle::of(header, entries), entries, lifecycles }
     }
 
-    /// How the workload's things are called.
+    /// Returns the workload's vocabulary.
     pub(super) fn words(&self) -> &'a Words {
         &self.workload.words
     }
 
-    pub(super) fn course(&self, op: OpId) -> Course<'a> {
-        self.courses.get(&op).copied().unwrap_or_default()
+    pub(super) fn lifecycle(&self, op: OpId) -> Lifecycle<'a> {
+        self.lifecycles.get(&op).copied().unwrap_or_default()
     }
 
-    /// When a held message arrives, if it does.
+    /// Returns the delivery time of a held message, or `None` if it never arrives.
     pub(super) fn arrival_ns(
         &self,
         position: usize,
@@ -118,14 +118,15 @@ impl<'a> Plot<'a> {
         arrival.map(|entry| entry.time_ns)
     }
 
-    /// The faults of one kind that hit at one instant, from this one on; nothing if it is not the first.
-    pub(super) fn volley(
+    /// Returns the links of the consecutive, simultaneous faults that match, starting at `position`. Empty if
+    /// `position` is not the first of its group.
+    pub(super) fn simultaneous_links(
         &self,
         position: usize,
-        is_one: fn(&Nemesis) -> Option<(NodeId, NodeId)>,
+        predicate: fn(&Nemesis) -> Option<(NodeId, NodeId)>,
     ) -> Vec<(NodeId, NodeId)> {
         let one_at = |entry: &Entry, time_ns: u64| match &entry.event {
-            Event::Nemesis(fault) if entry.time_ns == time_ns => is_one(fault),
+            Event::Nemesis(fault) if entry.time_ns == time_ns => predicate(fault),
             _ => None,
         };
         let Some(first) = self.entries.get(position) else { return Vec::new() };
@@ -137,7 +138,8 @@ impl<'a> Plot<'a> {
         later.iter().map_while(|entry| one_at(entry, first.time_ns)).collect()
     }
 
-    /// The server that grants a lock in the place of another one: the next to do so, or else the last one that did.
+    /// Finds the successor of `server`: the next other server to grant the lock, or else the last one that
+    /// did.
     pub(super) fn replaces(&self, server: NodeId, lock: LockId, entry: &Entry) -> Option<NodeId> {
         let grants = |it: &Entry| match &it.event {
             Event::Grant(tenure) if tenure.lock == lock && tenure.server != server => Some(tenure.server),
@@ -148,7 +150,7 @@ impl<'a> Plot<'a> {
         after.iter().find_map(grants).or_else(|| before.iter().rev().find_map(grants))
     }
 
-    /// Whether the process on a machine ends at this instant.
+    /// Returns `true` if `machine` is killed or loses power at `time_ns`.
     pub(super) fn dies_at(&self, machine: NodeId, time_ns: u64) -> bool {
         let first = self.entries.partition_point(|it| it.time_ns < time_ns);
         let now = self.entries[first..].iter().take_while(|it| it.time_ns == time_ns);
@@ -159,8 +161,7 @@ impl<'a> Plot<'a> {
         .any(|node| node == machine)
     }
 
-    /// Whether what was written under a grant takes effect at this instant, in one step with the end of the grant: its
-    /// worker commits a transaction that has both.
+    /// Returns `true` if a write under `hold` and its release both take effect at `time_ns`, as in a commit.
     pub(super) fn commits_at(&self, hold: Option<Hold>, time_ns: u64) -> bool {
         let first = self.entries.partition_point(|it| it.time_ns < time_ns);
         let now = || self.entries[first..].iter().take_while(|it| it.time_ns == time_ns);
@@ -169,7 +170,7 @@ impl<'a> Plot<'a> {
         now().any(writes) && now().any(ends)
     }
 
-    /// Whether a lock is kept back from this instant on, since its holder was lost.
+    /// Returns `true` if a lock-delay starts at `time_ns` because a tenure ended without a release.
     pub(super) fn begins_delay_at(&self, lock: LockId, time_ns: u64) -> bool {
         let has_delay = self.cast.lock(Some(lock)).is_some_and(|lock| lock.lock_delay_ns > 0);
         let first = self.entries.partition_point(|it| it.time_ns < time_ns.saturating_sub(AT_ONCE_NS));
@@ -177,9 +178,9 @@ impl<'a> Plot<'a> {
         has_delay && now.any(|it| matches!(&it.event, Event::End(end) if end.lock == lock && end.cause != EndCause::Released))
     }
 
-    /// The debit that an operation books.
+    /// Returns the debit that `op` writes or charges.
     pub(super) fn debit(&self, op: OpId) -> Option<DebitId> {
-        let value = self.course(op).op?.value.as_ref()?;
+        let value = self.lifecycle(op).op?.value.as_ref()?;
         match value {
             Value::Write(write) => Some(write.debit.id),
             Value::Charge(charge) => Some(charge.debit.id),
@@ -187,21 +188,21 @@ impl<'a> Plot<'a> {
         }
     }
 
-    /// Whether a worker was, or will be, told that a debit is booked.
-    pub(super) fn is_promised(&self, debit: DebitId) -> bool {
+    /// Returns `true` if the debit is acknowledged or read at any point in the run.
+    pub(super) fn is_observed(&self, debit: DebitId) -> bool {
         self.chronicle.debits.get(&debit).is_some_and(|fate| fate.is_confirmed || fate.was_read)
     }
 
-    /// Who got a grant.
+    /// Returns the worker that received a grant.
     pub(super) fn worker_of(&self, hold: Hold) -> Option<WorkerId> {
         self.chronicle.grant(hold)?.worker
     }
 }
 
-/// What an operation is called.
+/// Returns the display name of an operation type.
 pub(super) fn noun(f: F) -> &'static str {
     match f {
-        F::Acquire => "request for the lock",
+        F::Acquire => "acquire request",
         F::Renew => "renewal",
         F::Release => "release",
         F::Read => "read",
@@ -211,7 +212,7 @@ pub(super) fn noun(f: F) -> &'static str {
     }
 }
 
-/// The operation that a server or a resource carried out or refused.
+/// Returns the operation that a server or resource executed or rejected in `event`.
 fn handled_by(event: &Event) -> Option<OpId> {
     match event {
         Event::Apply(apply) => Some(apply.op),

@@ -1,8 +1,7 @@
-//! What would have helped.
+//! The closing section that suggests a fix.
 //!
-//! Advice is data: words, and the flags with which the same scenario and seed show that it helps. With any of
-//! them the finding that it answers is gone; a test holds every piece of advice to that. Advice that no flag
-//! can show says so.
+//! Advice consists of text and flags. Rerunning the same scenario and seed with any one of the flags removes
+//! the finding, which `tests/advice.rs` verifies. Advice that no flag can demonstrate says so.
 
 mod client;
 
@@ -15,20 +14,20 @@ use fencepost_scenarios::fence_name;
 
 use super::Section;
 use super::focus::Focus;
+use super::narrator::Narrator;
 use super::plot::Plot;
-use super::telling::Telling;
 use super::wording::instant;
 
-/// What would have helped against one finding.
+/// A suggested fix for one finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advice {
-    /// In words; the flags are not in it.
+    /// The explanation, without the flags.
     pub text: String,
-    /// Each of these, given beside the flags of the run, takes the finding away.
+    /// Alternative flags, each of which removes the finding when added to the run's command line.
     pub flags: Vec<Flag>,
 }
 
-/// A change of the run.
+/// A command-line flag that modifies a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flag {
     /// `--fence MODE`.
@@ -44,7 +43,7 @@ pub enum Flag {
 }
 
 impl Flag {
-    /// As one types it.
+    /// Formats the flag for the command line.
     pub fn text(self) -> String {
         match self {
             Flag::Fence(mode) => format!("--fence {}", fence_name(mode)),
@@ -59,30 +58,30 @@ impl Flag {
 pub(super) fn section(advice: &Advice) -> Section {
     let flags: Vec<String> = advice.flags.iter().map(|flag| flag.text()).collect();
     let see = match flags.as_slice() {
-        [] => "(No flag shows this: it is a matter of the code, or of the service.)".to_owned(),
-        flags => format!("See it help: the same run with {}.", flags.join(", or with ")),
+        [] => "(No flag demonstrates this: the client code or the service must change.)".to_owned(),
+        flags => format!("Try it: repeat this run with {}.", flags.join(" or ")),
     };
     let is_done = advice.text.starts_with(NOTHING_MORE);
     let paragraphs = if is_done { vec![advice.text.clone()] } else { vec![advice.text.clone(), see] };
     Section { title: "What would have helped".to_owned(), paragraphs }
 }
 
-/// How advice begins that asks for nothing.
+/// The prefix of advice that recommends no change.
 const NOTHING_MORE: &str = "Nothing more";
 
-pub(super) fn advice(plot: &Plot<'_>, telling: &Telling<'_>, focus: &Focus<'_>) -> Option<Advice> {
+pub(super) fn advice(plot: &Plot<'_>, narrator: &Narrator<'_>, focus: &Focus<'_>) -> Option<Advice> {
     let finding = focus.finding?;
     let advice = match finding.blame {
-        Blame::Holder if finding.kind == FindingKind::Overlap => in_words(overlap(plot, telling, finding)),
+        Blame::Holder if finding.kind == FindingKind::Overlap => text_only(overlap(plot, narrator, finding)),
         Blame::Holder => check_at_resource(plot, finding),
-        Blame::ClientBug { of, bug } => client::fix(plot, finding, plot.cast.habits(of), bug),
+        Blame::ClientBug { of, bug } => client::fix(plot, finding, plot.cast.policy(of), bug),
         Blame::Service(fault) => service(plot, finding, fault),
         Blame::Token(_) => with_fence(
             plot,
             finding,
-            "Tokens that are minted in the same step as the grant, by whoever grants, and survive whatever the \
-             grants survive: a consensus log has such a number by nature. A condition that needs no token helps \
-             meanwhile.",
+            "Have the lock service issue each token atomically with its grant, and store it as durably: \
+             a consensus log index has both properties. Until then, use a conditional write, which needs \
+             no token.",
             &[FenceMode::Cas],
         ),
         Blame::Resource(fault) => {
@@ -93,12 +92,12 @@ pub(super) fn advice(plot: &Plot<'_>, telling: &Telling<'_>, focus: &Focus<'_>) 
     Some(advice)
 }
 
-fn in_words(text: String) -> Advice {
+fn text_only(text: String) -> Advice {
     Advice { text, flags: Vec::new() }
 }
 
-/// Advice with those fences that the resource has not, and that the lock has tokens for. For invoices that are charged
-/// twice only a key for each invoice helps.
+/// Builds advice that suggests `fences`, except the current one and those that need tokens the lock lacks.
+/// For double charges it suggests idempotency keys instead, because nothing else prevents them.
 fn with_fence(plot: &Plot<'_>, finding: &Finding, text: &str, fences: &[FenceMode]) -> Advice {
     let has = plot.cast.fence(finding.resource);
     let helps: &[FenceMode] = match finding.kind {
@@ -112,25 +111,25 @@ fn with_fence(plot: &Plot<'_>, finding: &Finding, text: &str, fences: &[FenceMod
     Advice { text: text.to_owned(), flags }
 }
 
-/// The same fence without its bug, if it has one.
+/// Suggests `read-write` if the resource uses a flawed variant of it.
 fn sound_fence(plot: &Plot<'_>, finding: &Finding) -> Vec<Flag> {
     let is_flawed = fence::info(plot.cast.fence(finding.resource)).is_flawed;
     is_flawed.then_some(Flag::Fence(FenceMode::ReadWrite)).into_iter().collect()
 }
 
-/// Two believed, and the data is unharmed.
-fn overlap(plot: &Plot<'_>, telling: &Telling<'_>, finding: &Finding) -> String {
+/// Explains why a double holder left the data intact.
+fn overlap(plot: &Plot<'_>, narrator: &Narrator<'_>, finding: &Finding) -> String {
     let older = finding.older.and_then(|hold| plot.worker_of(hold));
     let name = older.map_or_else(|| "the older holder".to_owned(), |worker| plot.cast.worker(worker));
     let ledger = plot.cast.resource(None);
     let Words { job, act, .. } = plot.words();
-    if let Some(miss) = telling.near_misses.first() {
+    if let Some(miss) = narrator.near_misses.first() {
         let (late, newer) = (plot.cast.worker(miss.late), plot.cast.worker(miss.newer));
         return format!(
-            "{NOTHING_MORE} was needed this time, but only because {newer} had written before {late} came back: \
-             the fence on writes was enough. Had {late} come back after {newer} read (at {}) and before {newer} \
-             wrote (at {}), its write would have been accepted, and {newer} would have written over it. A fence \
-             that reads must pass, too, closes this gap.",
+            "{NOTHING_MORE} was needed this time, but the write fence sufficed only because {newer} \
+             wrote first. Had {late}'s write arrived between {newer}'s read (at {}) and write (at {}), \
+             it would have been accepted, and {newer} would have overwritten it. A fence that also \
+             checks reads closes this gap.",
             instant(miss.read_ns),
             instant(miss.wrote_ns),
         );
@@ -145,99 +144,100 @@ fn overlap(plot: &Plot<'_>, telling: &Telling<'_>, finding: &Finding) -> String 
         plot.entries.iter().any(|entry| matches!(&entry.event, Event::Refuse(it) if is_older(it.worker)));
     if was_refused && plot.cast.fence(None).promise().keys {
         format!(
-            "{NOTHING_MORE} was needed: the {ledger} knew the key of the {job}, and refused the second {act}. \
-             It would have done so whoever had sent it, and whenever it had come."
+            "{NOTHING_MORE} was needed: the {ledger} recognised the {job}'s idempotency key and rejected \
+             the second {act}. This works regardless of sender and timing."
         )
     } else if was_refused {
         format!(
-            "{NOTHING_MORE} was needed: the {ledger} refused what came too late. No lock can do that, since only \
-             the {ledger} sees every request in its true order."
+            "{NOTHING_MORE} was needed: the {ledger} rejected the stale request. No lock can do that, \
+             because only the {ledger} sees the order in which requests arrive."
         )
     } else if gave_up {
         format!(
-            "{NOTHING_MORE} was needed this time: {name} noticed in time that its lease was over, since it was \
-             held up before it looked, and not after. Had it been held up a moment later, between that look and \
-             its {act}, no look could have helped: only a fence at the {ledger} can."
+            "{NOTHING_MORE} was needed this time: {name} fell behind before its lease check, so the \
+             check caught the expiry. No check can catch a delay between the check and the {act}: that \
+             takes a fence at the {ledger}."
         )
     } else {
         format!(
-            "{NOTHING_MORE} was needed this time: it cost nothing. No lease can rule out that two believe at \
-             once; a fence at the {ledger} that looks at reads, too, makes sure that it costs nothing."
+            "{NOTHING_MORE} was needed this time: the overlap did no damage. No lease can rule out \
+             double holders, but a fence that checks both reads and writes at the {ledger} prevents lost \
+             updates."
         )
     }
 }
 
-/// A holder was late through no fault of its own, and the data is harmed.
+/// Suggests a fence for a data anomaly caused by a correct but delayed holder.
 fn check_at_resource(plot: &Plot<'_>, finding: &Finding) -> Advice {
     let (ledger, Words { job, act, .. }) = (plot.cast.resource(finding.resource), plot.words());
     let newer = finding.newer.and_then(|hold| plot.worker_of(hold));
     let newer = newer.map_or_else(|| "the newer holder".to_owned(), |worker| plot.cast.worker(worker));
     let late = match finding.assumption {
-        Some(Assumption::BoundedDelay) => "messages that are later still",
-        Some(Assumption::ClockDoesNotJump) => "clocks that jump further",
-        _ => "pauses that are longer still",
+        Some(Assumption::BoundedDelay) => "longer delays",
+        Some(Assumption::ClockDoesNotJump) => "larger clock errors",
+        _ => "longer pauses",
     };
     let promise = plot.cast.fence(finding.resource).promise();
     let text = match promise.tokens {
         _ if finding.kind == FindingKind::DoubleDebit => format!(
-            "An idempotency key for each {job}, which the {ledger} stores in the same step as the {act}: it \
-             refuses the second {act}, whoever sends it and whenever it comes. A longer lease only moves the \
-             problem to {late}."
+            "Give each {job} an idempotency key: a unique ID that the {ledger} stores atomically with \
+             the {act}. It can then reject a second {act} regardless of sender and timing. A longer \
+             lease would still fail under {late}."
         ),
         Compared::Nothing if promise == FencePromise::NOTHING => {
             let how = if plot.cast.has_tokens(finding.lock) {
                 format!(
-                    "Let reads and writes show their token, and let the {ledger} refuse any that is below the \
-                     highest it has seen; or let it"
+                    "Send the token with every read and write, and have the {ledger} reject tokens below \
+                     the highest it has seen. Or have it"
                 )
             } else {
-                "This lock has no tokens that it could compare. But it can".to_owned()
+                "This lock has no tokens, but the resource can".to_owned()
             };
             format!(
-                "Only the {ledger} sees every request in its true order, so it must check. {how} accept a write \
-                 only while the record is still the version that was read. A longer lease only moves the problem \
-                 to {late}."
+                "Only the {ledger} sees the order in which requests arrive, so it must do the checking. \
+                 {how} accept a write only if the record's version is unchanged since the read \
+                 (compare-and-set). A longer lease would still fail under {late}."
             )
         }
         Compared::Writes => format!(
-            "Let reads show their token, too. Then the read of {newer} would have told the {ledger} of its \
-             token, and the late write would have been refused. A condition on the version does it as well."
+            "Send the token with reads too. The {ledger} would then have seen {newer}'s token in time to \
+             reject the stale write. A version check (compare-and-set) also works."
         ),
         Compared::Nothing | Compared::ReadsAndWrites => {
-            format!("This fence should have stopped it: see above what the {ledger} accepted, and why.")
+            format!("This fence should have prevented it: see above for what the {ledger} accepted.")
         }
     };
     with_fence(plot, finding, &text, &[FenceMode::ReadWrite, FenceMode::Cas])
 }
 
-/// The lock service broke a promise.
+/// Suggests a fix for a lock service that violated a guarantee.
 fn service(plot: &Plot<'_>, finding: &Finding, fault: ServiceFault) -> Advice {
     let ledger = plot.cast.resource(None);
     let fix = match fault {
         ServiceFault::DoubleGrant | ServiceFault::EarlyEnd(EndCause::Forgotten) => {
-            "A lock service that keeps its grants through crashes and failovers: by consensus, or \
-             on disk before it answers."
+            "Use a lock service whose grants survive crashes and failovers: it must commit them by \
+             consensus, or sync them to disk, before it responds."
         }
         ServiceFault::EarlyEnd(EndCause::Clock) => {
-            "A lock service that measures leases by a clock that does not jump."
+            "Use a lock service that times leases with a monotonic clock."
         }
-        ServiceFault::EarlyEnd(_) => "A lock service that ends no lease before its time.",
-        ServiceFault::BrokenDelay => "A lock service that keeps its lock-delay.",
-        ServiceFault::FalseOk => "A lock service that confirms only what is still true.",
+        ServiceFault::EarlyEnd(_) => "Use a lock service that never ends a lease early.",
+        ServiceFault::BrokenDelay => "Use a lock service that honours its lock-delay.",
+        ServiceFault::FalseOk => "Use a lock service that acknowledges only valid grants.",
     };
-    let text = format!("{fix} And whatever the lock does, the {ledger} can refuse what comes too late.");
+    let text = format!("{fix} With any lock, the {ledger} can also reject stale requests itself.");
     with_fence(plot, finding, &text, &[FenceMode::Cas])
 }
 
-/// The resource broke a promise.
+/// Suggests a fix for a resource that violated a guarantee.
 fn resource(fault: ResourceFault) -> &'static str {
     match fault {
         ResourceFault::BrokenFence => {
-            "A fence that compares every token with the highest seen, in the same step as the write, and \
-             keeps that number as durably as the data."
+            "Compare every token with the highest seen, atomically with the write, and store the highest \
+             token as durably as the data."
         }
-        ResourceFault::LostWrite => "A write that is on the disk before it is confirmed.",
-        ResourceFault::ShowedThePast => "Reads from the copy that writes go to.",
-        ResourceFault::MadeUp => "A resource that books only what it is asked to.",
+        ResourceFault::LostWrite => "Sync each write to disk before acknowledging it.",
+        ResourceFault::ShowedThePast => "Serve reads from the replica that takes the writes.",
+        ResourceFault::MadeUp => "Use a resource that applies only the requested debits.",
     }
 }

@@ -1,10 +1,10 @@
-//! What is said of each entry, one file a family.
+//! The text for each history entry, with one module per family of events.
 
 mod client;
 mod condition;
 mod data;
-mod fate;
 mod fault;
+mod fence;
 mod lock;
 mod network;
 mod service;

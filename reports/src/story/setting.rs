@@ -1,4 +1,4 @@
-//! Who is in the story, and by which rules they play.
+//! The opening section, which introduces the clients, the lock and the fence.
 
 use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, TokenOrigin, WorkerId};
 use fencepost_models::resources::fence;
@@ -8,7 +8,7 @@ use super::Section;
 use super::plot::Plot;
 use super::wording::{capitalised, enumeration, in_words, span};
 
-/// More workers than this are not named one by one.
+/// The maximum number of clients to list by name.
 const NAMED_MAX: usize = 4;
 
 pub(super) fn section(plot: &Plot<'_>) -> Section {
@@ -16,116 +16,118 @@ pub(super) fn section(plot: &Plot<'_>) -> Section {
     let paragraphs = vec![
         job(plot, header),
         lock(plot, header),
-        format!("{} {}", habits(plot, header), fence(plot)).trim().to_owned(),
+        format!("{} {}", policy(plot, header), fence(plot)).trim().to_owned(),
     ];
-    Section { title: "The setting".to_owned(), paragraphs }
+    Section { title: "Setup".to_owned(), paragraphs }
 }
 
-/// What the workers are there for.
+/// Describes the clients and their workload.
 fn job(plot: &Plot<'_>, header: &Header) -> String {
     let workers: Vec<WorkerId> = (0..).map(WorkerId).take(header.workers.len()).collect();
     let who = match workers.len() {
-        0 => "Some workers".to_owned(),
-        1 => format!("One worker, {},", plot.cast.workers(&workers)),
+        0 => "Some clients".to_owned(),
+        1 => format!("One client, {},", plot.cast.workers(&workers)),
         number if number <= NAMED_MAX => {
-            format!("{} workers, {},", capitalised(&in_words(number)), plot.cast.workers(&workers))
+            format!("{} clients, {},", capitalised(&in_words(number)), plot.cast.workers(&workers))
         }
-        number => format!("{} workers", capitalised(&in_words(number))),
+        number => format!("{} clients", capitalised(&in_words(number))),
     };
     let Words { task: [of_one, of_several], way, .. } = plot.words();
     let task = if workers.len() == 1 { of_one } else { of_several };
     format!("{who} {task}. {way}").replace("{ledger}", &plot.cast.resource(None))
 }
 
-/// What should keep them apart.
+/// Describes the lock, its expiry and its tokens.
 fn lock(plot: &Plot<'_>, header: &Header) -> String {
     let Some(lock) = header.locks.first().filter(|lock| lock.service) else {
-        return "Nothing keeps them apart: there is no lock.".to_owned();
+        return "There is no lock, so nothing enforces mutual exclusion.".to_owned();
     };
     let (service, servers) = (plot.cast.service(None), plot.cast.servers(None));
     let servers = if servers.len() > 1 { format!(" ({})", enumeration(&servers)) } else { String::new() };
     let lease = match lock.ttl_ns {
         0 => String::new(),
         ttl_ns if lock.by_session => format!(
-            " It is no lease: it lasts until its holder gives it back, or its session ends. Only if nothing at all comes \
-             from a client for {} or more may {service} end its session.",
+            " The lock has no lease: it lasts until its holder releases it or its session ends. Only \
+             after a client has been silent for at least {} may {service} end its session.",
             span(ttl_ns)
         ),
-        ttl_ns if is_granted_without_end(plot) => match is_renewed(plot) {
+        ttl_ns if is_granted_without_ttl(plot) => match is_renewed(plot) {
             true => format!(
-                " The lock is a lease, but in two steps: a worker takes it without a deadline, and sets one with a \
-                 second command. From then on it ends by itself after {}.",
+                " The lock is a lease that takes two steps: a client acquires it without an expiry, then \
+                 sets one with a second command. It expires {} after that.",
                 span(ttl_ns)
             ),
             false => format!(
-                " {} gives it no deadline: it stays taken until somebody gives it back, or takes it over.",
+                " {} sets no expiry: the lock stays held until a client releases it or takes it over.",
                 capitalised(&service)
             ),
         },
         ttl_ns => format!(
-            " The lock is a lease: it ends by itself {} after it was granted or renewed, so that a worker \
-             that died does not block the others for ever.",
+            " The lock is a lease: it expires {} after it was granted or renewed, so that a crashed \
+             client cannot block the others forever.",
             span(ttl_ns)
         ),
     };
     let tokens = match lock.tokens {
         TokenOrigin::None => "",
-        TokenOrigin::WithGrant => " Each grant comes with a token: a number that grows from grant to grant.",
-        _ => " Each grant has a token: a number that should grow from grant to grant.",
+        TokenOrigin::WithGrant => {
+            " Each grant carries a fencing token: a number that increases with every grant."
+        }
+        _ => " Each grant has a fencing token: a number that should increase with every grant.",
     };
-    format!("So each takes a lock first, from {service}{servers}.{lease}{tokens}")
+    format!("To prevent this, each first acquires a lock from {service}{servers}.{lease}{tokens}")
 }
 
-/// Whether a lock that should be a lease has no deadline when it is granted.
-fn is_granted_without_end(plot: &Plot<'_>) -> bool {
+/// Returns `true` if any grant lacks a TTL.
+fn is_granted_without_ttl(plot: &Plot<'_>) -> bool {
     plot.entries.iter().any(|entry| matches!(&entry.event, Event::Grant(tenure) if tenure.ttl_ns.is_none()))
 }
 
-/// Whether its holders set one.
+/// Returns `true` if any renewal sets a TTL.
 fn is_renewed(plot: &Plot<'_>) -> bool {
     plot.entries.iter().any(|entry| matches!(&entry.event, Event::Renew(tenure) if tenure.ttl_ns.is_some()))
 }
 
-/// How careful they are.
-fn habits(plot: &Plot<'_>, header: &Header) -> String {
+/// Describes how clients renew and check their leases.
+fn policy(plot: &Plot<'_>, header: &Header) -> String {
     let Some(worker) = header.workers.first().filter(|_| plot.cast.has_service(None)) else {
         return String::new();
     };
     let act = plot.words().act;
     if header.locks.first().is_some_and(|lock| lock.by_session) {
-        return format!("A worker looks whether its session is still there before it {act}s.");
+        return format!("A client checks that its session is alive before it {act}s.");
     }
     let lease_ns = header.locks.first().map(|lock| lock.ttl_ns).filter(|&ttl_ns| ttl_ns > 0);
     let renewal = match worker.renew_every_ns {
         Some(every_ns) if lease_ns.is_some_and(|lease_ns| every_ns >= lease_ns) => {
-            format!("renews its lease only every {}, when it is over already", span(every_ns))
+            format!("renews its lease only every {}, when it has already expired", span(every_ns))
         }
         Some(every_ns) => format!("renews its lease every {} while it works", span(every_ns)),
         None => "does not renew its lease".to_owned(),
     };
     let check = match worker.check {
-        CheckDepth::None => format!("never looks whether it still holds the lock before it {act}s"),
-        CheckDepth::Timer => "has a timer that should stop it in time".to_owned(),
+        CheckDepth::None => format!("does not check that it still holds the lock before it {act}s"),
+        CheckDepth::Timer => "sets a timer to abort its work at its deadline".to_owned(),
         CheckDepth::BeforeWrite => {
-            format!("looks at its clock before it {act}s, whether its lease still lasts")
+            format!("checks the lease against its own clock before it {act}s")
         }
     };
     let and =
         if worker.renew_every_ns.is_some() == (worker.check != CheckDepth::None) { "and" } else { "but" };
-    format!("A worker {renewal}, {and} {check}.")
+    format!("A client {renewal}, {and} {check}.")
 }
 
-/// What the resource checks.
+/// Describes the resource's fence.
 fn fence(plot: &Plot<'_>) -> String {
     let ledger = capitalised(&format!("the {}", plot.cast.resource(None)));
     let fence = fence::info(plot.cast.fence(None));
     let rule = match plot.cast.promise() {
         FencePromise { owner: true, .. } => {
-            "is kept by the lock's own service, which carries out a change only for who has the lock"
+            "is stored in the lock service itself, which accepts changes only from the current holder"
         }
-        // It could compare no tokens: there are none.
+        // The usual text mentions tokens, which this lock lacks.
         FencePromise::NOTHING if !plot.cast.has_tokens(None) => {
-            "accepts whatever comes: it has no fence (fence off)"
+            "does not check for stale requests: it accepts them all (fence off)"
         }
         _ => fence.rule,
     };

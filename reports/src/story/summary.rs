@@ -1,65 +1,62 @@
-//! One line for a stretch of the run in which nothing happens that the reader must know.
+//! Condenses a gap of omitted lines into one line.
 
 use fencepost_checker::history::{DebitId, WorkerId};
 use fencepost_models::workload::Words;
 
+use super::narrator::{Action, Line};
 use super::plot::Plot;
-use super::telling::{Deed, Told};
 use super::wording::{count, debits, in_words, instant, numbered};
 use super::{Emphasis, Step};
 
-/// Shorter stretches are over when they have begun.
-const A_WHILE_NS: u64 = 500_000_000;
+/// The end time is shown only for gaps longer than this.
+const LONG_GAP_NS: u64 = 500_000_000;
 
-/// Where the stretch lies.
+/// The position of a gap relative to the window that is shown in detail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
-    /// Before the story begins.
+pub(super) enum Gap {
     Before,
-    /// Between two lines of the story.
     Meanwhile,
-    /// After the story.
     After,
-    /// There is no story.
+    /// There is no window.
     Whole,
 }
 
-/// What was done in a stretch.
+/// The actions within a gap.
 #[derive(Debug, Default)]
-struct Done {
-    /// Who worked, in order of appearance.
+struct Tally {
+    /// The clients that wrote a debit, in order of appearance.
     workers: Vec<WorkerId>,
     booked: Vec<DebitId>,
     tokens: Vec<u64>,
     found_charged: usize,
     gave_up: usize,
-    struck: usize,
+    faults: usize,
     refused: usize,
-    harmed: usize,
-    /// Who got the lock and had not booked anything by the end of the stretch.
+    anomalies: usize,
+    /// The clients, with their tokens, that acquired the lock but had not written by the end of the gap.
     still_busy: Vec<(WorkerId, Option<u64>)>,
 }
 
-/// The line, unless nothing was done.
-pub(super) fn of(plot: &Plot<'_>, left_out: &[&Told], place: Place) -> Option<Step> {
-    let all = Done::of(left_out);
-    let first = left_out.iter().find(|told| told.deed.is_some())?;
+/// Summarises `left_out`, or returns `None` if it contains nothing to report.
+pub(super) fn of(plot: &Plot<'_>, left_out: &[&Line], gap: Gap) -> Option<Step> {
+    let all = Tally::of(left_out);
+    let first = left_out.iter().find(|line| line.action.is_some())?;
     let last = left_out.last()?;
     let parts = parts(plot, &all);
     if parts.is_empty() {
         return None;
     }
-    let is_calm = all.harmed + all.gave_up + all.refused + all.struck == 0 && all.still_busy.is_empty();
+    let is_calm = all.anomalies + all.gave_up + all.refused + all.faults == 0 && all.still_busy.is_empty();
     let (from_ns, to_ns) = (first.step.time_ns, last.step.time_ns);
-    let until = if to_ns.saturating_sub(from_ns) > A_WHILE_NS {
+    let until = if to_ns.saturating_sub(from_ns) > LONG_GAP_NS {
         format!("until {}: ", instant(to_ns))
     } else {
         String::new()
     };
-    let (opening, closing) = match place {
-        Place::Before | Place::After if is_calm => ("", ", nothing special"),
-        Place::Meanwhile => ("meanwhile, ", ""),
-        Place::Before | Place::After | Place::Whole => ("", ""),
+    let (opening, closing) = match gap {
+        Gap::Before | Gap::After if is_calm => ("", ", all routine"),
+        Gap::Meanwhile => ("meanwhile, ", ""),
+        Gap::Before | Gap::After | Gap::Whole => ("", ""),
     };
     Some(Step {
         time_ns: from_ns,
@@ -71,8 +68,8 @@ pub(super) fn of(plot: &Plot<'_>, left_out: &[&Told], place: Place) -> Option<St
     })
 }
 
-/// What was done, a part of the sentence for each kind of deed.
-fn parts(plot: &Plot<'_>, all: &Done) -> Vec<String> {
+/// Returns one clause for each kind of action.
+fn parts(plot: &Plot<'_>, all: &Tally) -> Vec<String> {
     let Words { job, done, .. } = plot.words();
     let mut parts = Vec::new();
     if !all.booked.is_empty() {
@@ -80,42 +77,42 @@ fn parts(plot: &Plot<'_>, all: &Done) -> Vec<String> {
     }
     if all.found_charged > 0 {
         parts.push(match all.found_charged {
-            1 => format!("one {job} is found {done} already"),
-            number => format!("{} are found {done} already", count(number, job)),
+            1 => format!("one {job} is skipped (already {done})"),
+            number => format!("{} are skipped (already {done})", count(number, job)),
         });
     }
     if all.refused > 0 {
-        parts.push(format!("{} refused", count(all.refused, "request")));
+        parts.push(format!("{} rejected", count(all.refused, "request")));
     }
     if all.gave_up > 0 {
-        parts.push(format!("{} stopped", count(all.gave_up, "attempt")));
+        parts.push(format!("{} aborted", count(all.gave_up, "attempt")));
     }
-    if all.struck > 0 {
-        parts.push(count(all.struck, "more fault"));
+    if all.faults > 0 {
+        parts.push(count(all.faults, "more fault"));
     }
-    if all.harmed > 0 {
-        let verb = if all.harmed == 1 { "does" } else { "do" };
-        parts.push(format!("{}\u{a0}of these writes {verb} harm", in_words(all.harmed)));
+    if all.anomalies > 0 {
+        let verb = if all.anomalies == 1 { "corrupts" } else { "corrupt" };
+        parts.push(format!("{}\u{a0}of these writes {verb} the data", in_words(all.anomalies)));
     }
-    parts.extend(newcomers(plot, all));
+    parts.extend(new_holders(plot, all));
     parts
 }
 
-/// Who got the lock, and was still busy at the end of the stretch.
-fn newcomers(plot: &Plot<'_>, all: &Done) -> Option<String> {
-    // Without a lock, everybody is always busy.
+/// Names the clients that acquired the lock and were still working at the end of the gap.
+fn new_holders(plot: &Plot<'_>, all: &Tally) -> Option<String> {
+    // Without a lock, every client is always working.
     if !plot.cast.has_service(None) || all.still_busy.is_empty() {
         return None;
     }
     let workers: Vec<WorkerId> = all.still_busy.iter().map(|(worker, _)| *worker).collect();
     let tokens: Vec<u64> = all.still_busy.iter().filter_map(|(_, token)| *token).collect();
-    let verb = if workers.len() == 1 { "gets" } else { "get" };
+    let verb = if workers.len() == 1 { "acquires" } else { "acquire" };
     let tokens = if tokens.is_empty() { String::new() } else { format!(" ({})", numbered("token", &tokens)) };
     Some(format!("{} {verb} the lock{tokens}", plot.cast.workers(&workers)))
 }
 
-/// `client-1 books debit 3 (token 2)`, `client-1 and client-3 charge 2 invoices (debits 1 and 2)`.
-fn bookings(plot: &Plot<'_>, done: &Done) -> String {
+/// Formats `client-1 writes debit 3 (token 2)` or `client-1 and client-3 charge 2 invoices (debits 1 and 2)`.
+fn bookings(plot: &Plot<'_>, done: &Tally) -> String {
     let ending = if done.workers.len() == 1 { "s" } else { "" };
     let who = plot.cast.workers(&done.workers);
     let mut terms = Vec::new();
@@ -124,7 +121,7 @@ fn bookings(plot: &Plot<'_>, done: &Done) -> String {
         terms.push(debits(&done.booked));
         format!("{act}{ending} {}", count(done.booked.len(), job))
     } else {
-        format!("book{ending} {}", debits(&done.booked))
+        format!("write{ending} {}", debits(&done.booked))
     };
     if !done.tokens.is_empty() {
         terms.push(numbered("token", &done.tokens));
@@ -133,17 +130,17 @@ fn bookings(plot: &Plot<'_>, done: &Done) -> String {
     format!("{who} {what}{terms}")
 }
 
-impl Done {
-    fn of(left_out: &[&Told]) -> Self {
-        let mut done = Done::default();
-        for told in left_out {
-            done.harmed += usize::from(told.step.emphasis == Emphasis::Harm);
-            match told.deed {
-                Some(Deed::Took { worker, token }) => {
+impl Tally {
+    fn of(left_out: &[&Line]) -> Self {
+        let mut done = Tally::default();
+        for line in left_out {
+            done.anomalies += usize::from(line.step.emphasis == Emphasis::Harm);
+            match line.action {
+                Some(Action::Acquired { worker, token }) => {
                     done.still_busy.retain(|(other, _)| *other != worker);
                     done.still_busy.push((worker, token));
                 }
-                Some(Deed::Booked { worker, debit }) => {
+                Some(Action::Booked { worker, debit }) => {
                     done.booked.push(debit);
                     let token = done.finish(worker);
                     done.tokens.extend(token);
@@ -151,22 +148,22 @@ impl Done {
                         done.workers.push(worker);
                     }
                 }
-                Some(Deed::FoundCharged { worker }) => {
+                Some(Action::FoundCharged { worker }) => {
                     done.found_charged += 1;
                     done.finish(worker);
                 }
-                Some(Deed::GaveUp) => {
+                Some(Action::GaveUp) => {
                     done.gave_up += 1;
                 }
-                Some(Deed::Refused) => done.refused += 1,
-                Some(Deed::Struck) => done.struck += 1,
-                Some(Deed::Granted) | None => {}
+                Some(Action::Refused) => done.refused += 1,
+                Some(Action::FaultFired) => done.faults += 1,
+                Some(Action::Granted) | None => {}
             }
         }
         done
     }
 
-    /// A worker has done something under the lock; its token, if it got it in this stretch.
+    /// Marks `worker` as finished. Returns its token if it acquired the lock within this gap.
     fn finish(&mut self, worker: WorkerId) -> Option<u64> {
         let busy = self.still_busy.iter().position(|(other, _)| *other == worker)?;
         self.still_busy.remove(busy).1

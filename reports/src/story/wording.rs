@@ -1,17 +1,17 @@
-//! Numbers, times and enumerations as a story says them.
+//! Formats numbers, times and lists for narratives.
 
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::DebitId;
 
 use crate::numbers::grouped;
 
-/// `25.856 s`: a moment, to the millisecond.
+/// Formats a timestamp to the millisecond: `25.856 s`.
 pub(crate) fn instant(ns: u64) -> String {
     let ms = rounded_ms(ns);
     format!("{}.{:03}\u{a0}s", grouped(ms / 1000), ms % 1000)
 }
 
-/// `18.117 s`, `700 ms`, `0.3 ms`: how long something takes.
+/// Formats a duration: `18.117 s`, `700 ms`, `0.3 ms`.
 pub(super) fn span(ns: u64) -> String {
     if ns >= 999_500_000 {
         let ms = rounded_ms(ns);
@@ -31,7 +31,7 @@ fn rounded_ms(ns: u64) -> u64 {
     ns.saturating_add(500_000) / 1_000_000
 }
 
-/// `99,760`, `-120`: an amount of money.
+/// Formats an amount of money: `99,760`, `-120`.
 pub(super) fn money(amount: i128) -> String {
     let sign = if amount < 0 { "-" } else { "" };
     let units = u64::try_from(amount.unsigned_abs()).unwrap_or(u64::MAX);
@@ -53,14 +53,14 @@ pub(super) fn enumeration(parts: &[String]) -> String {
     }
 }
 
-/// A kind of harm: `a lost debit`.
+/// Names a kind of anomaly: `a lost debit`.
 pub(crate) fn harm(kind: FindingKind) -> &'static str {
     match kind {
-        FindingKind::Overlap => "two holders at once",
+        FindingKind::Overlap => "a double holder",
         FindingKind::LostDebit => "a lost debit",
         FindingKind::DestroyedUpdate => "an overwritten debit",
-        FindingKind::DoubleDebit => "a second charge",
-        FindingKind::PhantomDebit => "a debit that nobody asked for",
+        FindingKind::DoubleDebit => "a double debit",
+        FindingKind::PhantomDebit => "a phantom debit",
         FindingKind::SumMismatch => "a wrong balance",
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn debits(ids: &[DebitId]) -> String {
     numbered("debit", &numbers)
 }
 
-/// `token 3`, `tokens 3 to 7`, `invoices 1, 2 and 9`: runs of three and more are drawn together.
+/// Formats IDs, collapsing three or more consecutive ones: `tokens 3 to 7`, `invoices 1, 2 and 9`.
 pub(super) fn numbered(noun: &str, numbers: &[u64]) -> String {
     let mut sorted = numbers.to_vec();
     sorted.sort_unstable();
@@ -112,7 +112,7 @@ pub(super) fn was_or_were(number: usize) -> &'static str {
     if number == 1 { "was" } else { "were" }
 }
 
-/// `two`, `three`; digits from thirteen.
+/// Spells out numbers up to twelve, with `no` for zero.
 pub(super) fn in_words(number: usize) -> String {
     const WORDS: [&str; 13] = [
         "no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven",
@@ -121,13 +121,13 @@ pub(super) fn in_words(number: usize) -> String {
     WORDS.get(number).map_or_else(|| grouped(number as u64), |word| (*word).to_owned())
 }
 
-/// The same with a capital: a sentence begins with it.
+/// Converts the first letter to upper case.
 pub(super) fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// A message from a history, fit for a line.
+/// Strips control characters from an untrusted message and truncates it.
 pub(super) fn plain(message: &str) -> String {
     message.chars().filter(|letter| !letter.is_control()).take(60).collect()
 }
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn times_read_well() {
+    fn formats_times() {
         assert_eq!(spaced(&instant(25_856_900_000)), "25.857 s");
         assert_eq!(spaced(&instant(7_200_000_000_000)), "7,200.000 s");
         assert_eq!(spaced(&span(18_117_000_000)), "18.117 s");
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_read_well() {
+    fn formats_lists() {
         let ids = |ids: &[u64]| ids.iter().map(|&id| DebitId(id)).collect::<Vec<_>>();
         assert_eq!(spaced(&debits(&ids(&[8]))), "debit 8");
         assert_eq!(spaced(&debits(&ids(&[1, 2]))), "debits 1 and 2");

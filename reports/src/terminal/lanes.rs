@@ -1,4 +1,4 @@
-//! Who believed that he had the lock, and who had it: two bars for each client, in letters.
+//! A text timeline with two bars per client: belief and ownership.
 
 use textwrap::core::display_width;
 
@@ -6,18 +6,17 @@ use super::paint::Paint;
 use crate::scene::{Kind, Lane, Scene, Span, Trouble, Write};
 use crate::story::wording::instant;
 
-/// What the signs mean.
 pub(super) const LEGEND: [&str; 2] = [
-    "█ yes   ░ yes, but it is stopped   ━ two believe it at once",
-    "ledger: + writes   x refuses   ! writes, and debits of others are gone",
+    "█ believes it holds / actually owns the lock   ░ paused   ━ double holder",
+    "ledger: + write accepted   x rejected   ! write overwrites other debits",
 ];
 
-/// Between columns.
+/// The number of spaces between columns.
 const GAP: usize = 2;
 const BELIEVES: &str = "believes";
-const HAS_IT: &str = "has it";
+const OWNS: &str = "owns";
 
-/// The picture, a line each, `width` columns wide.
+/// Renders the timeline, `width` columns wide.
 pub(super) fn picture(scene: &Scene, width: usize, paint: Paint) -> String {
     let clients = || scene.lanes.iter().filter(|lane| lane.kind == Kind::Client);
     let name = scene.lanes.iter().map(|lane| display_width(&lane.name)).max().unwrap_or_default();
@@ -32,10 +31,10 @@ pub(super) fn picture(scene: &Scene, width: usize, paint: Paint) -> String {
     };
     for lane in clients() {
         row(&lane.name, BELIEVES, ruler.belief(lane));
-        row("", HAS_IT, ruler.bar(lane.owned.iter().map(|(span, _)| *span), '█'));
+        row("", OWNS, ruler.bar(lane.owned.iter().map(|(span, _)| *span), '█'));
     }
     if !scene.overlaps.is_empty() {
-        row("", "two", paint.harm(&ruler.bar(scene.overlaps.iter().copied(), '━')));
+        row("", "overlap", paint.harm(&ruler.bar(scene.overlaps.iter().copied(), '━')));
     }
     for lane in scene.lanes.iter().filter(|lane| lane.kind == Kind::Resource) {
         row(&lane.name, "", ruler.writes(&lane.writes));
@@ -43,7 +42,7 @@ pub(super) fn picture(scene: &Scene, width: usize, paint: Paint) -> String {
     text.replace('\u{a0}', " ")
 }
 
-/// Which column a time is in.
+/// A mapping from times to columns.
 struct Ruler<'a> {
     scene: &'a Scene,
     cells: usize,
@@ -57,31 +56,31 @@ impl Ruler<'_> {
         (cell as usize).min(self.cells - 1)
     }
 
-    fn bar(&self, spans: impl Iterator<Item = Span>, sign: char) -> String {
+    fn bar(&self, spans: impl Iterator<Item = Span>, symbol: char) -> String {
         let mut bar = vec!['·'; self.cells];
-        self.fill(&mut bar, spans, sign);
+        self.fill(&mut bar, spans, symbol);
         bar.into_iter().collect()
     }
 
-    fn fill(&self, bar: &mut [char], spans: impl Iterator<Item = Span>, sign: char) {
+    fn fill(&self, bar: &mut [char], spans: impl Iterator<Item = Span>, symbol: char) {
         for span in spans {
-            // An end belongs to what follows, unless it is all that there is.
+            // The end of a span is exclusive.
             let (from, to) = (self.cell(span.from_ns), self.cell(span.to_ns.saturating_sub(1)));
-            bar[from..=to].fill(sign);
+            bar[from..=to].fill(symbol);
         }
     }
 
     fn belief(&self, lane: &Lane) -> String {
         let mut bar = vec!['·'; self.cells];
         self.fill(&mut bar, lane.believed.iter().copied(), '█');
-        for (stopped, trouble) in &lane.troubles {
+        for (pause, trouble) in &lane.troubles {
             if *trouble == Trouble::Stopped {
-                let asleep = lane.believed.iter().filter_map(|believed| {
-                    let from_ns = believed.from_ns.max(stopped.from_ns);
-                    let to_ns = believed.to_ns.min(stopped.to_ns);
+                let paused_belief = lane.believed.iter().filter_map(|believed| {
+                    let from_ns = believed.from_ns.max(pause.from_ns);
+                    let to_ns = believed.to_ns.min(pause.to_ns);
                     (from_ns < to_ns).then_some(Span { from_ns, to_ns })
                 });
-                self.fill(&mut bar, asleep, '░');
+                self.fill(&mut bar, paused_belief, '░');
             }
         }
         bar.into_iter().collect()
@@ -89,16 +88,16 @@ impl Ruler<'_> {
 
     fn writes(&self, writes: &[Write]) -> String {
         let mut bar = vec!['·'; self.cells];
-        let worth = |sign: char| "·+x!".find(sign);
+        let priority = |symbol: char| "·+x!".find(symbol);
         for write in writes {
-            let sign = match (write.refused, write.does_harm) {
+            let symbol = match (write.refused, write.does_harm) {
                 (Some(_), _) => 'x',
                 (None, true) => '!',
                 (None, false) => '+',
             };
             let cell = &mut bar[self.cell(write.at_ns)];
-            if worth(sign) > worth(*cell) {
-                *cell = sign;
+            if priority(symbol) > priority(*cell) {
+                *cell = symbol;
             }
         }
         bar.into_iter().collect()

@@ -1,4 +1,4 @@
-//! A lesson, screen by screen: a question, what happened, one thing changed, what happened then.
+//! Renders a lesson as a sequence of screens: question, first run, answer, change and second run.
 
 use std::fmt::Write;
 
@@ -12,19 +12,19 @@ use crate::lesson::{COURSE, Lesson, Take};
 use crate::numbers::wrapped;
 use crate::story::blame;
 
-/// How a lesson is to look, and by which name its commands call the program.
+/// Display options for lessons.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// Columns of the terminal.
+    /// The terminal width, in columns.
     pub width: usize,
     /// Whether to use colour.
     pub colour: bool,
-    /// The program as it was started.
+    /// The program name to use in suggested commands.
     pub program: &'a Program,
 }
 
 impl View<'_> {
-    /// Longer lines are hard to read.
+    /// Returns the text width, capped for readability.
     fn width(&self) -> usize {
         self.width.min(100)
     }
@@ -34,11 +34,12 @@ impl View<'_> {
     }
 }
 
-/// All lessons, a line each.
+/// Lists the lessons, one per line.
 pub fn course(view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let mut text = view.paragraph(
-        "Lessons of a few minutes, each with a question, a run that answers it, and the same run with one thing changed:",
+        "Each lesson takes a few minutes. It asks a question, answers it with a run, and repeats the run \
+         with one change:",
     );
     text.push('\n');
     let column = COURSE.iter().map(|lesson| lesson.name.len()).max().unwrap_or_default();
@@ -50,10 +51,10 @@ pub fn course(view: View<'_>) -> String {
     text
 }
 
-/// The screens of a lesson, to be shown one after the other.
-pub fn screens(place: usize, lesson: &Lesson, before: &Take, after: &Take, view: View<'_>) -> Vec<String> {
+/// Renders the screens of the lesson at `index` in [`COURSE`].
+pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view: View<'_>) -> Vec<String> {
     let paint = Paint::new(view.colour);
-    let heading = format!("Lesson {} of {}: {}", place + 1, COURSE.len(), lesson.title);
+    let heading = format!("Lesson {} of {}: {}", index + 1, COURSE.len(), lesson.title);
     let mut question = paint.strong(&heading) + "\n" + &view.paragraph(lesson.intro) + "\n";
     question += &paint.strong(&view.paragraph(lesson.question));
     for (letter, choice) in ('a'..).zip(lesson.choices) {
@@ -65,48 +66,48 @@ pub fn screens(place: usize, lesson: &Lesson, before: &Take, after: &Take, view:
         view.paragraph(&(answer.clone() + lesson.because)).replacen(&answer, &paint.strong(&answer), 1);
 
     let changed = format!("{} ({})", lesson.changed, lesson.change.flag());
-    let change = paint.strong("One thing changed, same seed") + "\n" + &view.paragraph(&changed);
+    let change = paint.strong("Same seed, one change") + "\n" + &view.paragraph(&changed);
     let change = change + "What will be different?\n";
 
     let mut end = outcome(&[("before", before), ("after", after)], paint) + "\n";
     end += &paint.strong(&view.paragraph(lesson.takeaway));
     vec![
         question,
-        seen(before, view),
+        timeline(before, view),
         answer + &excerpt(&before.moments, view.width(), paint),
         change,
-        seen(after, view),
+        timeline(after, view),
         end,
-        ways_on(place, lesson, before, view),
+        next_steps(index, lesson, before, view),
     ]
 }
 
-/// The same runs with somebody's own numbers: no question, since the answer may be another one.
+/// Renders a lesson's runs with the user's overrides. Omits the question, whose answer may no longer hold.
 pub fn own_numbers(lesson: &Lesson, set: &[String], before: &Take, after: &Take, view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let mut text = paint.strong(&format!("{}, with {}", lesson.title, set.join(", "))) + "\n";
-    text += &(seen(before, view) + &excerpt(&before.moments, view.width(), paint) + "\n");
+    text += &(timeline(before, view) + &excerpt(&before.moments, view.width(), paint) + "\n");
     if lesson.change.is_about(set) {
         return text + &outcome(&[("", before)], paint);
     }
     text += &view.paragraph(&format!("{} ({})", lesson.changed, lesson.change.flag()));
-    text += &(seen(after, view) + "\n");
+    text += &(timeline(after, view) + "\n");
     text + &outcome(&[("before", before), ("after", after)], paint)
 }
 
-fn seen(take: &Take, view: View<'_>) -> String {
+fn timeline(take: &Take, view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let legend = LEGEND.map(|line| paint.faint(line) + "\n").concat();
     picture(&take.scene(), view.width(), paint) + &legend
 }
 
-/// What came of the runs, side by side.
+/// Tabulates the results of the runs side by side.
 fn outcome(takes: &[(&str, &Take)], paint: Paint) -> String {
     let mut columns =
-        vec![vec!["", "lock", "fence", "two holders at once", "writes refused", "debits lost", "fault of"]];
-    let told: Vec<[String; 6]> = takes.iter().map(|(_, take)| said(take)).collect();
-    for ((name, _), said) in takes.iter().zip(&told) {
-        columns.push([*name].into_iter().chain(said.iter().map(String::as_str)).collect());
+        vec![vec!["", "lock", "fence", "double holders", "rejected writes", "lost debits", "blame"]];
+    let results: Vec<[String; 6]> = takes.iter().map(|(_, take)| result_cells(take)).collect();
+    for ((name, _), cells) in takes.iter().zip(&results) {
+        columns.push([*name].into_iter().chain(cells.iter().map(String::as_str)).collect());
     }
     let width = |column: &Vec<&str>| column.iter().map(|cell| cell.len()).max().unwrap_or_default();
     let widths: Vec<usize> = columns.iter().map(width).collect();
@@ -114,14 +115,14 @@ fn outcome(takes: &[(&str, &Take)], paint: Paint) -> String {
     for row in usize::from(takes.len() == 1)..columns[0].len() {
         let cells = || columns.iter().map(|column| column[row]);
         let line = cells().zip(&widths).map(|(cell, &width)| format!("{cell:width$}   ")).collect::<String>();
-        let is_news = row > 0 && cells().skip(2).any(|cell| cell != columns[1][row]);
+        let differs = row > 0 && cells().skip(2).any(|cell| cell != columns[1][row]);
         let line = line.trim_end();
-        let _ = writeln!(text, "{}", if is_news { paint.strong(line) } else { line.to_owned() });
+        let _ = writeln!(text, "{}", if differs { paint.strong(line) } else { line.to_owned() });
     }
     text
 }
 
-fn said(take: &Take) -> [String; 6] {
+fn result_cells(take: &Take) -> [String; 6] {
     let counts = &take.analysis.counts;
     [
         take.row.lock.name.to_owned(),
@@ -133,16 +134,15 @@ fn said(take: &Take) -> [String; 6] {
     ]
 }
 
-/// What to try now.
-fn ways_on(place: usize, lesson: &Lesson, before: &Take, view: View<'_>) -> String {
+/// Suggests commands to try next.
+fn next_steps(index: usize, lesson: &Lesson, before: &Take, view: View<'_>) -> String {
     let program = view.program;
     let example = Example { seed: lesson.seed, finding: before.finding };
     let whole = command_line::replay(program, &before.scenario, before.row, example);
-    let mut text = format!("The whole story of the first run:\n  {whole}\n");
-    let _ =
-        writeln!(text, "With numbers of your own:\n  {program} teach {} --set {}", lesson.name, lesson.own);
-    if let Some(next) = COURSE.get(place + 1) {
-        let _ = writeln!(text, "The next lesson:\n  {program} teach {}", next.name);
+    let mut text = format!("Replay the first run in full:\n  {whole}\n");
+    let _ = writeln!(text, "Try your own values:\n  {program} teach {} --set {}", lesson.name, lesson.own);
+    if let Some(next) = COURSE.get(index + 1) {
+        let _ = writeln!(text, "Next lesson:\n  {program} teach {}", next.name);
     }
     text
 }

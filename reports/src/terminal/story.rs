@@ -1,4 +1,4 @@
-//! The story in columns: time, actor, what happens; at the right or below, why it matters.
+//! Renders a story in columns: time, actor and event, with notes to the right or below.
 
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm, core::display_width};
 
@@ -7,11 +7,11 @@ use crate::story::wording::{harm, instant};
 use crate::story::{Emphasis, Section, Step, Story, Subject};
 use crate::terminal::paint::Paint;
 
-/// From this width on, notes stand at the right.
+/// The minimum terminal width at which notes get their own column.
 const WIDE: usize = 110;
-/// No column of text gets narrower: on a very narrow terminal, lines run over its edge.
+/// The minimum width of a text column. Lines overflow a terminal that is too narrow for it.
 const TEXT_WIDTH_MIN: usize = 24;
-/// Between columns.
+/// The column separator.
 const GAP: &str = "  ";
 
 /// Widths of the columns.
@@ -20,17 +20,16 @@ struct Columns {
     time: usize,
     actor: usize,
     text: usize,
-    /// Absent if notes stand below.
+    /// `None` if notes go below their step.
     note: Option<usize>,
 }
 
-/// The story for a terminal of `width` columns.
+/// Renders the story for a terminal of `width` columns.
 pub fn text(story: &Story, width: usize, colour: bool) -> String {
     parts(story, width, colour).concat()
 }
 
-/// The same text in parts that can be told one after the other: what comes before the story, each step, each closing
-/// section.
+/// Renders the story in parts for stepping: the setup, each step, and each closing section.
 pub fn parts(story: &Story, width: usize, colour: bool) -> Vec<String> {
     let paint = Paint::new(colour);
     let columns = Columns::of(story.steps(), width);
@@ -45,16 +44,16 @@ pub fn parts(story: &Story, width: usize, colour: bool) -> Vec<String> {
     parts.map(|part| part.replace('\u{a0}', " ")).collect()
 }
 
-/// Some of the steps, laid out as in the whole story.
+/// Renders selected steps in the layout of a full story.
 pub(super) fn excerpt(steps: &[Step], width: usize, paint: Paint) -> String {
     let columns = Columns::of(steps, width);
     steps.iter().map(|step| line(step, columns, paint)).collect::<String>().replace('\u{a0}', " ")
 }
 
-/// Which of the findings the story is about.
+/// Formats the heading suffix that identifies the finding.
 fn subject(story: &Story) -> String {
-    let told = |it: Subject| format!(": finding {} of {}, {}", it.number, grouped(it.of), harm(it.kind));
-    story.subject().map(told).unwrap_or_default()
+    let describe = |it: Subject| format!(": finding {} of {}, {}", it.number, grouped(it.of), harm(it.kind));
+    story.subject().map(describe).unwrap_or_default()
 }
 
 impl Columns {
@@ -134,7 +133,7 @@ fn note_in_style(text: &str, emphasis: Emphasis, paint: Paint) -> String {
     }
 }
 
-/// Only at spaces: numbers stay with their units.
+/// Wraps at ASCII spaces only, so that numbers stay with their units.
 fn wrapped(text: &str, width: usize, first: &str, rest: &str) -> Vec<String> {
     let options = Options::new(width)
         .initial_indent(first)

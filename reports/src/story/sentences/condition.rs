@@ -1,18 +1,18 @@
-//! How a machine's links and its disk work from some moment on.
+//! Text for degraded network links and disks.
 
 use fencepost_checker::history::Nemesis;
 
 use crate::story::wording::{enumeration, span};
 
-/// How links or a disk work from now on.
+/// The new condition of a node's links or disk.
 pub(super) struct Condition {
-    /// What is said of it beside the name of the machine.
+    /// The description that follows the node's name.
     pub text: String,
-    /// Whether that is as usual.
+    /// Whether the condition is back to normal.
     pub is_usual: bool,
 }
 
-/// What is said of an entry about links or a disk.
+/// Describes a link or disk fault.
 pub(super) fn condition(fault: &Nemesis) -> Condition {
     let (parts, usual): (Vec<String>, _) = match *fault {
         Nemesis::Links { slower_by_ns, lost_percent, duplicated_percent, reordered_percent, .. } => {
@@ -20,22 +20,22 @@ pub(super) fn condition(fault: &Nemesis) -> Condition {
                 .then(|| format!("its messages take {} LONGER, each way", span(slower_by_ns)));
             let packets = [
                 (lost_percent, "of its packets are LOST"),
-                (duplicated_percent, "of its datagrams come TWICE"),
-                (reordered_percent, "of its datagrams are OVERTAKEN"),
+                (duplicated_percent, "of its datagrams are DUPLICATED"),
+                (reordered_percent, "of its datagrams are REORDERED"),
             ];
             let packets = packets.into_iter().filter(|(percent, _)| *percent > 0);
             let packets = packets.map(|(percent, what)| format!("{percent}\u{a0}% {what}"));
-            (slower.into_iter().chain(packets).collect(), "its messages travel AS USUAL again")
+            (slower.into_iter().chain(packets).collect(), "its network is BACK TO NORMAL")
         }
         Nemesis::Disk { slower_by_ns, full, lies, .. } => {
             let slow = (slower_by_ns > 0)
-                .then(|| format!("its disk answers SLOWLY, {} later than usual", span(slower_by_ns)));
+                .then(|| format!("its disk is SLOW, with {} of extra latency", span(slower_by_ns)));
             let full = full.then(|| "its disk is FULL".to_owned());
-            let lies = lies.then(|| "its disk LIES: it says that it has written, and has not".to_owned());
-            ([slow, full, lies].into_iter().flatten().collect(), "its disk works AS USUAL again")
+            let lies = lies.then(|| "its disk LIES: it acknowledges fsync without persisting".to_owned());
+            ([slow, full, lies].into_iter().flatten().collect(), "its disk is BACK TO NORMAL")
         }
         Nemesis::FsyncFailed { .. } => {
-            (vec!["its disk FAILS to write something, and forgets it".to_owned()], "")
+            (vec!["an fsync FAILS, and the unsynced data is dropped".to_owned()], "")
         }
         _ => (Vec::new(), ""),
     };

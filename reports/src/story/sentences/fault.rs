@@ -1,17 +1,17 @@
-//! What goes wrong from outside.
+//! Lines for injected faults.
 
 use fencepost_checker::history::{CheckDepth, Entry, Nemesis, NodeId, StopKind, WorkerId};
 
 use super::condition::condition;
 use crate::story::Emphasis;
-use crate::story::telling::{Deed, Telling};
+use crate::story::narrator::{Action, Narrator};
 use crate::story::wording::span;
 
-/// What is said when a fault begins or ends.
+/// The description of the start or end of a fault.
 pub(super) struct FaultText {
     pub actor: String,
     pub text: String,
-    /// Whether something is over by it.
+    /// Whether the fault ends here.
     pub is_end: bool,
     pub note: Option<&'static str>,
 }
@@ -26,179 +26,179 @@ impl FaultText {
     }
 }
 
-impl Telling<'_> {
-    pub(in crate::story) fn suffers(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
+impl Narrator<'_> {
+    pub(in crate::story) fn on_fault(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
         let now_ns = entry.time_ns;
         let described = match *fault {
-            Nemesis::Stop { node, kind } => self.is_stopped(node, kind, now_ns),
+            Nemesis::Stop { node, kind } => self.on_pause(node, kind, now_ns),
             Nemesis::Resume { node } => {
-                let since = self.scene.stopped.remove(&node).map(|(since_ns, _)| since_ns);
-                self.runs_again(node, "RUNS AGAIN", since, now_ns)
+                let since = self.state.paused.remove(&node).map(|(since_ns, _)| since_ns);
+                self.on_resume(node, "RESUMES", since, now_ns)
             }
             Nemesis::Busy { node } => {
-                self.scene.busy.insert(node, now_ns);
+                self.state.busy.insert(node, now_ns);
                 let text = format!(
-                    "COMPUTES, and lets nothing else of its code run{}: its timers and renewals wait",
-                    self.whereabouts(node)
+                    "BLOCKS on a long computation{}: its timers and renewals cannot run",
+                    self.progress(node)
                 );
-                self.is_hit(node, text)
+                self.node_fault(node, text)
             }
             Nemesis::Yield { node } => {
-                let since = self.scene.busy.remove(&node);
-                self.runs_again(node, "IS THROUGH with its computation", since, now_ns)
+                let since = self.state.busy.remove(&node);
+                self.on_resume(node, "FINISHES its computation", since, now_ns)
             }
-            Nemesis::Terminate { node } => self.is_hit(node, "IS ASKED TO END (SIGTERM)".to_owned()),
-            Nemesis::Exit { node } => self.dies(node, "ENDS its process"),
-            Nemesis::Kill { node } => self.dies(node, "IS KILLED: its process ends here"),
-            Nemesis::PowerOff { node } => self.dies(node, "LOSES POWER: what was not on its disk is gone"),
+            Nemesis::Terminate { node } => self.node_fault(node, "RECEIVES SIGTERM".to_owned()),
+            Nemesis::Exit { node } => self.on_death(node, "EXITS"),
+            Nemesis::Kill { node } => self.on_death(node, "IS KILLED"),
+            Nemesis::PowerOff { node } => {
+                self.on_death(node, "LOSES POWER: all data not synced to disk is lost")
+            }
             Nemesis::Restart { node } => {
-                self.scene.stopped.remove(&node);
-                let text = "STARTS AGAIN, with what its disk has".to_owned();
+                self.state.paused.remove(&node);
+                let text = "RESTARTS from the state on its disk".to_owned();
                 FaultText::ends(self.plot.cast.machine(node), text)
             }
-            Nemesis::Restore { node, age_ns } => {
-                self.is_hit(node, format!("its disk IS PUT BACK to a backup of {} ago", span(age_ns)))
-            }
+            Nemesis::Restore { node, age_ns } => self
+                .node_fault(node, format!("its disk IS RESTORED from a backup taken {} ago", span(age_ns))),
             Nemesis::ClockStep { node, by_ns } => {
                 let way = if by_ns < 0 { "BACK" } else { "FORWARD" };
-                self.is_hit(node, format!("its clock JUMPS {way} by {}", span(by_ns.unsigned_abs())))
+                self.node_fault(node, format!("its clock JUMPS {way} by {}", span(by_ns.unsigned_abs())))
             }
             Nemesis::ClockRate { node, wall_ppm, monotonic_ppm } => {
                 let (wall, timers) = (rate(wall_ppm), rate(monotonic_ppm));
-                let text = format!(
-                    "its clocks run {wall} from here on (wall clock), and {timers} (the one for timers)"
-                );
-                self.is_hit(node, text)
+                let text =
+                    format!("its wall clock now runs {wall}, and its monotonic clock (for timers) {timers}");
+                self.node_fault(node, text)
             }
             Nemesis::Links { node, .. } | Nemesis::Disk { node, .. } | Nemesis::FsyncFailed { node } => {
                 let condition = condition(fault);
-                FaultText { is_end: condition.is_usual, ..self.is_hit(node, condition.text) }
+                FaultText { is_end: condition.is_usual, ..self.node_fault(node, condition.text) }
             }
-            Nemesis::HoldMessage { from, to, op } => self.is_kept(position, entry, (from, to), op),
-            Nemesis::DeliverMessage { from, to, op } => self.is_delivered(entry, (from, to), op),
+            Nemesis::HoldMessage { from, to, op } => self.on_message_held(position, entry, (from, to), op),
+            Nemesis::DeliverMessage { from, to, op } => self.on_message_delivered(entry, (from, to), op),
             Nemesis::Cut { .. } | Nemesis::Heal { .. } => {
-                let Some(described) = self.changes_links(position, fault) else { return };
+                let Some(described) = self.on_link_change(position, fault) else { return };
                 described
             }
         };
-        let line = self.say(entry, described.actor, described.text).emphasis(Emphasis::Fault);
+        let line = self.push_line(entry, described.actor, described.text).emphasis(Emphasis::Fault);
         if !described.is_end {
-            line.deed(Deed::Struck);
+            line.action(Action::FaultFired);
         }
         if let Some(note) = described.note {
             line.note(Emphasis::Fault, note);
         }
     }
 
-    fn is_stopped(&mut self, node: NodeId, kind: StopKind, now_ns: u64) -> FaultText {
-        let text = format!("IS STOPPED {}{}", cause(kind), self.whereabouts(node));
-        self.scene.stopped.insert(node, (now_ns, kind));
-        self.is_hit(node, text)
+    fn on_pause(&mut self, node: NodeId, kind: StopKind, now_ns: u64) -> FaultText {
+        let text = format!("IS PAUSED {}{}", cause(kind), self.progress(node));
+        self.state.paused.insert(node, (now_ns, kind));
+        self.node_fault(node, text)
     }
 
-    fn runs_again(&self, node: NodeId, how: &str, since_ns: Option<u64>, now_ns: u64) -> FaultText {
+    fn on_resume(&self, node: NodeId, how: &str, since_ns: Option<u64>, now_ns: u64) -> FaultText {
         let after = since_ns.map(|since_ns| format!(" after {}", span(now_ns.saturating_sub(since_ns))));
-        let text = format!("{how}{}{}", after.unwrap_or_default(), self.awakening(node, now_ns));
-        let in_time = "in time: nobody else could get the lock meanwhile";
+        let text = format!("{how}{}{}", after.unwrap_or_default(), self.lease_on_resume(node, now_ns));
+        let in_time = "in time: no other client could acquire the lock";
         let note = self.is_in_time(node, now_ns).then_some(in_time);
         FaultText { note, ..FaultText::ends(self.plot.cast.machine(node), text) }
     }
 
-    fn dies(&mut self, node: NodeId, how: &str) -> FaultText {
-        let text = format!("{how}{}", self.legacy(node));
+    fn on_death(&mut self, node: NodeId, how: &str) -> FaultText {
+        let text = format!("{how}{}", self.clear_process(node));
         FaultText::begins(self.plot.cast.machine(node), text)
     }
 
-    /// A fault of a machine that its workers may feel.
-    fn is_hit(&mut self, node: NodeId, text: String) -> FaultText {
+    /// Marks the grants that a fault on `node` affects, and returns the fault's description.
+    fn node_fault(&mut self, node: NodeId, text: String) -> FaultText {
         self.touch(node);
         FaultText::begins(self.plot.cast.machine(node), text)
     }
 
-    /// Whether a machine runs again before a lease of its workers ends.
+    /// Returns `true` if a worker on `node` still has a valid lease.
     fn is_in_time(&self, node: NodeId, now_ns: u64) -> bool {
-        let crew = self.plot.cast.crew(node);
-        crew.iter().flat_map(|&worker| self.scene.beliefs(worker)).any(|hold| {
-            let tale = self.scene.of(Some(hold));
-            tale.ended.is_none()
-                && tale.ends_ns().is_some_and(|until_ns| until_ns > now_ns)
-                && self.plot.cast.has_service(tale.lock)
+        let workers = self.plot.cast.workers_on(node);
+        workers.iter().flat_map(|&worker| self.state.beliefs(worker)).any(|hold| {
+            let status = self.state.of(Some(hold));
+            status.ended.is_none()
+                && status.ends_ns().is_some_and(|until_ns| until_ns > now_ns)
+                && self.plot.cast.has_service(status.lock)
         })
     }
 
-    /// The grants that matter to whoever is hit.
+    /// Marks the grants of the workers on `node` as affected, or all current owners if it has no workers.
     pub(super) fn touch(&mut self, node: NodeId) {
-        let crew = self.plot.cast.crew(node);
-        let mut hit: Vec<_> = crew.iter().flat_map(|&worker| self.scene.beliefs(worker)).collect();
-        hit.extend(crew.iter().filter_map(|&worker| self.scene.unheard(worker)));
-        if crew.is_empty() {
-            hit.extend(self.scene.locks().into_iter().filter_map(|lock| self.scene.owner(lock)));
+        let workers = self.plot.cast.workers_on(node);
+        let mut hit: Vec<_> = workers.iter().flat_map(|&worker| self.state.beliefs(worker)).collect();
+        hit.extend(workers.iter().filter_map(|&worker| self.state.unacknowledged(worker)));
+        if workers.is_empty() {
+            hit.extend(self.state.locks().into_iter().filter_map(|lock| self.state.owner(lock)));
         }
         self.touched.extend(hit);
     }
 
-    /// In the middle of what a stopped machine was.
-    fn whereabouts(&self, node: NodeId) -> String {
-        let &[worker] = self.plot.cast.crew(node).as_slice() else { return String::new() };
+    /// Describes how far the node's worker had progressed. Empty unless the node has exactly one worker.
+    fn progress(&self, node: NodeId) -> String {
+        let &[worker] = self.plot.cast.workers_on(node).as_slice() else { return String::new() };
         let noun = self.plot.words().act;
-        let Some(tale) = self.scene.beliefs(worker).last().map(|&hold| self.scene.of(Some(hold))) else {
-            let what = match self.scene.waiting.contains_key(&worker) {
-                true if self.scene.unheard(worker).is_some() => ", before it hears that it has the lock",
+        let Some(status) = self.state.beliefs(worker).last().map(|&hold| self.state.of(Some(hold))) else {
+            let what = match self.state.waiting.contains_key(&worker) {
+                true if self.state.unacknowledged(worker).is_some() => ", before it learns of its grant",
                 true => ", while it waits for the lock",
                 false => ", between two jobs",
             };
             return what.to_owned();
         };
-        let looks =
-            self.plot.cast.habits(worker).is_some_and(|habits| habits.check == CheckDepth::BeforeWrite);
-        match tale {
-            _ if tale.work.wrote_ns.is_some() => format!(", after its {noun}"),
-            _ if tale.work.sent_ns.is_some() => format!(", with its {noun} on its way"),
-            _ if tale.work.checked.is_some_and(|(_, passed)| passed) => {
-                format!(", after this look at its clock and before it sends its {noun}")
+        let checks_lease =
+            self.plot.cast.policy(worker).is_some_and(|policy| policy.check == CheckDepth::BeforeWrite);
+        match status {
+            _ if status.work.wrote_ns.is_some() => format!(", after its {noun}"),
+            _ if status.work.sent_ns.is_some() => format!(", with its {noun} in flight"),
+            _ if status.work.checked.is_some_and(|(_, passed)| passed) => {
+                format!(", after its check and before it sends its {noun}")
             }
-            _ if tale.work.read_ns.is_some() && looks => {
-                ", in the middle of its work, before it looks at its clock".to_owned()
+            _ if status.work.read_ns.is_some() && checks_lease => {
+                ", in the middle of its work, before its check".to_owned()
             }
-            _ if tale.work.read_ns.is_some() => format!(", before it sends its {noun}"),
-            _ => ", right after it got the lock".to_owned(),
+            _ if status.work.read_ns.is_some() => format!(", before it sends its {noun}"),
+            _ => ", just after acquiring the lock".to_owned(),
         }
     }
 
-    /// What a machine that runs again does not know.
-    fn awakening(&self, node: NodeId, now_ns: u64) -> String {
-        let crew = self.plot.cast.crew(node);
-        let holds = crew.iter().flat_map(|&worker| self.scene.beliefs(worker));
-        let Some(tale) = holds.last().map(|hold| self.scene.of(Some(hold))) else { return String::new() };
-        match (tale.over_for_ns(now_ns), tale.ends_ns()) {
+    /// Describes the state of a resuming node's lease.
+    fn lease_on_resume(&self, node: NodeId, now_ns: u64) -> String {
+        let workers = self.plot.cast.workers_on(node);
+        let holds = workers.iter().flat_map(|&worker| self.state.beliefs(worker));
+        let Some(status) = holds.last().map(|hold| self.state.of(Some(hold))) else { return String::new() };
+        match (status.over_for_ns(now_ns), status.ends_ns()) {
             (Some(over_ns), _) => format!(". It does not know that its lease ended {} ago", span(over_ns)),
-            (None, Some(until_ns)) if until_ns > now_ns && self.plot.cast.is_lease(tale.lock) => {
-                format!(": {} before its lease ends", span(until_ns - now_ns))
+            (None, Some(until_ns)) if until_ns > now_ns && self.plot.cast.is_lease(status.lock) => {
+                format!(", {} before its lease expires", span(until_ns - now_ns))
             }
             (None, _) => String::new(),
         }
     }
 
-    /// What a dead process leaves.
-    fn legacy(&mut self, node: NodeId) -> String {
+    /// Clears the state of a dead process and describes any lock that it leaves held.
+    fn clear_process(&mut self, node: NodeId) -> String {
         self.touch(node);
-        self.scene.stopped.remove(&node);
-        self.scene.busy.remove(&node);
-        let crew: Vec<WorkerId> = self.plot.cast.crew(node);
+        self.state.paused.remove(&node);
+        self.state.busy.remove(&node);
+        let workers: Vec<WorkerId> = self.plot.cast.workers_on(node);
         let (mut leaves_lock, mut is_endless) = (false, false);
-        for &worker in &crew {
-            let unheard = self.scene.unheard(worker);
-            self.scene.waiting.remove(&worker);
-            for hold in self.scene.beliefs(worker).into_iter().chain(unheard) {
-                let tale = self.scene.of(Some(hold));
-                leaves_lock |= tale.ended.is_none();
-                is_endless |= tale.ended.is_none() && tale.work.is_endless;
+        for &worker in &workers {
+            let unacknowledged = self.state.unacknowledged(worker);
+            self.state.waiting.remove(&worker);
+            for hold in self.state.beliefs(worker).into_iter().chain(unacknowledged) {
+                let status = self.state.of(Some(hold));
+                leaves_lock |= status.ended.is_none();
+                is_endless |= status.ended.is_none() && status.work.is_endless;
             }
         }
         match (leaves_lock, is_endless) {
             (false, _) => "",
-            (true, false) => ". The lock is not given back: it must run out",
-            (true, true) => ". The lock is not given back, and has no deadline: it stays taken",
+            (true, false) => ". The lock is not released: it must expire",
+            (true, true) => ". The lock is not released and has no expiry: it stays held",
         }
         .to_owned()
     }
@@ -206,17 +206,17 @@ impl Telling<'_> {
 
 fn cause(kind: StopKind) -> &'static str {
     match kind {
-        StopKind::Gc => "by its garbage collection",
+        StopKind::Gc => "by garbage collection",
         StopKind::Sigstop => "by a signal (SIGSTOP)",
         StopKind::PageFault => "by a page fault: its memory was swapped out",
-        StopKind::VmSteal => "because the hypervisor gives its processor to somebody else",
+        StopKind::VmSteal => "by the hypervisor (CPU steal)",
     }
 }
 
-/// `at their rate`, `500 ppm fast`.
+/// Formats a clock rate, such as `500 ppm fast`.
 fn rate(ppm: i64) -> String {
     match ppm {
-        0 => "at the right rate".to_owned(),
+        0 => "at the correct rate".to_owned(),
         ppm if ppm > 0 => format!("{}\u{a0}ppm fast", ppm.unsigned_abs()),
         ppm => format!("{}\u{a0}ppm slow", ppm.unsigned_abs()),
     }

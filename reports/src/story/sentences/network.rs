@@ -1,15 +1,15 @@
-//! What goes wrong between machines.
+//! Text for delayed messages and partitions.
 
 use fencepost_checker::history::{Entry, Nemesis, NodeId, OpId};
 
 use super::fault::FaultText;
+use crate::story::narrator::Narrator;
 use crate::story::plot::noun;
-use crate::story::telling::Telling;
 use crate::story::wording::{debits, enumeration, span};
 
-impl Telling<'_> {
-    /// A message is on its way for long.
-    pub(super) fn is_kept(
+impl Narrator<'_> {
+    /// Describes a held message and marks its grant as affected.
+    pub(super) fn on_message_held(
         &mut self,
         position: usize,
         entry: &Entry,
@@ -24,40 +24,40 @@ impl Telling<'_> {
             }
             None => "does not arrive in this run".to_owned(),
         };
-        let text = format!("KEEPS {}: it is on its way and {when}", self.message(from, to, op));
+        let text = format!("DELAYS {}: it {when}", self.message(from, to, op));
         FaultText::begins("network".to_owned(), text)
     }
 
-    /// A message that was kept arrives.
-    pub(super) fn is_delivered(
+    /// Describes the delivery of a held message.
+    pub(super) fn on_message_delivered(
         &self,
         entry: &Entry,
         (from, to): (NodeId, NodeId),
         op: Option<OpId>,
     ) -> FaultText {
-        let sent_ns = op.and_then(|op| self.plot.course(op).invoked_ns);
+        let sent_ns = op.and_then(|op| self.plot.lifecycle(op).invoked_ns);
         let after = sent_ns
             .map(|sent_ns| format!(", {} after it was sent", span(entry.time_ns.saturating_sub(sent_ns))));
         let text = format!("DELIVERS {}{}", self.message(from, to, op), after.unwrap_or_default());
         FaultText::ends("network".to_owned(), text)
     }
 
-    /// Links are cut or healed: all that are at one instant are told together, with the first of them.
-    pub(super) fn changes_links(&mut self, position: usize, fault: &Nemesis) -> Option<FaultText> {
+    /// Describes all links that are cut or healed at one instant. Returns `None` for all but the first entry.
+    pub(super) fn on_link_change(&mut self, position: usize, fault: &Nemesis) -> Option<FaultText> {
         if let Nemesis::Cut { from, to } = *fault {
             self.touch(from);
             self.touch(to);
-            let links = self.plot.volley(position, cut);
-            let text = format!("IS CUT: nothing gets {}", self.links(&links, "to or from"));
+            let links = self.plot.simultaneous_links(position, cut);
+            let text = format!("IS PARTITIONED: no messages pass {}", self.links(&links, "to or from"));
             return (!links.is_empty()).then(|| FaultText::begins("network".to_owned(), text));
         }
-        let links = self.plot.volley(position, healed);
-        let text = format!("IS WHOLE AGAIN: messages get {}", self.links(&links, "to and from"));
+        let links = self.plot.simultaneous_links(position, healed);
+        let text = format!("HEALS: messages pass again {}", self.links(&links, "to and from"));
         (!links.is_empty()).then(|| FaultText::ends("network".to_owned(), text))
     }
 
     fn touch_message(&mut self, from: NodeId, op: Option<OpId>) {
-        match op.and_then(|op| self.plot.course(op).op).and_then(|op| op.hold) {
+        match op.and_then(|op| self.plot.lifecycle(op).op).and_then(|op| op.hold) {
             Some(hold) => {
                 self.touched.insert(hold);
             }
@@ -65,14 +65,14 @@ impl Telling<'_> {
         }
     }
 
-    /// What a message carries.
+    /// Names a message by its operation if known, otherwise by its endpoints.
     fn message(&self, from: NodeId, to: NodeId, op: Option<OpId>) -> String {
         let (sender, receiver) = (self.plot.cast.machine(from), self.plot.cast.machine(to));
-        let Some(course) = op.map(|op| self.plot.course(op)).and_then(|course| course.op) else {
+        let Some(lifecycle) = op.map(|op| self.plot.lifecycle(op)).and_then(|lifecycle| lifecycle.op) else {
             return format!("a message from {sender} to {receiver}");
         };
-        let debit = self.plot.debit(course.op).map(|debit| format!(" ({})", debits(&[debit])));
-        format!("the {} of {sender}{}", noun(course.f), debit.unwrap_or_default())
+        let debit = self.plot.debit(lifecycle.op).map(|debit| format!(" ({})", debits(&[debit])));
+        format!("{sender}'s {}{}", noun(lifecycle.f), debit.unwrap_or_default())
     }
 
     /// `from client-1 to redis`, `between client-1 and redis`, `to or from client-1`.

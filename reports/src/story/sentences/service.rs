@@ -1,115 +1,122 @@
-//! What a lock service grants, extends and ends.
+//! Lines for the lock service's grants, renewals and expiries.
 
 use fencepost_checker::history::{Authority, Block, End, EndCause, Entry, Hold, Tenure};
 
 use crate::story::Emphasis;
+use crate::story::narrator::{Action, Narrator};
 use crate::story::plot::{AT_ONCE_NS, Outcome, Plot};
-use crate::story::tale::Tale;
-use crate::story::telling::{Deed, Telling};
+use crate::story::state::GrantState;
 use crate::story::wording::{instant, span, token};
 
-impl Telling<'_> {
-    /// Told by the worker that is granted the lock, unless the answer takes long.
-    pub(in crate::story) fn grants(&mut self, entry: &Entry, tenure: &Tenure) {
-        let before = self.scene.owner_besides(tenure.lock, Some(tenure.hold));
-        let course = tenure.by.op.map(|op| self.plot.course(op)).unwrap_or_default();
-        let worker = course.op.map(|op| op.worker);
-        self.scene.confirms(tenure.server, tenure.hold, true);
-        let is_anew = self.scene.is_granted(tenure.hold, entry);
-        self.scene.owes(entry.time_ns, tenure);
-        let answered = course.outcome == Some(Outcome::Done)
-            && course.completed_ns.is_some_and(|told_ns| told_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
-        // Its worker was told long ago: the service has an old state back.
-        let is_back = is_anew && course.completed_ns.is_some_and(|told_ns| told_ns < entry.time_ns);
-        if answered && before.is_none() && !is_back {
+impl Narrator<'_> {
+    /// Reports a delayed, double or restored grant. The client's line covers an ordinary one.
+    pub(in crate::story) fn on_grant(&mut self, entry: &Entry, tenure: &Tenure) {
+        let before = self.state.owner_besides(tenure.lock, Some(tenure.hold));
+        let lifecycle = tenure.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
+        let worker = lifecycle.op.map(|op| op.worker);
+        self.state.set_authority(tenure.server, tenure.hold, true);
+        let is_reissued = self.state.record_grant(tenure.hold, entry);
+        self.state.record_expiry(entry.time_ns, tenure);
+        let acknowledged = lifecycle.outcome == Some(Outcome::Done)
+            && lifecycle
+                .completed_ns
+                .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
+        // The acquire completed earlier, so the service has reverted to an old state.
+        let is_restored =
+            is_reissued && lifecycle.completed_ns.is_some_and(|completed_ns| completed_ns < entry.time_ns);
+        if acknowledged && before.is_none() && !is_restored {
             return;
         }
-        let whom = worker.map_or_else(|| "somebody".to_owned(), |worker| self.plot.cast.worker(worker));
+        let whom =
+            worker.map_or_else(|| "an unknown client".to_owned(), |worker| self.plot.cast.worker(worker));
         let number = tenure.token.map(|number| format!(" with {}", token(number))).unwrap_or_default();
-        let wait = if answered { "" } else { "; the answer is on its way" };
+        let wait = if acknowledged { "" } else { "; the response is in flight" };
         let name = self.plot.cast.lock_name(Some(tenure.lock));
-        let text = match is_back {
-            true => format!("has an old state back, in which {whom} holds {name}{number}"),
+        let text = match is_restored {
+            true => format!("reverts to an old state in which {whom} holds {name}{number}"),
             false => format!("grants {name} to {whom}{number}{wait}"),
         };
-        let owner = before.map(|owner| self.owner_name(&self.scene.of(Some(owner))));
+        let owner = before.map(|owner| self.owner_name(&self.state.of(Some(owner))));
         let is_endless = tenure.ttl_ns.is_none() && self.plot.cast.is_lease(Some(tenure.lock));
-        // What comes back concerns whoever has got the lock since.
-        let about = Some(tenure.hold).filter(|_| !is_back);
-        let line = self.say(entry, self.plot.cast.machine(tenure.server), text).about(about);
-        if !answered {
-            line.deed(Deed::Granted);
+        // A restored grant affects later holders, so show it whichever grants are in focus.
+        let about = Some(tenure.hold).filter(|_| !is_restored);
+        let line = self.push_line(entry, self.plot.cast.machine(tenure.server), text).about(about);
+        if !acknowledged {
+            line.action(Action::Granted);
         }
         if let Some(owner) = owner {
-            line.note(Emphasis::Turn, format!("{owner} owns it, too: a double grant"));
+            line.note(Emphasis::Turn, format!("{owner} also owns it: a double grant (split brain)"));
         }
-        if !answered && is_endless {
-            line.note(Emphasis::Turn, "without a deadline, until somebody sets one");
+        if !acknowledged && is_endless {
+            line.note(Emphasis::Turn, "the lock has no expiry until a client sets one");
         }
     }
 
-    /// Told by the worker that renews, unless it is never told.
-    pub(in crate::story) fn extends(&mut self, entry: &Entry, tenure: &Tenure) {
-        self.scene.owes(entry.time_ns, tenure);
-        let course = tenure.by.op.map(|op| self.plot.course(op)).unwrap_or_default();
+    /// Reports a renewal, unless the holder requested it and gets a prompt acknowledgement.
+    pub(in crate::story) fn on_extend(&mut self, entry: &Entry, tenure: &Tenure) {
+        self.state.record_expiry(entry.time_ns, tenure);
+        let lifecycle = tenure.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = tenure.by.hold.is_none_or(|by| by == tenure.hold);
-        let answered = course.outcome == Some(Outcome::Done)
-            && course.completed_ns.is_some_and(|told_ns| told_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
-        if answered && is_own {
+        let acknowledged = lifecycle.outcome == Some(Outcome::Done)
+            && lifecycle
+                .completed_ns
+                .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
+        if acknowledged && is_own {
             return;
         }
-        let whose = self.owner_name(&self.scene.of(Some(tenure.hold)));
-        let text = match self.stranger(tenure.by.hold, tenure.hold) {
-            Some(stranger) => format!("extends the lease of {whose}, though {stranger} asked for it"),
-            None => format!("extends the lease of {whose}; the answer is on its way"),
+        let whose = self.owner_name(&self.state.of(Some(tenure.hold)));
+        let text = match self.requester(tenure.by.hold, tenure.hold) {
+            Some(requester) => format!("extends {whose}'s lease, although the request came from {requester}"),
+            None => format!("extends {whose}'s lease; the response is in flight"),
         };
         let emphasis = if is_own { Emphasis::Plain } else { Emphasis::Turn };
-        self.say(entry, self.plot.cast.machine(tenure.server), text)
+        self.push_line(entry, self.plot.cast.machine(tenure.server), text)
             .about(Some(tenure.hold))
             .emphasis(emphasis);
     }
 
-    pub(in crate::story) fn ends(&mut self, entry: &Entry, end: &End) {
-        self.scene.confirms(end.server, end.hold, false);
-        let tale = self.scene.of(Some(end.hold));
-        let course = end.by.op.map(|op| self.plot.course(op)).unwrap_or_default();
+    pub(in crate::story) fn on_end(&mut self, entry: &Entry, end: &End) {
+        self.state.set_authority(end.server, end.hold, false);
+        let status = self.state.of(Some(end.hold));
+        let lifecycle = end.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = end.by.hold == Some(end.hold);
-        if end.cause == EndCause::Released && is_own && course.was_prompt() {
+        if end.cause == EndCause::Released && is_own && lifecycle.was_prompt() {
             return;
         }
-        let whose = self.owner_name(&tale);
-        let stranger = self.stranger(end.by.hold, end.hold);
-        let asks = stranger.map(|stranger| format!(" because {stranger} asks for it")).unwrap_or_default();
-        let owed_ns = tale.work.owed_until_ns.and_then(|until| until.checked_sub(entry.time_ns));
+        let whose = self.owner_name(&status);
+        let requester = self.requester(end.by.hold, end.hold);
+        let requested_by =
+            requester.map(|requester| format!(" at {requester}'s request")).unwrap_or_default();
+        let owed_ns = status.work.expires_ns.and_then(|until| until.checked_sub(entry.time_ns));
         let early = owed_ns.filter(|&ns| ns > AT_ONCE_NS);
         let early = early.map(|ns| format!(", {} too early", span(ns))).unwrap_or_default();
-        let queue = self.plot.cast.workers(&self.scene.queue());
-        let waiting = match self.scene.queue().len() {
+        let queue = self.plot.cast.workers(&self.state.queue());
+        let waiting = match self.state.queue().len() {
             0 => String::new(),
-            1 => format!("; {queue} waits for it"),
-            _ => format!("; {queue} wait for it"),
+            1 => format!("; {queue} is waiting"),
+            _ => format!("; {queue} are waiting"),
         };
         let text = match end.cause {
             EndCause::Expired if !self.plot.cast.is_lease(Some(end.lock)) => {
-                format!("ends the session of {whose}, and the lock with it{early}: it is free{waiting}")
+                format!("ends {whose}'s session{early}: the lock is free{waiting}")
             }
             EndCause::Expired => {
-                format!("the lease of {whose} has run out{early}: the lock is free{waiting}")
+                format!("{whose}'s lease expires{early}: the lock is free{waiting}")
             }
-            EndCause::Released => format!("the lock comes back from {whose}: it is free{waiting}"),
-            EndCause::Deleted => format!("deletes the lock of {whose}{asks}, without comparing the owner"),
-            EndCause::Extended => format!("replaces the lock of {whose}{asks}"),
+            EndCause::Released => format!("releases {whose}'s lock: it is free{waiting}"),
+            EndCause::Deleted => format!("deletes {whose}'s lock{requested_by}, without checking the owner"),
+            EndCause::Extended => format!("replaces {whose}'s lock{requested_by}"),
             EndCause::Evicted => {
-                format!("drops the lock of {whose}: it needs the memory, or killed the session")
+                format!("drops {whose}'s lock (memory eviction or a killed session)")
             }
-            EndCause::Forgotten => self.forgets(entry, end, &whose),
-            EndCause::Clock => format!(
-                "its clock has jumped over the end of {whose}'s lease{early}: the lock is free{waiting}"
-            ),
+            EndCause::Forgotten => self.lost_grant(entry, end, &whose),
+            EndCause::Clock => {
+                format!("the clock jump expires {whose}'s lease{early}: the lock is free{waiting}")
+            }
         };
-        let note = self.unnoticed(&tale, &whose, entry.time_ns);
+        let note = self.unnoticed(&status, &whose, entry.time_ns);
         let is_odd = !matches!(end.cause, EndCause::Expired | EndCause::Released);
-        let line = self.say(entry, self.plot.cast.machine(end.server), text).about(Some(end.hold));
+        let line = self.push_line(entry, self.plot.cast.machine(end.server), text).about(Some(end.hold));
         if is_odd {
             line.emphasis(Emphasis::Turn);
         }
@@ -118,70 +125,68 @@ impl Telling<'_> {
         }
     }
 
-    /// A grant is gone with its server, or since that one's word counts no more.
-    fn forgets(&self, entry: &Entry, end: &End, whose: &str) -> String {
+    /// Describes a grant that was lost in a crash or failover.
+    fn lost_grant(&self, entry: &Entry, end: &End, whose: &str) -> String {
         let Plot { cast, .. } = self.plot;
         let is_one_of_several = cast.has_several_servers(Some(end.lock));
         if !is_one_of_several || self.plot.dies_at(end.server, entry.time_ns) {
-            return format!("has forgotten that {whose} holds the lock: it was not on its disk");
+            return format!("loses {whose}'s grant: it was not on disk");
         }
-        let heir = self.plot.replaces(end.server, end.lock, entry);
-        let heir = heir.map_or_else(|| "another server".to_owned(), |heir| cast.machine(heir));
-        format!("is replaced by {heir}, which does not know that {whose} holds the lock")
+        let successor = self.plot.replaces(end.server, end.lock, entry);
+        let successor =
+            successor.map_or_else(|| "another server".to_owned(), |successor| cast.machine(successor));
+        format!("is replaced by {successor}, which does not know that {whose} holds the lock")
     }
 
-    /// What its worker knows of the end of a lease.
-    fn unnoticed(&self, tale: &Tale, whose: &str, now_ns: u64) -> Option<String> {
-        let worker = tale.worker?;
-        let is_given_back = tale.ended.is_some_and(|(_, cause)| cause == EndCause::Released);
-        if !tale.is_heard_of && !is_given_back && self.scene.waiting.contains_key(&worker) {
-            return Some(format!("{whose} has never heard that it had it"));
+    /// Returns a note if the client is unaware that its tenure has ended, or that it ever began.
+    fn unnoticed(&self, status: &GrantState, whose: &str, now_ns: u64) -> Option<String> {
+        let worker = status.worker?;
+        let is_released = status.ended.is_some_and(|(_, cause)| cause == EndCause::Released);
+        if !status.is_known && !is_released && self.state.waiting.contains_key(&worker) {
+            return Some(format!("{whose} never learnt that it held the lock"));
         }
-        if !tale.believes {
+        if !status.believes {
             return None;
         }
-        Some(match tale.work.deadline_ns {
-            _ if self.sleeps(worker) => format!("{whose} is asleep and cannot know"),
+        Some(match status.work.deadline_ns {
+            _ if self.is_paused(worker) => format!("{whose} is paused and cannot know"),
             Some(until_ns) if until_ns > now_ns.saturating_add(AT_ONCE_NS) => {
-                format!("{whose} believes that it has the lock until {}", instant(until_ns))
+                format!("{whose} believes that it holds the lock until {}", instant(until_ns))
             }
-            _ => format!("{whose} is still at work under it"),
+            _ => format!("{whose} is still working as if it held the lock"),
         })
     }
 
-    pub(in crate::story) fn revives(&mut self, entry: &Entry, tenure: &Tenure) {
-        self.scene.confirms(tenure.server, tenure.hold, true);
-        let tale = self.scene.of(Some(tenure.hold));
-        let text = format!("its clock went back: the lease of {} is there again", self.owner_name(&tale));
-        self.say(entry, self.plot.cast.machine(tenure.server), text)
+    pub(in crate::story) fn on_revive(&mut self, entry: &Entry, tenure: &Tenure) {
+        self.state.set_authority(tenure.server, tenure.hold, true);
+        let status = self.state.of(Some(tenure.hold));
+        let text = format!("its clock went back, so {}'s lease is valid again", self.owner_name(&status));
+        self.push_line(entry, self.plot.cast.machine(tenure.server), text)
             .about(Some(tenure.hold))
             .emphasis(Emphasis::Turn);
     }
 
-    /// Told only if it makes a difference: one server more or less of several that have the grant makes none.
-    pub(in crate::story) fn changes_authority(&mut self, entry: &Entry, authority: &Authority) {
-        if self.scene.confirms(authority.server, authority.hold, authority.acknowledges) {
+    /// Reports a change of authority, unless another server also acknowledges the grant.
+    pub(in crate::story) fn on_authority(&mut self, entry: &Entry, authority: &Authority) {
+        if self.state.set_authority(authority.server, authority.hold, authority.acknowledges) {
             return;
         }
-        let whose = self.owner_name(&self.scene.of(Some(authority.hold)));
+        let whose = self.owner_name(&self.state.of(Some(authority.hold)));
         let text = if authority.acknowledges {
-            format!("would from now on confirm that {whose} holds the lock")
+            format!("now recognises {whose} as the holder")
         } else {
-            format!("would from now on no longer confirm that {whose} holds the lock")
+            format!("no longer recognises {whose} as the holder")
         };
-        self.say(entry, self.plot.cast.machine(authority.server), text)
+        self.push_line(entry, self.plot.cast.machine(authority.server), text)
             .about(Some(authority.hold))
             .emphasis(Emphasis::Turn);
     }
 
-    pub(in crate::story) fn blocks(&mut self, entry: &Entry, block: &Block) {
-        let place = (block.server, block.lock);
+    pub(in crate::story) fn on_block(&mut self, entry: &Entry, block: &Block) {
+        let key = (block.server, block.lock);
         let begins_delay = self.plot.begins_delay_at(block.lock, entry.time_ns);
-        let before = if block.blocked {
-            self.blocked.insert(place, begins_delay)
-        } else {
-            self.blocked.remove(&place)
-        };
+        let before =
+            if block.blocked { self.blocked.insert(key, begins_delay) } else { self.blocked.remove(&key) };
         if block.blocked == before.is_some() {
             return;
         }
@@ -189,29 +194,29 @@ impl Telling<'_> {
         let Plot { cast, .. } = self.plot;
         let is_one_of_several = cast.has_several_servers(Some(block.lock));
         let text = match (block.blocked, has_delay) {
-            (true, true) => "keeps the lock back: nobody gets it for now, though nobody has it (lock-delay)",
-            (false, true) => "the lock-delay is over: the lock can be had again",
-            (true, false) if is_one_of_several => "can be had from nobody from here on",
-            (false, false) if is_one_of_several => "can be had again",
-            (true, false) => "grants the lock to nobody from here on",
+            (true, true) => "starts the lock-delay: the lock has no holder, but cannot be acquired yet",
+            (false, true) => "ends the lock-delay: the lock is available again",
+            (true, false) if is_one_of_several => "becomes unavailable: no server can grant it",
+            (false, false) if is_one_of_several => "is available again",
+            (true, false) => "stops granting the lock",
             (false, false) => "can grant the lock again",
         };
-        // Of several servers, none is the one that grants, or does not.
+        // With several servers, availability is a property of the cluster.
         let actor = if is_one_of_several && !has_delay {
             cast.lock_name(Some(block.lock))
         } else {
             cast.machine(block.server)
         };
-        self.say(entry, actor, text.to_owned());
+        self.push_line(entry, actor, text.to_owned());
     }
 
-    fn owner_name(&self, tale: &Tale) -> String {
-        tale.worker.map_or_else(|| "somebody".to_owned(), |worker| self.plot.cast.worker(worker))
+    fn owner_name(&self, status: &GrantState) -> String {
+        status.worker.map_or_else(|| "an unknown client".to_owned(), |worker| self.plot.cast.worker(worker))
     }
 
-    /// Whoever acted on a grant that was not its own.
-    fn stranger(&self, by: Option<Hold>, hold: Hold) -> Option<String> {
+    /// Names the client that acted on `hold` under a different grant, if any.
+    fn requester(&self, by: Option<Hold>, hold: Hold) -> Option<String> {
         let by = by.filter(|&by| by != hold)?;
-        Some(self.owner_name(&self.scene.of(Some(by))))
+        Some(self.owner_name(&self.state.of(Some(by))))
     }
 }

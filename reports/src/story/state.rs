@@ -1,7 +1,7 @@
-//! What is known, at a point of the story, of each grant and of each ledger's memory.
+//! The state of grants, nodes and fences at the current point of the narration.
 //!
-//! Who owned a lock, who believed and who knew better comes from the checker's chronicle. Only what makes the story
-//! is noted on the way: what a worker has done so far, who waits, what sleeps.
+//! Ownership and belief come from the checker's chronicle. This module tracks only what the narrative adds,
+//! such as each holder's progress, waiting clients and paused nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,73 +10,73 @@ use fencepost_checker::history::{
     CeaseReason, EndCause, Entry, F, Hold, LockId, NodeId, OpId, ResourceId, StopKind, Tenure, WorkerId,
 };
 
-/// The tale of one grant so far.
+/// A snapshot of one grant.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tale {
+pub(super) struct GrantState {
     pub(super) worker: Option<WorkerId>,
     pub(super) lock: Option<LockId>,
     pub(super) token: Option<u64>,
-    /// Its worker believes that it holds the lock.
+    /// Whether the worker believes that it holds the lock.
     pub(super) believes: bool,
-    /// Its worker was told, or concluded, that it holds the lock since the service granted it last.
-    pub(super) is_heard_of: bool,
-    /// When and why it ended at the service.
+    /// Whether the worker has learnt of the grant since the service last issued it.
+    pub(super) is_known: bool,
+    /// The time and cause of the end of the tenure, or `None` if it has not ended.
     pub(super) ended: Option<(u64, EndCause)>,
-    /// When its worker learnt that the lock is lost, or stopped since its time was over.
+    /// The moment at which the worker learnt of the loss or stopped at its deadline.
     pub(super) learnt: Option<Moment>,
     pub(super) work: Work,
 }
 
-/// What has been done under a grant so far, and how long it lasts.
+/// The deadlines of a grant and the progress made under it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Work {
-    /// Until when it lasts, as its worker reckons.
+    /// The expiry according to the worker.
     pub(super) deadline_ns: Option<u64>,
-    /// Until when the service owes it the lock: the last grant or renewal, and the lease from then on.
-    pub(super) owed_until_ns: Option<u64>,
-    /// The service has granted it without a deadline.
+    /// The expiry that the service guarantees: the last grant or renewal plus the TTL.
+    pub(super) expires_ns: Option<u64>,
+    /// Whether the service granted it without a TTL.
     pub(super) is_endless: bool,
     pub(super) read_ns: Option<u64>,
-    /// When its worker last looked whether it holds the lock, and what came out.
+    /// The time of the last lease check, and whether it passed.
     pub(super) checked: Option<(u64, bool)>,
-    /// What renews its lease has found, after that look, that it is over: whoever writes does not hear of it.
+    /// Whether the renewal task detected the loss after that check, unknown to the writing task.
     pub(super) is_warned: bool,
-    /// When its worker sent its last write or charge.
+    /// The send time of the last write or charge.
     pub(super) sent_ns: Option<u64>,
-    /// When its last write or charge was accepted.
+    /// The time at which the last write or charge was accepted.
     pub(super) wrote_ns: Option<u64>,
 }
 
-impl Tale {
-    /// How long ago it ended at the service.
+impl GrantState {
+    /// Returns the time since the tenure ended, or `None` if it has not.
     pub(super) fn over_for_ns(&self, now_ns: u64) -> Option<u64> {
         self.ended.map(|(ended_ns, _)| now_ns.saturating_sub(ended_ns))
     }
 
-    /// Whether its worker has the lock, according to itself and to the service.
-    pub(super) fn has_it(&self) -> bool {
+    /// Returns `true` if the worker and the service agree that it holds the lock.
+    pub(super) fn is_held(&self) -> bool {
         self.believes && self.ended.is_none()
     }
 
-    /// When the lease ends: at the service, if that is known.
+    /// Returns the expiry at the service if known, otherwise the worker's deadline.
     pub(super) fn ends_ns(&self) -> Option<u64> {
-        self.work.owed_until_ns.or(self.work.deadline_ns)
+        self.work.expires_ns.or(self.work.deadline_ns)
     }
 
-    /// Whether its write or charge was sent, and not accepted yet.
-    pub(super) fn is_on_its_way(&self) -> bool {
+    /// Returns `true` if a write or charge has been sent but not accepted.
+    pub(super) fn is_in_flight(&self) -> bool {
         self.work.sent_ns.is_some() && self.work.wrote_ns.is_none()
     }
 
-    /// Whether its worker knew that the lock is lost before it was told by this entry.
+    /// Returns `true` if the worker knew of the loss before `entry`.
     pub(super) fn knew_before(&self, entry: &Entry) -> bool {
         self.learnt.is_some_and(|learnt| learnt.index < entry.index)
     }
 }
 
-/// Who showed a ledger its highest token.
+/// The highest token that a resource has seen, and the request that carried it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Bar {
+pub(super) struct HighestToken {
     pub(super) token: u64,
     pub(super) op: OpId,
     pub(super) worker: WorkerId,
@@ -84,103 +84,102 @@ pub(super) struct Bar {
     pub(super) time_ns: u64,
 }
 
-/// Everything at a point of the story.
+/// The state of the run at one point in its history.
 #[derive(Clone, Debug)]
-pub(super) struct Scene<'a> {
+pub(super) struct RunState<'a> {
     chronicle: &'a Chronicle,
-    /// What has happened are the entries below this index.
+    /// Entries below this index have happened.
     pub(super) now: u64,
     works: BTreeMap<Hold, Work>,
-    /// Grants that were made anew under their old name: the entry by which they were, the last time.
-    made_anew: BTreeMap<Hold, u64>,
-    /// The servers that would confirm a grant.
+    /// The entry index at which each reissued grant was last issued.
+    reissued: BTreeMap<Hold, u64>,
+    /// The servers that would acknowledge each grant.
     confirming: BTreeMap<Hold, BTreeSet<NodeId>>,
-    /// Since when a worker has been waiting for a lock.
+    /// The time at which each waiting worker requested the lock.
     pub(super) waiting: BTreeMap<WorkerId, u64>,
-    /// Machines that are stopped: since when, and why.
-    pub(super) stopped: BTreeMap<NodeId, (u64, StopKind)>,
-    /// Since when machines have been busy with one computation.
+    /// The start time and cause of each ongoing pause.
+    pub(super) paused: BTreeMap<NodeId, (u64, StopKind)>,
+    /// The start time of each ongoing blocking computation.
     pub(super) busy: BTreeMap<NodeId, u64>,
-    pub(super) bars: BTreeMap<ResourceId, Bar>,
-    /// The largest number of workers that believed at once so far.
+    pub(super) highest_tokens: BTreeMap<ResourceId, HighestToken>,
+    /// The largest number of simultaneous holders so far.
     pub(super) most_believers: usize,
 }
 
-impl<'a> Scene<'a> {
+impl<'a> RunState<'a> {
     pub(super) fn new(chronicle: &'a Chronicle) -> Self {
-        Scene {
+        RunState {
             chronicle,
             now: 0,
             works: BTreeMap::new(),
-            made_anew: BTreeMap::new(),
+            reissued: BTreeMap::new(),
             confirming: BTreeMap::new(),
             waiting: BTreeMap::new(),
-            stopped: BTreeMap::new(),
+            paused: BTreeMap::new(),
             busy: BTreeMap::new(),
-            bars: BTreeMap::new(),
+            highest_tokens: BTreeMap::new(),
             most_believers: 0,
         }
     }
 
-    /// What is done under a grant is noted here.
     pub(super) fn work(&mut self, hold: Hold) -> &mut Work {
         self.works.entry(hold).or_default()
     }
 
-    /// A server would confirm a grant from now on, or no longer. Tells whether another one does.
-    pub(super) fn confirms(&mut self, server: NodeId, hold: Hold, does: bool) -> bool {
+    /// Records whether `server` would acknowledge `hold`. Returns `true` if another server would.
+    pub(super) fn set_authority(&mut self, server: NodeId, hold: Hold, acknowledges: bool) -> bool {
         let servers = self.confirming.entry(hold).or_default();
         servers.remove(&server);
         let is_one_of_several = !servers.is_empty();
-        if does {
+        if acknowledges {
             servers.insert(server);
         }
         is_one_of_several
     }
 
-    pub(super) fn of(&self, hold: Option<Hold>) -> Tale {
-        let Some(hold) = hold else { return Tale::default() };
+    pub(super) fn of(&self, hold: Option<Hold>) -> GrantState {
+        let Some(hold) = hold else { return GrantState::default() };
         let begun = self.chronicle.grant(hold).filter(|grant| grant.began().index < self.now);
         let work = self.works.get(&hold).copied().unwrap_or_default();
-        begun.map_or(Tale { work, ..Tale::default() }, |grant| self.tale(grant))
+        begun.map_or(GrantState { work, ..GrantState::default() }, |grant| self.grant_state(grant))
     }
 
-    fn tale(&self, grant: &GrantFate) -> Tale {
+    fn grant_state(&self, grant: &GrantFate) -> GrantState {
         let owned = grant.owned_before(self.now);
         let ended = owned.and_then(|owned| owned.to);
         let believed = grant.believed_before(self.now).last();
-        let is_heard_of = believed.is_some_and(|believed| {
+        let is_known = believed.is_some_and(|believed| {
             believed.to.is_none() || owned.is_none_or(|owned| believed.from >= owned.from)
         });
         let stopped = believed.and_then(|believed| believed.to).filter(|(_, how)| {
             matches!(how, BeliefEnd::Ceases(CeaseReason::DeadlinePassed | CeaseReason::Lost))
         });
         let stopped = stopped.map(|(stopped, _)| stopped);
-        Tale {
+        GrantState {
             worker: grant.worker,
             lock: Some(grant.lock),
             token: grant.token_before(self.now),
             believes: grant.believed_before(self.now).any(|believed| believed.to.is_none()),
-            is_heard_of,
+            is_known,
             ended: ended.map(|(ended, cause)| (ended.time_ns, cause)),
             learnt: believed.and_then(|believed| believed.learnt).or(stopped),
             work: self.works.get(&grant.hold).copied().unwrap_or_default(),
         }
     }
 
-    /// All grants so far, in their order.
+    /// Returns the grants so far, oldest first.
     fn grants(&self) -> &'a [GrantFate] {
         let all = &self.chronicle.grants;
         &all[..all.partition_point(|grant| grant.began().index < self.now)]
     }
 
-    /// The tales of all grants so far, in the order of the grants.
-    pub(super) fn tales(&self) -> impl DoubleEndedIterator<Item = Tale> {
-        self.grants().iter().map(|grant| self.tale(grant))
+    /// Returns the state of each grant so far, oldest first.
+    pub(super) fn grant_states(&self) -> impl DoubleEndedIterator<Item = GrantState> {
+        self.grants().iter().map(|grant| self.grant_state(grant))
     }
 
-    /// The tales of the grants of the same lock before this one, or after it.
-    pub(super) fn others(&self, hold: Option<Hold>, are_later: bool) -> impl Iterator<Item = Tale> {
+    /// Returns the grants of the same lock after `hold` if `are_later`, otherwise those before it.
+    pub(super) fn others(&self, hold: Option<Hold>, are_later: bool) -> impl Iterator<Item = GrantState> {
         let this =
             hold.and_then(|hold| self.chronicle.grant(hold)).map(|grant| (grant.lock, self.rank(grant)));
         let is_there = move |grant: &&GrantFate| {
@@ -189,71 +188,72 @@ impl<'a> Scene<'a> {
                 grant.lock == lock && if are_later { rank > this } else { rank < this }
             })
         };
-        self.grants().iter().filter(is_there).map(|grant| self.tale(grant))
+        self.grants().iter().filter(is_there).map(|grant| self.grant_state(grant))
     }
 
-    /// A service grants the lock. What is granted anew under its old name comes after all that was granted meanwhile; what
-    /// only another server grants, too, has its place. Tells whether it is granted anew.
-    pub(super) fn is_granted(&mut self, hold: Hold, entry: &Entry) -> bool {
+    /// Records a grant. Returns `true` if it reissues an earlier `hold`, which moves it to the end of the
+    /// grant order. The same grant from an additional server keeps its position.
+    pub(super) fn record_grant(&mut self, hold: Hold, entry: &Entry) -> bool {
         let mut owned = self.chronicle.grant(hold).into_iter().flat_map(|grant| grant.owned.iter().skip(1));
-        let is_anew = owned.any(|owned| owned.from.index == entry.index);
-        if is_anew {
-            self.made_anew.insert(hold, entry.index);
+        let is_reissued = owned.any(|owned| owned.from.index == entry.index);
+        if is_reissued {
+            self.reissued.insert(hold, entry.index);
         }
-        is_anew
+        is_reissued
     }
 
-    /// Its place in the order of the grants.
+    /// Returns the sort key for grant order.
     fn rank(&self, grant: &GrantFate) -> u64 {
-        self.made_anew.get(&grant.hold).copied().unwrap_or_else(|| grant.began().index)
+        self.reissued.get(&grant.hold).copied().unwrap_or_else(|| grant.began().index)
     }
 
-    /// The latest of some grants.
-    fn latest(&self, is_one: impl Fn(&GrantFate) -> bool) -> Option<&'a GrantFate> {
-        let made_anew = self.made_anew.keys().filter_map(|&hold| self.chronicle.grant(hold));
-        let last = self.grants().iter().rfind(|grant| is_one(grant));
-        last.into_iter().chain(made_anew.filter(|grant| is_one(grant))).max_by_key(|grant| self.rank(grant))
+    /// Returns the latest matching grant.
+    fn latest(&self, predicate: impl Fn(&GrantFate) -> bool) -> Option<&'a GrantFate> {
+        let reissued = self.reissued.keys().filter_map(|&hold| self.chronicle.grant(hold));
+        let last = self.grants().iter().rfind(|grant| predicate(grant));
+        last.into_iter().chain(reissued.filter(|grant| predicate(grant))).max_by_key(|grant| self.rank(grant))
     }
 
-    /// The grant that a worker has according to the service, but has not heard of: the answer is on its way.
-    pub(super) fn unheard(&self, worker: WorkerId) -> Option<Hold> {
+    /// Returns the grant that `worker` owns but for which it has not yet received a response.
+    pub(super) fn unacknowledged(&self, worker: WorkerId) -> Option<Hold> {
         let mut its_own = self.grants().iter().rev().filter(|grant| grant.worker == Some(worker));
         let latest = its_own.next().filter(|grant| grant.owned_before(self.now).is_some())?;
-        let tale = self.tale(latest);
-        let is_unheard = tale.ended.is_none() && !tale.is_heard_of && self.waiting.contains_key(&worker);
-        is_unheard.then_some(latest.hold)
+        let status = self.grant_state(latest);
+        let is_unacknowledged =
+            status.ended.is_none() && !status.is_known && self.waiting.contains_key(&worker);
+        is_unacknowledged.then_some(latest.hold)
     }
 
-    /// The service grants or extends a lease.
-    pub(super) fn owes(&mut self, now_ns: u64, tenure: &Tenure) {
+    /// Records the expiry of a granted or renewed lease.
+    pub(super) fn record_expiry(&mut self, now_ns: u64, tenure: &Tenure) {
         let work = self.work(tenure.hold);
-        work.owed_until_ns = tenure.ttl_ns.map(|ttl_ns| now_ns.saturating_add(ttl_ns));
+        work.expires_ns = tenure.ttl_ns.map(|ttl_ns| now_ns.saturating_add(ttl_ns));
         work.is_endless = tenure.ttl_ns.is_none();
     }
 
-    /// The latest grant of the lock, if it is another and later one.
+    /// Returns the latest grant of the same lock, or `None` if that is `hold` itself.
     pub(super) fn successor(&self, hold: Option<Hold>) -> Option<Hold> {
         let grant = self.chronicle.grant(hold?).filter(|grant| grant.began().index < self.now)?;
         let latest = self.latest(|other| other.lock == grant.lock)?;
         (latest.hold != grant.hold).then_some(latest.hold)
     }
 
-    /// The grant that owns a lock at its service now.
+    /// Returns the grant that currently owns `lock` at the service.
     pub(super) fn owner(&self, lock: LockId) -> Option<Hold> {
         self.owner_besides(lock, None)
     }
 
-    /// The same, of all grants but one.
+    /// Returns the grant that currently owns `lock`, ignoring `hold`.
     pub(super) fn owner_besides(&self, lock: LockId, hold: Option<Hold>) -> Option<Hold> {
         let latest = self.latest(|grant| grant.lock == lock && Some(grant.hold) != hold)?;
-        self.tale(latest).ended.is_none().then_some(latest.hold)
+        self.grant_state(latest).ended.is_none().then_some(latest.hold)
     }
 
-    /// Workers other than this one that believe that they hold the lock, in the order of their grants.
+    /// Returns the other workers that believe that they hold `lock`, in grant order.
     pub(super) fn other_believers(&self, worker: WorkerId, lock: LockId) -> Vec<WorkerId> {
-        let believing = self.tales().filter(|tale| tale.believes && tale.lock == Some(lock));
+        let believing = self.grant_states().filter(|status| status.believes && status.lock == Some(lock));
         let mut others: Vec<WorkerId> = Vec::new();
-        for other in believing.filter_map(|tale| tale.worker) {
+        for other in believing.filter_map(|status| status.worker) {
             if other != worker && !others.contains(&other) {
                 others.push(other);
             }
@@ -261,7 +261,7 @@ impl<'a> Scene<'a> {
         others
     }
 
-    /// Grants under which a worker believes.
+    /// Returns the grants that `worker` believes that it holds.
     pub(super) fn beliefs(&self, worker: WorkerId) -> Vec<Hold> {
         let believes = |grant: &&GrantFate| {
             grant.worker == Some(worker)
@@ -270,7 +270,7 @@ impl<'a> Scene<'a> {
         self.grants().iter().filter(believes).map(|grant| grant.hold).collect()
     }
 
-    /// The locks of which something was granted.
+    /// Returns the locks that have been granted at least once.
     pub(super) fn locks(&self) -> Vec<LockId> {
         let mut locks: Vec<LockId> = self.grants().iter().map(|grant| grant.lock).collect();
         locks.sort_unstable();
@@ -278,7 +278,7 @@ impl<'a> Scene<'a> {
         locks
     }
 
-    /// Workers that wait for a lock, those first that have waited longest.
+    /// Returns the waiting workers, longest wait first.
     pub(super) fn queue(&self) -> Vec<WorkerId> {
         let mut queue: Vec<(u64, WorkerId)> =
             self.waiting.iter().map(|(&worker, &since)| (since, worker)).collect();

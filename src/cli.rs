@@ -30,9 +30,9 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::runner::RunError;
 use fencepost_sim::EngineKind;
 
-use screen::{ClosedPipe, Screen, When};
+use screen::{ClosedPipe, ColorMode, Screen};
 
-/// Shows, before production does, when a distributed lock lets two holders in and what that costs.
+/// Simulate distributed locks under faults and check them for mutual exclusion and linearizability.
 #[derive(Debug, Parser)]
 #[command(name = "fencepost", version, max_term_width = 100, after_help = EXIT_CODES)]
 struct Cli {
@@ -44,31 +44,31 @@ struct Cli {
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0    as expected
-  1    a safety expectation or --require is broken
+  0    the results are as expected
+  1    a safety expectation or --require failed
   2    bad input or usage
-  3    only liveness expectations are broken
+  3    only liveness expectations failed
   5    inconclusive
-  70   our own fault
-  130  interrupted: by Ctrl-C, SIGTERM or SIGHUP; what was finished is printed";
+  70   internal error
+  130  interrupted by Ctrl-C, SIGTERM or SIGHUP; partial results are printed";
 
-/// What every command understands.
+/// Flags shared by all commands.
 #[derive(Clone, Copy, Debug, Args)]
 struct Common {
-    /// Threads that run seeds, at most one for each processor and each run; 0 means as many as that
+    /// Number of threads, at most one per processor and per run [default: 0, the maximum]
     #[arg(long, global = true, value_name = "N", default_value_t = 0, hide_default_value = true,
         value_parser = values::threads, allow_negative_numbers = true)]
     threads: usize,
-    /// No progress, nothing on stderr but errors, and of a scenario the answer alone
+    /// Print only results and errors, without progress or hints
     #[arg(long, short, global = true)]
     quiet: bool,
     /// When to use colours
-    #[arg(long, global = true, value_enum, value_name = "WHEN", default_value_t = When::Auto, hide_default_value = true)]
-    color: When,
+    #[arg(long, global = true, value_enum, value_name = "WHEN", default_value_t = ColorMode::Auto, hide_default_value = true)]
+    color: ColorMode,
 }
 
 impl Common {
-    /// How many threads to use at most: more than there are processors would only stand in each other's way.
+    /// Returns the requested thread count, capped at the number of processors.
     fn threads(self) -> usize {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         if self.threads == 0 { processors } else { self.threads.min(processors) }
@@ -77,21 +77,21 @@ impl Common {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a scenario over its seeds: table, verdicts, and a command that shows one failure
+    /// Run a scenario over its seeds and summarize the anomalies
     Scenario(scenario::Arguments),
-    /// List what there is
+    /// List scenarios, locks, fences, faults and parameters
     List(list::Arguments),
-    /// Tell one run step by step
+    /// Narrate one run step by step
     Replay(replay::Arguments),
-    /// Show runs that were saved on a page: two of them side by side
+    /// Write saved runs as an HTML page, comparing two side by side
     Report(report::Arguments),
-    /// Learn what can go wrong with locks: a question, a run that answers it, one thing changed
+    /// Learn how locks fail, in interactive lessons
     Teach(teach::Arguments),
-    /// Check a history that was recorded elsewhere: could it have happened, and if not, why not?
+    /// Check a recorded history for linearizability and print a counterexample
     Check(check::Arguments),
-    /// Run typical locks under every kind of fault, and say which to take for what
+    /// Compare typical locks under each class of fault
     Matrix(matrix::Arguments),
-    /// Run all scenarios against their expectations, each one twice: for CI
+    /// Check scenarios for their expectations and for determinism, as in CI
     Suite(suite::Arguments),
     /// Print a completion script for a shell
     Completions {
@@ -108,19 +108,24 @@ enum Command {
 /// Installs the locks of `catalogue`, runs the command in the process arguments and returns its exit code.
 pub fn run(catalogue: Catalogue) -> ExitCode {
     if EngineKind::is_half_built() {
-        let screen = Screen::new(When::Auto, false);
+        let screen = Screen::new(ColorMode::Auto, false);
         screen.error(
-            "this program was built for a second opinion by madsim, and has none in it\n\
-             use `cargo madsim scenario gc-pause`, and leave RUSTFLAGS unset: it replaces the flags that this needs",
+            "this build enables the madsim cross-check but does not include madsim\n\
+             use `cargo madsim scenario gc-pause` with RUSTFLAGS unset, because it overrides the required \
+             flags",
         );
         return ExitCode::from(Exit::BadInput.code());
     }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
-            // Help and version are no errors, and a closed pipe is none either.
-            let is_lost = error.print().is_err_and(|error| error.kind() != ErrorKind::BrokenPipe);
-            return ExitCode::from(if error.use_stderr() || is_lost { Exit::BadInput.code() } else { 0 });
+            // Help, version and a closed pipe are not errors.
+            let write_failed = error.print().is_err_and(|error| error.kind() != ErrorKind::BrokenPipe);
+            return ExitCode::from(if error.use_stderr() || write_failed {
+                Exit::BadInput.code()
+            } else {
+                0
+            });
         }
     };
     let threads = cli.common.threads();

@@ -1,4 +1,4 @@
-//! Histories that cannot be read: what is wrong, where, and what to do about it.
+//! Error messages for malformed histories.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use fencepost::checker::jsonl;
 use fencepost::models::harness::run;
 use fencepost::scenarios::builtin;
 
-/// A small real history, as text.
+/// Returns a short valid history.
 fn history() -> String {
     let scenario = builtin::find("calm").unwrap().scenario().unwrap();
     let output = run::run(&scenario.run_config(scenario.rows()[0], 0));
@@ -47,7 +47,7 @@ fn each_broken_history_gets_a_message_that_helps() {
 }
 
 #[test]
-fn the_whole_one_is_read() {
+fn a_valid_history_is_read() {
     let (header, entries) = jsonl::read(history().as_bytes()).unwrap();
     assert_eq!((header.workers.len(), entries.len()), (3, 6));
 }

@@ -1,7 +1,7 @@
-//! The page as people use it: in a browser, with keys, on a phone, and with texts that would like to be code.
+//! Browser tests of the HTML pages: keyboard navigation, small screens and escaping.
 //!
-//! Where there is no `chromedriver`, that is said and nothing is looked at; `.ci/run` installs one. `FENCEPOST_AXE` may name a copy of
-//! `axe.min.js`: then it looks for what keeps people out.
+//! Without `chromedriver`, which `.ci/setup` installs, the tests print a notice and skip. Set `FENCEPOST_AXE` to
+//! the path of `axe.min.js` to check accessibility too.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 
 use crate::support::browser::browser;
 
-/// The page of a scenario.
+/// Writes a scenario's report and returns its path.
 fn page(scenario: &str, name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages");
-    fs::create_dir_all(&folder).unwrap();
-    let page = folder.join(name);
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages");
+    fs::create_dir_all(&dir).unwrap();
+    let page = dir.join(name);
     let run = [
         "scenario",
         scenario,
@@ -34,26 +34,26 @@ fn page(scenario: &str, name: &str) -> PathBuf {
 }
 
 #[test]
-fn the_same_results_give_the_same_page_and_it_says_everything_without_a_script() {
+fn report_is_deterministic_and_complete_without_javascript() {
     let (one, other) = (page("gc-pause", "one.html"), page("gc-pause", "other.html"));
     let text = fs::read_to_string(one).unwrap();
     assert!(text == fs::read_to_string(other).unwrap());
     assert!(text.len() < 2 << 20, "{}", text.len());
     let script = text.find("<script>").unwrap();
-    for said in [
+    for expected in [
         "class=\"overlap\"",
         "Decided here:</b> client-2 IS STOPPED by its garbage collection",
-        "Exclusion: FAILED",
+        "Mutual exclusion: FAILED",
         "read-write",
     ] {
-        assert!(text.find(said).is_some_and(|place| place < script), "{said}");
+        assert!(text.find(expected).is_some_and(|offset| offset < script), "{expected}");
     }
     let outside = ["src=", "href=", "@import", "url(http", "fetch("];
-    assert!(outside.iter().all(|it| !text.contains(it)), "it needs nothing from elsewhere");
+    assert!(outside.iter().all(|it| !text.contains(it)), "the page loads no external resources");
 }
 
 #[test]
-fn keys_lead_through_the_failure_and_a_link_leads_back_to_it() {
+fn keys_navigate_the_steps_and_the_url_restores_the_view() {
     let Some(browser) = browser() else { return };
     let page = page("gc-pause", "keys.html");
     browser.open(&page, "");
@@ -63,7 +63,7 @@ fn keys_lead_through_the_failure_and_a_link_leads_back_to_it() {
     let text = browser.run("return document.querySelector('.here').innerText");
     let cursor = "return +document.querySelector('.picture.wide .cursor').getAttribute('x1')";
     let at = browser.run(cursor).as_f64().unwrap();
-    assert!(at > 96.0, "the picture shows where that is: {at}");
+    assert!(at > 96.0, "the timeline cursor follows the step: {at}");
     let width = "const at = [...document.querySelectorAll('.picture.wide .time')].map(it => +it.getAttribute('x')); return at[1] - at[0]";
     let before = browser.run(width).as_f64().unwrap();
     browser.press("+");
@@ -71,16 +71,16 @@ fn keys_lead_through_the_failure_and_a_link_leads_back_to_it() {
     let hash = browser.run("return location.hash").as_str().unwrap().to_owned();
     browser.open(&page, &hash);
     assert_eq!(browser.run("return document.querySelector('.here').innerText"), text);
-    assert!(browser.run(width).as_f64().unwrap() > before * 1.2, "with the same part of the picture");
+    assert!(browser.run(width).as_f64().unwrap() > before * 1.2, "the zoom is restored");
     browser.press("0");
     assert_eq!(browser.run(width).as_f64().unwrap().round(), before.round());
-    // Folded, what happens takes more room; a second time, it is as before.
+    // `f` collapses idle time, and a second `f` restores it.
     let longest = "return Math.max(...[...document.querySelectorAll('.wide rect.trouble')].map(it => it.width.baseVal.value))";
-    let stopped = browser.run(longest).as_f64().unwrap();
+    let paused = browser.run(longest).as_f64().unwrap();
     browser.press("f");
-    assert!(browser.run(longest).as_f64().unwrap() < stopped * 0.95);
+    assert!(browser.run(longest).as_f64().unwrap() < paused * 0.95);
     browser.press("f");
-    assert_eq!(browser.run(longest).as_f64().unwrap().round(), stopped.round());
+    assert_eq!(browser.run(longest).as_f64().unwrap().round(), paused.round());
     let shown =
         "return [...document.querySelectorAll('#a .steps li')].filter(it => it.checkVisibility()).length";
     let all = browser.run(shown).as_u64().unwrap();
@@ -92,7 +92,7 @@ fn keys_lead_through_the_failure_and_a_link_leads_back_to_it() {
 }
 
 #[test]
-fn the_overlap_is_on_the_first_screen_and_nothing_is_cut() {
+fn the_overlap_is_on_the_first_screen_and_nothing_overflows() {
     let Some(browser) = browser() else { return };
     let page = page("gc-pause", "sizes.html");
     for (width, height) in [(1440, 900), (1024, 768), (390, 844)] {
@@ -108,7 +108,7 @@ fn the_overlap_is_on_the_first_screen_and_nothing_is_cut() {
 }
 
 #[test]
-fn a_knob_shows_the_overlap_appear() {
+fn lesson_slider_changes_the_overlap() {
     let Some(browser) = browser() else { return };
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("lessons.html");
     let run = ["teach", "pause", "--quiet", "--report"];
@@ -117,7 +117,7 @@ fn a_knob_shows_the_overlap_appear() {
     );
     browser.open(&page, "");
     let overlaps = "return [...document.querySelectorAll('.wide rect.overlap')].filter(it => it.checkVisibility()).length";
-    assert_eq!(browser.run(overlaps), 0, "first one guesses");
+    assert_eq!(browser.run(overlaps), 0, "the answer starts hidden");
     browser.run("document.querySelector('summary').click(); document.querySelector('input').focus()");
     assert!(browser.run(overlaps).as_u64().unwrap() > 1);
     // Home: the shortest pause.
@@ -145,14 +145,14 @@ fn a_cell_of_the_matrix_opens_its_run() {
         "return [...document.querySelectorAll('rect.overlap')].filter(it => it.checkVisibility()).length";
     assert_eq!(browser.run(shown), 0);
     browser.run("document.querySelector('td a').click()");
-    // The browser tells the page of it a little later.
+    // `hashchange` fires asynchronously.
     browser.ask("execute/async", json!({ "script": "setTimeout(arguments[0], 100)", "args": [] }));
     assert!(browser.run(shown).as_u64().unwrap() > 0, "redis under a pause");
     assert_eq!(browser.complaints(), Vec::<Value>::new());
 }
 
 #[test]
-fn what_a_file_says_is_text() {
+fn scenario_text_is_escaped() {
     let Some(browser) = browser() else { return };
     let hostile = "</title><script>window.hacked=1</script><img src=x onerror=hacked=1>\\\"'{{ 7*7 }}&amp;";
     let scenario = format!(
@@ -170,8 +170,8 @@ fn what_a_file_says_is_text() {
 }
 
 #[test]
-#[allow(clippy::print_stdout, reason = "what is left out must be said")]
-fn nobody_is_kept_out() {
+#[allow(clippy::print_stdout, reason = "a skipped test prints a notice")]
+fn report_has_no_serious_accessibility_violations() {
     let Some(axe) = std::env::var_os("FENCEPOST_AXE") else {
         println!("NOT RUN: FENCEPOST_AXE names no copy of axe.min.js");
         return;
@@ -184,9 +184,9 @@ fn nobody_is_kept_out() {
         browser.ask("goog/cdp/execute", json!({ "cmd": "Emulation.setEmulatedMedia", "params": media }));
         browser.open(&page, "");
         browser.run(&axe);
-        let look = "const done = arguments[0]; axe.run().then(it => done(it.violations.filter(it => ['serious', 'critical'].includes(it.impact))\
+        let audit = "const done = arguments[0]; axe.run().then(it => done(it.violations.filter(it => ['serious', 'critical'].includes(it.impact))\
                     .map(it => it.id + ': ' + it.nodes.slice(0, 3).map(it => it.html.slice(0, 160) + ' ' + it.failureSummary).join(' | '))))";
-        let found = browser.ask("execute/async", json!({ "script": look, "args": [] }));
+        let found = browser.ask("execute/async", json!({ "script": audit, "args": [] }));
         assert_eq!(found, json!([]), "{scheme}");
     }
 }

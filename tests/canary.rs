@@ -9,7 +9,7 @@ use fencepost::scenarios::runner::{Options, run_scenario, run_seed};
 use fencepost::scenarios::selection::{Selection, Wanted};
 use fencepost::scenarios::{Results, Scenario, builtin};
 
-/// Compares tokens, remembers the highest, and lets the smaller ones through all the same.
+/// A fence that tracks the highest token but still admits smaller ones.
 struct Broken(Box<dyn Fence>);
 
 impl Fence for Broken {
@@ -61,7 +61,7 @@ fn a_broken_fence_is_blamed_on_the_resource() {
 }
 
 #[test]
-fn the_same_fence_unbroken_is_not() {
+fn a_correct_fence_is_not_blamed() {
     let results = results(fence::fence);
     let row = &results.rows[0];
     assert_eq!(row.tally(Count::LostDebits).total, 0);

@@ -1,4 +1,4 @@
-//! `fencepost check`: verdicts, exit codes, and what it says of a history that could not have happened.
+//! `fencepost check`: verdicts, exit codes and counterexamples.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,13 +10,13 @@ fn check(arguments: &[&str]) -> Output {
 }
 
 fn scratch() -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("check");
-    fs::create_dir_all(&folder).unwrap();
-    folder
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("check");
+    fs::create_dir_all(&dir).unwrap();
+    dir
 }
 
-/// What it prints of a text in EDN, without its place.
-fn said(name: &str, text: &str, flags: &[&str]) -> (i32, String) {
+/// Checks an EDN history by relative path, and returns the exit code and stdout.
+fn check_edn(name: &str, text: &str, flags: &[&str]) -> (i32, String) {
     let file = scratch().join(format!("{name}.edn"));
     fs::write(&file, text).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
@@ -29,7 +29,7 @@ fn said(name: &str, text: &str, flags: &[&str]) -> (i32, String) {
     (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
 }
 
-/// Each line: process, question or answer, what, with what.
+/// Converts lines of `process type function value` to EDN.
 fn edn(lines: &str) -> String {
     let line = |line: &str| {
         let [process, kind, f, value] = line.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
@@ -40,73 +40,73 @@ fn edn(lines: &str) -> String {
     lines.trim().lines().map(line).collect()
 }
 
-/// Ten ways to be impossible.
-const MADE: &[(&str, &[&str], &str)] = &[
+/// Invalid histories, as name, flags and events.
+const INVALID: &[(&str, &[&str], &str)] = &[
     (
-        "two have the lock",
+        "double holder",
         &["--model", "owner-mutex"],
         "1 invoke acquire nil\n2 invoke acquire nil\n1 ok acquire nil\n2 ok acquire nil\n1 invoke release nil\n1 ok release nil",
     ),
     (
-        "who gives back what he has not",
+        "release by a non holder",
         &["--model", "owner-mutex"],
         "1 invoke acquire nil\n1 ok acquire nil\n2 invoke release nil\n2 ok release nil",
     ),
     (
-        "a token falls",
+        "decreasing token",
         &["--model", "fenced-mutex"],
         "1 invoke acquire nil\n1 ok acquire {:token 34}\n1 invoke release nil\n1 ok release nil\n2 invoke acquire nil\n2 ok acquire {:token 33}",
     ),
     (
-        "three have two permits",
+        "three holders of two permits",
         &["--model", "semaphore"],
         "1 invoke acquire nil\n1 ok acquire nil\n2 invoke acquire nil\n2 ok acquire nil\n3 invoke acquire nil\n3 ok acquire nil",
     ),
     (
-        "a mutex is taken twice",
+        "mutex acquired twice",
         &["--model", "mutex"],
         "9 invoke acquire nil\n9 ok acquire nil\n9 invoke release nil\n9 ok release nil\n1 invoke acquire nil\n1 ok acquire nil\n2 invoke acquire nil\n2 ok acquire nil\n1 invoke release nil\n1 ok release nil\n2 invoke release nil\n2 ok release nil",
     ),
     (
-        "a read sees the past",
+        "stale read",
         &["--initial", "0"],
         "1 invoke write 1\n1 ok write 1\n2 invoke write 2\n2 ok write 2\n3 invoke read nil\n3 ok read 2\n4 invoke read nil\n4 ok read 1",
     ),
     (
-        "a text has lost its middle",
+        "lost append",
         &["--model", "kv"],
         "1 invoke append \"a\"\n1 ok append \"a\"\n2 invoke append \"b\"\n2 ok append \"b\"\n3 invoke get nil\n3 ok get \"b\"",
     ),
     (
-        "a transaction sees half of another one",
+        "fractured read",
         &["--initial", "{:x 0 :y 0}"],
         "1 invoke txn [[:write :x 1] [:write :y 1]]\n1 ok txn [[:write :x 1] [:write :y 1]]\n2 invoke txn [[:read :x nil] [:read :y nil]]\n2 ok txn [[:read :x 1] [:read :y 0]]",
     ),
     (
-        "an element is gone",
+        "lost element",
         &[],
         "1 invoke add 1\n1 ok add 1\n1 invoke add 2\n1 ok add 2\n1 invoke read nil\n1 ok read [1 2]\n1 invoke read nil\n1 ok read [2 2 7]",
     ),
     (
-        "a debit is gone",
+        "lost debit",
         &["--initial", "1000"],
         "1 invoke debit {:id 1 :amount 120}\n1 ok debit nil\n2 invoke debit {:id 2 :amount 50}\n2 ok debit nil\n3 invoke read nil\n3 ok read {:balance 950 :debits [2]}",
     ),
 ];
 
 #[test]
-fn it_says_why_a_history_is_impossible() {
+fn invalid_histories_get_counterexamples() {
     let mut all = String::new();
-    for (name, flags, lines) in MADE {
-        let (code, text) = said(&name.replace(' ', "-"), &edn(lines), flags);
+    for (name, flags, lines) in INVALID {
+        let (code, text) = check_edn(&name.replace(' ', "-"), &edn(lines), flags);
         assert_eq!(code, 1, "{name}: {text}");
         all += &(text + "\n");
     }
     insta::assert_snapshot!(all);
 }
 
-/// The lines of the operation that is impossible, and then those of the small part.
-const PLACES: &str = "\
+/// The line numbers of the failing operation, then those of the counterexample.
+const COUNTEREXAMPLE_LINES: &str = "\
 knossos-edn/mutex/bad/etcd.edn: 1096 to 1120, 1095 to 1110, 1096 to 1120
 knossos-edn/cas-register/bad/bad-analysis.edn: 17 to 18, 1 to 2, 8 to 9, 17 to 18
 knossos-edn/cas-register/bad/cas-failure.edn: 499 to 503, 449 to 453, 466, 468 to 481, 499 to 503
@@ -119,12 +119,12 @@ porcupine-kv/c50-bad.txt: 442 to 443, 70 to 309, 80, 90, 178 to 191, 184 to 187,
 generated-mutex/i_r0.04_c5_n1000_seed7_bad.jsonl: 2005 to 2006, 1038 to 1041, 1045, 1047 to 1049, 1298 to 1303, 1306, 1309 to 1311, 1974 to 1980, 1979 to 1981, 1982 to 1983, 2005 to 2006
 ";
 
-/// Of histories that others have made only the places are kept here.
-#[allow(clippy::print_stdout, reason = "what is left out must be said")]
+/// Only line numbers of the third-party histories are stored here.
+#[allow(clippy::print_stdout, reason = "a skipped test prints a notice")]
 #[test]
-fn it_finds_the_small_part_of_large_histories() {
-    let Some(folder) = std::env::var_os("FENCEPOST_DATA").map(PathBuf::from) else {
-        println!("NOT RUN: FENCEPOST_DATA does not say where the histories are");
+fn counterexamples_of_large_histories_are_minimized() {
+    let Some(dir) = std::env::var_os("FENCEPOST_DATA").map(PathBuf::from) else {
+        println!("NOT RUN: FENCEPOST_DATA is not set");
         return;
     };
     let files = [
@@ -146,7 +146,7 @@ fn it_finds_the_small_part_of_large_histories() {
             _ if file.starts_with("generated-mutex") => &["--model", "owner-mutex"],
             _ => &[],
         };
-        let path = folder.join(file);
+        let path = dir.join(file);
         let output = check(&[&[path.to_str().unwrap()], flags].concat());
         assert_eq!(output.status.code(), Some(1), "{file}");
         let text = String::from_utf8(output.stdout).unwrap();
@@ -155,16 +155,16 @@ fn it_finds_the_small_part_of_large_histories() {
             text.split("(line ").skip(1).filter_map(|it| it.split([')', ',']).next()).collect();
         all += &format!("{file}: {}\n", numbers.join(", "));
     }
-    assert_eq!(all, PLACES);
+    assert_eq!(all, COUNTEREXAMPLE_LINES);
 }
 
 #[test]
-fn exit_codes_tell_verdicts_apart() {
+fn exit_codes_distinguish_verdicts() {
     let legal = edn("1 invoke write 1\n1 ok write 1\n2 invoke read nil\n2 ok read 1");
-    assert_eq!(said("legal", &legal, &[]).0, 0);
-    assert_eq!(said("empty", "", &[]).0, 5);
-    assert_eq!(said("broken", "{:process 1 :type :what}", &[]).0, 2);
-    assert_eq!(said("legal", &legal, &["--model", "mutex"]).0, 2, "a mutex is not written");
+    assert_eq!(check_edn("legal", &legal, &[]).0, 0);
+    assert_eq!(check_edn("empty", "", &[]).0, 5);
+    assert_eq!(check_edn("broken", "{:process 1 :type :what}", &[]).0, 2);
+    assert_eq!(check_edn("legal", &legal, &["--model", "mutex"]).0, 2, "a mutex has no write operation");
     let output = check(&["--model", "mutx", "-"]);
     let message = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(2) && message.contains("did you mean mutex"), "{message}");
@@ -190,18 +190,18 @@ fn a_closed_pipe_hides_no_verdict() {
 }
 
 #[test]
-fn a_failed_release_is_read_as_one_likes() {
+fn failed_release_semantics_are_configurable() {
     let text = edn(
         "1 invoke acquire nil\n1 ok acquire nil\n1 invoke release nil\n1 fail release nil\n2 invoke acquire nil\n2 ok acquire nil",
     );
-    assert_eq!(said("failed", &text, &["--model", "mutex"]).0, 1);
-    assert_eq!(said("failed", &text, &["--model", "mutex", "--failed-release", "ends-tenure"]).0, 0);
+    assert_eq!(check_edn("failed", &text, &["--model", "mutex"]).0, 1);
+    assert_eq!(check_edn("failed", &text, &["--model", "mutex", "--failed-release", "ends-tenure"]).0, 0);
 }
 
 #[test]
-fn a_history_is_written_in_the_other_format() {
+fn export_round_trips_between_formats() {
     let text = edn("1 invoke acquire nil\n1 ok acquire {:token 3}\n1 invoke release nil\n1 info release nil");
-    assert_eq!(said("exported", &text, &["--export", "exported.jsonl"]).0, 0);
+    assert_eq!(check_edn("exported", &text, &["--export", "exported.jsonl"]).0, 0);
     let (json, back) = (scratch().join("exported.jsonl"), scratch().join("back.edn"));
     assert_eq!(fs::read_to_string(&json).unwrap().lines().count(), 4);
     let output = check(&[json.to_str().unwrap(), "--export", back.to_str().unwrap()]);
@@ -211,11 +211,11 @@ fn a_history_is_written_in_the_other_format() {
     assert_eq!(same(&back.replace("\"token\"", ":token").replace("\"lock\" 0, ", "")), same(&text));
 }
 
-/// What a simulation has recorded can be checked like anything else, and besides by its own contract.
+/// A simulated history can be checked against the contract or against a model.
 #[test]
-fn a_saved_history_is_one_too() {
-    let folder = scratch().join("saved");
-    let _ = fs::remove_dir_all(&folder);
+fn saved_histories_can_be_checked() {
+    let dir = scratch().join("saved");
+    let _ = fs::remove_dir_all(&dir);
     let run = [
         "scenario",
         "gc-pause",
@@ -230,17 +230,17 @@ fn a_saved_history_is_one_too() {
         "--quiet",
     ];
     let saved =
-        Command::new(env!("CARGO_BIN_EXE_fencepost")).args(run).arg("--save").arg(&folder).output().unwrap();
+        Command::new(env!("CARGO_BIN_EXE_fencepost")).args(run).arg("--save").arg(&dir).output().unwrap();
     assert!(saved.status.success(), "{}", String::from_utf8_lossy(&saved.stderr));
-    // The whole folder can be checked as it was saved.
-    let all = check(&[folder.to_str().unwrap()]);
+    // The saved directory is accepted as it is.
+    let all = check(&[dir.to_str().unwrap()]);
     assert_eq!((all.status.code(), &all.stderr[..]), (Some(1), &b""[..]));
-    let history = fs::read_dir(&folder).unwrap().next().unwrap().unwrap().path().join("history.jsonl");
+    let history = fs::read_dir(&dir).unwrap().next().unwrap().unwrap().path().join("history.jsonl");
     let history = history.to_str().unwrap();
     let own = check(&[history]);
     let text = String::from_utf8(own.stdout).unwrap();
     assert!(own.status.code() == Some(1) && text.contains("fault of: a client"), "{text}");
-    // The service did what it had promised, and a mutex has no leases.
+    // The history is valid for a lease, but not for a mutex, which never expires.
     assert_eq!(check(&[history, "--model", "lease-lock"]).status.code(), Some(0));
     assert_eq!(check(&[history, "--model", "owner-mutex"]).status.code(), Some(1));
 }

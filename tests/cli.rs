@@ -1,4 +1,4 @@
-//! The command line as a script sees it: what is printed where, and the exit codes.
+//! Command-line output and exit codes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,12 +24,12 @@ fn fencepost(arguments: &[&str]) -> Ran {
     ran
 }
 
-/// A folder of this test's own, empty at the start.
+/// Creates an empty directory for one test.
 fn scratch(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).expect("a scratch folder");
-    folder
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let _ = fs::remove_dir_all(&dir);
+    fs::create_dir_all(&dir).expect("a scratch folder");
+    dir
 }
 
 #[track_caller]
@@ -50,7 +50,7 @@ fn one_row<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
-fn alone_it_says_what_it_is_and_what_to_try() {
+fn no_command_prints_the_introduction() {
     let ran = fencepost(&[]);
     assert_eq!(ran.code, 0);
     insta::assert_snapshot!(ran.stdout);
@@ -64,6 +64,41 @@ fn list_shows_everything_that_has_a_name() {
 }
 
 #[test]
+fn list_groups_every_scenario_and_lock_once_with_the_headline_ones_first() {
+    fn names(text: &str) -> Vec<&str> {
+        let names = text.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+        names.filter(|name| !name.is_empty()).collect()
+    }
+    let text = fencepost(&["list", "scenarios"]).stdout;
+    assert_eq!(
+        names(text.split("\n\n").next().unwrap()),
+        ["gc-pause", "clock-step", "failover", "lost-fsync"]
+    );
+    for builtin in fencepost::scenarios::builtin::all() {
+        assert_eq!(names(&text).iter().filter(|name| **name == builtin.name).count(), 1, "{}", builtin.name);
+    }
+    let text = fencepost(&["list", "locks"]).stdout;
+    for lock in fencepost::models::catalogue::locks() {
+        let groups = text.split("\n\n").filter(|group| names(group).contains(&lock.name));
+        let headings: Vec<&str> = groups.filter_map(|group| group.lines().next()).collect();
+        assert_eq!(headings, [format!("Lock family {}", lock.family.name)]);
+    }
+}
+
+#[test]
+fn picture_is_an_alias_of_svg() {
+    let dir = scratch("svg");
+    let [svg, picture] = ["svg", "picture"].map(|flag| {
+        let file = dir.join(flag);
+        let ran = fencepost(&["replay", "gc-pause", &format!("--{flag}"), file.to_str().unwrap()]);
+        assert_eq!(ran.code, 0, "{}", ran.stderr);
+        fs::read_to_string(file).unwrap()
+    });
+    assert!(svg.starts_with("<svg"), "{svg}");
+    assert_eq!(svg, picture);
+}
+
+#[test]
 fn help_is_stable() {
     for command in [&["--help"][..], &["scenario", "--help"], &["replay", "--help"], &["suite", "--help"]] {
         let ran = fencepost(command);
@@ -73,7 +108,7 @@ fn help_is_stable() {
 }
 
 #[test]
-fn what_cannot_be_understood_gets_the_nearest_name() {
+fn invalid_arguments_get_a_suggestion() {
     refused(&["scenario", "gc-puase"], &["gc-puase", "did you mean `gc-pause`?"]);
     refused(&["scenaro", "gc-pause"], &["scenaro", "scenario"]);
     refused(&["scenario", "gc-pause", "--lock", "reddis"], &["no lock `reddis`", "did you mean `redis`, "]);
@@ -96,7 +131,7 @@ fn what_cannot_be_understood_gets_the_nearest_name() {
 }
 
 #[test]
-fn a_wrong_number_is_told_what_it_should_be() {
+fn invalid_numbers_report_the_expected_form() {
     for number in ["-1", "1.5", "x", "", "9007199254740992", "99999999999999999999"] {
         for command in ["scenario", "replay"] {
             let seed = format!("--seed={number}");
@@ -105,12 +140,11 @@ fn a_wrong_number_is_told_what_it_should_be() {
     }
     refused(&["scenario", "gc-pause", "--seed", "-1"], &["invalid value '-1' for '--seed", "a seed is"]);
     for number in ["0", "-3", "many"] {
-        refused(&["scenario", "gc-pause", "--seeds", number], &["this is how many seeds to run"]);
+        refused(&["scenario", "gc-pause", "--seeds", number], &["expected a seed count"]);
     }
-    refused(&["suite", "--threads", "-2"], &["how many threads"]);
+    refused(&["suite", "--threads", "-2"], &["expected a thread count"]);
 }
 
-/// What somebody typed is wrong, not the file.
 #[test]
 fn an_error_of_a_flag_shows_the_flag_and_no_line_of_the_file() {
     for flag in ["pause=-3s", "pause=-3s..1s", "clients=0", "lease=0s", "work=1", "work=2s..1s"] {
@@ -124,33 +158,33 @@ fn an_error_of_a_flag_shows_the_flag_and_no_line_of_the_file() {
 }
 
 #[test]
-fn a_folder_is_told_what_is_in_it() {
-    let folder = scratch("folder");
-    let path = folder.to_str().unwrap().to_owned();
-    let said = || {
+fn a_directory_argument_gets_a_hint_based_on_its_contents() {
+    let dir = scratch("folder");
+    let path = dir.to_str().unwrap().to_owned();
+    let error = || {
         refused(&["scenario", &path], &["this is a folder, and a scenario is a file"]).replace(&path, "DIR")
     };
-    let mut messages = vec![said()];
-    fs::write(folder.join("notes.txt"), "").unwrap();
-    fs::write(folder.join("Cargo.toml"), "[package]\nname = \"x\"\n").unwrap();
-    messages.push(said());
+    let mut messages = vec![error()];
+    fs::write(dir.join("notes.txt"), "").unwrap();
+    fs::write(dir.join("Cargo.toml"), "[package]\nname = \"x\"\n").unwrap();
+    messages.push(error());
     let calm = fencepost(&["scenario", "calm", "--print"]).stdout;
-    fs::create_dir(folder.join("more")).unwrap();
-    fs::write(folder.join("more/calm.toml"), &calm).unwrap();
-    messages.push(said());
-    fs::write(folder.join("calm.toml"), &calm).unwrap();
-    fs::write(folder.join("broken.toml"), calm.replacen("locks", "lokcs", 1)).unwrap();
-    messages.push(said());
-    fs::write(folder.join("run.json"), "{}").unwrap();
-    messages.push(said());
+    fs::create_dir(dir.join("more")).unwrap();
+    fs::write(dir.join("more/calm.toml"), &calm).unwrap();
+    messages.push(error());
+    fs::write(dir.join("calm.toml"), &calm).unwrap();
+    fs::write(dir.join("broken.toml"), calm.replacen("locks", "lokcs", 1)).unwrap();
+    messages.push(error());
+    fs::write(dir.join("run.json"), "{}").unwrap();
+    messages.push(error());
     insta::assert_snapshot!(messages.join("\n"));
-    refused(&["scenario", folder.join("Cargo.toml").to_str().unwrap()], &["this is no scenario file"]);
+    refused(&["scenario", dir.join("Cargo.toml").to_str().unwrap()], &["this is no scenario file"]);
 }
 
 #[test]
-fn a_broken_scenario_file_is_shown_where_it_is_broken() {
-    let folder = scratch("broken");
-    let file = folder.join("broken.toml");
+fn scenario_errors_show_their_location() {
+    let dir = scratch("broken");
+    let file = dir.join("broken.toml");
     let good = fencepost(&["scenario", "calm", "--print"]).stdout;
     fs::write(&file, good.replacen("locks", "lokcs", 1)).unwrap();
     let path = file.to_str().unwrap();
@@ -179,16 +213,16 @@ fn a_requirement_decides_the_exit_code() {
     assert!(broken.stdout.contains("NOT AS REQUIRED: redis, fence off, ledger: lost_debits 0"));
     assert_eq!(with("blocked_ms=0").code, 3, "only liveness is broken");
     assert_eq!(with("blocked_ms=0,lost_debits=0").code, 1, "safety counts more");
-    let cannot_tell = with("token_faults<5%");
-    assert_eq!(cannot_tell.code, 5, "20 seeds say no more than below 16 %");
-    assert!(cannot_tell.stdout.contains("CANNOT TELL"), "{}", cannot_tell.stdout);
+    let inconclusive = with("token_faults<5%");
+    assert_eq!(inconclusive.code, 5, "20 seeds say no more than below 16 %");
+    assert!(inconclusive.stdout.contains("INCONCLUSIVE (too few seeds)"), "{}", inconclusive.stdout);
     assert_eq!((with("token_faults<20%").code, with("lost_debits<20%").code), (0, 1));
 }
 
 #[test]
-fn nothing_that_happened_is_no_success() {
-    let folder = scratch("vacuous");
-    let file = folder.join("vacuous.toml");
+fn a_run_without_writes_is_inconclusive() {
+    let dir = scratch("vacuous");
+    let file = dir.join("vacuous.toml");
     let calm = fencepost(&["scenario", "calm", "--set", "limit=1ms", "--print"]).stdout;
     fs::write(&file, calm.split("[[expect]]").next().unwrap()).unwrap();
     let ran = fencepost(&["scenario", file.to_str().unwrap(), "--seeds", "3"]);
@@ -196,18 +230,18 @@ fn nothing_that_happened_is_no_success() {
     assert!(ran.stdout.contains("unknown"));
 }
 
-/// No job is ever finished under a lease that is shorter than the work: that is nothing to be proud of.
+/// No job can finish if the lease is shorter than the work.
 #[test]
-fn a_lock_under_which_nothing_gets_done_has_not_held() {
+fn a_lock_that_finishes_no_job_does_not_pass() {
     let arguments =
         ["--lock", "redis-no-renewal", "--workload", "invoice", "--set", "lease=1s", "--set", "work=3s"];
     let arguments = [&["scenario", "gc-pause", "--seeds", "5", "--verbose"][..], &arguments].concat();
     let ran = fencepost(&arguments);
     assert_eq!(ran.code, 5, "{}", ran.stdout);
     let words = ran.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(!words.replace("what held here is no proof", "").contains("held here"), "{}", ran.stdout);
+    assert!(!words.contains("held here"), "{}", ran.stdout);
     for expected in [
-        "[1] unknown: nothing was done",
+        "[1] unknown: no write was accepted",
         "INCONCLUSIVE: the fault never fired",
         "the work takes 3 s, the lease is 1 s, and nothing renews it",
         "none of the 20 jobs was finished",
@@ -239,8 +273,8 @@ fn json_is_the_same_on_any_number_of_threads() {
 
 #[test]
 fn json_is_written_whole_beside_the_table() {
-    let folder = scratch("json");
-    let file = folder.join("out.json");
+    let dir = scratch("json");
+    let file = dir.join("out.json");
     let ran =
         fencepost(&one_row(&["scenario", "gc-pause", "--seeds", "3", "--json", file.to_str().unwrap()]));
     assert_eq!(ran.code, 0);
@@ -249,7 +283,7 @@ fn json_is_written_whole_beside_the_table() {
     assert_eq!(document["schema"], "fencepost.scenario/1");
     let acquire_ms = document["rows"][0]["acquire_ms"]["p99"].as_f64().unwrap();
     assert!((100.0..60_000.0).contains(&acquire_ms), "{acquire_ms} ms to acquire a contended lock");
-    assert_eq!(fs::read_dir(&folder).unwrap().count(), 1, "no temporary file is left");
+    assert_eq!(fs::read_dir(&dir).unwrap().count(), 1, "no temporary file is left");
 }
 
 #[test]
@@ -265,18 +299,17 @@ fn a_changed_parameter_is_printed_run_and_reproduced() {
     assert!(replayed.stdout.contains("RUNS AGAIN after 15"), "{}", replayed.stdout);
 }
 
-/// Every finding of a run can be told, and the story says which one it tells.
 #[test]
-fn a_story_tells_the_finding_that_was_asked_for() {
+fn replay_narrates_the_selected_finding() {
     let run = one_row(&["replay", "gc-pause", "--seed", "2"]);
-    let told = |finding: &str| fencepost(&[&run[..], &["--finding", finding]].concat());
+    let narrate = |finding: &str| fencepost(&[&run[..], &["--finding", finding]].concat());
     let worst = fencepost(&run).stdout;
     let number = worst.split_once(": finding ").unwrap().1.split(' ').next().unwrap();
-    assert_eq!(told(number).stdout, worst);
+    assert_eq!(narrate(number).stdout, worst);
     let all: usize =
         worst.split_once(": finding ").unwrap().1.split([' ', ',']).nth(2).unwrap().parse().unwrap();
     for number in 1..=all {
-        let ran = told(&number.to_string());
+        let ran = narrate(&number.to_string());
         assert!(
             ran.stdout.contains(&format!("What happened: finding {number} of {all}, ")),
             "{}",
@@ -288,15 +321,15 @@ fn a_story_tells_the_finding_that_was_asked_for() {
         &["--finding 99: this run has only these", "  1  at "],
     );
     refused(&[&run[..], &["--finding", "0"]].concat(), &["counted from 1"]);
-    refused(&one_row(&["replay", "calm", "--finding", "1"]), &["nothing was found in this run"]);
+    refused(&one_row(&["replay", "calm", "--finding", "1"]), &["this run has no findings"]);
 }
 
-/// Nobody is harmed in these scenarios; something goes wrong all the same.
+/// The first two scenarios violate a guarantee without causing a data anomaly.
 #[test]
-fn without_flags_a_run_is_told_in_which_something_goes_wrong() {
+fn replay_defaults_to_a_failing_run() {
     let backup = fencepost(&["replay", "restored-backup"]).stdout;
-    for told in ["IS PUT BACK to a backup of", "The contract was broken"] {
-        assert!(backup.contains(told), "{told}: {backup}");
+    for expected in ["IS PUT BACK to a backup of", "The contract was broken"] {
+        assert!(backup.contains(expected), "{expected}: {backup}");
     }
     let failover = fencepost(&["replay", "slow-failover"]).stdout;
     assert!(failover.contains("The contract was broken"), "{failover}");
@@ -305,16 +338,16 @@ fn without_flags_a_run_is_told_in_which_something_goes_wrong() {
 
 #[test]
 fn a_saved_run_is_replayed_and_its_digest_is_checked() {
-    let folder = scratch("saved");
+    let dir = scratch("saved");
     let arguments =
-        one_row(&["scenario", "gc-pause", "--seed", "3", "--quiet", "--save", folder.to_str().unwrap()]);
+        one_row(&["scenario", "gc-pause", "--seed", "3", "--quiet", "--save", dir.to_str().unwrap()]);
     assert_eq!(fencepost(&arguments).code, 0);
-    let run = folder.join("gc-pause-redis-off-ledger-3");
-    let from_folder = fencepost(&["replay", run.to_str().unwrap()]);
-    assert_eq!(from_folder.code, 0, "{}", from_folder.stderr);
-    assert!(from_folder.stdout.contains("as saved"));
+    let run = dir.join("gc-pause-redis-off-ledger-3");
+    let from_dir = fencepost(&["replay", run.to_str().unwrap()]);
+    assert_eq!(from_dir.code, 0, "{}", from_dir.stderr);
+    assert!(from_dir.stdout.contains("as saved"));
     let file = run.join("run.json");
-    assert_eq!(fencepost(&["replay", file.to_str().unwrap()]).stdout, from_folder.stdout);
+    assert_eq!(fencepost(&["replay", file.to_str().unwrap()]).stdout, from_dir.stdout);
 
     for flag in ["--seed=3", "--lock=redis", "--fence=off", "--workload=ledger", "--set=pause=9s"] {
         let name = flag.split('=').next().unwrap();
@@ -323,7 +356,7 @@ fn a_saved_run_is_replayed_and_its_digest_is_checked() {
 
     let text = fs::read_to_string(&file).unwrap();
     let broken = |name: &str, text: String| {
-        let path = folder.join(name);
+        let path = dir.join(name);
         fs::write(&path, text).unwrap();
         path.to_str().unwrap().to_owned()
     };
@@ -332,7 +365,7 @@ fn a_saved_run_is_replayed_and_its_digest_is_checked() {
     edited["faults"][0]["lasts_ns"] = serde_json::json!(9_000_000_000_u64);
     let ran = fencepost(&["replay", &broken("edited.json", edited.to_string())]);
     assert_eq!(ran.code, 70, "a schedule that was edited gives another history");
-    assert!(ran.stderr.contains("take its `digest` out"));
+    assert!(ran.stderr.contains("remove its `digest`"));
     edited.as_object_mut().unwrap().remove("digest");
     let ran = fencepost(&["replay", &broken("edited.json", edited.to_string())]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
@@ -360,39 +393,39 @@ fn a_saved_run_is_replayed_and_its_digest_is_checked() {
     ] {
         messages += &refused(&["replay", &broken(name, text)], &[name, expected]);
     }
-    let messages = messages.replace(&format!("{}/", folder.display()), "");
+    let messages = messages.replace(&format!("{}/", dir.display()), "");
     insta::assert_snapshot!("broken_run_files", messages.replace(env!("CARGO_PKG_VERSION"), "VERSION"));
 }
 
 #[test]
 fn a_saved_history_is_what_the_checker_reads() {
-    let folder = scratch("history");
+    let dir = scratch("history");
     let arguments =
-        one_row(&["scenario", "gc-pause", "--seed", "3", "--quiet", "--save", folder.to_str().unwrap()]);
+        one_row(&["scenario", "gc-pause", "--seed", "3", "--quiet", "--save", dir.to_str().unwrap()]);
     assert_eq!(fencepost(&arguments).code, 0);
-    let file = folder.join("gc-pause-redis-off-ledger-3/history.jsonl");
+    let file = dir.join("gc-pause-redis-off-ledger-3/history.jsonl");
     let bytes = fs::read(&file).unwrap();
     let (header, entries) = fencepost::checker::jsonl::read(&bytes[..]).unwrap();
     let analysis = fencepost::checker::analyse(&header, &entries).unwrap();
     assert!(analysis.counts.double_holders > 0);
     let digest = fencepost::checker::digest(&header, &entries);
     assert_eq!(digest, fencepost::checker::Digest::of(&bytes), "the digest is that of the file");
-    let saved = fs::read_to_string(folder.join("gc-pause-redis-off-ledger-3/run.json")).unwrap();
+    let saved = fs::read_to_string(dir.join("gc-pause-redis-off-ledger-3/run.json")).unwrap();
     assert!(saved.contains(&digest.to_string()));
 }
 
 #[test]
-fn suite_runs_a_folder_and_fails_with_it() {
-    let folder = scratch("suite");
+fn suite_fails_if_a_scenario_in_the_directory_fails() {
+    let dir = scratch("suite");
     let calm = fencepost(&["scenario", "calm", "--print"]).stdout;
     let calm = calm.replace("seeds = { default = 100, redis = 300 }", "seeds = 10");
-    fs::write(folder.join("calm.toml"), &calm).unwrap();
-    let ran = fencepost(&["suite", folder.to_str().unwrap()]);
+    fs::write(dir.join("calm.toml"), &calm).unwrap();
+    let ran = fencepost(&["suite", dir.to_str().unwrap()]);
     assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
     assert!(ran.stdout.ends_with("1 passed, 0 failed\n"), "{}", ran.stdout);
     let wrong = calm + "\n[[expect]]\nlock = \"redis\"\ndouble_holders = \">0\"\n";
-    fs::write(folder.join("wrong.toml"), wrong).unwrap();
-    let ran = fencepost(&["suite", folder.to_str().unwrap()]);
+    fs::write(dir.join("wrong.toml"), wrong).unwrap();
+    let ran = fencepost(&["suite", dir.to_str().unwrap()]);
     assert_eq!(ran.code, 1);
     assert!(ran.stdout.contains("FAIL  wrong"));
     assert!(ran.stdout.contains("double_holders >0 expected, 0 found"));
@@ -438,7 +471,7 @@ fn lines_fit_80_and_120_columns() {
     }
 }
 
-/// A printed text without what steers the terminal.
+/// Strips ANSI escape sequences.
 fn plain(text: &str) -> String {
     let mut parts = text.split("\u{1b}[");
     let first = parts.next().unwrap_or_default().to_owned();
@@ -446,7 +479,7 @@ fn plain(text: &str) -> String {
 }
 
 #[test]
-fn colours_do_not_move_anything() {
+fn colours_do_not_change_the_layout() {
     for arguments in [&["scenario", "gc-pause", "--seeds", "3"][..], &["replay", "gc-pause"], &["list"]] {
         let coloured = fencepost(&[&["--color", "always"], arguments].concat()).stdout;
         let without_time = |text: &str| -> Vec<String> {
@@ -458,9 +491,9 @@ fn colours_do_not_move_anything() {
 }
 
 #[test]
-fn a_fault_of_the_lock_server_is_none_without_a_lock() {
-    let folder = scratch("no-server");
-    let file = folder.join("no-server.toml");
+fn a_server_fault_does_not_apply_to_the_unlocked_baseline() {
+    let dir = scratch("no-server");
+    let file = dir.join("no-server.toml");
     let text = fencepost(&["scenario", "calm", "--print"]).stdout;
     let fault =
         "[[faults]]\nwhat = \"kill\"\ntarget = \"redis\"\nat = \"first-grant + 250ms\"\nlasts = \"1s\"\n";
@@ -472,7 +505,7 @@ fn a_fault_of_the_lock_server_is_none_without_a_lock() {
 }
 
 #[test]
-fn colours_appear_only_where_they_are_asked_for() {
+fn color_flag_controls_escape_sequences() {
     let always = fencepost(&one_row(&["--color", "always", "scenario", "gc-pause", "--seeds", "3"]));
     assert!(always.stdout.contains("\u{1b}["));
     let never = fencepost(&one_row(&["--color", "never", "scenario", "gc-pause", "--seeds", "3"]));

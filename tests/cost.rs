@@ -1,12 +1,12 @@
-//! Work that takes long says so before it is done, and starts no more threads than it can use.
+//! Time estimates for long batches, and limits on the thread count.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// What is said first, on stderr, about work that is then stopped.
-fn first_words(arguments: &[&str], until: &str) -> String {
+/// Reads stderr up to the line that contains `until`, then kills the process.
+fn stderr_until(arguments: &[&str], until: &str) -> String {
     let mut child = Command::new(env!("CARGO_BIN_EXE_fencepost"))
         .args(arguments)
         .stdout(Stdio::null())
@@ -14,26 +14,26 @@ fn first_words(arguments: &[&str], until: &str) -> String {
         .spawn()
         .unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap());
-    let mut words = String::new();
-    while !words.contains(until) {
-        assert!(lines.read_line(&mut words).unwrap() > 0, "{until:?} is missing in {words}");
+    let mut stderr = String::new();
+    while !stderr.contains(until) {
+        assert!(lines.read_line(&mut stderr).unwrap() > 0, "{until:?} is missing in {stderr}");
     }
     child.kill().unwrap();
     child.wait().unwrap();
-    words
+    stderr
 }
 
 #[test]
-fn an_absurd_number_of_seeds_gets_a_word_and_a_way_out() {
-    let words = first_words(&["scenario", "gc-pause", "--seeds", "99999999999"], "makes it smaller");
-    assert!(words.starts_with("gc-pause takes about "), "{words}");
-    assert!(words.contains(" years: ") && words.contains(",999,999,"), "{words}");
-    assert!(words.contains("press Ctrl-C to stop and see what was finished"), "{words}");
-    assert!(words.contains("what makes it smaller: --seeds 300  or  --lock redis"), "{words}");
+fn a_huge_seed_count_gets_an_estimate_and_hints() {
+    let stderr = stderr_until(&["scenario", "gc-pause", "--seeds", "99999999999"], "to shorten it");
+    assert!(stderr.starts_with("gc-pause takes about "), "{stderr}");
+    assert!(stderr.contains(" years: ") && stderr.contains(",999,999,"), "{stderr}");
+    assert!(stderr.contains("press Ctrl-C to stop with partial results"), "{stderr}");
+    assert!(stderr.contains("to shorten it: --seeds 300  or  --lock redis"), "{stderr}");
 }
 
 #[test]
-fn so_does_an_absurd_file() {
+fn a_huge_seed_count_in_a_file_gets_an_estimate() {
     let text =
         Command::new(env!("CARGO_BIN_EXE_fencepost")).args(["scenario", "gc-pause", "--print"]).output();
     let text = String::from_utf8(text.unwrap().stdout).unwrap();
@@ -41,28 +41,28 @@ fn so_does_an_absurd_file() {
     let text = text.replace(seeds, "seeds = 99999999999");
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("absurd.toml");
     fs::write(&file, text).unwrap();
-    let words = first_words(&["scenario", file.to_str().unwrap()], "makes it smaller");
-    assert!(words.starts_with("absurd takes about "), "{words}");
-    let words = first_words(&["suite", file.to_str().unwrap()], "takes about");
-    assert!(words.starts_with("suite takes about "), "{words}");
+    let stderr = stderr_until(&["scenario", file.to_str().unwrap()], "to shorten it");
+    assert!(stderr.starts_with("absurd takes about "), "{stderr}");
+    let stderr = stderr_until(&["suite", file.to_str().unwrap()], "takes about");
+    assert!(stderr.starts_with("suite takes about "), "{stderr}");
 }
 
 #[test]
-fn runs_that_take_long_get_a_word_too() {
+fn slow_runs_get_hints() {
     let crowd = ["scenario", "gc-pause", "--set", "clients=1000", "--set", "jobs=20"];
-    let words = first_words(&crowd, "makes it smaller");
-    assert!(words.contains("--set clients=3  or  --set jobs=4  or  --lock redis"), "{words}");
+    let stderr = stderr_until(&crowd, "to shorten it");
+    assert!(stderr.contains("--set clients=3  or  --set jobs=4  or  --lock redis"), "{stderr}");
 }
 
 #[test]
-fn what_is_soon_done_says_nothing() {
+fn short_batches_print_no_estimate() {
     let arguments = ["scenario", "gc-pause", "--seeds", "3", "--lock", "redis"];
     let output = Command::new(env!("CARGO_BIN_EXE_fencepost")).args(arguments).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
 }
 
 #[test]
-fn threads_that_would_have_nothing_to_do_are_not_started() {
+fn threads_are_capped_at_the_number_of_runs() {
     let ran = |threads: &str| {
         let one_run = ["scenario", "gc-pause", "--seed", "0", "--lock", "redis", "--fence", "off"];
         let one_run = [&one_run[..], &["--workload", "ledger", "--verbose", "--threads", threads]].concat();

@@ -1,5 +1,5 @@
-//! Same binary, scenario and seed: the same history. That the thread count and the order of the work change nothing is seen
-//! in `scenarios.rs`, with every scenario. Debug and release are compared in `.ci/run`.
+//! The same binary, scenario and seed produce the same history. `scenarios.rs` checks independence from thread
+//! count and run order, and `.ci/full` compares build profiles.
 
 use std::cell::Cell;
 
@@ -38,7 +38,7 @@ fn different_seeds_are_different_runs() {
     assert_ne!(digest(0), digest(1));
 }
 
-/// A fence that refuses every hundredth write of its thread: a choice that depends on where a run runs.
+/// A nondeterministic fence that rejects every hundredth write on its thread.
 struct ThreadFence(Box<dyn Fence>);
 
 thread_local! {

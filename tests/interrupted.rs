@@ -1,4 +1,4 @@
-//! What is left of a run that somebody stops: by Ctrl-C, by a time-out, by a terminal that closes.
+//! Partial results after SIGINT, SIGTERM and SIGHUP.
 
 #![cfg(unix)]
 use std::fs;
@@ -17,7 +17,7 @@ struct Ran {
     stderr: String,
 }
 
-/// Reads a stream to its end, for others to look at meanwhile.
+/// Reads a stream into a shared buffer on a background thread.
 fn read(mut stream: impl Read + Send + 'static) -> (Arc<Mutex<Vec<u8>>>, JoinHandle<()>) {
     let all = Arc::new(Mutex::new(Vec::new()));
     let shared = Arc::clone(&all);
@@ -34,7 +34,7 @@ fn text(bytes: &Mutex<Vec<u8>>) -> String {
     String::from_utf8_lossy(&bytes.lock().unwrap()).into_owned()
 }
 
-/// Starts what would take years, waits until it has printed some words, and sends it signals.
+/// Starts a long batch, waits until it prints `words`, and sends it `signals`.
 fn interrupted(arguments: &[&str], words: &str, signals: &[&str]) -> Ran {
     let mut child = Command::new(env!("CARGO_BIN_EXE_fencepost"))
         .args(arguments)
@@ -65,22 +65,22 @@ fn send(signal: &str, child: &Child) {
     assert!(Command::new("sh").args(["-c", &command]).status().unwrap().success());
 }
 
-/// A folder of this test's own, empty at the start.
+/// Creates an empty directory for one test.
 fn scratch(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interrupted").join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interrupted").join(name);
+    let _ = fs::remove_dir_all(&dir);
+    fs::create_dir_all(&dir).unwrap();
+    dir
 }
 
-/// An estimate comes when some runs are finished.
+/// The estimate shows that some runs have finished.
 const ESTIMATE: &str = "takes about";
 const YEARS: [&str; 6] = ["scenario", "gc-pause", "--seeds", "99999999999", "--threads", "2"];
 
 #[test]
-fn a_time_out_leaves_what_was_finished_with_as_many_seeds_in_each_row() {
-    let folder = scratch("time-out");
-    let (json, saved) = (folder.join("out.json"), folder.join("runs"));
+fn sigterm_keeps_the_same_completed_seeds_in_every_row() {
+    let dir = scratch("time-out");
+    let (json, saved) = (dir.join("out.json"), dir.join("runs"));
     let keep = ["--require", "lost_debits=0", "--json", json.to_str().unwrap()];
     let keep = [&keep[..], &["--save", saved.to_str().unwrap()]].concat();
     // `timeout` sends its signal to the program and to its group.
@@ -102,17 +102,16 @@ fn a_time_out_leaves_what_was_finished_with_as_many_seeds_in_each_row() {
 }
 
 #[test]
-fn ctrl_c_is_no_different() {
+fn sigint_keeps_partial_results() {
     let ran = interrupted(&[&YEARS[..], &["--json", "-"]].concat(), ESTIMATE, &["INT"]);
     assert_eq!(ran.code, Some(130), "{}", ran.stderr);
     let document: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!(document["interrupted"], true);
 }
 
-/// Unless it is meant to go on without its terminal.
 #[cfg(target_os = "linux")]
 #[test]
-fn a_closed_terminal_is_no_different_either_but_for_nohup() {
+fn sighup_interrupts_unless_ignored() {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
     let is_ignored = u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 != 0;
@@ -123,7 +122,7 @@ fn a_closed_terminal_is_no_different_either_but_for_nohup() {
 }
 
 #[test]
-fn what_is_finished_is_what_that_many_seeds_give() {
+fn partial_results_equal_a_complete_run_of_as_many_seeds() {
     let row = ["--lock", "redis", "--fence", "off", "--workload", "ledger", "--json", "-"];
     let ran = interrupted(&[&YEARS[..], &row].concat(), ESTIMATE, &["TERM"]);
     let stopped: Value = serde_json::from_str(&ran.stdout).unwrap();
@@ -140,7 +139,7 @@ fn what_is_finished_is_what_that_many_seeds_give() {
 
 #[test]
 fn a_suite_prints_the_scenarios_that_were_finished() {
-    let folder = scratch("suite");
+    let dir = scratch("suite");
     let with_seeds = |name: &str, seeds: &str| {
         let output =
             Command::new(env!("CARGO_BIN_EXE_fencepost")).args(["scenario", name, "--print"]).output();
@@ -148,9 +147,9 @@ fn a_suite_prints_the_scenarios_that_were_finished() {
         let line = text.lines().find(|line| line.starts_with("seeds = ")).unwrap();
         text.replace(line, &format!("seeds = {seeds}"))
     };
-    fs::write(folder.join("a-short.toml"), with_seeds("calm", "5")).unwrap();
-    fs::write(folder.join("b-long.toml"), with_seeds("gc-pause", "99999999999")).unwrap();
-    let ran = interrupted(&["suite", folder.to_str().unwrap()], "pass  a-short", &["TERM"]);
+    fs::write(dir.join("a-short.toml"), with_seeds("calm", "5")).unwrap();
+    fs::write(dir.join("b-long.toml"), with_seeds("gc-pause", "99999999999")).unwrap();
+    let ran = interrupted(&["suite", dir.to_str().unwrap()], "pass  a-short", &["TERM"]);
     assert_eq!(ran.code, Some(130), "{}", ran.stderr);
     assert!(ran.stdout.starts_with("pass  a-short"), "{}", ran.stdout);
     assert!(ran.stdout.ends_with("1 passed, 0 failed, 1 not finished\n"), "{}", ran.stdout);

@@ -1,4 +1,4 @@
-//! What `--json` writes is what `docs/scenario.schema.json` and `docs/suite.schema.json` say.
+//! Validates `--json` output against the schemas in `docs/`.
 
 use std::fs;
 use std::path::Path;
@@ -54,7 +54,7 @@ fn document() -> Value {
 }
 
 #[test]
-fn the_document_is_what_the_schema_says_and_the_schema_notices_what_is_not() {
+fn scenario_schema_accepts_the_output_and_rejects_mutations() {
     let schema = scenario_schema();
     let all = |document: &Value| errors(&schema, document);
     let document = document();
@@ -76,7 +76,7 @@ fn the_document_is_what_the_schema_says_and_the_schema_notices_what_is_not() {
 }
 
 #[test]
-fn the_document_of_a_matrix_is_what_its_schema_says() {
+fn matrix_output_matches_its_schema() {
     let schema: Value = serde_json::from_str(include_str!("../docs/matrix.schema.json")).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
         .args(["matrix", "--lock", "redis", "--seeds", "1", "--json", "-"])
@@ -87,13 +87,13 @@ fn the_document_of_a_matrix_is_what_its_schema_says() {
 }
 
 #[test]
-fn the_document_of_a_suite_is_what_its_schema_says() {
+fn suite_output_matches_its_schema() {
     let schema: Value = serde_json::from_str(include_str!("../docs/suite.schema.json")).unwrap();
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("suite-schema");
-    fs::create_dir_all(&folder).unwrap();
-    fs::write(folder.join("calm.toml"), builtin::find("calm").unwrap().source).unwrap();
-    fs::write(folder.join("broken.toml"), "format = 1\nlokcs = 2\n").unwrap();
-    for arguments in [&["--seeds", "1"][..], &[folder.to_str().unwrap()]] {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("suite-schema");
+    fs::create_dir_all(&dir).unwrap();
+    fs::write(dir.join("calm.toml"), builtin::find("calm").unwrap().source).unwrap();
+    fs::write(dir.join("broken.toml"), "format = 1\nlokcs = 2\n").unwrap();
+    for arguments in [&["--seeds", "1"][..], &[dir.to_str().unwrap()]] {
         let output = Command::new(env!("CARGO_BIN_EXE_fencepost"))
             .args([&["suite", "--json", "-"], arguments].concat())
             .output()
@@ -106,9 +106,9 @@ fn the_document_of_a_suite_is_what_its_schema_says() {
 }
 
 #[test]
-fn the_document_of_a_check_is_what_its_schema_says() {
+fn check_output_matches_its_schema() {
     let schema: Value = serde_json::from_str(include_str!("../docs/check.schema.json")).unwrap();
-    let folder = scratch("check-schema");
+    let dir = scratch("check-schema");
     let acquired = |process: u8, ttl: &str| {
         let line = |kind: &str, time: u8| {
             format!(
@@ -118,14 +118,14 @@ fn the_document_of_a_check_is_what_its_schema_says() {
         line("invoke", 2 * process) + &line("ok", 2 * process + 1)
     };
     let lease = ",\"ttl\":\"10s\"";
-    fs::write(folder.join("1-ok.jsonl"), acquired(1, "")).unwrap();
-    fs::write(folder.join("2-illegal.jsonl"), acquired(1, lease) + &acquired(2, lease)).unwrap();
-    fs::write(folder.join("3-unknown.jsonl"), "").unwrap();
-    fs::write(folder.join("4-bad.jsonl"), "{").unwrap();
+    fs::write(dir.join("1-ok.jsonl"), acquired(1, "")).unwrap();
+    fs::write(dir.join("2-illegal.jsonl"), acquired(1, lease) + &acquired(2, lease)).unwrap();
+    fs::write(dir.join("3-unknown.jsonl"), "").unwrap();
+    fs::write(dir.join("4-bad.jsonl"), "{").unwrap();
     let row =
         ["--seed", "3", "--lock", "redis", "--fence", "off", "--workload", "ledger", "--quiet", "--save"];
-    fencepost(&[&["scenario", "gc-pause"], &row[..], &[folder.join("5-own").to_str().unwrap()]].concat());
-    let ran = fencepost(&["check", folder.to_str().unwrap(), "--json", "-"]);
+    fencepost(&[&["scenario", "gc-pause"], &row[..], &[dir.join("5-own").to_str().unwrap()]].concat());
+    let ran = fencepost(&["check", dir.to_str().unwrap(), "--json", "-"]);
     let document: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!((ran.code, &document["exit_code"]), (2, &json!(2)));
     let verdicts: Vec<&Value> =

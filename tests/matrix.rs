@@ -1,4 +1,4 @@
-//! `fencepost matrix`: which lock for what.
+//! `fencepost matrix`: cells, ratings and costs.
 
 use serde_json::Value;
 
@@ -15,8 +15,8 @@ fn lock<'a>(document: &'a Value, name: &str) -> &'a Value {
 }
 
 #[test]
-fn it_says_what_to_take_and_why() {
-    // The longest name and the longest words are among them.
+fn tables_and_recommendations_fit_80_columns() {
+    // These locks include the longest name and the widest cells.
     let locks = ["redis", "postgres-for-update", "postgres-advisory-elsewhere", "none"];
     let locks = locks.map(|lock| ["--lock", lock]).concat();
     let ran = fencepost(&[&["matrix", "--seeds", "20"], &locks[..]].concat());
@@ -27,7 +27,7 @@ fn it_says_what_to_take_and_why() {
     }
 }
 
-/// What a lock's cell says, and the fence that was enough.
+/// Returns a cell's result and the fence that sufficed.
 fn cell<'a>(document: &'a Value, name: &str, fault: &str) -> (&'a str, Option<&'a str>) {
     let faults = lock(document, name)["faults"].as_array().unwrap();
     let cell = faults.iter().find(|cell| cell["fault"] == fault).unwrap();
@@ -35,7 +35,7 @@ fn cell<'a>(document: &'a Value, name: &str, fault: &str) -> (&'a str, Option<&'
 }
 
 #[test]
-fn each_lock_is_fit_for_what_it_is_known_for() {
+fn ratings_match_the_known_properties_of_each_lock() {
     let document = json(&["--seeds", "30"]);
     let is_fit = |name: &str, purpose: &str| lock(&document, name)[purpose] == true;
     for name in ["redis", "redis-sentinel", "postgres-lease", "postgres-advisory-elsewhere"] {
@@ -47,45 +47,46 @@ fn each_lock_is_fit_for_what_it_is_known_for() {
     assert!(is_fit("none", "fit_for_correctness") && !is_fit("none", "fit_for_efficiency"));
     assert!(document["advice"].as_array().unwrap().iter().all(|advice| advice["borne_out"] != false));
 
-    // What a server has forgotten it gives out again, with the same token: then only versions help, and a lock with tokens is
-    // judged with both.
+    // A server that loses a grant reissues its token, so only `cas` helps. Locks with tokens are run with both
+    // fences.
     assert_eq!(cell(&document, "redis", "clock"), ("saved", Some("read-write")));
     assert_eq!(cell(&document, "redis", "crash"), ("saved", Some("cas")));
     assert_eq!(cell(&document, "redis", "disk"), ("saved", Some("cas")));
     assert_eq!(cell(&document, "redlock", "pause"), ("fenced", Some("cas")));
     assert_eq!(cell(&document, "postgres-for-update", "disk"), ("failed", None));
-    // A standby does not have what nobody waited for.
+    // An asynchronous standby can lack acknowledged writes.
     assert_eq!(cell(&document, "postgres-for-update", "crash"), ("held", None));
     assert_eq!(cell(&document, "postgres-patroni-for-update", "crash"), ("failed", None));
-    // With a key that is stored with it nothing is charged twice, whatever the lock.
+    // An idempotency key prevents double debits under every lock.
     let rows = document["rows"].as_array().unwrap();
     let with_key: Vec<_> = rows.iter().filter(|row| row["fence"] == "idempotency").collect();
     assert!(with_key.len() > 50 && with_key.iter().all(|row| row["double_debits"] == 0));
 
-    // An open session costs etcd one commit: to its leader and from there to another server, with one sync.
+    // With an open session, an etcd acquire is one commit: a round trip to the leader, one to a follower, and an
+    // fsync.
     let (etcd, redis) = (lock(&document, "etcd"), lock(&document, "redis"));
     assert_eq!((&etcd["round_trips"], &etcd["fsyncs"]), (&2.into(), &1.into()));
     assert_eq!((&redis["round_trips"], &redis["fsyncs"]), (&1.into(), &0.into()));
-    // Nobody tells a database that a host is gone: 7,200 s of silence, and nine questions.
+    // PostgreSQL detects a dead host only by TCP keepalive: 7,200 s idle, then nine probes.
     let waited_ms = lock(&document, "postgres-for-update")["wait_after_death_ms"].as_u64().unwrap();
     assert!((7_874_000..7_877_000).contains(&waited_ms), "{waited_ms}");
 }
 
 #[test]
-fn it_is_the_same_on_any_number_of_threads() {
+fn output_is_independent_of_the_thread_count() {
     let on = |threads| json(&["--seeds", "5", "--lock", "redis*", "--lock", "etcd", "--threads", threads]);
     assert_eq!(on("1"), on("2"));
 }
 
 #[test]
-fn a_lock_that_it_does_not_have_gets_the_nearest_name() {
+fn an_unknown_lock_gets_a_suggestion() {
     refused(&["matrix", "--lock", "etcdd"], &["no lock `etcdd`: did you mean `etcd`, ", "list locks"]);
     refused(&["matrix", "--seeds", "0"], &["--seeds"]);
 }
 
-/// Most code never looks at its deadline.
+/// Clients that never check their lease are common, but not among the default rows.
 #[test]
-fn it_runs_any_other_lock_under_the_faults_that_its_service_meets() {
+fn any_lock_runs_under_the_faults_of_its_service() {
     let document = json(&["--seeds", "10", "--lock", "redis-unchecked", "--lock", "postgres-advisory"]);
     let names: Vec<_> = document["locks"].as_array().unwrap().iter().map(|lock| &lock["lock"]).collect();
     assert_eq!(names, ["redis-unchecked", "postgres-advisory"]);

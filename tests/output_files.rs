@@ -1,4 +1,4 @@
-//! What a user names is written, and nothing that is no plain file is ever replaced.
+//! Output paths of every file type. Only regular files may be replaced.
 
 #![cfg(unix)]
 use std::fs::{self, File};
@@ -11,7 +11,7 @@ use std::thread;
 
 use crate::support::{Ran, fencepost, names_in, program, refused, scratch};
 
-/// A scenario of a moment, with its results as JSON in this file.
+/// Returns the arguments of a short scenario that writes JSON to `file`.
 fn arguments(file: &str) -> Vec<&str> {
     let row = ["--lock", "redis", "--fence", "off", "--workload", "ledger"];
     [&["scenario", "gc-pause", "--seeds", "2", "--json", file][..], &row].concat()
@@ -32,13 +32,13 @@ fn assert_document(text: &str) {
 }
 
 #[test]
-fn a_plain_file_is_replaced_whole_and_keeps_its_permissions() {
-    let folder = scratch("plain");
-    let file = folder.join("out.json");
+fn a_regular_file_is_replaced_atomically_and_keeps_its_permissions() {
+    let dir = scratch("plain");
+    let file = dir.join("out.json");
     written(&file);
     assert_document(&fs::read_to_string(&file).unwrap());
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
-    let usual = folder.join("usual");
+    let usual = dir.join("usual");
     fs::write(&usual, "").unwrap();
     assert_eq!(mode(&file), mode(&usual), "like any new file");
     fs::remove_file(&usual).unwrap();
@@ -50,33 +50,33 @@ fn a_plain_file_is_replaced_whole_and_keeps_its_permissions() {
     assert_document(&fs::read_to_string(&file).unwrap());
     assert_eq!(mode(&file), 0o640);
     assert_ne!(fs::metadata(&file).unwrap().ino(), before.ino(), "it was written beside and renamed");
-    assert_eq!(names_in(&folder), ["out.json"]);
+    assert_eq!(names_in(&dir), ["out.json"]);
 }
 
 #[test]
 fn a_link_is_followed_and_stays() {
-    let folder = scratch("links");
-    fs::create_dir(folder.join("there")).unwrap();
-    let is_link = |name: &str| fs::symlink_metadata(folder.join(name)).unwrap().is_symlink();
+    let dir = scratch("links");
+    fs::create_dir(dir.join("there")).unwrap();
+    let is_link = |name: &str| fs::symlink_metadata(dir.join(name)).unwrap().is_symlink();
 
-    fs::write(folder.join("there/old.json"), "old").unwrap();
-    symlink("there/old.json", folder.join("first")).unwrap();
-    symlink(folder.join("first"), folder.join("second")).unwrap();
-    written(&folder.join("second"));
+    fs::write(dir.join("there/old.json"), "old").unwrap();
+    symlink("there/old.json", dir.join("first")).unwrap();
+    symlink(dir.join("first"), dir.join("second")).unwrap();
+    written(&dir.join("second"));
     assert!(is_link("first") && is_link("second"));
-    assert_document(&fs::read_to_string(folder.join("there/old.json")).unwrap());
+    assert_document(&fs::read_to_string(dir.join("there/old.json")).unwrap());
 
-    symlink("there/new.json", folder.join("dangling")).unwrap();
-    written(&folder.join("dangling"));
+    symlink("there/new.json", dir.join("dangling")).unwrap();
+    written(&dir.join("dangling"));
     assert!(is_link("dangling"));
-    assert_document(&fs::read_to_string(folder.join("there/new.json")).unwrap());
-    assert_eq!(names_in(&folder.join("there")), ["new.json", "old.json"]);
+    assert_document(&fs::read_to_string(dir.join("there/new.json")).unwrap());
+    assert_eq!(names_in(&dir.join("there")), ["new.json", "old.json"]);
 
-    symlink("nowhere/new.json", folder.join("to-no-folder")).unwrap();
-    symlink("round", folder.join("about")).unwrap();
-    symlink("about", folder.join("round")).unwrap();
-    for (name, expected) in [("to-no-folder", "there is no folder"), ("round", "links")] {
-        let path = folder.join(name);
+    symlink("nowhere/new.json", dir.join("to-no-folder")).unwrap();
+    symlink("round", dir.join("about")).unwrap();
+    symlink("about", dir.join("round")).unwrap();
+    for (name, expected) in [("to-no-folder", "there is no directory"), ("round", "links")] {
+        let path = dir.join(name);
         refused(&arguments(path.to_str().unwrap()), &["--json", name, expected]);
         assert!(is_link(name));
     }
@@ -84,10 +84,10 @@ fn a_link_is_followed_and_stays() {
 
 #[test]
 fn a_pipe_is_written_into_and_stays() {
-    let folder = scratch("pipe");
-    let pipe = folder.join("pipe");
+    let dir = scratch("pipe");
+    let pipe = dir.join("pipe");
     make_node(&pipe, &["p"]).expect("a pipe can always be made");
-    let link = folder.join("link");
+    let link = dir.join("link");
     symlink("pipe", &link).unwrap();
     for path in [&pipe, &link] {
         let from = pipe.clone();
@@ -96,15 +96,15 @@ fn a_pipe_is_written_into_and_stays() {
         assert!(fs::symlink_metadata(&pipe).unwrap().file_type().is_fifo());
         assert_document(&reader.join().unwrap());
     }
-    assert_eq!(names_in(&folder), ["link", "pipe"]);
+    assert_eq!(names_in(&dir), ["link", "pipe"]);
 }
 
 #[test]
 fn a_socket_is_written_into_and_stays() {
     // The name of a socket must be short.
-    let folder = std::env::temp_dir().join(format!("fencepost-{}", std::process::id()));
-    fs::create_dir_all(&folder).unwrap();
-    let path = folder.join("socket");
+    let dir = std::env::temp_dir().join(format!("fencepost-{}", std::process::id()));
+    fs::create_dir_all(&dir).unwrap();
+    let path = dir.join("socket");
     let listener = UnixListener::bind(&path).unwrap();
     let reader = thread::spawn(move || {
         let mut text = String::new();
@@ -114,16 +114,15 @@ fn a_socket_is_written_into_and_stays() {
     written(&path);
     assert!(fs::symlink_metadata(&path).unwrap().file_type().is_socket());
     assert_document(&reader.join().unwrap());
-    fs::remove_dir_all(&folder).unwrap();
+    fs::remove_dir_all(&dir).unwrap();
 }
 
-/// Devices of the test's own. Where nobody but the superuser may make them, nobody else can replace those of the
-/// system either.
+/// Uses private device nodes if possible. A user who cannot create them cannot replace the system's either.
 #[test]
 fn a_device_stays_and_a_full_one_is_an_error() {
-    let folder = scratch("devices");
+    let dir = scratch("devices");
     let device = |name: &str, minor: &str, of_system: &str| -> PathBuf {
-        let path = folder.join(name);
+        let path = dir.join(name);
         let works =
             make_node(&path, &["c", "1", minor]).is_some() && File::options().write(true).open(&path).is_ok();
         if works { path } else { of_system.into() }
@@ -144,21 +143,21 @@ fn a_device_stays_and_a_full_one_is_an_error() {
 }
 
 #[test]
-fn open_files_are_written_into_whatever_they_are() {
+fn open_descriptors_of_any_type_are_written_to() {
     if !Path::new("/proc/self/fd").exists() {
         return;
     }
-    let folder = scratch("open");
-    // As /dev/stdout and /dev/stderr are; those stay out of harm's way.
+    let dir = scratch("open");
+    // Private equivalents of /dev/stdout and /dev/stderr, so that a bug cannot replace the real ones.
     let links = scratch("open-links");
     let [stdout, stderr] = [("stdout", "1"), ("stderr", "2")].map(|(name, number)| {
         symlink(format!("/proc/self/fd/{number}"), links.join(name)).unwrap();
         links.join(name)
     });
     for name in [stdout.to_str().unwrap(), "/proc/self/fd/1", "/dev/fd/1"] {
-        // A pipe, and a plain file: the table is there, too.
+        // The table is kept whether stdout is a pipe or a regular file.
         let ran = fencepost(&arguments(name));
-        let file = folder.join("stdout");
+        let file = dir.join("stdout");
         let stdout = File::create(&file).unwrap();
         let of_file = Ran::of(program(&arguments(name)).stdout(stdout).output().unwrap());
         assert_eq!((ran.code, of_file.code), (0, 0), "{name}: {}{}", ran.stderr, of_file.stderr);
@@ -173,38 +172,38 @@ fn open_files_are_written_into_whatever_they_are() {
     assert_document(&ran.stderr);
     assert!([stdout, stderr].iter().all(|link| link.is_symlink()));
 
-    let log = folder.join("log");
+    let log = dir.join("log");
     let script = format!(
         "exec 3>'{log}'; echo begin >&3; '{program}' {arguments} 3>&3 >'{table}'; echo \"code $?\"",
         log = log.display(),
         program = env!("CARGO_BIN_EXE_fencepost"),
         arguments = arguments("/proc/self/fd/3").join(" "),
-        table = folder.join("table").display(),
+        table = dir.join("table").display(),
     );
     let ran = Ran::of(Command::new("sh").args(["-c", &script]).output().unwrap());
     assert_eq!(ran.stdout, "code 0\n", "{}", ran.stderr);
     let log = fs::read_to_string(log).unwrap();
     assert_document(log.strip_prefix("begin\n").unwrap());
-    assert_eq!(names_in(&folder), ["log", "stdout", "table"]);
+    assert_eq!(names_in(&dir), ["log", "stdout", "table"]);
 }
 
 #[test]
-fn what_cannot_be_written_is_refused_before_anything_runs() {
-    let folder = scratch("refused");
-    let place = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-    fs::write(place("file"), "").unwrap();
+fn unwritable_paths_are_rejected_before_anything_runs() {
+    let dir = scratch("refused");
+    let path_of = |name: &str| dir.join(name).to_str().unwrap().to_owned();
+    fs::write(path_of("file"), "").unwrap();
     for (path, expected) in [
-        (place(""), "a folder, and a file is expected"),
-        (place("."), "a folder, and a file is expected"),
-        (place("new/"), "a folder, and a file is expected"),
-        (place("no/out.json"), "there is no folder"),
-        (place("file/out.json"), "Not a directory"),
+        (path_of(""), "expected a file, found a directory"),
+        (path_of("."), "expected a file, found a directory"),
+        (path_of("new/"), "expected a file, found a directory"),
+        (path_of("no/out.json"), "there is no directory"),
+        (path_of("file/out.json"), "Not a directory"),
     ] {
         refused(&arguments(&path), &[&format!("--json {path}: "), expected]);
     }
-    refused(&["scenario", "gc-pause", "--save", &place("file")], &["--save", "exists"]);
-    assert_eq!(names_in(&folder), ["file"]);
-    // For the superuser no folder is closed, but this one takes no files from anybody.
+    refused(&["scenario", "gc-pause", "--save", &path_of("file")], &["--save", "exists"]);
+    assert_eq!(names_in(&dir), ["file"]);
+    // Not even root can create files in /proc.
     if Path::new("/proc/self/task").exists() {
         refused(&arguments("/proc/out.json"), &["--json /proc/out.json: "]);
         refused(&["scenario", "gc-pause", "--save", "/proc/self"], &["--save /proc/self"]);
@@ -213,12 +212,12 @@ fn what_cannot_be_written_is_refused_before_anything_runs() {
 
 #[test]
 fn a_file_of_a_saved_run_replaces_plain_files_only() {
-    let folder = scratch("foreign");
-    let run = folder.join("gc-pause-redis-off-ledger-3");
+    let dir = scratch("foreign");
+    let run = dir.join("gc-pause-redis-off-ledger-3");
     fs::create_dir(&run).unwrap();
-    fs::write(folder.join("precious"), "precious").unwrap();
+    fs::write(dir.join("precious"), "precious").unwrap();
     let save = || {
-        let save = ["--seed", "3", "--save", folder.to_str().unwrap()];
+        let save = ["--seed", "3", "--save", dir.to_str().unwrap()];
         let row = ["--lock", "redis", "--fence", "off", "--workload", "ledger"];
         fencepost(&[&["scenario", "gc-pause"][..], &save, &row].concat())
     };
@@ -234,20 +233,20 @@ fn a_file_of_a_saved_run_replaces_plain_files_only() {
         assert!(ran.stdout.contains("lost debits"));
         fs::remove_file(run.join(name)).unwrap();
     }
-    // A name that was once used for what is not complete yet.
+    // Earlier versions used this name for the temporary file.
     symlink("../precious", run.join("history.part")).unwrap();
     assert_eq!(save().code, 0);
-    assert_eq!(fs::read_to_string(folder.join("precious")).unwrap(), "precious");
+    assert_eq!(fs::read_to_string(dir.join("precious")).unwrap(), "precious");
     assert_eq!(names_in(&run), ["history.jsonl", "history.part", "run.json"]);
 }
 
-/// A disk that is full, in small: no file may be longer than half a kilobyte.
+/// Simulates a full disk with a file size limit of 512 bytes.
 #[test]
-fn a_write_that_fails_leaves_what_was_there() {
-    let folder = scratch("full");
-    let file = folder.join("out.json");
+fn a_failed_write_keeps_the_old_file() {
+    let dir = scratch("full");
+    let file = dir.join("out.json");
     fs::write(&file, "old").unwrap();
-    let save = folder.join("saved");
+    let save = dir.join("saved");
     let script = format!(
         "trap '' XFSZ; ulimit -f 1; exec '{program}' {arguments} --seed 3 --save '{save}'",
         program = env!("CARGO_BIN_EXE_fencepost"),
@@ -260,7 +259,7 @@ fn a_write_that_fails_leaves_what_was_there() {
         assert!(ran.stderr.contains(&format!("{failed}: File too large")), "{}", ran.stderr);
     }
     assert_eq!(fs::read_to_string(&file).unwrap(), "old");
-    assert_eq!(names_in(&folder), ["out.json", "saved"]);
+    assert_eq!(names_in(&dir), ["out.json", "saved"]);
     assert_eq!(names_in(&save.join("gc-pause-redis-off-ledger-3")), [""; 0]);
 }
 
@@ -273,11 +272,10 @@ fn a_full_stdout_is_an_error_whatever_is_printed() {
     }
 }
 
-/// That nobody reads the table is no reason to lose the results, nor to call a broken requirement fine.
 #[test]
-fn a_closed_pipe_costs_neither_the_file_nor_the_exit_code() {
-    let folder = scratch("closed");
-    let file = folder.join("out.json");
+fn a_closed_pipe_affects_neither_the_file_nor_the_exit_code() {
+    let dir = scratch("closed");
+    let file = dir.join("out.json");
     let mut all = arguments(file.to_str().unwrap());
     all.extend(["--require", "lost_debits=0"]);
     let mut child = program(&all).stdout(std::process::Stdio::piped()).spawn().unwrap();
@@ -286,7 +284,7 @@ fn a_closed_pipe_costs_neither_the_file_nor_the_exit_code() {
     assert_document(&fs::read_to_string(&file).unwrap());
 }
 
-/// Makes a node by `mknod`, if this user may.
+/// Runs `mknod`. Returns `None` if that fails, as it does without permission.
 fn make_node(path: &Path, kind: &[&str]) -> Option<()> {
     let made = Command::new("mknod").arg(path).args(kind).output().ok()?;
     made.status.success().then_some(())

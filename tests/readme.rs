@@ -1,4 +1,4 @@
-//! What README shows is what the program prints.
+//! Checks the documentation's sample output, timeline and links.
 
 use std::env;
 use std::path::Path;
@@ -53,7 +53,7 @@ fn readme_begins_with_the_command_and_the_tests() {
     assert!(first_screen.iter().any(|line| line.starts_with("cargo test --workspace")));
 }
 
-/// The anchors that a page's headings have.
+/// Returns the anchors of a page's headings.
 fn anchors(page: &str) -> Vec<String> {
     let headings = page.lines().filter_map(|line| line.strip_prefix('#'));
     let anchor = |heading: &str| {
@@ -65,7 +65,7 @@ fn anchors(page: &str) -> Vec<String> {
 }
 
 #[test]
-fn links_between_the_documents_lead_somewhere() {
+fn links_between_documents_resolve() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut seen = 0;
     let files =
@@ -91,15 +91,15 @@ fn links_between_the_documents_lead_somewhere() {
 }
 
 #[test]
-fn the_picture_is_what_the_program_draws() {
+fn readme_timeline_is_up_to_date() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/images/gc-pause.svg");
     let new = Path::new(env!("CARGO_TARGET_TMPDIR")).join("gc-pause.svg");
-    let command = "replay gc-pause --seed 2 --lock redis --fence write --workload ledger --quiet --picture";
+    let command = "replay gc-pause --seed 2 --lock redis --fence write --workload ledger --quiet --svg";
     printed(&format!("{command} {}", new.display()));
     let drawn = std::fs::read_to_string(new).expect("it is written");
     if env::var_os("UPDATE_README").is_some() {
         std::fs::write(&file, &drawn).expect("it can be written");
     }
     let shown = std::fs::read_to_string(file).expect("it is there");
-    assert!(shown == drawn, "docs/images/gc-pause.svg: set UPDATE_README=1 to draw it anew");
+    assert!(shown == drawn, "docs/images/gc-pause.svg: set UPDATE_README=1 to regenerate it");
 }

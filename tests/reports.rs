@@ -1,13 +1,13 @@
-//! Pages of saved runs and of histories that others have recorded.
+//! HTML pages for saved runs and external histories.
 
 use std::fs;
 
 use crate::support::{fencepost, names_in, refused, scratch};
 
 #[test]
-fn saved_runs_are_shown_side_by_side_whatever_version_has_saved_them() {
-    let folder = scratch("reports");
-    let saved = folder.join("saved");
+fn saved_runs_of_any_version_are_compared() {
+    let dir = scratch("reports");
+    let saved = dir.join("saved");
     let run = [
         "scenario",
         "gc-pause",
@@ -23,7 +23,7 @@ fn saved_runs_are_shown_side_by_side_whatever_version_has_saved_them() {
     let to = ["--seed", "0", "--quiet", "--save", saved.to_str().unwrap()];
     assert_eq!(fencepost(&[&run[..], &to].concat()).code, 0);
     let runs: Vec<String> = names_in(&saved).iter().map(|it| saved.join(it).display().to_string()).collect();
-    let page = folder.join("page.html");
+    let page = dir.join("page.html");
     let report = |runs: &[&str]| {
         let ran = fencepost(&[&["report", "--output", page.to_str().unwrap()], runs].concat());
         assert_eq!(ran.code, 0, "{}", ran.stderr);
@@ -31,7 +31,7 @@ fn saved_runs_are_shown_side_by_side_whatever_version_has_saved_them() {
     };
     let [one, other] = &runs[..] else { panic!("{runs:?}") };
     let text = report(&[one, other]);
-    assert!(text.contains("→ </th>") || text.contains("→ debits lost"), "what differs is marked");
+    assert!(text.contains("→ </th>") || text.contains("→ lost debits"), "what differs is marked");
     assert!(text == report(&[one, other]), "the same runs give the same page");
     assert!(!text.contains("was saved by version"));
 
@@ -44,16 +44,16 @@ fn saved_runs_are_shown_side_by_side_whatever_version_has_saved_them() {
 }
 
 #[test]
-fn what_cannot_have_happened_is_drawn() {
-    let folder = scratch("drawn");
-    let (history, page) = (folder.join("history.edn"), folder.join("page.html"));
+fn a_counterexample_is_drawn() {
+    let dir = scratch("drawn");
+    let (history, page) = (dir.join("history.edn"), dir.join("page.html"));
     let text = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n\
                 {:process 1, :type :invoke, :f :read, :value nil}\n{:process 1, :type :ok, :f :read, :value 2}\n";
     fs::write(&history, text).unwrap();
     let ran = fencepost(&["check", history.to_str().unwrap(), "--quiet", "--report", page.to_str().unwrap()]);
     assert_eq!(ran.code, 1, "{}", ran.stderr);
     let text = fs::read_to_string(&page).unwrap();
-    for said in ["It cannot have happened", "<svg class=\"operations\"", "read -&gt; 2", "line 4"] {
-        assert!(text.contains(said), "{said}");
+    for expected in ["Violation found", "<svg class=\"operations\"", "read -&gt; 2", "line 4"] {
+        assert!(text.contains(expected), "{expected}");
     }
 }

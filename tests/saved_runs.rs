@@ -1,18 +1,18 @@
-//! A saved run is replayed as it was saved, and whatever was changed or lost since is said.
+//! Replay of saved runs, including modified and missing files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::{Ran, fencepost, refused, scratch};
 
-/// The folder of a run that was saved just now.
+/// Saves a run and returns its directory.
 fn saved(name: &str) -> PathBuf {
-    let folder = scratch(name);
+    let dir = scratch(name);
     let row = ["--lock", "redis", "--fence", "off", "--workload", "ledger"];
-    let save = ["scenario", "gc-pause", "--seed", "3", "--save", folder.to_str().unwrap()];
+    let save = ["scenario", "gc-pause", "--seed", "3", "--save", dir.to_str().unwrap()];
     let ran = fencepost(&[&save[..], &row].concat());
     assert_eq!(ran.code, 0, "{}", ran.stderr);
-    folder.join("gc-pause-redis-off-ledger-3")
+    dir.join("gc-pause-redis-off-ledger-3")
 }
 
 fn replayed(run: &Path) -> Ran {
@@ -24,7 +24,7 @@ fn closing(ran: &Ran) -> &str {
 }
 
 #[test]
-fn a_history_that_was_changed_is_shown_where_it_was() {
+fn a_modified_history_reports_the_first_difference() {
     let run = saved("changed-history");
     assert!(closing(&replayed(&run)).contains("(as saved, and again on a second run)"));
     let file = run.join("history.jsonl");
@@ -46,13 +46,13 @@ fn a_history_that_was_changed_is_shown_where_it_was() {
         (good.replacen("\"index\":3", "\"index\":1", 1), &["index 1 follows index 2"]),
     ] {
         fs::write(&file, text).unwrap();
-        let said = refused(
+        let message = refused(
             &["replay", run.to_str().unwrap()],
             &[&["this is not the history of the run"], expected].concat(),
         );
-        assert!(said.lines().all(|line| line.chars().count() < 250), "{said}");
+        assert!(message.lines().all(|line| line.chars().count() < 250), "{message}");
         let by_file = refused(&["replay", run.join("run.json").to_str().unwrap()], expected);
-        assert_eq!(by_file, said);
+        assert_eq!(by_file, message);
     }
     fs::write(&file, &good).unwrap();
     assert_eq!(replayed(&run).code, 0);
@@ -64,15 +64,15 @@ fn a_history_that_contradicts_itself_is_shown_with_both_lines() {
     let file = run.join("history.jsonl");
     let good = fs::read_to_string(&file).unwrap();
     let lines: Vec<&str> = good.lines().collect();
-    // The last answer once more, and not the same.
-    let (place, last) = lines.iter().enumerate().rfind(|(_, line)| line.contains("\"type\":\"ok\"")).unwrap();
+    // Repeat the last completion with a conflicting outcome.
+    let (index, last) = lines.iter().enumerate().rfind(|(_, line)| line.contains("\"type\":\"ok\"")).unwrap();
     let mut again: serde_json::Value = serde_json::from_str(last).unwrap();
     again["type"] = "fail".into();
     let end: serde_json::Value = serde_json::from_str(lines[lines.len() - 1]).unwrap();
     again["index"] = (end["index"].as_u64().unwrap() + 1).into();
     again["time_ns"] = end["time_ns"].clone();
     fs::write(&file, format!("{good}{again}\n")).unwrap();
-    let (before, now) = (format!("  line {}: ", place + 1), format!("  line {}: ", lines.len() + 1));
+    let (before, now) = (format!("  line {}: ", index + 1), format!("  line {}: ", lines.len() + 1));
     refused(
         &["replay", run.to_str().unwrap()],
         &[&format!("history.jsonl:{}:1: ", lines.len() + 1), "it contradicts itself: ", &before, &now],
@@ -80,7 +80,7 @@ fn a_history_that_contradicts_itself_is_shown_with_both_lines() {
 }
 
 #[test]
-fn a_history_that_is_missing_gets_a_word() {
+fn a_missing_history_is_reported() {
     let run = saved("missing-history");
     let file = run.join("history.jsonl");
     fs::remove_file(&file).unwrap();
@@ -94,7 +94,7 @@ fn a_history_that_is_missing_gets_a_word() {
     refused(&["replay", run.to_str().unwrap()], &["history.jsonl: this history cannot be read"]);
 }
 
-/// Whoever takes the digest out has changed the run: its history is another one.
+/// Removing the digest marks the run as edited, so its saved history no longer applies.
 #[test]
 fn a_run_without_a_digest_says_that_the_history_was_not_compared() {
     let run = saved("no-digest");
@@ -113,7 +113,7 @@ fn a_run_without_a_digest_says_that_the_history_was_not_compared() {
 }
 
 #[test]
-fn every_flag_that_a_saved_run_answers_itself_is_refused() {
+fn run_selection_flags_are_rejected_for_a_saved_run() {
     let run = saved("flags");
     let run = run.to_str().unwrap();
     let flags = ["--seed=3", "--lock=redis", "--fence=off", "--workload=ledger", "--set=pause=9s"];

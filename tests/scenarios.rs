@@ -1,4 +1,4 @@
-//! What the built-in scenarios must show, over their own seeds.
+//! Expected results of the built-in scenarios.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use fencepost::scenarios::{Exit, Results, RowResult, builtin, fence_name, judge,
 
 struct Ran(Results);
 
-/// A scenario with these parameters, and as many seeds as it takes to see what there is.
+/// Runs a scenario with overrides, on at most 60 seeds.
 fn ran(name: &str, set: &[&str]) -> Ran {
     let mut scenario = builtin::find(name).unwrap().scenario().unwrap();
     for flag in set {
@@ -32,7 +32,7 @@ impl Ran {
         self.row(lock, fence, workload).tally(count).total
     }
 
-    /// A count of each row, by lock, workload and fence.
+    /// Returns the total of `count` for each row, keyed by lock, workload and fence.
     fn totals(&self, count: Count) -> BTreeMap<String, u64> {
         let name = |it: &RowResult| {
             format!("{} {} {}", it.row.lock.name, it.row.workload.name, fence_name(it.row.fence))
@@ -58,7 +58,7 @@ fn suite(seeds: Option<u64>) -> impl Iterator<Item = suite::Verdict> {
 }
 
 #[test]
-fn the_first_seeds_of_every_scenario_repeat_and_show_nothing_that_it_rules_out() {
+fn the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidden_anomaly() {
     for verdict in suite(Some(2)) {
         let mut failures = judge::expectations(&verdict.scenario, &verdict.results);
         // Lower bounds need all seeds.
@@ -69,7 +69,7 @@ fn the_first_seeds_of_every_scenario_repeat_and_show_nothing_that_it_rules_out()
 
 #[test]
 #[ignore = "slow: .ci/full runs it"]
-fn every_scenario_is_as_it_expects_and_repeats() {
+fn every_scenario_meets_its_expectations_and_is_deterministic() {
     for verdict in suite(None) {
         let failures: Vec<String> =
             verdict.failures.iter().map(|it| format!("{}: {} {}", it.row_name(), it.key, it.found)).collect();
@@ -79,7 +79,7 @@ fn every_scenario_is_as_it_expects_and_repeats() {
 }
 
 #[test]
-fn gc_pause_shows_what_each_fence_is_worth() {
+fn gc_pause_distinguishes_the_fences() {
     let ran = ran("gc-pause", &[]);
     let redis = |fence, count| ran.total("redis", fence, "ledger", count);
     for fence in [FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite, FenceMode::Cas] {
@@ -100,7 +100,7 @@ fn gc_pause_shows_what_each_fence_is_worth() {
 }
 
 #[test]
-fn a_pause_below_two_thirds_of_the_lease_does_no_harm_to_a_client_that_renews() {
+fn a_renewing_client_survives_a_pause_below_two_thirds_of_the_lease() {
     let ran = ran("gc-pause", &["pause=6.3s"]);
     for (row, count) in ran.totals(Count::DoubleHolders) {
         if row.starts_with("redis-no-renewal") {
@@ -119,7 +119,7 @@ fn after_a_pause_of_15_s_the_new_holder_has_always_written_so_a_write_fence_lose
 }
 
 #[test]
-fn the_same_pause_before_the_check_overlaps_and_harms_nobody() {
+fn a_pause_before_the_check_causes_overlaps_but_no_data_anomaly() {
     let ran = ran("pause-before-check", &[]);
     assert!(ran.totals(Count::DoubleHolders).values().all(|count| *count > 0));
     assert!(ran.totals(Count::DoubleHoldersActing).values().all(|count| *count == 0));
@@ -128,16 +128,16 @@ fn the_same_pause_before_the_check_overlaps_and_harms_nobody() {
 }
 
 #[test]
-fn nothing_happens_when_nothing_goes_wrong_unless_there_is_no_lock() {
+fn without_faults_only_the_unlocked_baseline_fails() {
     let ran = ran("calm", &[]);
-    let harm = [
+    let anomalies = [
         Count::DoubleHolders,
         Count::LostDebits,
         Count::DoubleDebits,
         Count::PhantomDebits,
         Count::Unfinished,
     ];
-    for count in harm {
+    for count in anomalies {
         for (row, total) in ran.totals(count) {
             assert!(row.starts_with("none") || total == 0, "{row}: {count} {total}");
         }
@@ -146,7 +146,7 @@ fn nothing_happens_when_nothing_goes_wrong_unless_there_is_no_lock() {
 }
 
 #[test]
-fn a_held_write_does_harm_without_two_holders() {
+fn a_delayed_write_loses_debits_without_double_holders() {
     let ran = ran("delayed-packet", &[]);
     assert_eq!(ran.total("redis", FenceMode::Off, "ledger", Count::DoubleHolders), 0);
     assert!(ran.total("redis", FenceMode::Off, "ledger", Count::LostDebits) > 0);

@@ -1,4 +1,4 @@
-//! `scenario --print-config`: what a run would use, and where each value comes from.
+//! `scenario --print-config`: effective settings and their sources.
 
 use std::fs;
 
@@ -14,14 +14,14 @@ fn config(flags: &[&str]) -> String {
 }
 
 #[test]
-fn each_value_says_where_it_comes_from() {
+fn each_value_shows_its_source() {
     let flags = ["--set", "lease=20s", "--set", "timeout=2s", "--lock", "redis", "--seeds", "50"];
     insta::assert_snapshot!(config(&flags));
 }
 
-/// The lines are those of a file: with a title and a story they are one, and it runs the same.
+/// With a title and description added, the output is an equivalent scenario file.
 #[test]
-fn what_is_printed_can_be_pasted_into_a_file() {
+fn output_can_be_pasted_into_a_scenario_file() {
     let file = scratch("settings").join("pasted.toml");
     let rows = |arguments: &[&str]| {
         let ran = fencepost(&[arguments, &["--json", "-"]].concat());
@@ -40,7 +40,7 @@ fn what_is_printed_can_be_pasted_into_a_file() {
 }
 
 #[test]
-fn what_a_fault_does_not_say_is_there_too() {
+fn fault_defaults_are_shown() {
     let file = scratch("settings-fault").join("fault.toml");
     let head = "format = 1\ntitle = \"A\"\nstory = \"B\"\nlocks = [\"redis\"]\nseeds = 7\n";
     let fault = "[[faults]]\nwhat = \"pause\"\ntarget = \"holder\"\nat.point = \"before-write\"\n";
@@ -58,15 +58,15 @@ fn what_a_fault_does_not_say_is_there_too() {
 }
 
 #[test]
-fn it_fits_the_terminal() {
+fn output_fits_80_columns() {
     for line in config(&["--lock", "redis*", "--lock", "none", "--lock", "redis-naive"]).lines() {
         assert!(line.chars().count() <= 80, "{line}");
     }
 }
 
 #[test]
-fn what_it_cannot_heed_is_refused() {
-    refused(&[&CONFIG[..], &["--print"]].concat(), &["--print and --print-config exclude each other"]);
+fn conflicting_flags_are_rejected() {
+    refused(&[&CONFIG[..], &["--print"]].concat(), &["--print and --print-config are mutually exclusive"]);
     for flag in ["--json=-", "--save=nowhere", "--require=lost_debits=0", "--vary=lease=1s,2s"] {
         refused(&[&CONFIG[..], &[flag]].concat(), &["cannot be used with", flag.split('=').next().unwrap()]);
     }

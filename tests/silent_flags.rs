@@ -1,12 +1,11 @@
-//! What was typed is done, or it is refused with the reason: nothing is ignored without a word.
+//! Every flag either takes effect or is rejected with a reason.
 
 use std::fs;
 
 use crate::support::{fencepost, refused, scratch};
 
-/// What is printed with some rows is a scenario that runs just these.
 #[test]
-fn a_scenario_is_printed_with_the_rows_and_seeds_that_were_asked_for() {
+fn a_printed_scenario_has_only_the_selected_rows_and_seeds() {
     let file = scratch("narrowed").join("gc-pause.toml");
     for (flags, rows, seeds) in [
         (&["--lock", "redis", "--seeds", "20"][..], 9, 20),
@@ -41,7 +40,7 @@ fn a_scenario_is_printed_with_the_rows_and_seeds_that_were_asked_for() {
 }
 
 #[test]
-fn what_does_not_go_together_is_refused() {
+fn conflicting_flags_are_rejected() {
     for flag in ["--json=-", "--save=nowhere", "--require=lost_debits=0"] {
         let name = flag.split('=').next().unwrap();
         refused(&["scenario", "calm", "--print", flag], &["cannot be used with", "--print", name]);
@@ -55,7 +54,7 @@ fn what_does_not_go_together_is_refused() {
 }
 
 #[test]
-fn what_was_asked_for_by_its_name_is_in_the_table() {
+fn a_selected_name_must_match_a_row() {
     let with = |flags: &[&str], expected: &str| {
         refused(&[&["scenario", "gc-pause", "--seeds", "2"][..], flags].concat(), &[expected]);
     };
@@ -72,7 +71,7 @@ fn what_was_asked_for_by_its_name_is_in_the_table() {
         &["replay", "gc-pause", "--lock", "redis*"],
         &["--lock redis* names several locks", "redis, redis-unchecked, redis-no-renewal"],
     );
-    // The same name twice is the same row once.
+    // Repeating a name does not duplicate its rows.
     let twice = ["--lock", "redis", "--lock", "redis", "--workload", "ledger", "--workload", "ledger"];
     let ran = fencepost(&[&["scenario", "gc-pause", "--seeds", "2", "--json", "-"][..], &twice].concat());
     let document: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
@@ -80,9 +79,9 @@ fn what_was_asked_for_by_its_name_is_in_the_table() {
 }
 
 #[test]
-fn nothing_to_save_gets_a_word() {
-    let folder = scratch("nothing-to-save");
-    let save = ["scenario", "calm", "--lock", "redis", "--seeds", "2", "--save", folder.to_str().unwrap()];
+fn saving_nothing_is_reported() {
+    let dir = scratch("nothing-to-save");
+    let save = ["scenario", "calm", "--lock", "redis", "--seeds", "2", "--save", dir.to_str().unwrap()];
     let ran = fencepost(&save);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
     assert!(ran.stderr.contains("nothing was saved"), "{}", ran.stderr);

@@ -1,4 +1,4 @@
-//! `fencepost teach`, as a script sees it.
+//! `fencepost teach` without a terminal.
 
 use crate::support::{fencepost, refused};
 
@@ -20,14 +20,14 @@ fn all_lessons_are_listed() {
 }
 
 #[test]
-fn own_numbers_are_shown_without_claims() {
+fn overrides_show_results_without_claims() {
     let ran = fencepost(&["teach", "pause", "--set", "lease=30s", "--set", "pause=12s"]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
     assert!(ran.stdout.contains("fault of              nobody"), "{}", ran.stdout);
 }
 
 #[test]
-fn what_is_not_there_is_refused() {
+fn unknown_lessons_and_parameters_are_rejected() {
     refused(&["teach", "paus"], &["there is no lesson `paus`", "late-write"]);
     refused(&["teach", "pause", "--set", "lesae=3s"], &["lease"]);
     refused(&["teach", "--set", "lease=3s"], &["LESSON"]);

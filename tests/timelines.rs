@@ -1,6 +1,6 @@
 //! Sixteen public incidents as timelines: each runs through our resource behind the fences `off`, `write` and
 //! `read-write` into a history, and the checker must find exactly the figures that `tests/cases/oracle.py`
-//! computes. `tests/cases/README.md` tells the incidents.
+//! computes. `tests/cases/README.md` describes the incidents.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ struct DataFigures {
 
 const MS: u64 = 1_000_000;
 
-/// A timeline on its way into a history.
+/// The state of converting a timeline to a history.
 struct Recording {
     mode: FenceMode,
     ledger: Ledger,
@@ -78,7 +78,7 @@ struct Recording {
     /// The version that each actor's next write is computed from.
     snapshots: BTreeMap<String, u64>,
     owners: BTreeMap<Hold, String>,
-    numbers: u64,
+    last_id: u64,
 }
 
 impl Recording {
@@ -95,7 +95,7 @@ impl Recording {
             waiting: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             owners: BTreeMap::new(),
-            numbers: 0,
+            last_id: 0,
         };
         let mut lines: Vec<&Line> = case.events.iter().collect();
         lines.sort_by_key(|line| line.t);
@@ -151,7 +151,7 @@ impl Recording {
                 self.push(at, Event::Invoke(op));
             }
             "unwant" => {
-                let op = self.waiting.remove(actor).expect("only who waits gives up");
+                let op = self.waiting.remove(actor).expect("the actor is waiting");
                 self.push(at, Event::Fail(op));
             }
             "grant" => {
@@ -201,7 +201,7 @@ impl Recording {
         let token = line.token.filter(|_| self.mode == FenceMode::ReadWrite);
         let mut op = self.op(&line.actor, F::Read);
         (op.hold, op.resource, op.token) = (self.holds.get(&line.actor).copied(), Some(ResourceId(0)), token);
-        match self.ask(at, &op, Request::Read { token, serial: 0 }) {
+        match self.send(at, &op, Request::Read { token, serial: 0 }) {
             Response::Record(record) => {
                 self.snapshots.insert(line.actor.clone(), record.version);
                 self.push(at, Event::Ok(Op { value: Some(Value::Record(record)), ..op }));
@@ -215,11 +215,11 @@ impl Recording {
 
     fn write(&mut self, at: u64, line: &Line) {
         let base_version = self.snapshots.get(&line.actor).copied();
-        self.numbers += 1;
-        let id = DebitId(self.numbers);
+        self.last_id += 1;
+        let id = DebitId(self.last_id);
         let write = Write {
             base_version,
-            debit: Debit { id, invoice: JobId(self.numbers), amount: 1 },
+            debit: Debit { id, invoice: JobId(self.last_id), amount: 1 },
             balance: 999,
             debits: vec![id],
         };
@@ -228,10 +228,10 @@ impl Recording {
             (self.holds.get(&line.actor).copied(), Some(ResourceId(0)), line.token);
         op.value = Some(Value::Write(write.clone()));
         let request = Request::Write { token: line.token, serial: 0, write, only_if_unchanged: line.cas };
-        let response = self.ask(at, &op, request);
+        let response = self.send(at, &op, request);
         let done = response == Response::Done;
         if done {
-            // What it wrote is what it knows.
+            // The actor's next write builds on this version.
             let Some(Entry { event: Event::Apply(apply), .. }) = self.entries.last() else {
                 panic!("an accepted write is recorded");
             };
@@ -242,7 +242,7 @@ impl Recording {
     }
 
     /// Sends a request to the resource, which takes no time.
-    fn ask(&mut self, at: u64, op: &Op, request: Request) -> Response {
+    fn send(&mut self, at: u64, op: &Op, request: Request) -> Response {
         self.push(at, Event::Invoke(op.clone()));
         let traced = Traced { op: op.op, worker: op.worker, hold: op.hold, request };
         let (event, response) = self.ledger.handle(&traced);
@@ -256,13 +256,13 @@ impl Recording {
     }
 
     fn op(&mut self, actor: &str, f: F) -> Op {
-        self.numbers += 1;
-        Op::new(OpId(self.numbers), self.worker(actor), f)
+        self.last_id += 1;
+        Op::new(OpId(self.last_id), self.worker(actor), f)
     }
 
     fn new_hold(&mut self, actor: &str) -> Hold {
-        self.numbers += 1;
-        let hold = Hold(self.numbers);
+        self.last_id += 1;
+        let hold = Hold(self.last_id);
         self.holds.insert(actor.to_owned(), hold);
         self.owners.insert(hold, actor.to_owned());
         hold
@@ -288,7 +288,7 @@ fn data(analysis: &Analysis) -> DataFigures {
     DataFigures {
         accepted: counts.writes_applied,
         lost: counts.destroyed_updates,
-        // The oracle compares tokens, so it cannot see what no fence can see.
+        // The oracle compares tokens, so it misses undetectable stale writes.
         stale: counts.stale_accepted + counts.stale_rejected - counts.stale_undetectable,
         rejected: counts.reads_refused + counts.writes_refused,
     }
@@ -327,7 +327,7 @@ fn figures(case: &Case) -> Expected {
 }
 
 #[test]
-fn every_timeline_has_the_figures_of_the_oracle() {
+fn every_timeline_matches_the_oracle() {
     let cases: Cases = serde_json::from_str(include_str!("cases/cases.json")).unwrap();
     assert_eq!(cases.cases.len(), 16);
     for case in &cases.cases {
@@ -336,7 +336,7 @@ fn every_timeline_has_the_figures_of_the_oracle() {
 }
 
 #[test]
-fn what_a_fence_refuses_is_the_same_owner_and_belief_view() {
+fn the_fence_does_not_affect_ownership_or_belief() {
     let cases: Cases = serde_json::from_str(include_str!("cases/cases.json")).unwrap();
     for case in &cases.cases {
         let views = |mode| {

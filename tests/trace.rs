@@ -1,4 +1,4 @@
-//! `replay --trace`: every step of a run, a line of JSON each.
+//! `replay --trace` and `replay --perfetto`.
 
 use crate::support::{fencepost, scratch};
 use serde_json::Value;
@@ -21,7 +21,7 @@ fn a_trace_shows_packets_timers_faults_and_disks_by_their_names() {
 }
 
 #[test]
-fn a_trace_in_a_file_leaves_the_story_as_it_is() {
+fn tracing_to_a_file_does_not_change_the_narrative() {
     let file = std::env::temp_dir().join(format!("fencepost-trace-{}.jsonl", std::process::id()));
     let ran = fencepost(&[&RUN[..], &["--trace", file.to_str().unwrap()]].concat());
     assert_eq!((ran.code, ran.stdout), (0, fencepost(&RUN).stdout));
@@ -34,11 +34,11 @@ fn a_trace_in_a_file_leaves_the_story_as_it_is() {
 fn a_trace_on_stdout_cannot_be_stepped_through() {
     let ran = fencepost(&[&RUN[..], &["--step", "--trace", "-"]].concat());
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""));
-    assert!(ran.stderr.contains("takes the place of the story"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("replaces the narrative"), "{}", ran.stderr);
 }
 
 #[test]
-fn a_viewer_of_traces_gets_every_operation_and_who_had_the_lock() {
+fn perfetto_trace_has_operations_and_lock_ownership() {
     let file = scratch("perfetto").join("run.json");
     let run =
         ["replay", "gc-pause", "--lock", "redis", "--fence", "off", "--perfetto", file.to_str().unwrap()];

@@ -15,11 +15,11 @@ const CURVE: [&str; 10] = [
     "lease=5s..25s/10s",
 ];
 
-/// Column of a CSV, by its name.
+/// Returns the values of the named CSV column.
 fn column<'t>(csv: &'t str, name: &str) -> Vec<&'t str> {
     let mut lines = csv.lines();
-    let place = lines.next().unwrap().split(',').position(|it| it == name).unwrap();
-    lines.map(|line| line.split(',').nth(place).unwrap()).collect()
+    let index = lines.next().unwrap().split(',').position(|it| it == name).unwrap();
+    lines.map(|line| line.split(',').nth(index).unwrap()).collect()
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_longer_lease_survives_more_of_the_pauses() {
     // always left.
     assert!(lost[0] == 300 && (150..220).contains(&lost[1]) && lost[2] == 0, "{lost:?}");
     let highs: Vec<f64> = column(&csv, "lost_debits_high").iter().map(|it| it.parse().unwrap()).collect();
-    assert!(highs[2] > 0.0, "what was not seen may still be: {highs:?}");
+    assert!(highs[2] > 0.0, "a count of zero still has an upper bound: {highs:?}");
 }
 
 #[test]
@@ -49,9 +49,8 @@ fn each_value_is_a_line_with_a_bar() {
     assert_eq!(text.lines().filter(|line| line.contains("redis, fence off, ledger")).count(), 1);
 }
 
-/// Thirty blocks would hide the answer.
 #[test]
-fn many_rows_are_one_answer_for_each_lock() {
+fn many_rows_are_summarized_per_lock() {
     let output = fencepost(&["scenario", "gc-pause", "--seeds", "5", "--vary", "lease=5s..40s/5s"]);
     let text = output.stdout;
     insta::assert_snapshot!(text);
@@ -72,7 +71,7 @@ fn the_number_of_threads_changes_nothing() {
 }
 
 #[test]
-fn what_is_required_is_required_of_every_value() {
+fn requirements_apply_to_every_value() {
     let with = |require| fencepost(&[&CURVE[..], &["--seeds", "60", "--require", require]].concat());
     let broken = with("lost_debits=0");
     assert_eq!(broken.code, 1);
@@ -80,23 +79,23 @@ fn what_is_required_is_required_of_every_value() {
     assert!(text.contains("NOT AS REQUIRED with lease=5s") && !text.contains("with lease=25s"), "{text}");
     assert!(text.contains("--set lease=5s"), "{text}");
     assert_eq!(with("token_faults=0").code, 0);
-    assert_eq!(with("token_faults<0.1%").code, 5, "60 seeds cannot tell");
+    assert_eq!(with("token_faults<0.1%").code, 5, "60 seeds are too few");
 }
 
 #[test]
-fn a_value_with_which_the_fault_never_strikes_is_inconclusive() {
+fn a_value_for_which_the_fault_never_fires_is_inconclusive() {
     let vary = ["scenario", "gc-pause", "--lock", "redis", "--seeds", "3", "--vary", "limit=1s,10min"];
     let output = fencepost(&[&vary[..], &["--fence", "off"]].concat());
     assert_eq!(output.code, 5);
-    assert!(output.stdout.contains("the fault never struck"));
+    assert!(output.stdout.contains("the fault never fired"));
     let output = fencepost(&vary);
     assert_eq!(output.code, 5);
     assert!(output.stdout.contains("\nINCONCLUSIVE with limit=1s: "), "{}", output.stdout);
 }
 
-/// The fault strikes in some of these runs, just before they end.
+/// The fault fires in some of these runs, just before they end.
 #[test]
-fn a_run_that_is_cut_off_in_the_midst_of_its_fault_shows_nothing() {
+fn hitting_the_time_limit_during_the_fault_is_inconclusive() {
     let row = ["scenario", "gc-pause", "--lock", "redis", "--fence", "off", "--workload", "ledger"];
     let with = |more: &[&str]| fencepost(&[&row[..], more].concat());
     let output = with(&["--set", "limit=1s", "--verbose", "--require", "lost_debits=0,double_holders=0"]);
@@ -105,12 +104,12 @@ fn a_run_that_is_cut_off_in_the_midst_of_its_fault_shows_nothing() {
     assert!(!output.stdout.contains("  held here"), "{}", output.stdout);
     let output = with(&["--seeds", "100", "--vary", "limit=10s,10min"]);
     assert_eq!(output.code, 5, "{}", output.stdout);
-    assert!(output.stdout.contains("cut off at the limit"), "{}", output.stdout);
+    assert!(output.stdout.contains("hit the time limit"), "{}", output.stdout);
 }
 
 #[test]
-fn values_that_make_no_sense_are_refused() {
-    for (arguments, said) in [
+fn invalid_sweeps_are_rejected() {
+    for (arguments, expected) in [
         (&["--vary", "lease"][..], "expected key=from..to/step"),
         (&["--vary", "leese=1s,2s"], "did you mean `lease`?"),
         (&["--vary", "lease=5s"], "this is one value"),
@@ -124,6 +123,6 @@ fn values_that_make_no_sense_are_refused() {
         (&["--vary", "lease=1s,2s", "--json", "-"], "cannot be used with"),
         (&["--csv", "-"], "--vary"),
     ] {
-        refused(&[&["scenario", "gc-pause"], arguments].concat(), &[said]);
+        refused(&[&["scenario", "gc-pause"], arguments].concat(), &[expected]);
     }
 }

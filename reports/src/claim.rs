@@ -1,4 +1,4 @@
-//! What may be said of a lock with a fence, after what became of the data.
+//! Classifies how much a row's result shows about data safety.
 
 use fencepost_checker::history::{Compared, FenceMode, FencePromise};
 use fencepost_models::client::lock::Data;
@@ -6,21 +6,19 @@ use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::{RowResult, Verdict};
 
-/// What the ledger's state says about a row, in a word or two.
-/// The worse, the greater.
+/// The claim that a row's final ledger supports, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Claim {
     /// Nothing was lost or doubled.
     Held,
-    /// Nothing was charged twice, but only an idempotency key promises that.
+    /// Nothing was charged twice, but only an idempotency key guarantees that.
     NotGuaranteed,
-    /// Nothing was lost, though somebody came too late; but the fence does not look at reads, and so cannot promise that.
+    /// Nothing was lost despite a stale holder, but the fence does not check reads and so cannot guarantee it.
     ReadsUnseen,
-    /// Nothing was written, so nothing could be lost or doubled; or nobody recorded what was; or a fault never
-    /// struck, or had no time to do harm.
+    /// No write was accepted or recorded, or a fault never fired or had no time to take effect.
     Unknown,
-    /// Nothing was lost or doubled in the end, but by luck: two held the lock at once and the resource checks
-    /// nothing or compares faulty tokens, or what was overwritten was written back.
+    /// The final ledger is correct by chance: two holders overlapped while the resource checked nothing or compared
+    /// faulty tokens, or an overwritten update was restored.
     ByLuck,
     /// Something was lost or doubled.
     Failed,
@@ -33,7 +31,7 @@ impl Claim {
         let promise = FencePromise { owner, ..row.row.fence.promise() };
         let can_double = row.row.workload.harm == Harm::DoubleDebits;
         let count = |count| row.tally(count).total;
-        let came_late = overlapped || count(Count::StaleAccepted) + count(Count::StaleRejected) > 0;
+        let had_stale_holder = overlapped || count(Count::StaleAccepted) + count(Count::StaleRejected) > 0;
         let sees_writes_only = promise == FencePromise { tokens: Compared::Writes, ..FencePromise::NOTHING };
         let trusts_bad_tokens = promise.has_bar() && !owner && count(Count::TokenFaults) > 0;
         match row.data() {
@@ -43,7 +41,7 @@ impl Claim {
             Verdict::Pass if count(Count::DestroyedConfirmed) > 0 => Claim::ByLuck,
             Verdict::Pass if overlapped && trusts_bad_tokens => Claim::ByLuck,
             Verdict::Pass if can_double && !promise.keys => Claim::NotGuaranteed,
-            Verdict::Pass if came_late && sees_writes_only => Claim::ReadsUnseen,
+            Verdict::Pass if had_stale_holder && sees_writes_only => Claim::ReadsUnseen,
             Verdict::Pass => Claim::Held,
         }
     }

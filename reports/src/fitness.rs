@@ -1,4 +1,4 @@
-//! The matrix in words: what each cell says, and how good that is.
+//! Labels and legends of the matrix, shared by the terminal and HTML views.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
@@ -6,79 +6,90 @@ use fencepost_scenarios::matrix::{Cell, Cost, Fit, Matrix};
 
 use crate::numbers::long_time;
 
-/// What the words of the first table mean.
-pub(crate) const WORDS: &str = "fine: the data was right, whatever it checked. tokens: only if it compared tokens. versions: only if it \
-                     compared versions, for which nobody needs a lock: it has no tokens, or they were not enough. LOST: \
-                     nothing helped. *: the service itself had given the lock to two, or its tokens did not rise. -: this \
-                     cannot happen to it. ?: nobody can tell, and its scenario says why.";
+/// The legend of the fault table.
+pub(crate) const CELL_LEGEND: &str = "no-loss: no data anomaly under the one schedule tried, even unfenced. \
+    Another schedule may still require a fence. tokens: fencing tokens prevented the loss. cas: only version \
+    checks did, which need no lock. LOST: no fence did. *: the service itself granted the lock twice, or its \
+    tokens did not increase. -: the fault does not apply. ?: inconclusive; its scenario reports why.";
 
-/// What the columns of the second one mean.
-const COLUMNS: &str = "work: whether it saves work. If one such fault strikes in 10,000 jobs, at most {max} of them are done \
-                       twice. data: whether it keeps data right under all of these faults but the last. With a * it does \
-                       not, even if what the data compared made up for it. acquire: half of all take no longer, and wait \
-                       for so many round trips and so many syncs of a disk, one after the other. death: for so long \
-                       nobody gets the lock when the host of its holder is gone.";
+/// The legend of the ratings and costs.
+const COLUMN_LEGEND: &str = "Efficiency: one fault causes at most {max} duplicates in 10,000 jobs. Correctness: \
+    no LOST, * or ? under any fault except disk. Neither rating is a proof. Round trips and fsyncs are those \
+    that one acquire waits for in sequence. Dead-holder wait: the longest wait for the lock after the holder's \
+    host died.";
 
-/// The columns of the second table.
-pub(crate) const FITNESS: [&str; 7] = ["lock", "work", "data", "acquire", "trips", "syncs", "death"];
+/// Column headers: the lock, two ratings and four costs.
+pub(crate) const FITNESS: [&str; 7] = [
+    "lock",
+    "as efficiency lock",
+    "as correctness lock",
+    "acquire p50",
+    "round trips",
+    "fsyncs",
+    "dead-holder wait",
+];
 
-/// How good it is that something is so.
+/// The severity that determines a label's colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {
     Plain,
     Good,
-    Doubt,
-    Harm,
+    Warning,
+    Bad,
 }
 
-/// A word, and how good it is.
+/// The text and severity of a table cell.
 #[derive(Clone, Debug)]
-pub(crate) struct Said {
+pub(crate) struct Label {
     pub(crate) text: String,
     pub(crate) tone: Tone,
 }
 
-impl Said {
-    fn new(text: impl Into<String>, tone: Tone) -> Said {
-        Said { text: text.into(), tone }
+impl Label {
+    fn new(text: impl Into<String>, tone: Tone) -> Label {
+        Label { text: text.into(), tone }
     }
 }
 
-/// What the columns mean, with the number of jobs that may be begun twice.
+/// Returns the legend of the ratings and costs for a budget of duplicate jobs.
 pub(crate) fn columns(duplicates_max: u64) -> String {
-    COLUMNS.replace("{max}", &duplicates_max.to_string())
+    COLUMN_LEGEND.replace("{max}", &duplicates_max.to_string())
 }
 
-/// What became of the data.
-pub(crate) fn word(cell: Cell) -> Said {
+/// Returns the label of a cell in the fault table.
+pub(crate) fn cell_label(cell: Cell) -> Label {
     match cell {
-        Cell::NotThere => Said::new("-", Tone::Plain),
-        Cell::Held => Said::new("fine", Tone::Good),
-        Cell::Fenced(fence) => Said::new(compared(fence), Tone::Good),
-        Cell::Saved(fence) => Said::new(format!("{}*", compared(fence)), Tone::Doubt),
-        Cell::Failed => Said::new("LOST", Tone::Harm),
-        Cell::Unknown => Said::new("?", Tone::Doubt),
+        Cell::NotThere => Label::new("-", Tone::Plain),
+        Cell::Held => Label::new("no-loss", Tone::Plain),
+        Cell::Fenced(fence) => Label::new(check_name(fence), Tone::Good),
+        Cell::Saved(fence) => Label::new(format!("{}*", check_name(fence)), Tone::Warning),
+        Cell::Failed => Label::new("LOST", Tone::Bad),
+        Cell::Unknown => Label::new("?", Tone::Warning),
     }
 }
 
-/// What the data compares behind a fence.
-fn compared(fence: FenceMode) -> &'static str {
-    if fence.promise().versions { "versions" } else { "tokens" }
+/// Names the check that a fence performs.
+fn check_name(fence: FenceMode) -> &'static str {
+    if fence.promise().versions { "cas" } else { "tokens" }
 }
 
-/// What a lock is fit for and what it costs, for each column of [`FITNESS`].
-pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Said; 7] {
-    let plain = |text: String| Said::new(text, Tone::Plain);
+/// Returns a lock's cells for the columns of [`FITNESS`].
+pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7] {
+    let plain = |text: String| Label::new(text, Tone::Plain);
     let number = |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |it| it.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
-        (true, Some(fence)) => Said::new(format!("with {}", compared(fence)), Tone::Good),
-        (true, None) => Said::new("yes", Tone::Good),
-        (false, _) => Said::new("no", Tone::Harm),
+        (true, Some(fence)) => Label::new(format!("no loss seen with {}", check_name(fence)), Tone::Good),
+        (true, None) => Label::new("no loss seen", Tone::Plain),
+        (false, _) => Label::new("unsuitable", Tone::Bad),
     };
     let is_for_efficiency = fit.is_for_efficiency(duplicates_max);
     [
         plain(fit.lock.name.to_owned()),
-        if is_for_efficiency { Said::new("yes", Tone::Good) } else { Said::new("no", Tone::Harm) },
+        if is_for_efficiency {
+            Label::new("few duplicates", Tone::Good)
+        } else {
+            Label::new("unsuitable", Tone::Bad)
+        },
         data,
         plain(cost.acquire_p50_ns.map_or_else(|| "-".to_owned(), |ns| format!("{:.1} ms", ns as f64 / 1e6))),
         number(cost.round_trips),
@@ -87,8 +98,8 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Said; 7] 
     ]
 }
 
-/// What to take, each with what the matrix says to it; left out is what it says nothing to.
-pub(crate) fn advice(matrix: &Matrix, duplicates_max: u64) -> Vec<(String, Said)> {
+/// Returns each recommendation with its evidence, omitting those whose locks were not run.
+pub(crate) fn advice(matrix: &Matrix, duplicates_max: u64) -> Vec<(String, Label)> {
     let mut all = Vec::new();
     for advice in ADVICE {
         let fits = advice.evidence(matrix);
@@ -100,13 +111,13 @@ pub(crate) fn advice(matrix: &Matrix, duplicates_max: u64) -> Vec<(String, Said)
     all
 }
 
-fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Said {
+fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Label {
     let against = fits.iter().filter(|fit| !advice.is_borne_out_by(fit, duplicates_max));
     let against: Vec<&str> = against.map(|fit| fit.lock.name).collect();
     let names: Vec<&str> = fits.iter().map(|fit| fit.lock.name).collect();
     match (fits.is_empty(), against.is_empty()) {
-        (true, _) => Said::new("", Tone::Plain),
-        (false, true) => Said::new(format!(" Borne out above ({}).", names.join(", ")), Tone::Plain),
-        (false, false) => Said::new(format!(" NOT BORNE OUT above: {}.", against.join(", ")), Tone::Harm),
+        (true, _) => Label::new("", Tone::Plain),
+        (false, true) => Label::new(format!(" Supported above ({}).", names.join(", ")), Tone::Plain),
+        (false, false) => Label::new(format!(" NOT SUPPORTED above: {}.", against.join(", ")), Tone::Bad),
     }
 }

@@ -1,4 +1,4 @@
-//! A suite's outcome for a pull request on GitHub: a summary of the step, and annotations.
+//! GitHub Actions output for a suite: a step summary and annotations.
 
 use std::fmt::Write;
 
@@ -7,12 +7,12 @@ use fencepost_scenarios::suite::{Report, Status};
 use crate::numbers::grouped;
 use crate::terminal::suite::{problems, totals};
 
-/// GitHub refuses a summary of more than 1 MiB; the rest of the job may write one, too.
+/// GitHub rejects summaries over 1 MiB. This leaves room for other writers.
 const SUMMARY_MAX: usize = 900 * 1024;
-/// GitHub shows no more of one step.
+/// GitHub's limit per step.
 const ANNOTATIONS_MAX: usize = 10;
 
-/// Markdown: a line for each scenario, and below what is not as expected.
+/// Renders a Markdown table of the scenarios, followed by their problems.
 pub fn summary(report: &Report) -> String {
     let mut text = format!("### Locks: {}\n\n| | scenario | runs |\n|---|---|---|\n", totals(report).trim());
     let mut details = String::new();
@@ -24,29 +24,29 @@ pub fn summary(report: &Report) -> String {
         };
         match &outcome.verdict {
             Ok(verdict) => {
-                let (name, runs) = (in_markdown(&verdict.scenario.name), grouped(verdict.results.runs()));
+                let (name, runs) = (escape_markdown(&verdict.scenario.name), grouped(verdict.results.runs()));
                 let _ = writeln!(text, "| {sign} | {name} | {runs} |");
-                for (message, to_see) in problems(verdict, &report.program) {
-                    let _ = writeln!(details, "- **{name}**: {}", in_markdown(&message));
+                for (message, replay) in problems(verdict, &report.program) {
+                    let _ = writeln!(details, "- **{name}**: {}", escape_markdown(&message));
                     details.extend(
-                        to_see.map(|command| format!("\n  ```sh\n  {}\n  ```\n", one_line(&command))),
+                        replay.map(|command| format!("\n  ```sh\n  {}\n  ```\n", one_line(&command))),
                     );
                 }
             }
-            Err(trouble) => {
-                let name = in_markdown(&outcome.file);
+            Err(error) => {
+                let name = escape_markdown(&outcome.file);
                 let _ = writeln!(text, "| {sign} | {name} | |");
-                let _ = writeln!(details, "- **{name}**: {}", in_markdown(&trouble.to_string()));
+                let _ = writeln!(details, "- **{name}**: {}", escape_markdown(&error.to_string()));
             }
         }
     }
     if !details.is_empty() {
         text += &format!("\n{details}");
     }
-    cut(text)
+    truncate(text)
 }
 
-/// Commands that GitHub reads from the step's output, a line each: what is broken, beside the file that expects it.
+/// Renders workflow commands that attach each problem to its scenario file.
 pub fn annotations(report: &Report) -> String {
     let mut all = Vec::new();
     for outcome in &report.outcomes {
@@ -59,7 +59,7 @@ pub fn annotations(report: &Report) -> String {
             Ok(verdict) => {
                 problems(verdict, &report.program).into_iter().map(|(message, _)| message).collect()
             }
-            Err(trouble) => vec![trouble.to_string()],
+            Err(error) => vec![error.to_string()],
         };
         all.extend(messages.into_iter().map(|message| (level, &outcome.file, message)));
     }
@@ -68,8 +68,12 @@ pub fn annotations(report: &Report) -> String {
     let shown = if left_out > 0 { ANNOTATIONS_MAX - 1 } else { ANNOTATIONS_MAX };
     let mut text = String::new();
     for (level, file, message) in all.iter().take(shown) {
-        let _ =
-            writeln!(text, "::{level} file={},title=fencepost::{}", in_property(file), in_message(message));
+        let _ = writeln!(
+            text,
+            "::{level} file={},title=fencepost::{}",
+            escape_property(file),
+            escape_message(message)
+        );
     }
     if left_out > 0 {
         let _ = writeln!(text, "::warning title=fencepost::and {} more: see the summary", left_out + 1);
@@ -77,15 +81,15 @@ pub fn annotations(report: &Report) -> String {
     text
 }
 
-/// Text that stays text, in a table as well.
-fn in_markdown(text: &str) -> String {
+/// Escapes text for Markdown, including table cells.
+fn escape_markdown(text: &str) -> String {
     let mut safe = String::new();
     for letter in one_line(text).chars() {
         match letter {
             '<' => safe += "&lt;",
             '>' => safe += "&gt;",
             '&' => safe += "&amp;",
-            // So nobody is called by a name in a message, either.
+            // Prevents accidental mentions.
             '@' => safe += "&#64;",
             '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '~' | '#' | '!' => {
                 safe.push('\\');
@@ -101,16 +105,16 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn in_message(text: &str) -> String {
+fn escape_message(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-fn in_property(text: &str) -> String {
-    in_message(text).replace(':', "%3A").replace(',', "%2C")
+fn escape_property(text: &str) -> String {
+    escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }
 
-/// As much as GitHub takes.
-fn cut(mut text: String) -> String {
+/// Truncates the summary to [`SUMMARY_MAX`] bytes at an item boundary, and appends a notice.
+fn truncate(mut text: String) -> String {
     if text.len() > SUMMARY_MAX {
         let end = (0..=SUMMARY_MAX).rev().find(|end| text.is_char_boundary(*end)).unwrap_or_default();
         let end = text[..end].rfind("\n- ").unwrap_or(end);
@@ -125,18 +129,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_stays_text() {
+    fn special_characters_are_escaped() {
         assert_eq!(
-            in_markdown("a|b\n<img src=x> @you [x](y) 100 %"),
+            escape_markdown("a|b\n<img src=x> @you [x](y) 100 %"),
             "a\\|b &lt;img src=x&gt; &#64;you \\[x\\](y) 100 %"
         );
-        assert_eq!(in_property("C:\\a,b%\n"), "C%3A\\a%2Cb%25%0A");
+        assert_eq!(escape_property("C:\\a,b%\n"), "C%3A\\a%2Cb%25%0A");
     }
 
     #[test]
     fn a_long_summary_ends_after_a_whole_item() {
-        let long = cut("x\n- äöü 123456789\n".repeat(SUMMARY_MAX / 10));
+        let long = truncate("x\n- äöü 123456789\n".repeat(SUMMARY_MAX / 10));
         assert!(long.len() < SUMMARY_MAX + 100 && long.ends_with("too long\n"));
-        assert!(!cut("short".to_owned()).contains("more"));
+        assert!(!truncate("short".to_owned()).contains("more"));
     }
 }

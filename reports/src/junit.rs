@@ -1,6 +1,7 @@
-//! The results of a suite as JUnit XML: what CI servers show.
+//! JUnit XML output for a suite.
 //!
-//! A scenario is a test suite, a row is a test case. In contrast to JSON, wall time is in it: CI servers sort by it.
+//! Each scenario is a test suite and each row a test case. Unlike the JSON output, this includes wall time, which
+//! CI servers sort by.
 
 use std::time::Duration;
 
@@ -9,12 +10,14 @@ use fencepost_scenarios::expectation::Property;
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::suite::{Outcome, Report, Trouble, Verdict};
 use fencepost_scenarios::{RowResult, fence_name};
-use quick_junit::{NonSuccessKind, Property as About, SerializeError, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::{
+    NonSuccessKind, Property as JunitProperty, SerializeError, TestCase, TestCaseStatus, TestSuite,
+};
 
-/// The whole document.
+/// Renders the report. Characters that XML forbids are removed.
 ///
 /// # Errors
-/// Those of the writer; text that XML cannot hold is taken out.
+/// Fails if serialization does.
 pub fn junit(report: &Report) -> Result<String, SerializeError> {
     let mut document = quick_junit::Report::new("fencepost suite");
     document.set_time(report.outcomes.iter().map(|it| it.took).sum::<Duration>());
@@ -26,7 +29,7 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
     let name = outcome.name();
     let mut suite = TestSuite::new(name);
     suite.set_time(outcome.took);
-    suite.add_property(About::new("file", outcome.file.as_str()));
+    suite.add_property(JunitProperty::new("file", outcome.file.as_str()));
     let mut add = |case: &str, status| {
         let mut case = TestCase::new(case, status);
         case.set_classname(name);
@@ -53,32 +56,32 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
             error("fault of ours", &faults.map(|it| it.message).unwrap_or_default()),
         );
     }
-    suite.add_property(About::new("digest", verdict.results.digest().to_string()));
-    suite.add_property(About::new("runs", verdict.results.runs().to_string()));
+    suite.add_property(JunitProperty::new("digest", verdict.results.digest().to_string()));
+    suite.add_property(JunitProperty::new("runs", verdict.results.runs().to_string()));
     suite
 }
 
-/// `redis, fence off, ledger`
+/// Formats a name such as `redis, fence off, ledger`.
 fn case_name(row: &RowResult) -> String {
     format!("{}, fence {}, {}", row.row.lock.name, fence_name(row.row.fence), row.row.workload.name)
 }
 
 fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestCaseStatus {
-    let own =
+    let internal =
         verdict.own_faults().into_iter().find(|fault| fault.example.is_some_and(|(of, _)| of == row.row));
-    if let Some((fault, (of, example))) = own.and_then(|fault| Some((fault.message, fault.example?))) {
-        let to_see = command_line::replay(program, &verdict.scenario, of, example);
-        return error("fault of ours", &format!("{fault}\n{to_see}"));
+    if let Some((fault, (of, example))) = internal.and_then(|fault| Some((fault.message, fault.example?))) {
+        let replay = command_line::replay(program, &verdict.scenario, of, example);
+        return error("fault of ours", &format!("{fault}\n{replay}"));
     }
     let failures: Vec<&Failure> = verdict.failures.iter().filter(|failure| failure.row == row.row).collect();
     if !failures.is_empty() {
         return failed(verdict, &failures, program);
     }
-    if let Some(why) = verdict.why_inconclusive(row) {
-        return skipped(&why);
+    if let Some(reason) = verdict.why_inconclusive(row) {
+        return skipped(&reason);
     }
-    if let Some(why) = verdict.why_not_judged() {
-        return skipped(&format!("not judged: {why}"));
+    if let Some(reason) = verdict.why_not_judged() {
+        return skipped(&format!("not judged: {reason}"));
     }
     if verdict.expects_nothing_of(row) {
         return skipped("nothing is expected of this row");
@@ -91,10 +94,10 @@ fn failed(verdict: &Verdict, failures: &[&Failure], program: &Program) -> TestCa
         format!("{}: {} expected, {} found", failure.key, failure.expected, failure.found)
     };
     let with_command = |failure: &&Failure| {
-        let to_see = failure
+        let replay = failure
             .example
             .map(|example| command_line::replay(program, &verdict.scenario, failure.row, example));
-        found(failure) + &to_see.map(|command| format!("\n  {command}")).unwrap_or_default()
+        found(failure) + &replay.map(|command| format!("\n  {command}")).unwrap_or_default()
     };
     let is_safety = failures.iter().any(|failure| failure.property == Property::Safety);
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
@@ -113,8 +116,8 @@ fn error(kind: &str, message: &str) -> TestCaseStatus {
     status
 }
 
-fn skipped(why: &str) -> TestCaseStatus {
+fn skipped(reason: &str) -> TestCaseStatus {
     let mut status = TestCaseStatus::skipped();
-    status.set_message(why);
+    status.set_message(reason);
     status
 }

@@ -1,9 +1,9 @@
-//! Views of what a scenario found: data first, and each medium that shows it in a room of its own.
+//! Renders scenario results, with one module per output format.
 //!
-//! - [`story`]: one run as a story, as data;
-//! - [`lesson`]: a run that teaches something, and the same with one thing changed;
+//! - [`story`]: the narrative of one run, independent of the format;
+//! - [`lesson`]: a run paired with the same seed under one change;
 //! - [`page`](mod@page): one HTML file for a design review;
-//! - [`terminal`]: tables, verdicts and stories for a terminal;
+//! - [`terminal`]: tables, verdicts and narratives for a terminal;
 //! - [`junit`](mod@junit) and [`github`]: a suite's outcome for CI systems;
 //! - [`perfetto`]: a run for trace viewers.
 

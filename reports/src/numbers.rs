@@ -1,13 +1,13 @@
-//! Numbers and lines as people read them.
+//! Number formatting and line wrapping.
 
 use fencepost_scenarios::Interval;
 
-/// `9,600`.
+/// Formats a number with thousands separators: `9,600`.
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -15,19 +15,19 @@ pub fn grouped(number: u64) -> String {
     text
 }
 
-/// `281 (90–96 %)`, `0 (< 1.3 %)`, `300 (> 98.7 %)`: how many, and the 95 % interval of the rate.
+/// Formats a count with the 95 % confidence interval of its rate: `281 (90–96 %)`, `0 (< 1.3 %)`.
 pub fn rate(hits: u64, trials: u64) -> String {
     format!("{} ({})", grouped(hits), interval(hits, trials))
 }
 
-/// `90–96 %`, `< 1.3 %`, `> 98.7 %`.
+/// Formats the 95 % Wilson interval of a rate: `90–96 %`, `< 1.3 %`, `> 98.7 %`.
 pub fn interval(hits: u64, trials: u64) -> String {
     let Interval { low, high } = Interval::wilson(hits, trials);
     let percent = |rate: f64| rate * 100.0;
     if trials == 0 {
         "no data".to_owned()
     } else if hits == 0 {
-        // Rounded away from the safe side: the rate is below the number that is shown.
+        // Round up, so that the printed number is still an upper bound.
         format!("< {} %", ceiling(percent(high)))
     } else if hits == trials {
         format!("> {} %", floor(percent(low)))
@@ -36,7 +36,7 @@ pub fn interval(hits: u64, trials: u64) -> String {
     }
 }
 
-/// `21 % (19–23 %)`, `none (< 1.3 %)`: a part of a whole, and the 95 % interval of that share.
+/// Formats a percentage with its confidence interval: `21 % (19–23 %)`, `none (< 1.3 %)`.
 pub fn share_between(part: u64, whole: u64, interval: Interval) -> String {
     let between = match part {
         0 => format!("< {} %", ceiling(interval.high * 100.0)),
@@ -45,13 +45,13 @@ pub fn share_between(part: u64, whole: u64, interval: Interval) -> String {
     format!("{} ({between})", share(part, whole))
 }
 
-/// Small rates need a decimal, large ones do not.
+/// Formats an interval, with one decimal place if it lies below 10 %.
 fn between(interval: Interval) -> String {
     let (low, high) = (interval.low * 100.0, interval.high * 100.0);
     if high < 10.0 { format!("{low:.1}–{high:.1} %") } else { format!("{low:.0}–{high:.0} %") }
 }
 
-/// `24 %`, `0.3 %`, `none`: a part of a whole.
+/// Formats a percentage: `24 %`, `0.3 %`, `none`.
 pub fn share(part: u64, whole: u64) -> String {
     let percent = part as f64 * 100.0 / whole.max(1) as f64;
     match percent {
@@ -74,7 +74,7 @@ fn decimals(percent: f64) -> String {
     if percent.fract() == 0.0 { format!("{percent:.0}") } else { format!("{percent:.1}") }
 }
 
-/// `2.3 days`, `4.1 h`, `12 min`, `3.2 s`: a long time, roughly.
+/// Formats an approximate duration: `2.3 days`, `4.1 h`, `12.0 min`, `3.2 s`.
 pub fn long_time(ns: u64) -> String {
     let seconds = ns as f64 / 1e9;
     let (number, unit) = match seconds {
@@ -86,11 +86,11 @@ pub fn long_time(ns: u64) -> String {
     if number >= 100.0 { format!("{} {unit}", grouped(number as u64)) } else { format!("{number:.1} {unit}") }
 }
 
-/// Text broken into lines of at most `width` columns.
+/// Wraps text to `width` columns, indenting the first line with `first` and the others with `rest`.
 pub fn wrapped(text: &str, width: usize, first: &str, rest: &str) -> String {
     let options = textwrap::Options::new(width.max(20)).initial_indent(first).subsequent_indent(rest);
     let options = options.break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
-    // No-break spaces have done their work.
+    // No-break spaces are needed only during wrapping.
     textwrap::fill(text, options).replace('\u{a0}', " ")
 }
 
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_read_well() {
+    fn formats_counts_rates_and_durations() {
         assert_eq!(grouped(0), "0");
         assert_eq!(grouped(999), "999");
         assert_eq!(grouped(1_234_567), "1,234,567");

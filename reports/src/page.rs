@@ -1,9 +1,8 @@
-//! One HTML file for a design review: the verdict, the failing schedule as a picture, and what would have helped.
+//! Self-contained HTML reports: the verdict, a timeline of the failing run, and a mitigation.
 //!
-//! It needs no network and no server, and says everything without JavaScript; that adds keys, zoom and links into a moment. The same
-//! results give the same bytes. `scene.rs` finds out who had what when, `page/picture.rs` draws it, `page/exhibit.rs` tells one
-//! run, `page/rows.rs` all of them, `page/chart.rs` how often, `page/decided.rs` when it was decided. `page/lessons.rs`,
-//! `page/matrix.rs` and `page/histories.rs` are pages of their own.
+//! Pages need no network or server, and identical results produce identical bytes. All content is readable without
+//! JavaScript, which adds keyboard navigation, zoom and links to steps. [`page`] renders a scenario, and
+//! [`lessons`], [`matrix`] and [`histories`] render the other pages.
 
 mod chart;
 mod decided;
@@ -34,7 +33,7 @@ use crate::story::Story;
 use exhibit::Exhibit;
 use rows::Line;
 
-/// Colours, and how a picture looks.
+/// The palette and timeline styles.
 const PICTURE: &str = include_str!("../templates/picture.css");
 const STYLE: &str =
     concat!(include_str!("../templates/picture.css"), include_str!("../templates/report.css"));
@@ -45,9 +44,9 @@ const SCRIPT: &str = include_str!("../templates/report.js");
 struct Page {
     title: String,
     story: Vec<String>,
-    lamps: Vec<StatusBadge>,
+    badges: Vec<StatusBadge>,
     exhibits: Vec<Exhibit>,
-    /// What differs between the first two exhibits.
+    /// The comparison of the first two exhibits.
     differences: Vec<[String; 3]>,
     lines: Vec<Line>,
     injected: Vec<String>,
@@ -59,12 +58,12 @@ struct Page {
     frame: Frame,
 }
 
-/// What stands around every page.
+/// The template data shared by all pages.
 struct Frame {
     version: &'static str,
     style: &'static str,
     script: &'static str,
-    /// Nothing else on the page may run or look different, and nothing may be loaded.
+    /// A Content Security Policy that allows only this style and script, and no external resources.
     policy: String,
 }
 
@@ -79,18 +78,18 @@ impl Frame {
     }
 }
 
-/// Whether something is in order: a word, a sign and a colour.
+/// The verdict on one property, shown as a word, a symbol and a colour.
 struct StatusBadge {
     name: &'static str,
     class: &'static str,
     sign: &'static str,
     word: &'static str,
-    /// What it is about, in this scenario.
-    said: String,
+    /// The number of affected rows, as a phrase.
+    detail: String,
 }
 
 impl StatusBadge {
-    fn new(name: &'static str, verdicts: impl Iterator<Item = Verdict>, what: &str) -> StatusBadge {
+    fn new(name: &'static str, verdicts: impl Iterator<Item = Verdict>, failure: &str) -> StatusBadge {
         let verdicts: Vec<Verdict> = verdicts.collect();
         let count = |verdict| verdicts.iter().filter(|it| **it == verdict).count();
         let (rows, failed, unknown) = (verdicts.len(), count(Verdict::Fail), count(Verdict::Unknown));
@@ -99,23 +98,23 @@ impl StatusBadge {
             (0, _) => ("unknown", "?", "unknown"),
             _ => ("fail", "✗", "FAILED"),
         };
-        let mut said = if failed > 0 {
-            format!("{what} in {failed} of {rows} rows")
+        let mut detail = if failed > 0 {
+            format!("{failure} in {failed} of {rows} rows")
         } else {
             format!("in all {rows} rows")
         };
         if unknown > 0 {
-            said = if failed > 0 {
-                format!("{said}; unknown in {unknown}")
+            detail = if failed > 0 {
+                format!("{detail}; unknown in {unknown}")
             } else {
                 format!("in {unknown} of {rows} rows")
             };
         }
-        StatusBadge { name, class, sign, word, said }
+        StatusBadge { name, class, sign, word, detail }
     }
 }
 
-/// The page of a scenario and of what came of it.
+/// Renders the report for a scenario's results.
 pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String {
     let (worst, exhibits) = exhibit::chosen(scenario, results, program);
     let differences = match &exhibits[..] {
@@ -126,10 +125,10 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
     let page = Page {
         title: scenario.title().replace('\u{a0}', " "),
         story: scenario.story().lines().map(|line| line.replace('\u{a0}', " ")).collect(),
-        lamps: vec![
-            StatusBadge::new("Exclusion", rows().map(|row| row.exclusion()), "two held the lock at once"),
+        badges: vec![
+            StatusBadge::new("Mutual exclusion", rows().map(|row| row.exclusion()), "double holders"),
             StatusBadge::new("Data", rows().map(|row| row.data()), "debits were lost or doubled"),
-            StatusBadge::new("Liveness", rows().map(|row| row.liveness()), "not all work was finished"),
+            StatusBadge::new("Liveness", rows().map(|row| row.liveness()), "stalled or unfinished jobs"),
         ],
         chart: worst.map(|(row, seeds)| chart::overlaps(scenario, row, seeds)).unwrap_or_default(),
         exhibits,
@@ -142,17 +141,17 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
         reproduce: command_line::scenario(program, scenario),
         frame: Frame::new(SCRIPT),
     };
-    page.render().expect("a template without input of its own")
+    page.render().expect("the template is infallible")
 }
 
-/// The picture of a run alone, as an SVG file: what matters for its worst finding.
+/// Renders the timeline around a run's worst finding as a standalone SVG.
 pub fn picture(workload: &WorkloadInfo, header: &Header, entries: &[Entry], analysis: &Analysis) -> String {
     let story = Story::new(workload, header, entries, analysis);
     let finding = story.finding(analysis);
-    let told = story.steps().iter().map(|step| step.time_ns);
-    let scene = Scene::of(header, entries, analysis, finding, told);
+    let step_times = story.steps().iter().map(|step| step.time_ns);
+    let scene = Scene::of(header, entries, analysis, finding, step_times);
     let svg = picture::draw(&scene, picture::WIDE, "run");
-    // In a file of its own nothing else gives it colours.
+    // A standalone file must embed its styles.
     let style = format!("<style>{PICTURE}svg {{ background: var(--back); }}</style>\n<title");
     svg.replacen("<title", &style, 1) + "\n"
 }

@@ -1,4 +1,4 @@
-//! What commands print: text in columns that fits the terminal, in colour if it has any.
+//! Terminal output, wrapped to the terminal width and optionally coloured.
 
 mod columns;
 mod lanes;

@@ -6,7 +6,7 @@
     svg, marks: all('[data-a]', svg), cursor: svg.querySelector('.cursor'),
     from: +svg.dataset.from, to: +svg.dataset.to, left: +svg.dataset.left, right: +svg.dataset.right,
   }));
-  // Folded, no quiet time is longer than a twentieth of the picture.
+  // When folded, each idle interval is capped at a twentieth of the timeline's duration.
   for (const picture of pictures) {
     const marks = picture.marks.filter((mark) => !mark.matches('.time'));
     const times = marks.flatMap((mark) => [+mark.dataset.a, +(mark.dataset.b ?? mark.dataset.a)]);
@@ -25,7 +25,7 @@
   let view = null;
   let here = -1;
 
-  const place = (picture, at) => {
+  const xOf = (picture, at) => {
     let [from, to] = view || [picture.from, picture.to];
     if (isFolded) [at, from, to] = [at, from, to].map(picture.fold);
     return picture.left + ((at - from) / (to - from)) * (picture.right - picture.left);
@@ -35,8 +35,8 @@
   const draw = () => {
     for (const picture of pictures) {
       for (const mark of picture.marks) {
-        const a = place(picture, +mark.dataset.a);
-        const b = mark.dataset.b === undefined ? a : place(picture, +mark.dataset.b);
+        const a = xOf(picture, +mark.dataset.a);
+        const b = mark.dataset.b === undefined ? a : xOf(picture, +mark.dataset.b);
         const shown = b >= picture.left && a <= picture.right;
         mark.toggleAttribute('hidden', !shown);
         mark.setAttribute('visibility', shown ? 'visible' : 'hidden');
@@ -52,7 +52,7 @@
           mark.setAttribute('x', a);
         }
       }
-      const at = here < 0 ? -1 : place(picture, +steps[here].dataset.at);
+      const at = here < 0 ? -1 : xOf(picture, +steps[here].dataset.at);
       const x = at < picture.left || at > picture.right ? -9 : at;
       picture.cursor.setAttribute('x1', x);
       picture.cursor.setAttribute('x2', x);
@@ -78,14 +78,14 @@
     remember();
   };
 
-  const next = (way) => {
-    let at = here + way;
-    while (steps[at]?.hidden) at += way;
+  const next = (direction) => {
+    let at = here + direction;
+    while (steps[at]?.hidden) at += direction;
     return at;
   };
 
-  const find = (way) => {
-    for (let at = here + way; at >= 0 && at < steps.length; at += way) {
+  const find = (direction) => {
+    for (let at = here + direction; at >= 0 && at < steps.length; at += direction) {
       if (steps[at].matches('.harm, .fault') && !steps[at].hidden) return go(at);
     }
   };
@@ -128,9 +128,9 @@
     });
   });
 
-  const said = new URLSearchParams(location.hash.slice(1));
-  isFolded = said.has('fold');
-  if (said.has('view')) view = said.get('view').split('-').map(Number);
-  const at = steps.findIndex((step) => step.id === said.get('at'));
+  const params = new URLSearchParams(location.hash.slice(1));
+  isFolded = params.has('fold');
+  if (params.has('view')) view = params.get('view').split('-').map(Number);
+  const at = steps.findIndex((step) => step.id === params.get('at'));
   if (at >= 0) go(at); else if (view || isFolded) draw();
 })();

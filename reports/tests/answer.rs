@@ -1,4 +1,4 @@
-//! The answer says no more than was seen, and no less.
+//! The summary claims exactly what the runs support.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_reports::terminal::summary::{self, View};
@@ -8,7 +8,7 @@ use fencepost_scenarios::{Results, Row, RowResult, Scenario, Verdict, builtin};
 
 use crate::summary::{NOTHING, gc_pause, in_one_line, printed};
 
-/// The rows of one lock with these fences, each over a few seeds.
+/// Runs one lock with the given fences.
 fn of_lock(scenario: &Scenario, lock: &str, fences: &[FenceMode], seeds: u64) -> Results {
     let rows = scenario.rows().into_iter().filter(|row| row.lock.name == lock && fences.contains(&row.fence));
     let run = |row: Row, seed| run_seed(&scenario.run_config(row, seed)).unwrap();
@@ -20,50 +20,50 @@ fn of_lock(scenario: &Scenario, lock: &str, fences: &[FenceMode], seeds: u64) ->
 }
 
 /// Returns the takeaway about lost debits, which must name `lock`.
-fn answer_of(scenario: &Scenario, results: &Results, lock: &str) -> String {
+fn takeaway(scenario: &Scenario, results: &Results, lock: &str) -> String {
     let text = in_one_line(&printed(scenario, results, NOTHING));
     text.split_once("Lost debits, ").unwrap().1.split_once(&format!(": {lock}.")).unwrap().0.to_owned()
 }
 
 #[test]
-fn nothing_helped_only_where_the_strongest_fence_was_tried() {
+fn takeaway_reflects_which_fences_were_tried() {
     let mut scenario = gc_pause();
     scenario.workloads.truncate(1);
-    let with = |fences: &[FenceMode]| answer_of(&scenario, &of_lock(&scenario, "redis", fences, 10), "redis");
+    let with = |fences: &[FenceMode]| takeaway(&scenario, &of_lock(&scenario, "redis", fences, 10), "redis");
     assert!(with(&[FenceMode::Off]).contains("no fence was tried"));
     assert!(with(&[FenceMode::Off, FenceMode::Cas]).contains("cas"));
 
-    // What a standby has not heard of is gone, whatever the data compare.
+    // No fence can restore a write that never reached the standby.
     let scenario = builtin::find("database-failover").unwrap().scenario().unwrap();
     let lock = "postgres-patroni-for-update";
     let results = of_lock(&scenario, lock, &[FenceMode::Off, FenceMode::Cas], 5);
-    assert!(answer_of(&scenario, &results, lock).contains("with every fence tried"));
+    assert!(takeaway(&scenario, &results, lock).contains("with every fence tried"));
 }
 
-/// The next holder may have read before the late write came: in few seeds that is not seen.
+/// The next holder may read before the stale write arrives, which a few seeds can miss.
 #[test]
-fn a_fence_that_does_not_look_at_reads_is_never_enough_for_who_reads_first() {
+fn a_write_fence_is_never_credited_for_read_modify_write() {
     let scenario = gc_pause();
     let fences = [FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite];
     let results = of_lock(&scenario, "zookeeper", &fences, 20);
     let write = results.rows.iter().find(|row| row.row.fence == FenceMode::Write).unwrap();
     assert_eq!(write.data(), Verdict::Pass, "20 seeds show nothing");
     let text = printed(&scenario, &results, NOTHING);
-    assert!(answer_of(&scenario, &results, "zookeeper").ends_with("prevented by read-write"), "{text}");
-    assert!(in_one_line(&text).contains("this fence does not look at reads"), "{text}");
+    assert!(takeaway(&scenario, &results, "zookeeper").ends_with("prevented by read-write"), "{text}");
+    assert!(in_one_line(&text).contains("this fence does not check reads"), "{text}");
 }
 
-/// Each run is aimed at the fault: what counts is what one fault does, as in the matrix.
+/// Every run is aimed at the fault, so duplicates are counted per fault.
 #[test]
-fn a_lock_that_saves_work_in_the_matrix_does_so_here() {
+fn efficiency_rating_agrees_with_the_matrix() {
     let scenario = builtin::load("matrix-pause").unwrap();
     let results = of_lock(&scenario, "redis", &[FenceMode::Idempotency], 10);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("as an efficiency lock: held here: 1.0 jobs were begun again for each"), "{text}");
+    assert!(text.contains("as an efficiency lock: held here: 1.0 duplicate jobs per fault"), "{text}");
 }
 
 #[test]
-fn work_that_stood_still_is_part_of_the_answer() {
+fn quiet_summary_reports_stalled_runs() {
     let scenario = builtin::find("silent-client").unwrap().scenario().unwrap();
     let results = of_lock(&scenario, "postgres-for-update", &[FenceMode::Off], 5);
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };

@@ -1,6 +1,6 @@
-//! What people read. All in one program, which is built in a fraction of the time that one for each file takes.
+//! Report tests. They share one binary, which builds much faster than one per file.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod advice;
 mod answer;

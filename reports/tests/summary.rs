@@ -1,4 +1,4 @@
-//! What `scenario` prints: it must hang together.
+//! Consistency of the `scenario` summary.
 
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_reports::terminal::published::published;
@@ -8,7 +8,7 @@ use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::run_seed;
 use fencepost_scenarios::{Exit, Results, Row, RowResult, Scenario, SeedResult, Share, builtin};
 
-/// The first row of gc-pause, over a few seeds, with results that were changed.
+/// Runs the scenario's first row, applying `change` to each result.
 fn results(scenario: &Scenario, seeds: u64, change: impl Fn(&mut SeedResult)) -> Results {
     let row: Row = scenario.rows()[0];
     let runs = (0..seeds).map(|seed| {
@@ -29,7 +29,7 @@ pub(crate) fn printed(scenario: &Scenario, results: &Results, judgement: Judgeme
     summary::summary(scenario, results, judgement, view)
 }
 
-/// The line after the one that begins like this.
+/// Returns the first replay command after the line that starts with `beginning`.
 fn below<'t>(text: &'t str, beginning: &str) -> &'t str {
     let mut lines = text.lines().skip_while(|line| !line.starts_with(beginning));
     lines
@@ -38,7 +38,7 @@ fn below<'t>(text: &'t str, beginning: &str) -> &'t str {
 }
 
 #[test]
-fn a_finding_that_no_rule_explains_is_no_success_and_its_command_leads_to_it() {
+fn an_unexplained_finding_fails_with_a_replay_command() {
     let scenario = gc_pause();
     let results = results(&scenario, 5, |run| {
         if run.seed == 3 {
@@ -49,14 +49,14 @@ fn a_finding_that_no_rule_explains_is_no_success_and_its_command_leads_to_it() {
     let judgement = Judgement { judged: true, required: &[], failures: &[] };
     let text = printed(&scenario, &results, judgement);
     assert_eq!(judge::exit(&results, &[]), Exit::OurFault);
-    assert!(text.contains("NOT EXPLAINED"), "{text}");
-    assert!(!text.contains("Everything is as the scenario expects"), "{text}");
-    let command = below(&text, "NOT EXPLAINED");
+    assert!(text.contains("UNEXPLAINED"), "{text}");
+    assert!(!text.contains("results match"), "{text}");
+    let command = below(&text, "UNEXPLAINED");
     assert!(command.contains("--seed 3 ") && command.ends_with(" --finding 2"), "{command}");
 }
 
 #[test]
-fn a_broken_requirement_is_no_success_and_its_command_leads_to_the_finding() {
+fn a_violated_requirement_fails_with_a_replay_command() {
     let scenario = gc_pause();
     let results = results(&scenario, 5, |_| {});
     let required =
@@ -64,7 +64,7 @@ fn a_broken_requirement_is_no_success_and_its_command_leads_to_the_finding() {
     let failures = judge::requirements(&required, &results);
     let text =
         printed(&scenario, &results, Judgement { judged: true, required: &required, failures: &failures });
-    assert!(!text.contains("Everything is as the scenario expects"), "{text}");
+    assert!(!text.contains("results match"), "{text}");
     for failure in &failures {
         let example = failure.example.unwrap();
         let run = run_seed(&scenario.run_config(failure.row, example.seed)).unwrap();
@@ -77,7 +77,7 @@ fn a_broken_requirement_is_no_success_and_its_command_leads_to_the_finding() {
 }
 
 #[test]
-fn whoever_is_blamed_without_being_expected_is_shown() {
+fn unexpected_blame_has_an_example() {
     let scenario = gc_pause();
     let changed = scenario.source.replace("blame = [\"holder\"]", "blame = [\"service\"]");
     let changed = Scenario::parse("gc-pause", "gc-pause.toml", &changed).unwrap();
@@ -89,7 +89,7 @@ fn whoever_is_blamed_without_being_expected_is_shown() {
     assert_eq!(run.analysis.findings[example.finding.unwrap() - 1].blame, Blame::Holder);
 }
 
-/// A scenario of one row that runs `seeds` seeds, and its results.
+/// Runs the first row of a built-in scenario with overrides.
 fn one_row(name: &str, set: &[&str], seeds: u64) -> (Scenario, Results) {
     let mut scenario = builtin::find(name).unwrap().scenario().unwrap();
     for flag in set {
@@ -106,16 +106,16 @@ pub(crate) fn in_one_line(text: &str) -> String {
 }
 
 #[test]
-fn where_nothing_is_expected_nothing_is_as_expected() {
+fn a_scenario_without_expectations_is_not_judged() {
     let (mut scenario, results) = one_row("gc-pause", &[], 3);
     scenario.expectations.clear();
     let text = printed(&scenario, &results, NOTHING);
-    assert!(!text.contains("as the scenario expects"), "{text}");
+    assert!(!text.contains("results match"), "{text}");
     assert!(text.contains("there was nothing to judge"), "{text}");
 }
 
 #[test]
-fn what_was_required_and_holds_is_said() {
+fn satisfied_requirements_are_listed() {
     let (scenario, results) = one_row("gc-pause", &[], 3);
     let required = [Requirement::parse("token_faults=0").unwrap()];
     let text = printed(&scenario, &results, Judgement { required: &required, ..NOTHING });
@@ -123,37 +123,37 @@ fn what_was_required_and_holds_is_said() {
 }
 
 #[test]
-fn a_fault_that_never_struck_is_said_and_nothing_holds() {
+fn a_fault_that_never_fired_is_inconclusive() {
     let (scenario, results) = one_row("gc-pause", &["limit=1ms"], 3);
     let required = [Requirement::parse("lost_debits=0").unwrap()];
     let failures = judge::requirements(&required, &results);
     let text =
         printed(&scenario, &results, Judgement { judged: false, required: &required, failures: &failures });
-    let said = in_one_line(&text);
+    let line = in_one_line(&text);
     assert!(
-        said.contains("INCONCLUSIVE: the fault never fired (pause of the holder at before-write"),
+        line.contains("INCONCLUSIVE: the fault never fired (pause of the holder at before-write"),
         "{text}"
     );
-    assert!(said.contains("struck in none of 3 runs"), "{text}");
-    let said = said.replace("what held here is no proof", "");
-    assert!(!said.contains("held here") && !said.contains("required holds"), "{text}");
+    assert!(line.contains("fired in none of 3 runs"), "{text}");
+    assert!(!line.contains("held here") && !line.contains("required holds"), "{text}");
     assert_eq!(judge::exit(&results, &failures), Exit::Inconclusive);
 }
 
-/// Half of what could go wrong may have had no time to.
+/// A truncated run may end before its anomaly occurs.
 #[test]
-fn a_row_in_which_many_runs_were_cut_off_says_so() {
+fn a_row_with_many_truncated_runs_has_a_footnote() {
     let (scenario, results) = one_row("gc-pause", &["limit=35s"], 20);
     let cut_off = results.rows[0].cut_off;
     assert!((2..20).contains(&cut_off), "{cut_off}");
     let text = printed(&scenario, &results, NOTHING);
-    assert!(text.contains("FAILED HERE [1]") && text.contains("\n[1] cut off: one in ten or more"), "{text}");
+    assert!(text.contains("FAILED HERE [1]") && text.contains("\n[1] truncated: at least 10 %"), "{text}");
     let (scenario, results) = one_row("gc-pause", &[], 20);
-    assert!(!printed(&scenario, &results, NOTHING).contains("cut off"));
+    let text = in_one_line(&printed(&scenario, &results, NOTHING));
+    assert!(!text.contains("truncated") && !text.contains("time limit"), "{text}");
 }
 
 #[test]
-fn a_lease_that_outlives_the_work_keeps_nobody_from_it() {
+fn a_lease_longer_than_the_run_is_not_a_liveness_failure() {
     let (scenario, long) = one_row("gc-pause", &["lease=1h"], 5);
     assert_eq!((long.rows[0].liveness_failures, long.rows[0].cut_off), (0, 0));
     let text = printed(&scenario, &long, NOTHING);
@@ -163,21 +163,21 @@ fn a_lease_that_outlives_the_work_keeps_nobody_from_it() {
     assert_eq!(long.rows[0].liveness(), shorter.rows[0].liveness());
 }
 
-/// Everybody waits for a server that is cut off, and all jobs are done all the same.
+/// All clients wait for a partitioned server, then finish their jobs.
 #[test]
-fn work_that_stood_still_and_was_finished_is_not_called_unfinished() {
+fn a_stall_that_recovers_is_not_reported_as_unfinished() {
     let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\nfences = [\"cas\"]\nworkloads = [\"ledger\"]\n\
                 [[faults]]\nwhat = \"isolate\"\ntarget = \"redis\"\nat = \"5s\"\nlasts = \"60s\"\n";
     let scenario = Scenario::parse("t", "t.toml", text).unwrap();
     let results = results(&scenario, 5, |_| {});
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("the work stood still, and was finished late: in 5 of 5 seeds"), "{text}");
+    assert!(text.contains("jobs stalled and finished late: in 5 of 5 seeds"), "{text}");
     assert!(!text.contains("not all work was finished"), "{text}");
 }
 
-/// Servers that forget give a token twice, though nobody may notice.
+/// A restored server reissues tokens, possibly without any data anomaly.
 #[test]
-fn a_broken_promise_is_said_though_nobody_was_harmed() {
+fn a_violated_guarantee_is_reported_without_an_anomaly() {
     let (scenario, results) = one_row("restored-backup", &[], 5);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
     assert!(text.contains("Fencing tokens repeated or decreased: redis."), "{text}");
@@ -187,11 +187,11 @@ fn a_broken_promise_is_said_though_nobody_was_harmed() {
 }
 
 #[test]
-fn the_story_tells_the_values_that_are_set() {
+fn the_description_uses_overridden_values() {
     let (scenario, results) = one_row("gc-pause", &["clients=1", "pause=3h", "lease=1500ms..2s"], 1);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    for said in ["Workers (here 1)", "for 3 h.", "runs out after 1.5 to 2 s unless"] {
-        assert!(text.contains(said), "{said}: {text}");
+    for expected in ["Workers (here 1)", "for 3 h.", "runs out after 1.5 to 2 s unless"] {
+        assert!(text.contains(expected), "{expected}: {text}");
     }
     for untrue in ["Three workers", "8 to 20 s", "10 s"] {
         assert!(!text.contains(untrue), "{untrue}: {text}");
@@ -199,7 +199,7 @@ fn the_story_tells_the_values_that_are_set() {
 }
 
 #[test]
-fn a_holder_that_was_stopped_before_its_check_was_not_stopped_after_it() {
+fn a_pause_before_the_check_is_not_reported_as_after_it() {
     let (scenario, results) = one_row("pause-before-check", &[], 20);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
     assert!(text.contains("it was stopped, and lost the lock meanwhile"), "{text}");
@@ -207,23 +207,23 @@ fn a_holder_that_was_stopped_before_its_check_was_not_stopped_after_it() {
 }
 
 #[test]
-fn no_clock_was_wrong_where_no_fault_is_about_clocks() {
+fn clocks_are_not_blamed_without_a_clock_fault() {
     let (scenario, results) = one_row("gc-pause", &["lease=1ms", "limit=30s"], 2);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("fault of the client's code") && !text.contains("clock was wrong"), "{text}");
+    assert!(text.contains("blamed on the client's code") && !text.contains("clock was wrong"), "{text}");
 }
 
 #[test]
-fn an_update_that_was_destroyed_and_written_back_by_luck_is_harm() {
+fn a_destroyed_update_counts_even_if_restored_by_chance() {
     let (scenario, results) = one_row("delayed-packet", &[], 40);
     let text = printed(&scenario, &results, NOTHING);
     let row = text.lines().find(|line| line.starts_with("  off ")).unwrap();
     assert!(row.contains("destroyed") && !row.contains("held here"), "{text}");
-    assert!(in_one_line(&text).contains("another stale write put it back by luck"), "{text}");
+    assert!(in_one_line(&text).contains("another stale write happened to restore it"), "{text}");
 }
 
 #[test]
-fn the_answer_comes_first_and_alone_if_it_should_be_quiet() {
+fn quiet_summary_is_a_prefix_of_the_verbose_one() {
     let (scenario, results) = one_row("gc-pause", &[], 20);
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
     let answer = summary::answer(&scenario, &results, NOTHING, view);
@@ -236,14 +236,14 @@ fn the_answer_comes_first_and_alone_if_it_should_be_quiet() {
 }
 
 #[test]
-fn a_share_of_the_jobs_is_a_share() {
+fn job_shares_are_not_scaled_to_10_000() {
     let (scenario, results) = one_row("calm", &[], 3);
     let text = printed(&scenario, &results, NOTHING);
     assert!(!text.contains("per 10,000"), "{text}");
 }
 
 #[test]
-fn an_interrupted_run_says_so_and_judges_nothing() {
+fn an_interrupted_run_is_reported_and_not_judged() {
     let scenario = gc_pause();
     let some = Results { interrupted: true, ..results(&scenario, 5, |_| {}) };
     let judgement = Judgement { judged: false, required: &[], failures: &[] };
@@ -256,12 +256,12 @@ fn an_interrupted_run_says_so_and_judges_nothing() {
     let none = Results { interrupted: true, ..results(&scenario, 0, |_| {}) };
     assert_eq!(
         printed(&scenario, &none, judgement),
-        "gc-pause: interrupted before one seed was finished in all rows: there is nothing\n  to show\n"
+        "gc-pause: interrupted before any seed finished in all rows: no results\n"
     );
 }
 
 #[test]
-fn what_was_published_stands_beside_the_share_that_was_harmed_here() {
+fn published_and_simulated_figures_are_shown_together() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
     let ours = results(&scenario, 2, |_| {});
     let others = [("timeout=10s".to_owned(), results(&scenario, 2, |_| {}))];
@@ -269,8 +269,8 @@ fn what_was_published_stands_beside_the_share_that_was_harmed_here() {
     let Share { part, whole, .. } = ours.rows[0].harmed;
     assert!(part > 0 && text.matches(&format!(" {part} of {whole}\n")).count() == 2, "{text}");
     let in_order = ["Published: about 18 %", "lost debits", "etcd_without_keepalive 0", "with timeout=10s"];
-    let places: Vec<usize> = in_order.iter().map(|part| text.find(part).unwrap()).collect();
-    assert!(places.is_sorted(), "{text}");
+    let offsets: Vec<usize> = in_order.iter().map(|part| text.find(part).unwrap()).collect();
+    assert!(offsets.is_sorted(), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     assert_eq!(published(&gc_pause(), &ours, &[], 80), "");
 }

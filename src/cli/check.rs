@@ -1,4 +1,4 @@
-//! `fencepost check`: could a history have happened?
+//! `fencepost check`: checks recorded histories for linearizability.
 
 mod own;
 
@@ -28,40 +28,40 @@ use super::values;
 #[derive(Debug, Args)]
 #[command(after_help = models())]
 pub(super) struct Arguments {
-    /// Histories: JSON Lines, Jepsen's EDN or its logs, what `--save` has saved; folders of them; `-` for stdin
+    /// History files (JSON Lines, Jepsen EDN or logs, saved runs) or directories of them; `-` reads stdin
     #[arg(required = true, value_name = "HISTORY")]
     histories: Vec<PathBuf>,
-    /// What the history is about, if it does not show
+    /// Model to check against [default: inferred from the history]
     #[arg(long, value_name = "M")]
     model: Option<String>,
-    /// What a register or a ledger holds in the beginning, as EDN: `0`, `{:x 0 :y 0}`
+    /// Initial value of a register or ledger, as EDN: `0`, `{:x 0 :y 0}`
     #[arg(long, value_name = "V")]
     initial: Option<String>,
-    /// Each value is a key and something about it: `[k v]`
+    /// Treat each value as a `[key value]` pair and check each key independently
     #[arg(long)]
     by_key: bool,
-    /// How many can have a semaphore at once
+    /// Number of permits of a semaphore
     #[arg(long, value_name = "N", value_parser = values::permits, default_value = "2")]
     permits: usize,
-    /// How long a lease lasts that does not say so, in seconds or with a unit: `10`, `500ms`
+    /// TTL of leases that do not record one, in seconds or with a unit: `10`, `500ms`
     #[arg(long, value_name = "S", value_parser = values::ttl, allow_negative_numbers = true)]
     ttl: Option<i64>,
-    /// What a release that failed means: the client goes on as if he still has the lock, or has not
+    /// Whether a client still holds the lock after a failed release (strict) or not (ends-tenure)
     #[arg(long, value_name = "HOW", value_parser = ["strict", "ends-tenure"], default_value = "strict")]
     failed_release: String,
-    /// Give up on a history after so many seconds
+    /// Time limit per history, in seconds
     #[arg(long, value_name = "S", default_value_t = 60)]
     timeout: u64,
-    /// Give up on a history that needs more than so many MiB
+    /// Memory limit per history, in MiB
     #[arg(long, value_name = "MIB", default_value_t = 1_024)]
     memory: usize,
-    /// Write the history as `.jsonl` or `.edn`, as the name of the file says
+    /// Convert the history to `.jsonl` or `.edn`, according to the file extension
     #[arg(long, value_name = "FILE")]
     export: Option<PathBuf>,
     /// Write the verdicts as JSON; `-` writes them to stdout instead of the text
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write the verdicts as a page, with a picture of what cannot have happened together: one HTML file
+    /// Write the verdicts and counterexamples as a self-contained HTML page
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
 }
@@ -69,7 +69,7 @@ pub(super) struct Arguments {
 fn models() -> String {
     let lines = MODELS.iter().map(|(name, meaning)| format!("  {name:<17} {meaning}\n"));
     format!(
-        "Models:\n{}\nExit codes: 0 all could have happened, 1 one could not, 2 bad input, 5 nobody knows",
+        "Models:\n{}\nExit codes: 0 all valid, 1 violation found, 2 bad input, 5 unknown",
         lines.collect::<String>()
     )
 }
@@ -78,8 +78,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
     let to_page = arguments.report.as_deref().map(|path| Output::of("--report", path)).transpose()?;
     let mut parts = Vec::new();
-    let question = arguments.question()?;
-    // It is set once, and there is nothing that could have set it before.
+    let options = arguments.options()?;
+    // This fails only if the global pool is already initialized.
     let _ = rayon::ThreadPoolBuilder::new().num_threads(threads).build_global();
     let (mut exit, mut verdicts) = (Exit::AsExpected, Vec::new());
     let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
@@ -88,12 +88,12 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         export(&histories, path)?;
     }
     let is_short = screen.is_quiet() || histories.len() > 20;
-    // Whoever reads stdout may be gone: the verdicts count all the same.
+    // The verdicts determine the exit code even if stdout is closed.
     let mut printed = Ok(());
     for path in &histories {
         let name = if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() };
         let view = View { width: screen.width, colour: screen.colour, is_short };
-        if question.model.is_none()
+        if options.model.is_none()
             && let Some(analysis) = own::analysis(path)
         {
             match analysis {
@@ -119,7 +119,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             }
             continue;
         }
-        match decide(path, &question, screen.is_quiet()) {
+        match check_file(path, &options, screen.is_quiet()) {
             Ok(judgement) => {
                 if is_text && printed.is_ok() {
                     printed = screen.print(&text(&name, &judgement, view));
@@ -141,14 +141,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let document = || {
         let document =
             json!({ "schema": "fencepost.check/1", "histories": verdicts, "exit_code": exit.code() });
-        serde_json::to_string_pretty(&document).expect("plain data") + "\n"
+        serde_json::to_string_pretty(&document).expect("the document is serializable") + "\n"
     };
-    let kept = to_json.as_ref().map_or(Ok(()), |output| output.write(&document(), screen));
-    let shown = match &to_page {
+    let json_written = to_json.as_ref().map_or(Ok(()), |output| output.write(&document(), screen));
+    let page_written = match &to_page {
         Some(output) if !parts.is_empty() => output.write_page(&page(parts), screen),
         _ => Ok(()),
     };
-    Ok(exit.and(output::reported([printed, kept, shown], screen)).code())
+    Ok(exit.and(output::reported([printed, json_written, page_written], screen)).code())
 }
 
 fn code(verdict: &Verdict) -> Exit {
@@ -175,7 +175,7 @@ fn document(name: &str, judgement: &Judgement) -> serde_json::Value {
 }
 
 impl Arguments {
-    fn question(&self) -> anyhow::Result<Question> {
+    fn options(&self) -> anyhow::Result<Question> {
         let is_known =
             |model: &String| *model == "owner-aware" || MODELS.iter().any(|(name, _)| name == model);
         if let Some(model) = self.model.as_ref().filter(|model| !is_known(model)) {
@@ -203,9 +203,9 @@ impl Arguments {
     }
 }
 
-/// Writes a history anew.
+/// Converts one history to the format that the extension of `to` selects.
 fn export(histories: &[PathBuf], to: &Path) -> anyhow::Result<()> {
-    let [from] = histories else { bail!("--export writes one history, and {} were named", histories.len()) };
+    let [from] = histories else { bail!("--export takes one history, but {} were given", histories.len()) };
     let write: fn(&[Event], &mut Vec<u8>) -> io::Result<()> = match to.extension().and_then(|it| it.to_str())
     {
         Some("jsonl") => |events, to| write_jsonl(events, to),
@@ -220,32 +220,32 @@ fn export(histories: &[PathBuf], to: &Path) -> anyhow::Result<()> {
     whole_file::write(to, |file| file.write_all(&text)).with_context(|| format!("--export {}", to.display()))
 }
 
-/// The files that are meant; of a folder all that are in it and in its folders, in the order of their names.
-fn files(named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+/// Expands each directory recursively into its files, sorted by name.
+fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let mut all = Vec::new();
-    for path in named {
+    for path in paths {
         if !path.is_dir() {
             all.push(path.clone());
             continue;
         }
         let mut inside = folder::files_below(path)?;
-        // Of a saved run the history is one, and not what it takes to repeat it.
+        // The `run.json` of a saved run is not a history.
         inside.retain(|it| {
             it.is_file() && !(it.ends_with("run.json") && it.with_file_name("history.jsonl").is_file())
         });
         if inside.is_empty() {
-            bail!("{}: there is no file in this folder", path.display());
+            bail!("{}: the directory contains no files", path.display());
         }
         all.append(&mut inside);
     }
     Ok(all)
 }
 
-fn decide(path: &Path, question: &Question, quiet: bool) -> anyhow::Result<Judgement> {
+fn check_file(path: &Path, options: &Question, quiet: bool) -> anyhow::Result<Judgement> {
     if path == Path::new("-") {
         let mut text = Vec::new();
         io::stdin().read_to_end(&mut text)?;
-        return of(|| Ok(Cursor::new(text.clone())), question);
+        return check_reader(|| Ok(Cursor::new(text.clone())), options);
     }
     let file = File::open(path).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => anyhow::anyhow!("there is no such file"),
@@ -256,18 +256,21 @@ fn decide(path: &Path, question: &Question, quiet: bool) -> anyhow::Result<Judge
         bar.set_position(0);
         Ok(BufReader::with_capacity(1 << 16, bar.wrap_read(File::open(path)?)))
     };
-    let judgement = of(open, question);
+    let judgement = check_reader(open, options);
     bar.finish_and_clear();
     judgement
 }
 
-fn of<R: BufRead>(mut open: impl FnMut() -> io::Result<R>, question: &Question) -> anyhow::Result<Judgement> {
+fn check_reader<R: BufRead>(
+    mut open: impl FnMut() -> io::Result<R>,
+    options: &Question,
+) -> anyhow::Result<Judgement> {
     let mut first = String::new();
     let is_own = open()?.take(4_096).read_line(&mut first).is_ok() && own::is_header(&first);
     let judged = if is_own {
-        judge(|| lock_events(open()?), question)
+        judge(|| lock_events(open()?), options)
     } else {
-        judge(|| Reader::new(open()?), question)
+        judge(|| Reader::new(open()?), options)
     };
     judged.map_err(|error: BadHistory| anyhow::anyhow!("{error}"))
 }

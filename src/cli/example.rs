@@ -1,18 +1,18 @@
-//! Which run of a scenario to tell if nobody says which.
+//! Selects the run that `replay` narrates by default.
 
 use fencepost_scenarios::{Row, Scenario, SeedResult, runner};
 
-/// So many runs are tried at most: that takes about as long as starting to read.
-const TRIED_MAX: usize = 64;
+/// Maximum number of runs to try, which keeps the startup delay short.
+const ATTEMPTS_MAX: usize = 64;
 
-/// The first run in which somebody is harmed, of seed 0 of all rows, then of seed 1, and so on: the row and the seed. If there is
-/// none among those that are tried, the first in which a promise is broken; or else the first of all. Of rows without a lock
-/// none is taken: there something always goes wrong.
-pub(super) fn worth_telling(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
+/// Returns the row and seed of the first run with a finding, trying seed 0 of every row, then seed 1, and so on.
+/// Falls back to the first run that violates a guarantee, then to the first run. The search skips rows without a
+/// lock, which always fail.
+pub(super) fn default_run(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
     let with_lock = || rows.iter().copied().filter(|row| row.lock.name != "none");
     let runs = (0..).flat_map(|seed| with_lock().map(move |row| (row, seed)));
     let mut broken = None;
-    for (row, seed) in runs.take(TRIED_MAX) {
+    for (row, seed) in runs.take(ATTEMPTS_MAX) {
         let Ok(SeedResult { analysis, .. }) = runner::run_seed(&scenario.run_config(row, seed)) else {
             continue;
         };

@@ -1,19 +1,18 @@
-//! Being told to stop: by Ctrl-C, by the time-out of a CI job, by a terminal that closes. What was finished is
-//! reported then.
+//! Signal handling, so that Ctrl-C, a CI timeout or a closed terminal still yields partial results.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 
-/// Set when somebody told the program to stop.
+/// Set by the first termination signal.
 pub(super) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// `timeout` and some CI runners send one signal to the program and to its group: that is once, not twice.
+/// Signals within this window count as one: `timeout` and some CI runners signal both the process and its group.
 #[cfg(unix)]
-const ONCE: std::time::Duration = std::time::Duration::from_secs(1);
+const DEBOUNCE: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// From now on the first signal sets [`INTERRUPTED`], and a later Ctrl-C ends the program at once. No other signal
-/// does: a CI runner that sends SIGINT and then SIGTERM still leaves some time.
+/// Installs the signal handlers. The first signal sets [`INTERRUPTED`], and a later SIGINT exits immediately. Other
+/// signals never do, because a CI runner that follows SIGINT with SIGTERM still allows a grace period.
 #[cfg(unix)]
 pub(super) fn listen() -> anyhow::Result<()> {
     use std::time::Instant;
@@ -29,7 +28,7 @@ pub(super) fn listen() -> anyhow::Result<()> {
         let mut first: Option<Instant> = None;
         for signal in signals.forever() {
             INTERRUPTED.store(true, Ordering::Relaxed);
-            let is_later = first.get_or_insert_with(Instant::now).elapsed() > ONCE;
+            let is_later = first.get_or_insert_with(Instant::now).elapsed() > DEBOUNCE;
             if is_later && signal == SIGINT {
                 std::process::exit(i32::from(Exit::Interrupted.code()));
             }
@@ -39,13 +38,13 @@ pub(super) fn listen() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Nothing is listened for: Ctrl-C ends the program at once.
+/// Installs no handler, so Ctrl-C exits immediately.
 #[cfg(not(unix))]
 pub(super) fn listen() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether it was started to survive its terminal, as `nohup` does. Where that cannot be known, it may have been.
+/// Returns `true` if SIGHUP is ignored, as under `nohup`, or if that cannot be determined.
 #[cfg(unix)]
 fn is_hangup_ignored() -> bool {
     let Ok(status) = std::fs::read_to_string("/proc/self/status") else { return true };

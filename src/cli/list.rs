@@ -1,96 +1,125 @@
-//! `fencepost list`: what can be named.
+//! `fencepost list`: the names that flags and scenario files accept.
 
 use clap::{Args, ValueEnum};
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_reports::terminal::listing::{Item, Listing};
-use fencepost_scenarios::builtin;
 use fencepost_scenarios::fault::kinds::{self, FaultKind};
 use fencepost_scenarios::fault::presets::{self, Preset};
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
 use fencepost_scenarios::parameters::{KnownParameter, all_known};
+use fencepost_scenarios::{Scenario, builtin};
 
 use super::screen::Screen;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// What to list
+    /// Category to list [default: all]
     #[arg(value_enum)]
-    what: Option<What>,
+    category: Option<Category>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum What {
-    /// Scenarios that are built in
+enum Category {
+    /// Built-in scenarios, by system
     Scenarios,
-    /// Locks, with the care that their clients take
+    /// Locks and their client variants, by system
     Locks,
-    /// What a scenario file can let go wrong, where and when
+    /// Fault kinds, targets and triggers for scenario files
     Faults,
     /// Workloads and the fence modes of their resource
     Fences,
-    /// The numbers of every scenario: meaning, default, bounds
+    /// Scenario parameters, with their defaults and bounds
     Parameters,
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let mut listing = Listing::default();
-    let wanted = |what| arguments.what.is_none_or(|it| it == what);
-    if wanted(What::Scenarios) {
-        let mut items = Vec::new();
-        for builtin in builtin::all() {
-            items.push(Item::new(builtin.name, builtin.scenario()?.title()));
-        }
-        listing.add("Scenarios: fencepost scenario NAME", items);
+    let wanted = |category| arguments.category.is_none_or(|it| it == category);
+    let builtins = builtin::all().iter().map(|it| it.scenario()).collect::<Result<Vec<_>, _>>()?;
+    // The built-in list opens with the headline scenarios, each of which compares several systems.
+    let (headline, others) = builtins.split_at(builtins.iter().take_while(|it| system(it).is_none()).count());
+    if wanted(Category::Scenarios) {
+        scenarios(&mut listing, headline, others);
     }
-    if wanted(What::Locks) {
-        let locks = catalogue::locks().into_iter().map(|it| Item::new(it.name, it.summary));
-        let items = locks
-            .chain(ALIASES.iter().map(|(alias, name)| Item::new(*alias, format!("an alias of {name}"))))
-            .collect();
-        listing.add("Locks: --lock NAME, or FAMILY* for all of a family", items);
+    if wanted(Category::Locks) {
+        locks(&mut listing, headline);
     }
-    if wanted(What::Fences) {
+    if wanted(Category::Fences) {
         let items = WORKLOADS.iter().map(|it| Item::new(it.name, it.summary)).collect();
         listing.add("Workloads: --workload NAME", items);
         let items = FENCES.iter().map(|it| Item::new(it.name, it.summary)).collect();
         listing.add("Fence modes of the resource: --fence NAME", items);
     }
-    if wanted(What::Faults) {
+    if wanted(Category::Faults) {
         faults(&mut listing);
     }
-    if wanted(What::Parameters) {
+    if wanted(Category::Parameters) {
         listing.add("Parameters: NAME = VALUE under [parameters], or --set NAME=VALUE", parameters());
     }
     screen.print(&listing.text(screen.width, screen.colour))?;
     Ok(0)
 }
 
+/// Returns the family of a scenario's locks, ignoring the unlocked baseline, or `None` if there are several.
+fn system(scenario: &Scenario) -> Option<&'static str> {
+    let mut families = scenario.locks.iter().filter(|lock| lock.name != "none").map(|lock| lock.family.name);
+    let first = families.next()?;
+    families.all(|family| family == first).then_some(first)
+}
+
+fn scenarios(listing: &mut Listing, headline: &[Scenario], others: &[Scenario]) {
+    let item = |scenario: &Scenario| Item::new(&scenario.name, scenario.title());
+    listing.add("Headline scenarios: fencepost scenario NAME", headline.iter().map(item).collect());
+    for family in catalogue::families().map(|family| Some(family.name)).chain([None]) {
+        let items: Vec<Item> = others.iter().filter(|it| system(it) == family).map(item).collect();
+        if !items.is_empty() {
+            listing.add(&format!("Scenarios for {}", family.unwrap_or("several systems")), items);
+        }
+    }
+}
+
+/// Adds a group for each family, starting with the locks that the headline scenarios use.
+fn locks(listing: &mut Listing, headline: &[Scenario]) {
+    listing.add("Locks: --lock NAME, or --lock 'FAMILY*' for a whole family", Vec::new());
+    let mut locks = catalogue::locks();
+    locks.sort_by_key(|lock| !headline.iter().any(|scenario| scenario.locks.contains(lock)));
+    for family in catalogue::families() {
+        let mut items = Vec::new();
+        for lock in locks.iter().filter(|lock| lock.family == family) {
+            items.push(Item::new(lock.name, lock.summary));
+            let aliases = ALIASES.iter().filter(|(_, name)| *name == lock.name);
+            items.extend(aliases.map(|(alias, name)| Item::new(*alias, format!("an alias of {name}"))));
+        }
+        listing.add(&format!("Lock family {}", family.name), items);
+    }
+}
+
 fn faults(listing: &mut Listing) {
     let kind = |kind: &FaultKind| Item::new(kind.name, kind.meaning);
-    listing.add("Faults: what = \"NAME\" in a scenario file", kinds::all().map(kind).collect());
+    listing.add("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(kind).collect());
     let preset = |preset: &Preset| Item::new(preset.name, preset.meaning);
-    listing.add("Faults with values of their own: preset = \"NAME\"", presets::all().map(preset).collect());
+    listing.add("Fault presets: preset = \"NAME\"", presets::all().map(preset).collect());
     let scene = Scene::everything();
     let roles = scene.roles().into_iter().map(|it| Item::new(it.name, it.meaning)).collect();
     listing.add("Targets: roles, resolved when the fault begins", roles);
-    let client = CLIENTS.all.expect("all clients play a role");
+    let client = CLIENTS.all.expect("the clients have a role");
     let parts = PARTS.iter().map(|part| Item::new(part.of(&client), part.meaning)).collect();
-    listing.add("Targets: some of those who play a role, here of the clients", parts);
+    listing.add("Targets: subsets of a role, such as the clients", parts);
     let nodes = scene.nodes().into_iter().map(|it| Item::new(shown(&it), it.meaning)).collect();
     listing.add("Targets: nodes", nodes);
     let points = scene.points().into_iter().map(|it| Item::new(it.name, it.meaning)).collect();
-    listing.add("Moments: at = { point = \"NAME\", passing = 1 }", points);
+    listing.add("Triggers: at = { point = \"NAME\", occurrence = 1 }", points);
     let events = scene.events().into_iter().map(|(name, meaning)| Item::new(name, meaning)).collect();
-    listing.add("Moments: at = \"first-NAME + 50ms\"", events);
+    listing.add("Triggers: at = \"first-NAME + 50ms\"", events);
 }
 
 fn parameters() -> Vec<Item> {
     let item = |known: &KnownParameter| {
         let drawn = known.drawn.in_words();
-        let whose = known.belongs_to().map_or_else(String::new, |it| format!(" · {it}"));
+        let owner = known.belongs_to().map_or_else(String::new, |it| format!(" · {it}"));
         let (default, values) = (known.default, known.kind.within(known.allowed));
-        let facts = format!("default {default} · {values} · drawn {drawn}{whose}");
+        let facts = format!("default {default} · {values} · drawn {drawn}{owner}");
         let meaning = if known.detail.is_empty() {
             known.meaning.to_owned()
         } else {

@@ -1,4 +1,4 @@
-//! `fencepost matrix`: typical locks under every kind of fault, and what to take.
+//! `fencepost matrix`: compares typical locks under each class of fault.
 
 use std::path::PathBuf;
 
@@ -20,16 +20,16 @@ pub(super) struct Arguments {
     /// Run each cell with the seeds 0..N
     #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: u64,
-    /// Only this lock, whichever it is, or the typical ones of a family (`redis*`); may be given several times
+    /// Select any lock, or the typical locks of a family (`redis*`); repeatable
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
-    /// A lock saves work if at most N of 10,000 jobs are begun twice because of one fault
+    /// Duplicate jobs per 10,000 that one fault may cause under an efficiency lock
     #[arg(long, value_name = "N", default_value_t = DUPLICATES)]
     duplicates: u64,
     /// Write the results as JSON; `-` writes them to stdout instead of the tables
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write it as a page whose cells lead to a run that shows what happened: one HTML file
+    /// Write a self-contained HTML page that links each cell with an anomaly to an example run
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
 }
@@ -46,7 +46,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let matrix = matrix::run(parts, arguments.seeds, &options, &|| progress.tick())?;
     drop(progress);
     if matrix.interrupted {
-        screen.note("interrupted: a matrix that is not whole says nothing");
+        screen.note("interrupted: a partial matrix is not printed");
         return Ok(Exit::Interrupted.code());
     }
     let program = screen.program.clone();
@@ -58,13 +58,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     } else {
         screen.print(&document())
     };
-    let kept = match &to_json {
+    let json_written = match &to_json {
         Some(output) if is_text => output.write(&document(), screen),
         _ => Ok(()),
     };
-    let shown = match &to_page {
+    let page_written = match &to_page {
         Some(output) => output.write_page(&page(&matrix, arguments.duplicates, &program), screen),
         None => Ok(()),
     };
-    Ok(output::reported([printed, kept, shown], screen).code())
+    Ok(output::reported([printed, json_written, page_written], screen).code())
 }

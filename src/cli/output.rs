@@ -1,5 +1,5 @@
-//! Files that a user names: written whole, never in the place of something that is no plain file, and no failure
-//! is kept quiet.
+//! Output files. Regular files are replaced atomically, other file types are never replaced, and write errors are
+//! reported.
 
 use std::fmt::Display;
 use std::fs::{self, File, FileType};
@@ -11,48 +11,47 @@ use fencepost_scenarios::{Exit, whole_file};
 
 use super::screen::{ClosedPipe, Screen};
 
-/// Where the value of a flag such as `--json` is written.
+/// The destination of an output flag such as `--json`.
 #[derive(Debug)]
 pub(super) struct Output {
     flag: &'static str,
-    named: PathBuf,
+    path: PathBuf,
     target: Target,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Target {
-    /// `-`: stdout, instead of what is printed else.
+    /// `-`: stdout, replacing the usual text.
     InsteadOfText,
-    /// A plain file, or nothing yet; all links are followed.
+    /// A regular or new file, with symbolic links resolved.
     File(PathBuf),
-    /// Something to write into: a pipe, a device.
+    /// A pipe or device.
     Open(PathBuf),
-    /// A file that somebody has open, by a name such as `/dev/fd/3`: they have written into it before.
+    /// An open descriptor such as `/dev/fd/3`, whose existing content must be kept.
     Append(PathBuf),
     Socket(PathBuf),
     Stdout,
     Stderr,
 }
 
-/// More links than these lead nowhere: the limit of Linux.
+/// Maximum length of a chain of symbolic links, as on Linux.
 const LINKS_MAX: usize = 40;
 
 impl Output {
-    /// Finds out what is there, before anything is run: what cannot be written is an error now.
+    /// Resolves and validates `path`, so that an unwritable destination fails before anything runs.
     pub(super) fn of(flag: &'static str, path: &Path) -> anyhow::Result<Output> {
-        let target = target(path).with_context(|| said(flag, path))?;
+        let target = target(path).with_context(|| flag_context(flag, path))?;
         if let Target::File(file) = &target {
-            whole_file::check(file).with_context(|| said(flag, path))?;
+            whole_file::check(file).with_context(|| flag_context(flag, path))?;
         }
-        Ok(Output { flag, named: path.to_owned(), target })
+        Ok(Output { flag, path: path.to_owned(), target })
     }
 
-    /// Whether it takes the place of what is printed on stdout.
+    /// Returns `true` if this output replaces the usual text on stdout.
     pub(super) fn is_instead_of_text(&self) -> bool {
         self.target == Target::InsteadOfText
     }
 
-    /// Writes the text.
     pub(super) fn write(&self, text: &str, screen: &mut Screen) -> anyhow::Result<()> {
         let written = match &self.target {
             Target::InsteadOfText => return screen.print(text),
@@ -61,18 +60,22 @@ impl Output {
             Target::File(path) => {
                 whole_file::write(path, |file| file.write_all(text.as_bytes())).map_err(Into::into)
             }
-            Target::Open(path) => {
-                File::options().write(true).open(path).and_then(|it| into(it, text)).map_err(Into::into)
-            }
-            Target::Append(path) => {
-                File::options().append(true).open(path).and_then(|it| into(it, text)).map_err(Into::into)
-            }
+            Target::Open(path) => File::options()
+                .write(true)
+                .open(path)
+                .and_then(|it| write_and_flush(it, text))
+                .map_err(Into::into),
+            Target::Append(path) => File::options()
+                .append(true)
+                .open(path)
+                .and_then(|it| write_and_flush(it, text))
+                .map_err(Into::into),
             Target::Socket(path) => to_socket(path, text).map_err(Into::into),
         };
-        written.with_context(|| said(self.flag, &self.named))
+        written.with_context(|| flag_context(self.flag, &self.path))
     }
 
-    /// Writes a page, and says so: nothing of it is seen on the screen.
+    /// Writes an HTML page and prints its path to stderr.
     pub(super) fn write_page(&self, page: &str, screen: &mut Screen) -> anyhow::Result<()> {
         self.write(page, screen)?;
         screen.note(&format!("wrote {self}"));
@@ -80,18 +83,18 @@ impl Output {
     }
 }
 
-/// Two outputs of one name would overwrite each other.
-pub(super) fn differ(outputs: &[&Output]) -> anyhow::Result<()> {
-    for (place, output) in outputs.iter().enumerate() {
+/// Fails if two outputs would overwrite each other.
+pub(super) fn ensure_distinct(outputs: &[&Output]) -> anyhow::Result<()> {
+    for (index, output) in outputs.iter().enumerate() {
         let is_whole = matches!(output.target, Target::InsteadOfText | Target::File(_));
-        if let Some(same) = outputs[..place].iter().find(|it| is_whole && it.target == output.target) {
-            bail!("{} and {} name the same file: {}", same.flag, output.flag, output.named.display());
+        if let Some(same) = outputs[..index].iter().find(|it| is_whole && it.target == output.target) {
+            bail!("{} and {} name the same file: {}", same.flag, output.flag, output.path.display());
         }
     }
     Ok(())
 }
 
-/// Reports each write that failed. That nobody reads the output any more is no failure.
+/// Reports each failed write, except to a closed pipe, and returns the resulting exit status.
 pub(super) fn reported(results: impl IntoIterator<Item = anyhow::Result<()>>, screen: &Screen) -> Exit {
     let errors = results.into_iter().filter_map(Result::err).filter(|error| !error.is::<ClosedPipe>());
     errors.fold(Exit::AsExpected, |exit, error| {
@@ -102,15 +105,15 @@ pub(super) fn reported(results: impl IntoIterator<Item = anyhow::Result<()>>, sc
 
 impl Display for Output {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}", self.named.display())
+        write!(f, "{}", self.path.display())
     }
 }
 
-fn said(flag: &str, path: &Path) -> impl Display + Send + Sync + 'static + use<> {
+fn flag_context(flag: &str, path: &Path) -> impl Display + Send + Sync + 'static + use<> {
     format!("{flag} {}", path.display())
 }
 
-fn into(mut file: File, text: &str) -> io::Result<()> {
+fn write_and_flush(mut file: File, text: &str) -> io::Result<()> {
     file.write_all(text.as_bytes())?;
     file.flush()
 }
@@ -119,51 +122,52 @@ fn target(path: &Path) -> anyhow::Result<Target> {
     if path == Path::new("-") {
         return Ok(Target::InsteadOfText);
     }
-    let is_folder_name = path.as_os_str().to_string_lossy().ends_with(std::path::is_separator);
+    let is_dir_name = path.as_os_str().to_string_lossy().ends_with(std::path::is_separator);
     let mut path = path.to_owned();
     for _ in 0..LINKS_MAX {
-        let folder = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        if let Ok(folder) = folder.canonicalize()
-            && let Some(open) = open_file(&folder, &path)
+        let dir = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        if let Ok(dir) = dir.canonicalize()
+            && let Some(open) = open_file(&dir, &path)
         {
             return Ok(open);
         }
-        let there = match fs::symlink_metadata(&path) {
-            Ok(there) => there.file_type(),
+        let file_type = match fs::symlink_metadata(&path) {
+            Ok(metadata) => metadata.file_type(),
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                ensure!(folder.exists(), "there is no folder {}", folder.display());
-                ensure!(!is_folder_name, "this names a folder, and a file is expected");
-                return Ok(Target::File(canonical(folder, &path)?));
+                ensure!(dir.exists(), "there is no directory {}", dir.display());
+                ensure!(!is_dir_name, "expected a file, found a directory name");
+                return Ok(Target::File(canonical(dir, &path)?));
             }
             Err(error) => return Err(error.into()),
         };
-        if there.is_symlink() {
-            path = folder.join(fs::read_link(&path)?);
+        if file_type.is_symlink() {
+            path = dir.join(fs::read_link(&path)?);
             continue;
         }
-        ensure!(!there.is_dir(), "this is a folder, and a file is expected");
-        return Ok(match there {
-            plain if plain.is_file() => Target::File(canonical(folder, &path)?),
+        ensure!(!file_type.is_dir(), "expected a file, found a directory");
+        return Ok(match file_type {
+            plain if plain.is_file() => Target::File(canonical(dir, &path)?),
             socket if is_socket(socket) => Target::Socket(path),
             _ => Target::Open(path),
         });
     }
-    bail!("more than {LINKS_MAX} links lead on from here")
+    bail!("more than {LINKS_MAX} levels of symbolic links")
 }
 
-/// Two names of one file are one name then.
-fn canonical(folder: &Path, path: &Path) -> io::Result<PathBuf> {
-    let name =
-        path.file_name().ok_or_else(|| io::Error::new(ErrorKind::InvalidInput, "this names no file"))?;
-    Ok(folder.canonicalize()?.join(name))
+/// Canonicalizes the directory, so that two paths to one file compare equal.
+fn canonical(dir: &Path, path: &Path) -> io::Result<PathBuf> {
+    let name = path
+        .file_name()
+        .ok_or_else(|| io::Error::new(ErrorKind::InvalidInput, "the path has no file name"))?;
+    Ok(dir.canonicalize()?.join(name))
 }
 
-/// What is in a folder of open files, such as `/dev/fd` or `/proc/self/fd`, looks like a link or like a file, and
-/// is neither.
-fn open_file(folder: &Path, path: &Path) -> Option<Target> {
+/// Recognises an entry of a descriptor directory such as `/dev/fd` or `/proc/self/fd`, which only appears to be a
+/// link or a regular file.
+fn open_file(dir: &Path, path: &Path) -> Option<Target> {
     let own = fs::canonicalize("/proc/self/fd");
-    let is_own = folder == Path::new("/dev/fd") || own.is_ok_and(|own| own == folder);
-    let is_open = is_own || (folder.starts_with("/proc") && folder.ends_with("fd"));
+    let is_own = dir == Path::new("/dev/fd") || own.is_ok_and(|own| own == dir);
+    let is_open = is_own || (dir.starts_with("/proc") && dir.ends_with("fd"));
     if !is_open || path.metadata().is_err() {
         return None;
     }
@@ -175,8 +179,8 @@ fn open_file(folder: &Path, path: &Path) -> Option<Target> {
 }
 
 #[cfg(unix)]
-fn is_socket(there: FileType) -> bool {
-    std::os::unix::fs::FileTypeExt::is_socket(&there)
+fn is_socket(file_type: FileType) -> bool {
+    std::os::unix::fs::FileTypeExt::is_socket(&file_type)
 }
 
 #[cfg(not(unix))]

@@ -1,4 +1,4 @@
-//! How far it is, while it runs: a bar on a terminal, a line now and then elsewhere.
+//! Progress reporting: a bar on a terminal, periodic lines otherwise.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::Ordering;
@@ -11,32 +11,31 @@ use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;
 
-/// Runs that are counted while they go by.
+/// A counter of completed runs.
 #[derive(Debug)]
 pub(super) struct Progress {
     bar: ProgressBar,
-    /// Ends with the channel.
-    teller: Option<(Sender<()>, JoinHandle<()>)>,
+    /// The reporting thread, which exits when the sender is dropped.
+    reporter: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
-/// How often to look whether there is something to say.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Progress {
-    /// Begins to count, and says how it goes unless it should be quiet.
+    /// Starts counting, and reports progress unless `quiet`.
     pub(super) fn of(work: Work, quiet: bool) -> Progress {
         let has_bar = io::stderr().is_terminal();
         let bar = if has_bar && !quiet { bar(&work) } else { ProgressBar::hidden() };
-        let teller = if quiet { None } else { teller(Pace::new(work, has_bar), &bar) };
-        Progress { bar, teller }
+        let reporter = if quiet { None } else { reporter(Pace::new(work, has_bar), &bar) };
+        Progress { bar, reporter }
     }
 
-    /// One run more is finished.
+    /// Records a completed run.
     pub(super) fn tick(&self) {
         self.bar.inc(1);
     }
 
-    /// Prints something while the bar stands aside.
+    /// Hides the bar while `print` runs.
     pub(super) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         self.bar.suspend(print)
     }
@@ -44,16 +43,16 @@ impl Progress {
 
 impl Drop for Progress {
     fn drop(&mut self) {
-        if let Some((sender, teller)) = self.teller.take() {
+        if let Some((sender, reporter)) = self.reporter.take() {
             drop(sender);
-            // Whether it said everything changes nothing any more.
-            let _ = teller.join();
+            // A failure of the reporter does not affect the results.
+            let _ = reporter.join();
         }
         self.bar.finish_and_clear();
     }
 }
 
-/// Counts the bytes of a large file while it is read.
+/// Returns a progress bar for reading a file, hidden unless the file is large.
 pub(super) fn reading(bytes: u64, quiet: bool) -> ProgressBar {
     const LARGE: u64 = 64 << 20;
     if quiet || bytes < LARGE || !io::stderr().is_terminal() {
@@ -76,28 +75,28 @@ fn bar(work: &Work) -> ProgressBar {
     bar
 }
 
-fn teller(mut pace: Pace, bar: &ProgressBar) -> Option<(Sender<()>, JoinHandle<()>)> {
+fn reporter(mut pace: Pace, bar: &ProgressBar) -> Option<(Sender<()>, JoinHandle<()>)> {
     let (sender, end) = mpsc::channel();
     let bar = bar.clone();
-    let tell = move || {
+    let report = move || {
         let started = Instant::now();
         let mut stopping = false;
-        while let Err(RecvTimeoutError::Timeout) = end.recv_timeout(LOOK) {
-            let said = if !INTERRUPTED.load(Ordering::Relaxed) {
+        while let Err(RecvTimeoutError::Timeout) = end.recv_timeout(POLL_INTERVAL) {
+            let message = if !INTERRUPTED.load(Ordering::Relaxed) {
                 pace.say(started.elapsed(), bar.position())
             } else if stopping {
                 None
             } else {
                 stopping = true;
-                Some("stopping when the runs under way are finished; Ctrl-C again ends at once".to_owned())
+                Some("waiting for the current runs; press Ctrl-C again to exit now".to_owned())
             };
-            if let Some(said) = said {
-                // There is nowhere left to say that stderr is closed.
-                let _ = bar.suspend(|| writeln!(io::stderr(), "{said}"));
+            if let Some(message) = message {
+                // A closed stderr cannot be reported.
+                let _ = bar.suspend(|| writeln!(io::stderr(), "{message}"));
             }
         }
     };
-    // Without a word it runs as well.
-    let teller = thread::Builder::new().name("progress".to_owned()).spawn(tell).ok()?;
-    Some((sender, teller))
+    // Progress is optional, so a failure to spawn is ignored.
+    let reporter = thread::Builder::new().name("progress".to_owned()).spawn(report).ok()?;
+    Some((sender, reporter))
 }

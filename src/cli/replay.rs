@@ -1,4 +1,4 @@
-//! `fencepost replay`: one run, told step by step.
+//! `fencepost replay`: narrates one run.
 
 use std::path::{Path, PathBuf};
 
@@ -21,7 +21,7 @@ use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, histor
 use fencepost_scenarios::selection::{Selection, Wanted};
 use fencepost_scenarios::{Exit, Row, Scenario};
 
-use super::example::worth_telling;
+use super::example::default_run;
 use super::output::Output;
 use super::scenario::load;
 use super::screen::Screen;
@@ -29,39 +29,39 @@ use super::{steps, trace, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// A scenario (built-in name or file, `-` for stdin), or a saved run (its folder or its run.json)
+    /// A scenario (built-in name or file, `-` for stdin), or a saved run (its directory or its run.json)
     #[arg(value_name = "NAME|FILE.toml|RUN.json")]
     run: String,
-    /// The seed; 0 if not given. Without seed, lock, fence and workload, a run is told in which something goes wrong
+    /// Seed [default: 0]. Without --seed, --lock, --fence and --workload, a failing run is selected
     #[arg(long, value_name = "S", value_parser = values::seed, allow_negative_numbers = true)]
     seed: Option<u64>,
-    /// Which of the run's findings to tell, counted from 1; the worst one if not given
+    /// Finding to narrate, counted from 1 [default: the worst]
     #[arg(long, value_name = "N", value_parser = values::finding, allow_negative_numbers = true)]
     finding: Option<usize>,
-    /// The lock; the scenario's first one if not given
+    /// Lock [default: the scenario's first]
     #[arg(long, value_name = "LOCK")]
     lock: Option<String>,
-    /// The fence mode; the first one of the table if not given
+    /// Fence mode [default: the first in the table]
     #[arg(long, value_name = "FENCE")]
     fence: Option<String>,
-    /// The workload; the scenario's first one if not given
+    /// Workload [default: the scenario's first]
     #[arg(long, value_name = "WORKLOAD")]
     workload: Option<String>,
-    /// Set a parameter, such as pause=6.3s or work=1s..2s; may be given several times
+    /// Override a parameter, such as pause=6.3s or work=1s..2s; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Tell it one event at a time: Enter goes on, b goes back, q ends. Where stdin is no terminal, each line of it
-    /// is such a key
+    /// Show one event at a time: Enter continues, b goes back, q quits. If stdin is not a terminal, each line is
+    /// one key
     #[arg(long)]
     step: bool,
-    /// Write every packet, timer, fault and operation of a disk, a line of JSON each; `-` writes them to stdout instead
-    /// of the story
+    /// Write every packet, timer, fault and disk operation as JSON Lines; `-` writes them to stdout instead of the
+    /// narrative
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Write who had the lock, and who believed it, as a picture: an SVG file
-    #[arg(long, value_name = "FILE.svg")]
-    picture: Option<PathBuf>,
-    /// Write the run for ui.perfetto.dev, a viewer of traces
+    /// Write the timeline of lock ownership and belief as SVG
+    #[arg(long, alias = "picture", value_name = "FILE.svg")]
+    svg: Option<PathBuf>,
+    /// Write the run for the trace viewer at ui.perfetto.dev
     #[arg(long, value_name = "FILE.json")]
     perfetto: Option<PathBuf>,
 }
@@ -73,7 +73,7 @@ struct Simulation {
     config: RunConfig,
     /// The digest that its history must have.
     digest: Option<Digest>,
-    /// Where its history was saved.
+    /// The path of its saved history.
     history: Option<PathBuf>,
     /// Whether the current models produced that digest, so that a mismatch is an internal error.
     is_current: bool,
@@ -92,7 +92,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     let path = Path::new(&arguments.run);
     let is_saved = path.extension().is_some_and(|it| it == "json") || path.join("run.json").is_file();
     if !is_saved {
-        return simulate(&named(arguments, screen)?, arguments, screen);
+        return simulate(&select_run(arguments, screen)?, arguments, screen);
     }
     reject_row_flags(arguments, path)?;
     let (run, revision) = SavedRun::read_with_revision(path)?;
@@ -125,7 +125,7 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
     let trace = arguments.trace.as_ref().map(|path| Output::of("--trace", path)).transpose()?;
     let is_narrated = !trace.as_ref().is_some_and(Output::is_instead_of_text);
     if arguments.step {
-        can_step(simulation, is_narrated)?;
+        ensure_steppable(simulation, is_narrated)?;
     }
     let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
     let first = runner::run_seed(config).map_err(contradicts)?.digest;
@@ -146,13 +146,13 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
         screen,
     )?;
     let check = match simulation.digest {
-        Some(digest) if digest == result.digest => as_saved(simulation, &output, screen)?,
+        Some(digest) if digest == result.digest => verify_saved(simulation, &output, screen)?,
         Some(_) => "not as saved",
-        None => the_same(simulation, screen),
+        None => describe_unsaved(simulation, screen),
     };
     // An internal error is reported even if stdout is closed.
     let printed = if is_narrated { narrate(&parts, arguments, screen) } else { Ok(false) };
-    if let Some(error) = difference(result.digest, first, simulation.digest) {
+    if let Some(error) = digest_mismatch(result.digest, first, simulation.digest) {
         screen.error(&error);
         return Ok(Exit::OurFault.code());
     }
@@ -165,9 +165,9 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
 /// Writes the requested timeline files and returns the narrative, one part for each step.
 fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<Vec<String>> {
     let Replay { heading, workload, header, entries, analysis } = replay;
-    let to_picture = arguments.picture.as_ref().map(|path| Output::of("--picture", path)).transpose()?;
+    let to_svg = arguments.svg.as_ref().map(|path| Output::of("--svg", path)).transpose()?;
     let to_perfetto = arguments.perfetto.as_ref().map(|path| Output::of("--perfetto", path)).transpose()?;
-    if let Some(file) = to_picture {
+    if let Some(file) = to_svg {
         file.write(&picture(workload, header, entries, analysis), screen)?;
     }
     if let Some(file) = to_perfetto {
@@ -176,7 +176,7 @@ fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> an
     let story = match arguments.finding {
         None => Story::new(workload, header, entries, analysis),
         Some(number) => {
-            is_there(number, analysis)?;
+            ensure_finding(number, analysis)?;
             Story::of_finding(workload, header, entries, analysis, number)
         }
     };
@@ -188,13 +188,13 @@ fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> an
 /// Prints the narrative. Returns `false` if the user quit before its end.
 fn narrate(parts: &[String], arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<bool> {
     if arguments.step {
-        steps::tell(parts, None, screen)
+        steps::step_through(parts, None, screen)
     } else {
         screen.print(&parts.concat()).map(|()| true)
     }
 }
 
-/// Runs, and writes every step of the simulation down for whoever wants to see them.
+/// Simulates the run and writes its trace, if one was requested.
 fn run_traced(config: &RunConfig, trace: Option<&Output>, screen: &mut Screen) -> anyhow::Result<RunOutput> {
     let Some(file) = trace else { return Ok(run::run(config)) };
     let (output, steps) = trace::run(config);
@@ -202,35 +202,37 @@ fn run_traced(config: &RunConfig, trace: Option<&Output>, screen: &mut Screen) -
     Ok(output)
 }
 
-/// Whether there is a story to go through, and somebody's keys to go by.
-fn can_step(simulation: &Simulation, is_narrated: bool) -> anyhow::Result<()> {
+/// Fails unless `--step` has a narrative to show and can read keys from stdin.
+fn ensure_steppable(simulation: &Simulation, is_narrated: bool) -> anyhow::Result<()> {
     if simulation.scenario.argument == STDIN {
-        bail!(
-            "--step reads from stdin when to go on, and the scenario came from there: name its file instead"
-        );
+        bail!("--step reads keys from stdin, so the scenario cannot come from there: name its file instead");
     }
     if !is_narrated {
-        bail!("--trace - takes the place of the story that --step tells: give it the name of a file");
+        bail!("--trace - replaces the narrative that --step shows: write the trace to a file");
     }
     Ok(())
 }
 
-/// What is wrong if not all digests of a run are the same: its own, that of a second run, and the saved one.
-fn difference(digest: Digest, again: Digest, saved: Option<Digest>) -> Option<String> {
+/// Returns an error message if `digest` differs from that of a second run or from the saved one.
+fn digest_mismatch(digest: Digest, again: Digest, saved: Option<Digest>) -> Option<String> {
     if again != digest {
-        return Some("two runs of this seed differ: this is a fault of ours, please report it".to_owned());
+        return Some("internal error: two runs of this seed differ; please report it".to_owned());
     }
     let saved = saved.filter(|saved| *saved != digest)?;
     Some(format!(
         "the history differs from the saved one (digest {}, saved {}).\n\
-         If run.json was edited, take its `digest` out; else this is a fault of ours, please report it",
+         If run.json was edited, remove its `digest`. Otherwise this is an internal error: please report it",
         digest.short(),
         saved.short(),
     ))
 }
 
-/// What can be said of a run with the digest that was saved: its history was saved, too.
-fn as_saved(simulation: &Simulation, output: &RunOutput, screen: &Screen) -> anyhow::Result<&'static str> {
+/// Compares a run whose digest matches with its saved history, and describes what was verified.
+fn verify_saved(
+    simulation: &Simulation,
+    output: &RunOutput,
+    screen: &Screen,
+) -> anyhow::Result<&'static str> {
     match &simulation.history {
         Some(path) if !is_history_of(path, output)? => {
             screen.note(&format!("{} is missing: only the digest was compared", path.display()));
@@ -240,8 +242,8 @@ fn as_saved(simulation: &Simulation, output: &RunOutput, screen: &Screen) -> any
     }
 }
 
-/// What can be said of a run that has no digest to compare with.
-fn the_same(simulation: &Simulation, screen: &Screen) -> &'static str {
+/// Describes what was verified for a run without a saved digest.
+fn describe_unsaved(simulation: &Simulation, screen: &Screen) -> &'static str {
     if let Some(path) = simulation.history.as_ref().filter(|path| path.symlink_metadata().is_ok()) {
         screen.note(&format!("{} was not compared: the run has no digest", path.display()));
     }
@@ -261,8 +263,8 @@ fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
         given.into_iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag).collect();
     if !given.is_empty() {
         bail!(
-            "{} cannot be used with a saved run: {} says all that the run depends on\n\
-             edit a copy of it, or replay the scenario by its name",
+            "{} cannot be used with a saved run: {} fully determines the run\n\
+             edit a copy of it, or replay the scenario by name",
             given.join(", "),
             path.display()
         );
@@ -270,7 +272,7 @@ fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn named(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulation> {
+fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulation> {
     let scenario = load(&arguments.run, &arguments.set, screen)?;
     let list = |given: &Option<String>| given.iter().cloned().collect();
     let seed = arguments.seed.unwrap_or(0);
@@ -283,32 +285,33 @@ fn named(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulation> {
     };
     let selection = Selection::of(&scenario, &wanted)?;
     let names = [&wanted.locks, &wanted.fences, &wanted.workloads];
-    let is_open = arguments.seed.is_none() && names.iter().all(|names| names.is_empty());
+    let is_unspecified = arguments.seed.is_none() && names.iter().all(|names| names.is_empty());
     let rows: Vec<Row> = selection.rows.iter().map(|&(row, _)| row).collect();
-    // What is left open is what the scenario's table shows first; if all is, something that goes wrong.
-    let chosen = if is_open { worth_telling(&scenario, &rows) } else { rows.first().map(|&row| (row, seed)) };
+    // Omitted flags default to the first row. If all are omitted, search for a failing run.
+    let chosen =
+        if is_unspecified { default_run(&scenario, &rows) } else { rows.first().map(|&row| (row, seed)) };
     let Some((row, seed)) = chosen else { bail!("the scenario has no such row") };
     let mut locks: Vec<&str> = selection.rows.iter().map(|(row, _)| row.lock.name).collect();
     locks.dedup();
     if let (Some(lock), [_, _, ..]) = (&arguments.lock, &locks[..]) {
-        bail!("--lock {lock} names several locks, and one run has one: {}", locks.join(", "));
+        bail!("--lock {lock} names several locks, but a run uses one: {}", locks.join(", "));
     }
     let config = scenario.run_config(row, seed);
     Ok(Simulation { scenario, row, config, digest: None, history: None, is_current: true })
 }
 
-/// A longer list would push what is wrong off the screen.
+/// Maximum number of findings to list, so that the error stays on screen.
 const FINDINGS_MAX: usize = 20;
 
-/// Whether a run has a finding of this number; says what it has.
-fn is_there(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
+/// Fails with a list of the run's findings if `number` is out of range.
+fn ensure_finding(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
     let findings = listed(analysis);
     match findings.len() {
-        0 => bail!("--finding {number}: nothing was found in this run"),
+        0 => bail!("--finding {number}: this run has no findings"),
         all if number > all => {
             let shown = findings.iter().take(FINDINGS_MAX).map(String::as_str).collect::<Vec<_>>().join("\n");
-            let rest = if all > FINDINGS_MAX { format!("\n  … and on to {all}") } else { String::new() };
-            bail!("--finding {number}: this run has only these\n{shown}{rest}")
+            let rest = if all > FINDINGS_MAX { format!("\n  … up to {all}") } else { String::new() };
+            bail!("--finding {number}: this run has only these findings\n{shown}{rest}")
         }
         _ => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! `fencepost report`: runs that were saved, as a page.
+//! `fencepost report`: renders saved runs as an HTML page.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -16,10 +16,10 @@ use super::screen::Screen;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Runs that `scenario --save` has saved: their folders, or their run.json
+    /// Runs saved by `scenario --save`: their directories or their run.json
     #[arg(required = true, value_name = "RUN")]
     runs: Vec<PathBuf>,
-    /// Where to write the page
+    /// Output file
     #[arg(long, short, value_name = "FILE.html", default_value = "report.html")]
     output: PathBuf,
 }
@@ -31,12 +31,12 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         let labels = SavedRun::labels(run)?;
         let name = run.display().to_string();
         let workload = catalogue::workload(&labels.workload)
-            .ok_or_else(|| anyhow!("{name}: there is no workload `{}` any more", labels.workload))?;
+            .ok_or_else(|| anyhow!("{name}: unknown workload `{}`", labels.workload))?;
         let path = history_of(run);
-        let told = || path.display().to_string();
-        let file = File::open(&path).with_context(told)?;
-        let (header, entries) = jsonl::read(BufReader::new(file)).with_context(told)?;
-        let analysis = analyse(&header, &entries).with_context(told)?;
+        let context = || path.display().to_string();
+        let file = File::open(&path).with_context(context)?;
+        let (header, entries) = jsonl::read(BufReader::new(file)).with_context(context)?;
+        let analysis = analyse(&header, &entries).with_context(context)?;
         parts.push(Part::saved(
             (number, &name),
             &labels,

@@ -1,4 +1,4 @@
-//! `fencepost scenario`: a scenario over its seeds.
+//! `fencepost scenario`: runs a scenario over its seeds.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,22 +33,22 @@ pub(super) struct Arguments {
     /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
     #[arg(value_name = "NAME|FILE.toml")]
     scenario: String,
-    /// Run the seeds 0..N instead of the scenario's own number
+    /// Run seeds 0..N [default: the scenario's seed count]
     #[arg(long, value_name = "N", conflicts_with = "seed", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
-    /// Run this one seed
+    /// Run a single seed
     #[arg(long, value_name = "S", value_parser = values::seed, allow_negative_numbers = true)]
     seed: Option<u64>,
     #[command(flatten)]
     rows: RowArguments,
-    /// Require counts or rates of every row, such as 'lost_debits=0,double_holders<5%': exit code 1 or 3 if
-    /// broken, 5 if nobody can tell
+    /// Require counts or rates of every row, such as 'lost_debits=0,double_holders<5%'. Exits with 1 or 3 if
+    /// violated, 5 if inconclusive
     #[arg(long, value_name = "COUNT=N", value_delimiter = ',')]
     require: Vec<String>,
-    /// Also print the scenario's description, every row with its confidence intervals, and the `also_with` variants
+    /// Also print the scenario's description, every row with its confidence intervals, and its variants
     #[arg(long, short, conflicts_with_all = ["quiet", "vary", "print", "print_config"])]
     verbose: bool,
-    /// Run it with several values of one parameter: lease=5s..40s/5s, or lease=5s,10s,30s
+    /// Sweep one parameter: lease=5s..40s/5s, or lease=5s,10s,30s
     #[arg(long, value_name = "KEY=FROM..TO/STEP", conflicts_with_all = ["json", "save", "print"])]
     vary: Option<String>,
     /// With --vary: write all counts as CSV; `-` writes them to stdout instead of the tables
@@ -57,38 +57,38 @@ pub(super) struct Arguments {
     /// Write the results as JSON; `-` writes them to stdout instead of the table
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write a page for a design review: one HTML file with the failing schedule as a picture
+    /// Write a self-contained HTML report with a timeline of a failing run
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-    /// Save the first failing run of each row (with --seed: each run) in folders below DIR
+    /// Save the first failing run of each row (with --seed: each run) in subdirectories of DIR
     #[arg(long, value_name = "DIR")]
     save: Option<PathBuf>,
-    /// Print the scenario's file, with parameters, rows and seeds as asked for, and run nothing
+    /// Print the scenario file with the selected parameters, rows and seeds, without running it
     #[arg(long, conflicts_with_all = ["json", "save", "require"])]
     print: bool,
-    /// Print every value that the run would use, as lines of a scenario file, and where it comes from: a line of the
-    /// file, a flag, or the default. Nothing is run
+    /// Print every effective value and its source (a line of the file, a flag or the default), without running the
+    /// scenario
     #[arg(long, conflicts_with_all = ["json", "save", "require", "vary"])]
     print_config: bool,
-    /// Run on our own engine with a planted fault, to see that a second opinion notices
+    /// Use an engine with a deliberate ordering bug, to test the madsim cross-check
     #[cfg(all(feature = "madsim", madsim))]
     #[arg(long, hide = true)]
     wrong_order: bool,
 }
 
-/// Which rows, and with which parameters.
+/// Row selection and parameter overrides.
 #[derive(Clone, Debug, Args)]
 struct RowArguments {
-    /// Only this lock, or all of a family (`redis*`); may be given several times
+    /// Select a lock, or a whole family (`redis*`); repeatable
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
-    /// Only this fence mode; may be given several times
+    /// Select a fence mode; repeatable
     #[arg(long = "fence", value_name = "FENCE")]
     fences: Vec<String>,
-    /// Only this workload; may be given several times
+    /// Select a workload; repeatable
     #[arg(long = "workload", value_name = "WORKLOAD")]
     workloads: Vec<String>,
-    /// Set a parameter, such as pause=6.3s or work=1s..2s; may be given several times
+    /// Override a parameter, such as pause=6.3s or work=1s..2s; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
 }
@@ -96,7 +96,7 @@ struct RowArguments {
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let scenario = load(&arguments.scenario, &arguments.rows.set, screen)?;
     if arguments.print || arguments.print_config {
-        screen.print(&what_would_run(&scenario, arguments, screen)?)?;
+        screen.print(&dry_run(&scenario, arguments, screen)?)?;
         return Ok(0);
     }
     let required = arguments.require.iter().map(|text| Requirement::parse(text));
@@ -106,7 +106,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let request = vary::Request { flag, required: &required, csv: arguments.csv.as_deref() };
         return vary::run(&scenario, &selection, &request, threads, screen);
     }
-    arguments.save.as_deref().map(make_folder).transpose()?;
+    arguments.save.as_deref().map(create_save_dir).transpose()?;
     let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
 
     let to_page = arguments.report.as_deref().map(|path| Output::of("--report", path)).transpose()?;
@@ -128,15 +128,15 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let failures = [demanded, expected].concat();
     let exit = judge::exit(&results, &failures);
     let program = screen.program.clone();
-    // Each of them is tried, whatever became of the others: whoever reads stdout may be gone.
+    // Attempt every output even if another fails, because stdout may be closed.
     let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
     let is_compared = is_text && !screen.is_quiet() && !results.interrupted;
-    let (others, is_whole) = if is_compared && arguments.verbose {
-        vary_as_published(&scenario, &selection, &options, screen)?
+    let (others, is_complete) = if is_compared && arguments.verbose {
+        run_variants(&scenario, &selection, &options, screen)?
     } else {
         (Vec::new(), true)
     };
-    let exit = if is_whole { exit } else { exit.and(Exit::Interrupted) };
+    let exit = if is_complete { exit } else { exit.and(Exit::Interrupted) };
     let document = || json::document(&scenario, &results, judged, &failures, exit, &program).text();
     let printed = if is_text {
         let took = Some((took, options.threads_for(selection.runs())));
@@ -153,35 +153,35 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     } else {
         screen.print(&document())
     };
-    let kept = match &to_json {
+    let json_written = match &to_json {
         Some(output) if is_text => output.write(&document(), screen),
         _ => Ok(()),
     };
-    let shown = match &to_page {
+    let page_written = match &to_page {
         Some(output) if results.runs() > 0 => output.write_page(&page(&scenario, &results, &program), screen),
         _ => Ok(()),
     };
     let saved = match &arguments.save {
-        Some(folder) => save(&scenario, &selection, &results, folder, screen),
+        Some(dir) => save(&scenario, &selection, &results, dir, screen),
         None => Ok(()),
     };
-    let exit = exit.and(output::reported([printed, kept, shown, saved], screen));
+    let exit = exit.and(output::reported([printed, json_written, page_written, saved], screen));
     let exit = match EngineKind::second() {
         Some(engine) if !results.interrupted => {
             let options = Options { engine, ..options };
-            exit.and(second_opinion(&scenario, &selection, &results, options, is_text, screen)?)
+            exit.and(cross_check(&scenario, &selection, &results, options, is_text, screen)?)
         }
         _ => exit,
     };
     if results.interrupted {
         let (runs, all) = (grouped(results.runs()), grouped(selection.runs()));
-        screen.note(&format!("interrupted: {runs} of {all} runs are above"));
+        screen.note(&format!("interrupted: showing {runs} of {all} runs"));
     }
     Ok(exit.code())
 }
 
-/// Asks another event loop.
-fn second_opinion(
+/// Reruns the scenario on another engine and compares the verdicts.
+fn cross_check(
     scenario: &Scenario,
     selection: &Selection,
     results: &Results,
@@ -193,29 +193,29 @@ fn second_opinion(
     if other.interrupted {
         return Ok(Exit::Interrupted);
     }
-    let opinion = Opinion::of(results, &other);
-    let differ: String = opinion.different.iter().map(|line| format!("  {line}\n")).collect();
-    let (agreeing, compared, name) = (opinion.agreeing(), opinion.compared, options.engine.name());
-    let rare = match opinion.rare {
+    let comparison = Opinion::of(results, &other);
+    let differ: String = comparison.different.iter().map(|line| format!("  {line}\n")).collect();
+    let (agreeing, compared, name) = (comparison.agreeing(), comparison.compared, options.engine.name());
+    let rare = match comparison.rare {
         0 => String::new(),
         rare => format!(" ({rare} not compared: too rare for so few seeds)"),
     };
-    let same = if opinion.same_histories { ", and all histories are the same to the byte" } else { "" };
+    let same = if comparison.same_histories { ", and all histories are byte-identical" } else { "" };
     let text = if compared == 0 {
-        format!("second opinion by {name}: it takes {} seeds to compare verdicts{same}\n", second::SEEDS)
+        format!("cross-check on {name}: it takes {} seeds to compare verdicts{same}\n", second::SEEDS)
     } else {
-        format!("second opinion by {name}: {agreeing} of {compared} verdicts agree{rare}{same}\n{differ}")
+        format!("cross-check on {name}: {agreeing} of {compared} verdicts agree{rare}{same}\n{differ}")
     };
     if is_text {
         screen.print(&format!("\n{text}"))?;
     } else {
         screen.note(text.trim_end());
     }
-    Ok(if opinion.different.is_empty() { Exit::AsExpected } else { Exit::OurFault })
+    Ok(if comparison.different.is_empty() { Exit::AsExpected } else { Exit::OurFault })
 }
 
-/// Runs the scenario with the other numbers that its file names, as far as it gets, and says whether that was all.
-fn vary_as_published(
+/// Runs the scenario's variants. Returns the completed results, and `false` if interrupted.
+fn run_variants(
     scenario: &Scenario,
     selection: &Selection,
     options: &Options,
@@ -243,17 +243,17 @@ fn run_with_progress(
     Ok(run_scenario(scenario, selection, options, &|| progress.tick())?)
 }
 
-fn make_folder(folder: &Path) -> anyhow::Result<()> {
-    let created = fs::create_dir_all(folder).and_then(|()| whole_file::check_folder(folder));
-    created.with_context(|| format!("--save {}", folder.display()))
+fn create_save_dir(dir: &Path) -> anyhow::Result<()> {
+    let created = fs::create_dir_all(dir).and_then(|()| whole_file::check_folder(dir));
+    created.with_context(|| format!("--save {}", dir.display()))
 }
 
-/// The scenario's file, or its settings, as they would be run.
-fn what_would_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -> anyhow::Result<String> {
+/// Renders the output of `--print` or `--print-config`.
+fn dry_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -> anyhow::Result<String> {
     match (arguments.print, arguments.print_config) {
         (true, true) => bail!(
-            "--print and --print-config exclude each other: leave one of them out\n\
-             the first prints the scenario's file, the second each value and where it comes from"
+            "--print and --print-config are mutually exclusive\n\
+             --print shows the scenario file, --print-config each value and its source"
         ),
         (false, _) => {
             let settings = scenario.settings(&wanted(arguments))?;
@@ -263,15 +263,15 @@ fn what_would_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -
     }
 }
 
-/// Loads a scenario and sets its parameters. A message about a broken file is shown as it is.
+/// Loads a scenario and applies the `--set` overrides. Parse errors keep their source excerpt.
 pub(super) fn load(name: &str, set: &[String], screen: &Screen) -> anyhow::Result<Scenario> {
     let mut scenario = match builtin::load(name) {
         Err(LoadError::Invalid(error)) => bail!("{}", error.render(screen.error_colour())),
         loaded => loaded?,
     };
-    for (place, flag) in set.iter().enumerate() {
+    for (index, flag) in set.iter().enumerate() {
         let name = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
-        if let Some(other) = set[..place].iter().find(|it| name(it) == name(flag)) {
+        if let Some(other) = set[..index].iter().find(|it| name(it) == name(flag)) {
             bail!("--set {other} and --set {flag} set the same parameter: leave one of them out");
         }
         scenario.set(flag)?;
@@ -289,12 +289,12 @@ fn wanted(arguments: &Arguments) -> Wanted {
     }
 }
 
-/// Saves the first failing run of each row, or the one run that was asked for.
+/// Saves the first failing run of each row, or its only run.
 fn save(
     scenario: &Scenario,
     selection: &Selection,
     results: &Results,
-    folder: &Path,
+    dir: &Path,
     screen: &Screen,
 ) -> anyhow::Result<()> {
     let mut is_empty = true;
@@ -304,12 +304,12 @@ fn save(
         let config = scenario.run_config(row.row, seed);
         let output = run::run(&config);
         let digest = digest(&output.header, &output.entries);
-        let written = SavedRun::new(scenario, row.row, &config, digest).write(folder, &output)?;
+        let written = SavedRun::new(scenario, row.row, &config, digest).write(dir, &output)?;
         screen.note(&format!("saved {}", written.display()));
         is_empty = false;
     }
     if is_empty {
-        screen.note("nothing was saved, for no run shows a finding: with --seed S, that run is saved");
+        screen.note("nothing was saved because no run has a finding: use --seed S to save a specific run");
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What a command writes to: data on stdout, progress and errors on stderr.
+//! Terminal output: data on stdout, progress and errors on stderr.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -11,9 +11,9 @@ use fencepost_scenarios::command_line::Program;
 use super::program;
 use super::progress::Progress;
 
-/// When to use colours.
+/// The value of `--color`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum When {
+pub(super) enum ColorMode {
     /// On a terminal that can show them, unless NO_COLOR is set
     Auto,
     /// Always
@@ -22,43 +22,43 @@ pub(super) enum When {
     Never,
 }
 
-/// Nobody reads stdout any more: no error, and nothing more to do.
+/// The reader closed stdout. The command stops without reporting an error.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClosedPipe;
 
 impl std::fmt::Display for ClosedPipe {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("nobody reads the output any more")
+        f.write_str("stdout was closed")
     }
 }
 
 impl std::error::Error for ClosedPipe {}
 
-/// Where a command writes, and how.
+/// The output streams and their display settings.
 #[derive(Debug)]
 pub(super) struct Screen {
-    /// How many columns a line may have.
+    /// Maximum line width, in columns.
     pub(super) width: usize,
     /// Whether stdout shows colours.
     pub(super) colour: bool,
     /// Whether stderr shows colours.
     error_colour: bool,
     quiet: bool,
-    /// How the program was started: hints begin with it.
+    /// The invocation that prefixes suggested commands.
     pub(super) program: Program,
 }
 
-/// Without a terminal nobody says how wide it is.
+/// Width when neither the terminal nor `COLUMNS` provides one.
 const DEFAULT_WIDTH: usize = 80;
 /// Longer lines are hard to read, however wide the terminal is.
 const MAX_WIDTH: usize = 140;
 
 impl Screen {
-    pub(super) fn new(when: When, quiet: bool) -> Self {
+    pub(super) fn new(when: ColorMode, quiet: bool) -> Self {
         let colours = |automatic: ColorChoice| match when {
-            When::Always => true,
-            When::Never => false,
-            When::Auto => automatic != ColorChoice::Never,
+            ColorMode::Always => true,
+            ColorMode::Never => false,
+            ColorMode::Auto => automatic != ColorChoice::Never,
         };
         Screen {
             width: width(),
@@ -69,7 +69,7 @@ impl Screen {
         }
     }
 
-    /// Writes to stdout, at once. An error is a [`ClosedPipe`] if nobody reads any more.
+    /// Writes to stdout and flushes. Fails with [`ClosedPipe`] if the reader has closed it.
     pub(super) fn print(&mut self, text: &str) -> anyhow::Result<()> {
         let mut stdout = io::stdout().lock();
         match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
@@ -79,29 +79,28 @@ impl Screen {
         }
     }
 
-    /// Says what went wrong.
+    /// Prints an error to stderr.
     pub(super) fn error(&self, message: &str) {
-        // Messages call the program by its plain name.
+        // Rewrite suggested commands to match how the program was invoked.
         let message = message.replace("`fencepost ", &format!("`{} ", self.program));
         let label = if self.error_colour { "\u{1b}[1;31merror\u{1b}[0m" } else { "error" };
-        // A message that already says so needs no second label.
+        // Rendered diagnostics already have a label.
         let text = if message.trim_start().starts_with("error") {
             format!("{message}\n")
         } else {
             format!("{label}: {message}\n")
         };
-        // There is nowhere left to say that stderr is closed.
+        // A closed stderr cannot be reported.
         let _ = io::stderr().write_all(text.as_bytes());
     }
 
-    /// Says what is good to know, unless it should be quiet.
+    /// Prints a note to stderr, unless `--quiet` is set.
     pub(super) fn note(&self, message: &str) {
         if !self.quiet {
             let _ = writeln!(io::stderr(), "{message}");
         }
     }
 
-    /// Whether only what matters is shown.
     pub(super) fn is_quiet(&self) -> bool {
         self.quiet
     }
@@ -111,7 +110,7 @@ impl Screen {
         self.error_colour
     }
 
-    /// Counts runs, and says how far it is.
+    /// Starts reporting the progress of `work`.
     pub(super) fn progress(&self, work: Work) -> Progress {
         Progress::of(work, self.quiet)
     }
@@ -119,6 +118,6 @@ impl Screen {
 
 fn width() -> usize {
     let terminal = terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| usize::from(width.0));
-    let told = || std::env::var("COLUMNS").ok()?.parse().ok();
-    terminal.or_else(told).unwrap_or(DEFAULT_WIDTH).clamp(40, MAX_WIDTH)
+    let from_env = || std::env::var("COLUMNS").ok()?.parse().ok();
+    terminal.or_else(from_env).unwrap_or(DEFAULT_WIDTH).clamp(40, MAX_WIDTH)
 }

@@ -1,4 +1,4 @@
-//! `fencepost replay --step` and `fencepost teach`: told part by part, as fast as somebody wants to hear it.
+//! Interactive paging for `fencepost replay --step` and `fencepost teach`.
 
 use std::io::{self, IsTerminal};
 
@@ -8,147 +8,154 @@ use fencepost_reports::terminal::paint::Paint;
 
 use super::screen::Screen;
 
-/// What somebody wants to see after a part.
+/// The user's input after a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wish {
+enum Action {
     Next,
     Back,
-    End,
-    /// The choice of this letter is the answer.
+    Quit,
+    /// An answer to the multiple-choice question.
     Answer(char),
 }
 
-/// Tells the parts, and whether it came to the last one. If the first one asks a question, `right` is the letter of the right
-/// answer.
-pub(super) fn tell(parts: &[String], right: Option<char>, screen: &mut Screen) -> anyhow::Result<bool> {
+/// Shows the parts one at a time, and returns `true` if the user reached the last. If the first part is a question,
+/// `correct` is the letter of its answer.
+pub(super) fn step_through(
+    parts: &[String],
+    correct: Option<char>,
+    screen: &mut Screen,
+) -> anyhow::Result<bool> {
     let terminal = Term::stdout();
     let has_keys = io::stdin().is_terminal() && terminal.is_term();
     if !has_keys && io::stdin().is_terminal() {
-        screen.note(&format!("Enter: next · {} and Enter: back · q and Enter: end", back(right)));
+        screen.note(&format!("Enter: next · {} and Enter: back · q and Enter: quit", back(correct)));
     }
-    let mut told = 0;
-    let mut wish = Wish::Next;
+    let mut shown = 0;
+    let mut action = Action::Next;
     loop {
-        match wish {
-            Wish::Next if told == parts.len() => return Ok(true),
-            Wish::Next => {
-                screen.print(&parts[told])?;
-                told += 1;
+        match action {
+            Action::Next if shown == parts.len() => return Ok(true),
+            Action::Next => {
+                screen.print(&parts[shown])?;
+                shown += 1;
             }
-            Wish::Back => {
-                told = told.saturating_sub(1).max(1);
+            Action::Back => {
+                shown = shown.saturating_sub(1).max(1);
                 if has_keys {
-                    begin_anew(&terminal)?;
-                    screen.print(&end_of(&parts[..told].concat(), usize::from(terminal.size().0)))?;
+                    erase_screen(&terminal)?;
+                    screen.print(&tail(&parts[..shown].concat(), usize::from(terminal.size().0)))?;
                 } else {
-                    screen.print(&parts[told - 1])?;
+                    screen.print(&parts[shown - 1])?;
                 }
             }
-            Wish::End => return Ok(told == parts.len()),
-            Wish::Answer(letter) => {
-                let verdict = if Some(letter) == right { "that is right" } else { "no" };
-                screen.print(&format!("{letter}) {verdict}. This is what happens:\n\n{}", parts[told]))?;
-                told += 1;
+            Action::Quit => return Ok(shown == parts.len()),
+            Action::Answer(letter) => {
+                let verdict = if Some(letter) == correct { "correct" } else { "incorrect" };
+                screen.print(&format!("{letter}) {verdict}. This is what happens:\n\n{}", parts[shown]))?;
+                shown += 1;
             }
         }
-        let wish_of = |letter| wish_of(letter, right, told);
-        wish = if has_keys {
-            let next = if told == parts.len() { "end" } else { "next" };
-            let answer = if right.is_some() && told == 1 { "a, b or c: answer · " } else { "" };
-            let help =
-                format!("{answer}Enter: {next} · {}: back · q: end · {told}/{}", back(right), parts.len());
-            key(&terminal, &help, wish_of, screen)?
+        let action_for = |letter| action_for(letter, correct, shown);
+        action = if has_keys {
+            let next = if shown == parts.len() { "end" } else { "next" };
+            let answer = if correct.is_some() && shown == 1 { "a, b or c: answer · " } else { "" };
+            let help = format!(
+                "{answer}Enter: {next} · {}: back · q: quit · {shown}/{}",
+                back(correct),
+                parts.len()
+            );
+            key(&terminal, &help, action_for, screen)?
         } else {
-            line(back(right), wish_of, screen)?
+            line(back(correct), action_for, screen)?
         };
     }
 }
 
-/// The letter that goes back: where `b` is an answer, it is another one.
-fn back(right: Option<char>) -> char {
-    if right.is_some() { 'p' } else { 'b' }
+/// Returns the key that goes back: `p` if `b` is a possible answer.
+fn back(correct: Option<char>) -> char {
+    if correct.is_some() { 'p' } else { 'b' }
 }
 
-/// What a letter means after so many parts; nothing if it means nothing.
-fn wish_of(letter: char, right: Option<char>, told: usize) -> Option<Wish> {
+/// Returns the action for `letter` after `shown` parts, or `None` if the key is unbound.
+fn action_for(letter: char, correct: Option<char>, shown: usize) -> Option<Action> {
     match letter {
-        'a'..='c' if right.is_some() && told == 1 => Some(Wish::Answer(letter)),
-        'q' => Some(Wish::End),
-        _ => (letter == back(right)).then_some(Wish::Back),
+        'a'..='c' if correct.is_some() && shown == 1 => Some(Action::Answer(letter)),
+        'q' => Some(Action::Quit),
+        _ => (letter == back(correct)).then_some(Action::Back),
     }
 }
 
-/// Waits for a key that means something; a line at the bottom says which ones do.
+/// Shows the help line and waits for a bound key.
 fn key(
     terminal: &Term,
     help: &str,
-    wish_of: impl Fn(char) -> Option<Wish>,
+    action_for: impl Fn(char) -> Option<Action>,
     screen: &mut Screen,
-) -> anyhow::Result<Wish> {
+) -> anyhow::Result<Action> {
     screen.print(&Paint::new(screen.colour).faint(help))?;
-    let wish = loop {
+    let action = loop {
         match terminal.read_key_raw().context("cannot read a key")? {
-            Key::Enter | Key::Char(' ') | Key::ArrowRight => break Wish::Next,
-            Key::ArrowLeft => break Wish::Back,
-            Key::Escape | Key::CtrlC => break Wish::End,
+            Key::Enter | Key::Char(' ') | Key::ArrowRight => break Action::Next,
+            Key::ArrowLeft => break Action::Back,
+            Key::Escape | Key::CtrlC => break Action::Quit,
             Key::Char(letter) => {
-                if let Some(wish) = wish_of(letter) {
-                    break wish;
+                if let Some(action) = action_for(letter) {
+                    break action;
                 }
             }
             _ => {}
         }
     };
     terminal.clear_line()?;
-    Ok(wish)
+    Ok(action)
 }
 
-/// The next line of stdin, where there are no keys.
-fn line(back: char, wish_of: impl Fn(char) -> Option<Wish>, screen: &Screen) -> anyhow::Result<Wish> {
+/// Reads an action from the next line of stdin, when raw key input is unavailable.
+fn line(back: char, action_for: impl Fn(char) -> Option<Action>, screen: &Screen) -> anyhow::Result<Action> {
     loop {
         let mut line = String::new();
         if io::stdin().read_line(&mut line).context("cannot read stdin")? == 0 {
-            return Ok(Wish::End);
+            return Ok(Action::Quit);
         }
         let line = line.trim();
-        match line.parse().ok().and_then(&wish_of) {
-            _ if line.is_empty() => return Ok(Wish::Next),
-            Some(wish) => return Ok(wish),
+        match line.parse().ok().and_then(&action_for) {
+            _ if line.is_empty() => return Ok(Action::Next),
+            Some(action) => return Ok(action),
             None => screen
-                .note(&format!("`{line}` is not understood: an empty line goes on, {back} back, q ends")),
+                .note(&format!("unknown key `{line}`: an empty line continues, {back} goes back, q quits")),
         }
     }
 }
 
-/// In contrast to clearing the screen, this leaves no second copy where one scrolls back to.
-fn begin_anew(terminal: &Term) -> io::Result<()> {
+/// Erases the screen without leaving a copy in the scrollback.
+fn erase_screen(terminal: &Term) -> io::Result<()> {
     terminal.move_cursor_to(0, 0)?;
     terminal.clear_to_end_of_screen()
 }
 
-/// As many of the last lines as a screen of so many rows holds above the line of help.
-fn end_of(text: &str, rows: usize) -> String {
+/// Returns the last lines of `text` that fit above the help line on a screen of `rows` rows.
+fn tail(text: &str, rows: usize) -> String {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     lines[lines.len().saturating_sub(rows.saturating_sub(1))..].concat()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Wish, end_of, wish_of};
+    use super::{Action, action_for, tail};
 
     #[test]
-    fn b_is_an_answer_where_a_question_is_asked_and_goes_back_elsewhere() {
-        assert_eq!(wish_of('b', None, 1), Some(Wish::Back));
-        assert_eq!(wish_of('b', Some('a'), 1), Some(Wish::Answer('b')));
-        assert_eq!(wish_of('b', Some('a'), 2), None, "whoever answers twice is not thrown back");
-        assert_eq!(wish_of('p', Some('a'), 2), Some(Wish::Back));
-        assert_eq!(wish_of('p', None, 2), None);
+    fn b_answers_a_question_and_otherwise_goes_back() {
+        assert_eq!(action_for('b', None, 1), Some(Action::Back));
+        assert_eq!(action_for('b', Some('a'), 1), Some(Action::Answer('b')));
+        assert_eq!(action_for('b', Some('a'), 2), None, "a repeated answer does not go back");
+        assert_eq!(action_for('p', Some('a'), 2), Some(Action::Back));
+        assert_eq!(action_for('p', None, 2), None);
     }
 
     #[test]
-    fn what_is_drawn_again_leaves_a_row_for_the_help() {
-        assert_eq!(end_of("1\n2\n3\n", 3), "2\n3\n");
-        assert_eq!(end_of("1\n2\n3\n", 4), "1\n2\n3\n");
-        assert_eq!(end_of("1\n", 0), "");
+    fn redraw_leaves_a_row_for_the_help() {
+        assert_eq!(tail("1\n2\n3\n", 3), "2\n3\n");
+        assert_eq!(tail("1\n2\n3\n", 4), "1\n2\n3\n");
+        assert_eq!(tail("1\n", 0), "");
     }
 }

@@ -1,4 +1,4 @@
-//! `fencepost suite`: all scenarios against their expectations, for CI.
+//! `fencepost suite`: checks scenarios against their expectations, for CI.
 
 use std::fs::File;
 use std::io::Write;
@@ -23,17 +23,17 @@ use super::values;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Folders with scenario files (*.toml), also in folders in them; files, `-` for stdin, or names of built-in
-    /// scenarios; all built-in scenarios if none is given
+    /// Directories to search recursively for *.toml, scenario files, built-in names, or `-` for stdin [default: all
+    /// built-in scenarios]
     #[arg(value_name = "DIR")]
-    folders: Vec<PathBuf>,
-    /// Run the seeds 0..N instead of each scenario's own number; with fewer it is not judged
+    paths: Vec<PathBuf>,
+    /// Run seeds 0..N. A scenario is not judged with fewer seeds than it specifies
     #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
-    /// Write the results as JSON; `-` writes them to stdout instead of the lines
+    /// Write the results as JSON; `-` writes them to stdout instead of the text
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write the results as JUnit XML, for a CI server; `-` writes them to stdout instead of the lines
+    /// Write the results as JUnit XML, for a CI server; `-` writes them to stdout instead of the text
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// On GitHub Actions: add a summary to the step (GITHUB_STEP_SUMMARY), and print at most ten annotations
@@ -45,10 +45,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
     let junit_xml = arguments.junit.as_deref().map(|path| Output::of("--junit", path)).transpose()?;
     let outputs: Vec<&Output> = json.iter().chain(&junit_xml).collect();
-    output::differ(&outputs)?;
+    output::ensure_distinct(&outputs)?;
     let has_lines = !outputs.iter().any(|it| it.is_instead_of_text());
 
-    let entries = suite::load(&arguments.folders)?;
+    let entries = suite::load(&arguments.paths)?;
     let scenarios = entries.iter().filter_map(|entry| entry.scenario.as_ref().ok());
     let runs = scenarios.map(|it| suite::runs(it, arguments.seeds)).sum();
     let progress = screen.progress(Work { name: "suite".to_owned(), runs, smaller: Vec::new() });
@@ -59,7 +59,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     for entry in entries {
         let outcome = outcome(entry, arguments.seeds, &options, &|| progress.tick())?;
         progress.suspend(|| {
-            tell(&outcome, screen);
+            print_error(&outcome, screen);
             if has_lines && printed.is_ok() && outcome.status() != Status::Unfinished {
                 printed = screen.print(&line(&outcome, &screen.program, screen.width, screen.colour));
             }
@@ -67,13 +67,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         report.outcomes.push(outcome);
     }
     drop(progress);
-    // What is kept comes first: whoever reads stdout may be gone.
+    // Write the files first, because stdout may be closed.
     let to_json = json.map_or(Ok(()), |output| output.write(&Document::of(&report).text(), screen));
     let to_junit = junit_xml.map_or(Ok(()), |output| {
         let text = junit(&report).context("--junit")?;
         output.write(&text, screen)
     });
-    let to_github = if arguments.github { for_github(&report, screen) } else { Ok(()) };
+    let to_github = if arguments.github { write_github(&report, screen) } else { Ok(()) };
     if has_lines && printed.is_ok() {
         printed = screen.print(&totals(&report));
     }
@@ -85,8 +85,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     Ok(report.exit().and(written).code())
 }
 
-/// Adds to what the steps before have written.
-fn for_github(report: &Report, screen: &mut Screen) -> anyhow::Result<()> {
+/// Prints the annotations and appends to the step summary.
+fn write_github(report: &Report, screen: &mut Screen) -> anyhow::Result<()> {
     screen.print(&annotations(report))?;
     let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") else {
         screen.note("--github: GITHUB_STEP_SUMMARY is not set, so there is no step to add a summary to");
@@ -97,7 +97,7 @@ fn for_github(report: &Report, screen: &mut Screen) -> anyhow::Result<()> {
     written.with_context(|| format!("--github {}", PathBuf::from(path).display()))
 }
 
-/// Without threads nothing can be run; all else concerns one file only.
+/// Runs one scenario. Only a failure to start threads aborts the suite; other errors go into the outcome.
 fn outcome(
     entry: Entry,
     seeds: Option<u64>,
@@ -119,11 +119,11 @@ fn outcome(
     Ok(Outcome { file, verdict, took: started.elapsed() })
 }
 
-/// Shows why a file has no verdict, where it is wrong.
-fn tell(outcome: &Outcome, screen: &Screen) {
+/// Prints the error that prevented a verdict, if any.
+fn print_error(outcome: &Outcome, screen: &Screen) {
     match &outcome.verdict {
         Ok(_) | Err(Trouble::Interrupted) => {}
         Err(Trouble::Load(LoadError::Invalid(error))) => screen.error(&error.render(screen.error_colour())),
-        Err(trouble) => screen.error(&trouble.to_string()),
+        Err(error) => screen.error(&error.to_string()),
     }
 }

@@ -1,4 +1,4 @@
-//! `fencepost teach`: lessons with a question, a run that answers it, and the same run with one thing changed.
+//! `fencepost teach`: lessons with a question, a run that answers it, and the same seed with one change.
 
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -15,13 +15,13 @@ use super::steps;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Which lesson; without one, all are listed
+    /// Lesson to run [default: list the lessons]
     #[arg(value_name = "LESSON")]
     lesson: Option<String>,
-    /// Run it with a number of your own, such as lease=30s; may be given several times
+    /// Override a parameter, such as lease=30s; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", requires = "lesson")]
     set: Vec<String>,
-    /// Write the lesson, or all of them, as a page with a knob to turn: one HTML file
+    /// Write the lesson, or all lessons, as a self-contained HTML page with sliders
     #[arg(long, value_name = "FILE.html", conflicts_with = "set")]
     report: Option<PathBuf>,
 }
@@ -29,14 +29,14 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, program: &program };
-    let chosen = arguments.lesson.as_deref().map(found).transpose()?;
+    let chosen = arguments.lesson.as_deref().map(find_lesson).transpose()?;
     if let Some(path) = &arguments.report {
         let output = Output::of("--report", path)?;
         let all: Vec<_> = chosen.map_or_else(|| COURSE.iter().enumerate().collect(), |lesson| vec![lesson]);
         output.write_page(&lessons(&all).map_err(|error| anyhow!(error))?, screen)?;
         return Ok(0);
     }
-    let Some((place, lesson)) = chosen else {
+    let Some((index, lesson)) = chosen else {
         screen.print(&course(view))?;
         return Ok(0);
     };
@@ -45,20 +45,20 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         screen.print(&own_numbers(lesson, &arguments.set, &before, &after, view))?;
         return Ok(0);
     }
-    let screens = screens(place, lesson, &before, &after, view);
+    let screens = screens(index, lesson, &before, &after, view);
     if io::stdin().is_terminal() && io::stdout().is_terminal() {
         let screens: Vec<String> = screens.into_iter().map(|text| text + "\n").collect();
-        steps::tell(&screens, Some(lesson.letter()), screen)?;
+        steps::step_through(&screens, Some(lesson.letter()), screen)?;
     } else {
         screen.print(&screens.join("\n"))?;
     }
     Ok(0)
 }
 
-/// The lesson of this name, and its place in the course.
-fn found(name: &str) -> anyhow::Result<(usize, &'static Lesson)> {
+/// Returns the named lesson and its index in the course.
+fn find_lesson(name: &str) -> anyhow::Result<(usize, &'static Lesson)> {
     lesson::find(name).ok_or_else(|| {
         let all: Vec<&str> = COURSE.iter().map(|lesson| lesson.name).collect();
-        anyhow!("there is no lesson `{name}`\nthere are: {}", all.join(", "))
+        anyhow!("there is no lesson `{name}`\navailable: {}", all.join(", "))
     })
 }

@@ -1,4 +1,4 @@
-//! `fencepost replay --trace`: every step of a run, a line of JSON each.
+//! `fencepost replay --trace`: every simulation step as JSON Lines.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -9,7 +9,7 @@ use fencepost_sim::{HostId, NodeId, Probe, Trace};
 use serde::Serialize;
 use serde_json::Value;
 
-/// One line of the file: a step of the simulation, and when it was.
+/// A timestamped simulation step.
 #[derive(Serialize)]
 struct Line {
     at_ns: u64,
@@ -17,26 +17,26 @@ struct Line {
     step: Value,
 }
 
-/// Runs, and writes down every packet, timer, fault and operation of a disk.
+/// Simulates a run and returns its output with a trace of every packet, timer, fault and disk operation.
 pub(super) fn run(config: &RunConfig) -> (RunOutput, String) {
     let text = Rc::new(RefCell::new(String::new()));
     let lines = text.clone();
     let watcher = move |probe: &Probe, step: &Trace| {
-        let line = Line { at_ns: probe.now_ns(), step: named(probe, step) };
-        let line = serde_json::to_string(&line).expect("a step is numbers and words");
+        let line = Line { at_ns: probe.now_ns(), step: with_names(probe, step) };
+        let line = serde_json::to_string(&line).expect("a step is serializable");
         *lines.borrow_mut() += &(line + "\n");
     };
     let output = run::run_watched(config, Rc::new(watcher));
     (output, text.take())
 }
 
-/// A step with names where it has the numbers of nodes and hosts.
-fn named(probe: &Probe, step: &Trace) -> Value {
-    let mut step = serde_json::to_value(step).expect("a step is numbers and words");
+/// Serializes a step, replacing node and host IDs with names.
+fn with_names(probe: &Probe, step: &Trace) -> Value {
+    let mut step = serde_json::to_value(step).expect("a step is serializable");
     for key in ["node", "from", "to", "host"] {
         if let Some(value) = step.get_mut(key) {
             let number =
-                value.as_u64().and_then(|it| u32::try_from(it).ok()).expect("the number of a node or host");
+                value.as_u64().and_then(|it| u32::try_from(it).ok()).expect("node and host IDs fit in u32");
             *value = match key {
                 "host" => probe.names_on(HostId(number)).join("+"),
                 _ => probe.name(NodeId(number)),

@@ -1,4 +1,4 @@
-//! `fencepost scenario --vary`: the same scenario with several values of one parameter.
+//! `fencepost scenario --vary`: sweeps one parameter.
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ use super::interrupt;
 use super::output::{self, Output};
 use super::screen::Screen;
 
-/// What was asked for.
+/// The flags that control a sweep.
 #[derive(Debug)]
 pub(super) struct Request<'a> {
     pub(super) flag: &'a str,
@@ -54,23 +54,23 @@ pub(super) fn run(
     }
     let is_text = !to_csv.as_ref().is_some_and(Output::is_instead_of_text);
     let printed = if is_text { screen.print(&text) } else { Ok(()) };
-    let kept = match &to_csv {
+    let csv_written = match &to_csv {
         Some(output) => {
             let csv = report::csv(&vary, &points).context("--csv")?;
             output.write(&csv, screen)
         }
         None => Ok(()),
     };
-    exit = exit.and(output::reported([printed, kept], screen));
+    exit = exit.and(output::reported([printed, csv_written], screen));
     if results.len() < scenarios.len() {
         let (done, all) = (grouped(results.len() as u64), grouped(scenarios.len() as u64));
-        screen.note(&format!("interrupted: {done} of {all} values are above"));
+        screen.note(&format!("interrupted: showing {done} of {all} values"));
         exit = exit.and(Exit::Interrupted);
     }
     Ok(exit.code())
 }
 
-/// Runs the scenario with one value after the other, as far as it gets.
+/// Runs the scenario for each value in turn, until interrupted.
 fn run_all(
     scenarios: &[Scenario],
     selection: &Selection,
@@ -85,7 +85,7 @@ fn run_all(
     let mut results = Vec::new();
     for scenario in scenarios {
         let found = run_scenario(scenario, selection, &options, &|| progress.tick())?;
-        // Of a value that was not finished nobody could compare the rates.
+        // The rates of a partially run value are not comparable.
         if found.interrupted {
             break;
         }

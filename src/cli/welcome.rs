@@ -1,4 +1,4 @@
-//! `fencepost` alone: what it is, and five commands to try.
+//! The introduction that `fencepost` prints without a command.
 
 use std::fmt::Write;
 
@@ -7,31 +7,30 @@ use fencepost_reports::terminal::paint::Paint;
 
 use super::screen::Screen;
 
-const WHAT: &str = "fencepost: shows, before production does, when a distributed lock lets two holders in and what \
-                    that costs.";
-const HOW: &str = "It runs a lock, its clients and the resource that they share in a simulation, stops a process or \
-                   moves a clock at the worst moment, and checks what happened: two holders at once, debits that \
-                   are lost or charged twice, with and without fencing tokens.";
+const TAGLINE: &str = "fencepost: shows when a distributed lock admits two holders, and what that costs.";
+const DESCRIPTION: &str = "It simulates a lock, its clients and a shared resource, injects faults such as pauses \
+    and clock steps, and checks each history for mutual exclusion, linearizability and lost or double debits, \
+    with and without fencing tokens.";
 
 const COMMANDS: [(&str, &str); 5] = [
-    ("scenario gc-pause", "what a long pause does to a Redis lock"),
-    ("replay gc-pause", "one run of it, told step by step"),
-    ("teach", "eight lessons: guess, look, change one thing"),
-    ("matrix", "which lock to take, for what: typical ones under all faults"),
-    ("list", "what else there is"),
+    ("scenario gc-pause", "compare locks under a long GC pause"),
+    ("replay gc-pause", "narrate one failing run step by step"),
+    ("teach", "learn how locks fail, in eight lessons"),
+    ("matrix", "compare locks under each class of fault"),
+    ("list", "list scenarios, locks and faults"),
 ];
 
 pub(super) fn run(screen: &mut Screen) -> anyhow::Result<u8> {
     let paint = Paint::new(screen.colour);
     let paragraph = |text: &str| wrapped(text, screen.width, "", "") + "\n\n";
-    let mut text = paragraph(WHAT).replacen("fencepost", &paint.strong("fencepost"), 1);
-    text += &paragraph(HOW);
+    let mut text = paragraph(TAGLINE).replacen("fencepost", &paint.strong("fencepost"), 1);
+    text += &paragraph(DESCRIPTION);
     text += "Five commands to try:\n\n";
     let column = COMMANDS.iter().map(|(command, _)| command.len()).max().unwrap_or_default();
-    for (command, what) in COMMANDS {
+    for (command, summary) in COMMANDS {
         let gap = " ".repeat(column - command.len());
         let command = paint.strong(&format!("{} {command}", screen.program));
-        let _ = writeln!(text, "  {command}{gap}   {what}");
+        let _ = writeln!(text, "  {command}{gap}   {summary}");
     }
     let _ = writeln!(text, "\n`{} help` explains all commands.", screen.program);
     screen.print(&text)?;

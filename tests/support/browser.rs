@@ -1,4 +1,4 @@
-//! A browser that is driven by the tests of pages, and by the bench that times them.
+//! A browser driver for the HTML tests and benchmark.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-/// A browser without a window, by the protocol that all of them speak (W3C WebDriver).
+/// A headless browser, controlled through W3C WebDriver.
 pub struct Browser {
     driver: Child,
     session: String,
@@ -20,7 +20,7 @@ impl Drop for Browser {
     }
 }
 
-#[allow(clippy::print_stdout, reason = "what is left out must be said")]
+#[allow(clippy::print_stdout, reason = "a skipped test prints a notice")]
 pub fn browser() -> Option<Browser> {
     let started =
         Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
@@ -36,20 +36,24 @@ pub fn browser() -> Option<Browser> {
     });
     let server = format!("http://localhost:{}/session", port.unwrap());
     let arguments = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"];
-    let wanted = json!({ "capabilities": { "alwaysMatch": {
+    let capabilities = json!({ "capabilities": { "alwaysMatch": {
         "goog:chromeOptions": { "args": arguments }, "goog:loggingPrefs": { "browser": "ALL" } } } });
-    let answer: Value = ureq::post(&server).send_json(wanted).unwrap().body_mut().read_json().unwrap();
-    Some(Browser { driver, session: format!("{server}/{}", answer["value"]["sessionId"].as_str().unwrap()) })
+    let response: Value =
+        ureq::post(&server).send_json(capabilities).unwrap().body_mut().read_json().unwrap();
+    Some(Browser {
+        driver,
+        session: format!("{server}/{}", response["value"]["sessionId"].as_str().unwrap()),
+    })
 }
 
 impl Browser {
-    pub fn ask(&self, what: &str, with: Value) -> Value {
-        let answer = ureq::post(format!("{}/{what}", self.session))
-            .send_json(with)
+    pub fn ask(&self, endpoint: &str, body: Value) -> Value {
+        let response = ureq::post(format!("{}/{endpoint}", self.session))
+            .send_json(body)
             .unwrap()
             .body_mut()
             .read_json::<Value>();
-        answer.unwrap()["value"].take()
+        response.unwrap()["value"].take()
     }
 
     pub fn open(&self, page: &Path, hash: &str) {
@@ -72,7 +76,7 @@ impl Browser {
         self.ask("goog/cdp/execute", json!({ "cmd": "Emulation.setDeviceMetricsOverride", "params": size }));
     }
 
-    /// Whatever the browser had to complain about.
+    /// Returns the browser's console log.
     pub fn complaints(&self) -> Vec<Value> {
         let log = self.ask("se/log", json!({ "type": "browser" }));
         log.as_array().cloned().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Running the program, as a script sees it.
+//! Helpers for running the binary.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 pub mod browser;
@@ -35,7 +35,7 @@ pub fn fencepost(arguments: &[&str]) -> Ran {
     Ran::of(program(arguments).output().expect("the program runs"))
 }
 
-/// Bad input: exit code 2, these words, and nothing on stdout.
+/// Asserts exit code 2, empty stdout and each `expected` fragment in stderr. Returns stderr.
 #[track_caller]
 pub fn refused(arguments: &[&str], expected: &[&str]) -> String {
     let ran = fencepost(arguments);
@@ -47,16 +47,16 @@ pub fn refused(arguments: &[&str], expected: &[&str]) -> String {
     ran.stderr
 }
 
-/// A folder of this test's own, empty at the start.
+/// Creates an empty directory for one test.
 pub fn scratch(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).expect("a scratch folder");
-    folder
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let _ = fs::remove_dir_all(&dir);
+    fs::create_dir_all(&dir).expect("a scratch folder");
+    dir
 }
 
-pub fn names_in(folder: &Path) -> Vec<String> {
-    let mut names: Vec<String> = fs::read_dir(folder)
+pub fn names_in(dir: &Path) -> Vec<String> {
+    let mut names: Vec<String> = fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().to_str().unwrap().to_owned())
         .collect();

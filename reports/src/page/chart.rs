@@ -1,14 +1,14 @@
-//! How long two held the lock at once, over many seeds.
+//! The histogram of double-holder durations.
 
 use std::ops::Range;
 
 use fencepost_scenarios::{Row, Scenario, runner};
 use plotters::prelude::*;
 
-/// Seeds that are looked at.
+/// Maximum number of seeds to sample.
 const SEEDS: u64 = 200;
 
-/// A histogram of the longest overlap of each run; nothing if there is none.
+/// Draws a histogram of the longest overlap in each run. Returns an empty string if no run has one.
 pub(super) fn overlaps(scenario: &Scenario, row: Row, seeds: Range<u64>) -> String {
     let seeds = seeds.start..seeds.end.min(seeds.start + SEEDS);
     let longest = |seed| {
@@ -16,9 +16,9 @@ pub(super) fn overlaps(scenario: &Scenario, row: Row, seeds: Range<u64>) -> Stri
         judged.analysis.windows.iter().map(|it| it.to_ns - it.from_ns).max()
     };
     let all: Vec<f64> = seeds.clone().filter_map(longest).map(|ns| ns as f64 / 1e9).collect();
-    let Some(most) = all.iter().copied().reduce(f64::max) else { return String::new() };
+    let Some(max_seconds) = all.iter().copied().reduce(f64::max) else { return String::new() };
     let bins = 20_usize;
-    let width = (most / bins as f64).max(1e-3);
+    let width = (max_seconds / bins as f64).max(1e-3);
     let mut counts = vec![0_u32; bins + 1];
     all.iter().for_each(|seconds| counts[((seconds / width) as usize).min(bins)] += 1);
     let highest = counts.iter().copied().max().unwrap_or(1);
@@ -50,14 +50,14 @@ pub(super) fn overlaps(scenario: &Scenario, row: Row, seeds: Range<u64>) -> Stri
     if drawn.is_err() {
         return String::new();
     }
-    // The page has colours of its own, for light and dark.
-    let said = format!(
-        "Of {} runs, {} had two holders at once; the longest for {most:.1} s",
+    // Use the page's palette, which adapts to light and dark mode.
+    let label = format!(
+        "Of {} runs, {} had double holders; the longest overlap was {max_seconds:.1} s",
         seeds.end - seeds.start,
         all.len()
     );
     svg.replace("#000000", "currentColor")
         .replace("#FF0000", "var(--harm)")
         .replace("#FFFFFF", "none")
-        .replacen("<svg", &format!("<svg class=\"chart\" role=\"img\" aria-label=\"{said}\""), 1)
+        .replacen("<svg", &format!("<svg class=\"chart\" role=\"img\" aria-label=\"{label}\""), 1)
 }

@@ -1,4 +1,4 @@
-//! One run, told and drawn: the worst one, and the same with something that helped.
+//! The narrative and timeline of one run, and the selection of runs for a report.
 
 use std::ops::Range;
 
@@ -16,29 +16,29 @@ use crate::scene::Scene;
 use crate::story::wording::instant;
 use crate::story::{Emphasis, Story};
 
-/// A run as the page shows it.
+/// The template data for one run.
 pub(super) struct Exhibit {
     pub(super) id: String,
     pub(super) heading: String,
-    /// Whose fault it was, in words.
+    /// The paragraphs that assign blame.
     pub(super) verdict: Vec<String>,
     pub(super) pictures: [String; 2],
     pub(super) steps: Vec<Step>,
     pub(super) ending: Vec<(String, Vec<String>)>,
     pub(super) reproduce: String,
     pub(super) shown: String,
-    /// Whether its steps are shown from the start.
+    /// Whether the steps start expanded.
     pub(super) is_open: bool,
-    /// When it was decided; nothing if nothing went wrong, or nobody asked.
+    /// Failure rates by step; empty if the run has no finding or was not investigated.
     pub(super) moments: Vec<Moment>,
-    /// The messages around the worst finding; empty if nobody asked.
+    /// An SVG of the messages around the worst finding; empty if the run was not investigated.
     pub(super) messages: String,
     lock: String,
     fence: String,
     pub(super) analysis: Analysis,
 }
 
-/// A run, wherever it comes from.
+/// A simulated or saved run.
 pub(super) struct Run<'a> {
     pub(super) lock: &'a str,
     pub(super) fence: &'a str,
@@ -49,10 +49,10 @@ pub(super) struct Run<'a> {
     pub(super) analysis: Analysis,
 }
 
-/// One line of the story, with how things stood then.
+/// One narrative step and the lock state after it.
 pub(super) struct Step {
     pub(super) id: String,
-    /// In microseconds, as the picture has it.
+    /// Time in microseconds, the unit of the timeline.
     pub(super) at: u64,
     pub(super) time: String,
     pub(super) actor: String,
@@ -62,7 +62,8 @@ pub(super) struct Step {
     pub(super) state: String,
 }
 
-/// The row of the worst run and its seeds; that run, and the same seed with a fence or a lock with which the data was right.
+/// Returns the row and seed range of the example run, and up to two exhibits: that run, and the same seed with a
+/// fence or lock that kept the data correct.
 pub(super) fn chosen(
     scenario: &Scenario,
     results: &Results,
@@ -76,7 +77,7 @@ pub(super) fn chosen(
     let seed = worst.first_example_seed().unwrap_or(results.first_seed);
     let mut first = Exhibit::of(scenario, worst.row, seed, "a", program);
     first.is_open = true;
-    (first.moments, first.messages) = looked_into(scenario, worst.row, seed);
+    (first.moments, first.messages) = investigate(scenario, worst.row, seed);
     let mut exhibits = vec![first];
     let is_better = |row: &&&RowResult| row.row.workload == worst.row.workload && row.data() == Verdict::Pass;
     let same_lock = rows.iter().filter(is_better).find(|row| row.row.lock == worst.row.lock);
@@ -86,36 +87,36 @@ pub(super) fn chosen(
     (Some((worst.row, seeds)), exhibits)
 }
 
-/// What is different with the second one: what it is, before, after.
+/// Compares two exhibits as `[label, before, after]` rows.
 pub(super) fn differences(one: &Exhibit, other: &Exhibit) -> Vec<[String; 3]> {
-    let said = |exhibit: &Exhibit| {
+    let figures = |exhibit: &Exhibit| {
         let counts = &exhibit.analysis.counts;
         let contract = &exhibit.analysis.contract;
         [
             ("lock", exhibit.lock.clone()),
             ("fence", exhibit.fence.clone()),
-            ("two holders at once", counts.double_holders.to_string()),
+            ("double holders", counts.double_holders.to_string()),
             ("stale writes accepted", counts.stale_accepted.to_string()),
-            ("stale writes refused", counts.stale_rejected.to_string()),
-            ("debits lost", counts.lost_debits.to_string()),
-            ("debits charged twice", counts.double_debits.to_string()),
-            ("exclusion", format!("{:?}", contract.exclusion).to_lowercase()),
+            ("stale writes rejected", counts.stale_rejected.to_string()),
+            ("lost debits", counts.lost_debits.to_string()),
+            ("double debits", counts.double_debits.to_string()),
+            ("mutual exclusion", format!("{:?}", contract.exclusion).to_lowercase()),
         ]
     };
-    let pairs = said(one).into_iter().zip(said(other));
+    let pairs = figures(one).into_iter().zip(figures(other));
     pairs.map(|((name, before), (_, after))| [name.to_owned(), before, after]).collect()
 }
 
-/// When the worst finding of a run was decided, and the messages around it.
-fn looked_into(scenario: &Scenario, row: Row, seed: u64) -> (Vec<Moment>, String) {
+/// Returns the failure rates by step and the message diagram for a run's worst finding.
+fn investigate(scenario: &Scenario, row: Row, seed: u64) -> (Vec<Moment>, String) {
     let config = scenario.run_config(row, seed);
     let (output, messages) = messages::exchanged(&config);
     let Ok(judged) = runner::judge(&config, &output) else { return Default::default() };
     let story = Story::new(output.workload, &output.header, &output.entries, &judged.analysis);
     story.finding(&judged.analysis).map_or_else(Default::default, |finding| {
-        let told = story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
-        let told: Vec<u64> = told.map(|step| step.time_ns).collect();
-        let drawn = messages::draw(messages, &output.header, &output.entries, finding.time_ns, &told);
+        let step_times = story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
+        let step_times: Vec<u64> = step_times.map(|step| step.time_ns).collect();
+        let drawn = messages::draw(messages, &output.header, &output.entries, finding.time_ns, &step_times);
         (decided::moments(&config, &story, output.entries.len(), (finding.kind, finding.time_ns)), drawn)
     })
 }
@@ -124,16 +125,16 @@ impl Exhibit {
     pub(super) fn of(scenario: &Scenario, row: Row, seed: u64, id: &str, program: &Program) -> Exhibit {
         let config = scenario.run_config(row, seed);
         let RunOutput { workload, header, entries, .. } = run::run(&config);
-        let analysis = analyse(&header, &entries).expect("it was judged when the scenario was run");
+        let analysis = analyse(&header, &entries).expect("the scenario run already checked this history");
         let (lock, fence) = (row.lock.name, fence_name(row.fence));
         let run = Run { lock, fence, workload, seed, header: &header, entries: &entries, analysis };
-        Exhibit::told(run, id, |finding| {
+        Exhibit::from_run(run, id, |finding| {
             command_line::replay(program, scenario, row, Example { seed, finding })
         })
     }
 
-    /// `reproduce` gives the command that tells the run, and of its findings the one that is meant.
-    pub(super) fn told(run: Run<'_>, id: &str, reproduce: impl Fn(Option<usize>) -> String) -> Exhibit {
+    /// Builds an exhibit. `reproduce` returns the replay command for a finding number.
+    pub(super) fn from_run(run: Run<'_>, id: &str, reproduce: impl Fn(Option<usize>) -> String) -> Exhibit {
         let Run { lock, fence, workload, seed, header, entries, analysis } = run;
         let story = Story::new(workload, header, entries, &analysis);
         let finding = story.subject().map(|subject| subject.number);
@@ -141,8 +142,8 @@ impl Exhibit {
         let matters = |emphasis| {
             matches!(emphasis, Emphasis::Fault | Emphasis::Turn | Emphasis::Harm | Emphasis::Averted)
         };
-        let told = story.steps().iter().filter(|step| matters(step.emphasis)).map(|step| step.time_ns);
-        let scene = Scene::of(header, entries, &analysis, subject, told);
+        let step_times = story.steps().iter().filter(|step| matters(step.emphasis)).map(|step| step.time_ns);
+        let scene = Scene::of(header, entries, &analysis, subject, step_times);
         let is_shown = |entry: &&Entry| (scene.from_ns..=scene.to_ns).contains(&entry.time_ns);
         let shown = entries.iter().filter(is_shown).count();
         let plain = |text: &str| text.replace('\u{a0}', " ");
@@ -163,15 +164,15 @@ impl Exhibit {
             },
             state: state(header, entries, step.index),
         });
-        // Only what has changed since the line before.
+        // Show the state only when it changes.
         let mut last = String::new();
         let steps = steps.map(|step| {
-            let is_news = step.state != last;
+            let has_changed = step.state != last;
             last.clone_from(&step.state);
-            Step { state: if is_news { step.state } else { String::new() }, ..step }
+            Step { state: if has_changed { step.state } else { String::new() }, ..step }
         });
         let section = |title: &str| story.ending().iter().find(|it| it.title == title);
-        // What only a terminal can do is not for a page.
+        // Omit hints that apply only to the command line.
         let is_for_all = |it: &&String| !it.contains("--finding");
         let verdict = section("Whose fault")
             .map(|it| it.paragraphs.iter().filter(is_for_all).map(|it| plain(it)).collect());
@@ -197,22 +198,22 @@ impl Exhibit {
     }
 }
 
-/// Who has the lock after an entry, who believes it, and the highest token that the resource has seen.
+/// Describes the owners, believers, highest token seen and clock offsets after entry `index`.
 fn state(header: &Header, entries: &[Entry], index: u64) -> String {
-    let (mut owners, mut believers, mut bar) = (Vec::new(), Vec::new(), None);
+    let (mut owners, mut believers, mut highest_token) = (Vec::new(), Vec::new(), None);
     let mut clocks = std::collections::BTreeMap::new();
     let who = |worker: fencepost_checker::history::WorkerId| header.workers[worker.0 as usize].name.clone();
-    let mut asked = std::collections::BTreeMap::new();
+    let mut requesters = std::collections::BTreeMap::new();
     for entry in entries.iter().take_while(|entry| entry.index <= index) {
         match &entry.event {
             Event::Invoke(op) => {
                 if let Some(hold) = op.hold {
-                    asked.entry(hold).or_insert(op.worker);
+                    requesters.entry(hold).or_insert(op.worker);
                 }
             }
             Event::Grant(tenure) | Event::Revive(tenure) => owners.push(tenure.hold),
             Event::End(end) => owners.retain(|hold| *hold != end.hold),
-            Event::Apply(apply) => bar = apply.bar_after.or(bar),
+            Event::Apply(apply) => highest_token = apply.bar_after.or(highest_token),
             Event::Nemesis(Nemesis::ClockStep { node, by_ns }) => *clocks.entry(*node).or_insert(0) += by_ns,
             _ => {}
         }
@@ -222,13 +223,18 @@ fn state(header: &Header, entries: &[Entry], index: u64) -> String {
     for grant in &chronicle.grants {
         believers.extend(grant.believed.iter().filter(|it| it.to.is_none()).map(|it| who(it.worker)));
     }
-    let named = |names: Vec<String>| if names.is_empty() { "nobody".to_owned() } else { names.join(" and ") };
-    let owners = owners.iter().filter_map(|hold| asked.get(hold)).map(|worker| who(*worker)).collect();
-    let bar = bar.map_or(String::new(), |bar| format!(" · highest token seen: {bar}"));
+    let named = |names: Vec<String>| if names.is_empty() { "none".to_owned() } else { names.join(" and ") };
+    let owners = owners.iter().filter_map(|hold| requesters.get(hold)).map(|worker| who(*worker)).collect();
+    let highest_token = highest_token
+        .map_or(String::new(), |highest_token| format!(" · highest token seen: {highest_token}"));
     let clocks = clocks.into_iter().filter(|(_, by_ns)| *by_ns != 0).map(|(node, by_ns)| {
-        let way = if by_ns < 0 { "slow" } else { "fast" };
-        format!(" · clock of {}: {} {way}", header.nodes[node.0 as usize], seconds(by_ns.unsigned_abs()))
+        let direction = if by_ns < 0 { "slow" } else { "fast" };
+        format!(
+            " · clock of {}: {} {direction}",
+            header.nodes[node.0 as usize],
+            seconds(by_ns.unsigned_abs())
+        )
     });
     let clocks: String = clocks.collect();
-    format!("has it: {} · believes so: {}{bar}{clocks}", named(owners), named(believers))
+    format!("owner: {} · believed held by: {}{highest_token}{clocks}", named(owners), named(believers))
 }

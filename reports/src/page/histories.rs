@@ -1,4 +1,4 @@
-//! Runs that were saved, and histories that others have recorded, as a page.
+//! The HTML page for saved runs and external histories.
 
 use askama::Template;
 use fencepost_checker::history::{Entry, Header};
@@ -24,11 +24,11 @@ struct Page {
     frame: Frame,
 }
 
-/// A history on the page.
+/// The section for one history.
 #[derive(Default)]
 pub struct Part {
     name: String,
-    /// What somebody has to know who reads it.
+    /// A caveat for the reader, or empty.
     note: String,
     class: &'static str,
     verdict: String,
@@ -44,7 +44,7 @@ impl std::fmt::Debug for Part {
 }
 
 impl Part {
-    /// A run that was saved, told from its history: it is not run again.
+    /// Narrates a saved run from its history, without simulating it again.
     pub fn saved(
         (number, path): (usize, &str),
         labels: &Labels,
@@ -52,7 +52,7 @@ impl Part {
         (header, entries, analysis): (&Header, &[Entry], Analysis),
         program: &Program,
     ) -> Part {
-        let (class, verdict) = said(&analysis);
+        let (class, verdict) = verdict_label(&analysis);
         let run = Run {
             lock: &labels.lock,
             fence: &labels.fence,
@@ -62,15 +62,15 @@ impl Part {
             entries,
             analysis,
         };
-        let mut exhibit = Exhibit::told(run, &format!("run-{number}"), |finding| {
+        let mut exhibit = Exhibit::from_run(run, &format!("run-{number}"), |finding| {
             let finding = finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
             format!("{program} replay {path}{finding}")
         });
         exhibit.is_open = true;
         let note = if labels.is_of_another_version() {
             format!(
-                "This run was saved by version {}, and this page was made by version {}. It tells the saved history; the run \
-                 may be another one today.",
+                "This run was saved by version {} and rendered by version {}. The page shows the saved \
+                 history, which a new simulation may not reproduce.",
                 labels.version,
                 env!("CARGO_PKG_VERSION")
             )
@@ -80,9 +80,9 @@ impl Part {
         Part { name: path.to_owned(), note, class, verdict, exhibit: Some(exhibit), ..Part::default() }
     }
 
-    /// A history that Fencepost has recorded, without its run.
+    /// Builds the section for a Fencepost history without its `run.json`.
     pub fn own(name: &str, header: &Header, entries: &[Entry], analysis: &Analysis) -> Part {
-        let (class, verdict) = said(analysis);
+        let (class, verdict) = verdict_label(analysis);
         let worst: Option<&Finding> = analysis.findings.first();
         let scene = Scene::of(header, entries, analysis, worst, worst.map(|it| it.time_ns).into_iter());
         let view = View { width: 110, colour: false, is_short: false };
@@ -96,14 +96,12 @@ impl Part {
         }
     }
 
-    /// A history that others have recorded.
+    /// Builds the section for a history that was checked against a model.
     pub fn judged(name: &str, judgement: &Judgement) -> Part {
         let (class, verdict, picture) = match &judgement.verdict {
-            Verdict::Legal => ("pass", "✓ It could have happened", String::new()),
-            Verdict::Illegal(why) => ("fail", "✗ It cannot have happened", operations::draw(why)),
-            Verdict::Unknown(_) => {
-                ("unknown", "? Nobody knows whether it could have happened", String::new())
-            }
+            Verdict::Legal => ("pass", "✓ Valid under the model", String::new()),
+            Verdict::Illegal(why) => ("fail", "✗ Violation found", operations::draw(why)),
+            Verdict::Unknown(_) => ("unknown", "? Unknown: the check was inconclusive", String::new()),
         };
         let view = View { width: 110, colour: false, is_short: false };
         Part {
@@ -117,15 +115,15 @@ impl Part {
     }
 }
 
-fn said(analysis: &Analysis) -> (&'static str, String) {
+fn verdict_label(analysis: &Analysis) -> (&'static str, String) {
     if check::is_fine(analysis) {
-        ("pass", "✓ Nothing was found".to_owned())
+        ("pass", "✓ No findings".to_owned())
     } else {
         ("fail", format!("✗ Findings: {}", grouped(analysis.findings_total)))
     }
 }
 
-/// The page of some histories, in their order; two saved runs are compared.
+/// Renders the parts in order, with a comparison if exactly two are saved runs.
 pub fn page(parts: Vec<Part>) -> String {
     let exhibits: Vec<&Exhibit> = parts.iter().filter_map(|part| part.exhibit.as_ref()).collect();
     let differences = match exhibits[..] {
@@ -137,5 +135,5 @@ pub fn page(parts: Vec<Part>) -> String {
         _ => format!("{} histories", parts.len()),
     };
     let page = Page { title, differences, parts, frame: Frame::new(SCRIPT) };
-    page.render().expect("a template without input of its own")
+    page.render().expect("the template is infallible")
 }

@@ -1,4 +1,4 @@
-//! The lessons as a page: guess, look, and turn the knob until the overlap appears or is gone.
+//! The HTML page for lessons, each with a slider that varies one setting.
 
 use askama::Template;
 
@@ -17,17 +17,17 @@ struct Page {
     frame: Frame,
 }
 
-/// A lesson on the page.
+/// The section for one lesson.
 struct Part {
     number: usize,
     lesson: &'static Lesson,
     answer: &'static str,
-    /// What the knob changes.
+    /// The name of the setting that the slider controls.
     knob: String,
     stages: Vec<Stage>,
 }
 
-/// A position of the knob.
+/// One slider position.
 struct Stage {
     value: String,
     pictures: [String; 2],
@@ -35,31 +35,31 @@ struct Stage {
     is_harm: bool,
 }
 
-/// The page of some lessons, each with its place in the course.
+/// Renders the lessons, each given with its index in the course.
 ///
 /// # Errors
-/// If a run of a lesson is impossible: not with those of the course.
+/// Fails if a lesson cannot be run, which does not happen for built-in lessons.
 pub fn lessons(
     chosen: &[(usize, &'static Lesson)],
 ) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
     let mut parts = Vec::new();
-    for (place, lesson) in chosen {
+    for (index, lesson) in chosen {
         let takes = lesson.turned()?;
         let stages = lesson.knob.iter().zip(&takes).enumerate().map(|(position, (change, take))| {
             let id = format!("{}-{position}", lesson.name);
             Stage::of(*change, take, &id)
         });
         parts.push(Part {
-            number: place + 1,
+            number: index + 1,
             lesson,
             answer: lesson.choices[lesson.right],
-            knob: named(lesson.knob[0]).0,
+            knob: name_and_value(lesson.knob[0]).0,
             stages: stages.collect(),
         });
     }
     let title = match &parts[..] {
         [one] => one.lesson.title.to_owned(),
-        _ => "What can go wrong with a lock".to_owned(),
+        _ => "How distributed locks fail".to_owned(),
     };
     let page = Page { title, parts, frame: Frame::new(SCRIPT) };
     Ok(page.render()?)
@@ -70,10 +70,10 @@ impl Stage {
         let scene = take.scene();
         let counts = &take.analysis.counts;
         Stage {
-            value: named(change).1,
+            value: name_and_value(change).1,
             pictures: [draw(&scene, WIDE, id), draw(&scene, NARROW, id)],
             outcome: format!(
-                "two holders at once: {} · writes refused: {} · debits lost: {} · fault of: {}",
+                "double holders: {} · rejected writes: {} · lost debits: {} · blame: {}",
                 counts.double_holders,
                 counts.writes_refused,
                 counts.lost_debits,
@@ -84,8 +84,7 @@ impl Stage {
     }
 }
 
-/// What is changed, and to what.
-fn named(change: Change) -> (String, String) {
+fn name_and_value(change: Change) -> (String, String) {
     match change {
         Change::Set(flag) => {
             let (name, value) = flag.split_once('=').unwrap_or((flag, ""));

@@ -1,4 +1,4 @@
-//! The matrix as a page: which fault breaks which lock, and for each cell a run that shows it.
+//! The HTML page for the matrix, with an example run for each cell that has an anomaly.
 
 use askama::Template;
 use fencepost_models::client::lock::LockInfo;
@@ -8,10 +8,10 @@ use fencepost_scenarios::{RowResult, Scenario};
 
 use super::Frame;
 use super::exhibit::Exhibit;
-use crate::fitness::{self, FITNESS, Said, Tone, WORDS, columns, fitness, word};
+use crate::fitness::{self, CELL_LEGEND, FITNESS, Label, Tone, cell_label, columns, fitness};
 use crate::numbers::grouped;
 
-/// Opens the run that a link leads to, also in browsers that leave it folded.
+/// Expands the linked run in browsers that leave it collapsed.
 const SCRIPT: &str = include_str!("../../templates/matrix.js");
 
 #[derive(Template)]
@@ -27,10 +27,10 @@ struct Page {
     frame: Frame,
 }
 
-/// A lock, and how it stands each kind of fault.
+/// One lock's results for each fault class.
 struct Line {
     lock: &'static str,
-    fields: Vec<(Field, Option<Shown>)>,
+    fields: Vec<(Field, Option<ExampleRun>)>,
 }
 
 struct Field {
@@ -38,26 +38,26 @@ struct Field {
     class: &'static str,
 }
 
-/// A run that shows why a cell says what it says.
-struct Shown {
+/// A run that illustrates a cell.
+struct ExampleRun {
     id: String,
     title: String,
     exhibit: Exhibit,
 }
 
-impl From<Said> for Field {
-    fn from(said: Said) -> Field {
-        let class = match said.tone {
+impl From<Label> for Field {
+    fn from(label: Label) -> Field {
+        let class = match label.tone {
             Tone::Plain => "plain",
             Tone::Good => "pass",
-            Tone::Doubt => "unknown",
-            Tone::Harm => "fail",
+            Tone::Warning => "unknown",
+            Tone::Bad => "fail",
         };
-        Field { text: said.text, class }
+        Field { text: label.text, class }
     }
 }
 
-/// The page. `duplicates_max`: how many jobs of 10,000 may be begun twice because of one fault.
+/// Renders the matrix. `duplicates_max` is the number of duplicate jobs per 10,000 that one fault may cause.
 pub fn page(matrix: &Matrix, duplicates_max: u64, program: &Program) -> String {
     let fits = matrix.fits();
     let runs: u64 = matrix.parts.iter().map(|finished| finished.results.runs()).sum();
@@ -67,20 +67,22 @@ pub fn page(matrix: &Matrix, duplicates_max: u64, program: &Program) -> String {
             .cells
             .iter()
             .zip(FAMILIES)
-            .map(|(cell, family)| (word(*cell).into(), shown(matrix, fit.lock, family, *cell, program)))
+            .map(|(cell, family)| {
+                (cell_label(*cell).into(), example_run(matrix, fit.lock, family, *cell, program))
+            })
             .collect(),
     };
     let page = Page {
-        title: "Which lock, for what?",
+        title: "Lock comparison",
         about: format!(
-            "{} locks under {} kinds of faults: {} runs, {} seeds in each cell",
+            "{} locks under {} classes of fault: {} runs, {} seeds per cell",
             fits.len(),
             FAMILIES.len(),
             grouped(runs),
             grouped(matrix.seeds)
         ),
         lines: fits.iter().map(line).collect(),
-        words: WORDS,
+        words: CELL_LEGEND,
         columns: columns(duplicates_max),
         fitness: fits
             .iter()
@@ -89,21 +91,21 @@ pub fn page(matrix: &Matrix, duplicates_max: u64, program: &Program) -> String {
             .collect(),
         advice: fitness::advice(matrix, duplicates_max)
             .into_iter()
-            .map(|(line, said)| (line, said.into()))
+            .map(|(line, label)| (line, label.into()))
             .collect(),
         frame: Frame::new(SCRIPT),
     };
-    page.render().expect("a template without input of its own")
+    page.render().expect("the template is infallible")
 }
 
-/// The worst run of a cell in which something went wrong.
-fn shown(
+/// Returns the worst run of a cell, or `None` if it has no anomaly.
+fn example_run(
     matrix: &Matrix,
     lock: &'static LockInfo,
     family: &Family,
     cell: Cell,
     program: &Program,
-) -> Option<Shown> {
+) -> Option<ExampleRun> {
     if matches!(cell, Cell::NotThere | Cell::Held) {
         return None;
     }
@@ -113,11 +115,11 @@ fn shown(
         .flat_map(|it| it.results.rows.iter().map(|row| (&it.part.scenario, row)))
         .filter(|(_, row)| row.row.lock == lock && row.row.workload.name == "ledger")
         .collect();
-    // Of the fences that were not enough the strongest.
+    // Prefer the strongest fence that failed.
     let harmed = rows.iter().rfind(|(_, row)| row.first_harmed_seed().is_some());
     let (scenario, row) =
         harmed.or_else(|| rows.iter().find(|(_, row)| row.first_example_seed().is_some()))?;
     let id = format!("{}-{}", lock.name, family.name.replace(' ', "-"));
     let exhibit = Exhibit::of(scenario, row.row, row.first_example_seed()?, &id, program);
-    Some(Shown { title: format!("{} under {}", lock.name, family.name), id, exhibit })
+    Some(ExampleRun { title: format!("{} under {}", lock.name, family.name), id, exhibit })
 }

@@ -1,4 +1,4 @@
-//! The messages around a finding: a space-time diagram, as Lamport draws them, with time running down and not to scale.
+//! A Lamport space-time diagram of the messages around a finding. Time runs downwards, not to scale.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -12,44 +12,44 @@ use fencepost_sim::{PacketStep, Trace};
 
 use super::picture::{escaped, seconds};
 
-/// So many messages are shown up to the finding, and so many after it.
+/// Number of messages shown before and after the finding.
 const BEFORE: usize = 22;
 const AFTER: usize = 4;
-/// What happens within a quarter of a millisecond belongs together.
+/// Tolerance for matching a message to a narrated step.
 const NEAR_NS: u64 = 250_000;
-/// Pixels from one moment to the next, from one node to the next, and left of all.
+/// Row height, column width and left margin, in pixels.
 const STEP: usize = 17;
 const COLUMN: usize = 170;
 const LEFT: usize = 150;
 
-/// A message between a client and somebody else.
+/// A message between two nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Message {
     from: u32,
     to: u32,
     operation: Option<u64>,
     sent_ns: u64,
-    /// Absent if it never came.
+    /// `None` if the message never arrived.
     arrived_ns: Option<u64>,
 }
 
-/// The diagram; empty if no client had anything to say.
+/// Draws the diagram. Returns an empty string if no client message is relevant.
 ///
-/// `told`: when the story tells of something. What is far from all of that, such as the attempts of those who wait, is left out.
+/// Messages far from all `step_times`, such as the polls of waiting clients, are omitted.
 pub(super) fn draw(
     mut messages: Vec<Message>,
     header: &Header,
     entries: &[Entry],
     found_ns: u64,
-    told: &[u64],
+    step_times: &[u64],
 ) -> String {
-    let is_told = |message: &Message| {
+    let is_narrated = |message: &Message| {
         let (from_ns, to_ns) = (message.sent_ns, message.arrived_ns.unwrap_or(message.sent_ns));
-        told.iter().any(|at_ns| (from_ns.saturating_sub(NEAR_NS)..=to_ns + NEAR_NS).contains(at_ns))
+        step_times.iter().any(|at_ns| (from_ns.saturating_sub(NEAR_NS)..=to_ns + NEAR_NS).contains(at_ns))
     };
     let is_client = |node| header.workers.iter().any(|worker| worker.node.0 == node);
-    // Those between servers are many, and say little here.
-    messages.retain(|message| (is_client(message.from) || is_client(message.to)) && is_told(message));
+    // Traffic between servers would clutter the diagram.
+    messages.retain(|message| (is_client(message.from) || is_client(message.to)) && is_narrated(message));
     let messages = around(messages, found_ns);
     if messages.is_empty() {
         return String::new();
@@ -85,7 +85,7 @@ pub(super) fn draw(
         at - 3,
         seconds(found_ns)
     );
-    let mut told = String::new();
+    let mut last_time = String::new();
     for message in &messages {
         let (x1, y1, x2) = (x(message.from), y(message.sent_ns), x(message.to));
         let (y2, class) = match message.arrived_ns {
@@ -96,7 +96,7 @@ pub(super) fn draw(
         let inwards = if x2 > x1 { 5 } else { -5 };
         let tip = x2 as i64 - inwards;
         let _ = writeln!(svg, "<path class=\"tip\" d=\"M{x2} {y2}L{tip} {}L{tip} {}Z\"/>", y2 - 4, y2 + 3);
-        if let Some(what) = message.operation.and_then(|operation| asked(entries, operation)) {
+        if let Some(what) = message.operation.and_then(|operation| operation_name(entries, operation)) {
             let _ = writeln!(
                 svg,
                 "<text class=\"what\" x=\"{}\" y=\"{}\">{what}</text>",
@@ -105,23 +105,23 @@ pub(super) fn draw(
             );
         }
         let time = seconds(message.sent_ns);
-        if time != told && message.sent_ns != found_ns {
+        if time != last_time && message.sent_ns != found_ns {
             let _ = writeln!(svg, "<text class=\"time\" x=\"4\" y=\"{}\">{time}</text>", y1 + 4);
-            told = time;
+            last_time = time;
         }
     }
     svg + "</svg>"
 }
 
-/// What was asked for with an operation.
-fn asked(entries: &[Entry], operation: u64) -> Option<String> {
+/// Returns the name of the function that an operation invoked.
+fn operation_name(entries: &[Entry], operation: u64) -> Option<String> {
     entries.iter().find_map(|entry| match &entry.event {
         Event::Invoke(op) if op.op.0 == operation => Some(format!("{:?}", op.f).to_lowercase()),
         _ => None,
     })
 }
 
-/// A run, and all its messages in the order in which they were sent.
+/// Simulates a run and returns its output with all messages in send order.
 pub(super) fn exchanged(config: &RunConfig) -> (RunOutput, Vec<Message>) {
     let seen = Rc::new(RefCell::new((Vec::<Message>::new(), BTreeMap::<(u32, u32), VecDeque<usize>>::new())));
     let notes = seen.clone();
@@ -130,16 +130,16 @@ pub(super) fn exchanged(config: &RunConfig) -> (RunOutput, Vec<Message>) {
         Rc::new(move |probe, step| {
             let Trace::Packet { from, to, step, operation } = step else { return };
             let link = (from.0, to.0);
-            let (messages, on_their_way) = &mut *notes.borrow_mut();
+            let (messages, in_flight) = &mut *notes.borrow_mut();
             match step {
                 PacketStep::Sent => {
-                    on_their_way.entry(link).or_default().push_back(messages.len());
+                    in_flight.entry(link).or_default().push_back(messages.len());
                     let (operation, sent_ns) = (*operation, probe.now_ns());
                     messages.push(Message { from: link.0, to: link.1, operation, sent_ns, arrived_ns: None });
                 }
                 PacketStep::Arrived => {
-                    let place = on_their_way.entry(link).or_default().pop_front();
-                    if let Some(message) = place.and_then(|place| messages.get_mut(place)) {
+                    let index = in_flight.entry(link).or_default().pop_front();
+                    if let Some(message) = index.and_then(|index| messages.get_mut(index)) {
                         message.arrived_ns = Some(probe.now_ns());
                     }
                 }

@@ -1,4 +1,4 @@
-//! Draws operations that cannot have happened together: a line for each client, in the order of the history.
+//! Draws a counterexample, with one lane per client and history lines on the horizontal axis.
 
 use std::fmt::Write;
 
@@ -8,28 +8,27 @@ use fencepost_linear::operation::Moment;
 
 use super::picture::escaped;
 
-/// More than these say no more.
-const MOST: usize = 24;
+const OPERATIONS_MAX: usize = 24;
 const ROW: usize = 44;
 
-/// Something that somebody did, from one line of the history to another.
+/// An operation, from invocation to completion.
 struct Bar {
     client: String,
-    said: String,
+    label: String,
     from: Moment,
-    /// Absent if nobody knows.
+    /// `None` if the operation is indeterminate.
     to: Option<Moment>,
-    is_wrong: bool,
+    is_violation: bool,
 }
 
-/// The picture; empty if there is nothing to draw.
+/// Draws the counterexample. Returns an empty string if this kind of violation has no diagram.
 pub(super) fn draw(why: &Why) -> String {
     let bars = bars(why);
-    let mut places: Vec<u64> =
+    let mut line_numbers: Vec<u64> =
         bars.iter().flat_map(|bar| [Some(bar.from.line), bar.to.map(|to| to.line)]).flatten().collect();
-    places.sort_unstable();
-    places.dedup();
-    if places.is_empty() {
+    line_numbers.sort_unstable();
+    line_numbers.dedup();
+    if line_numbers.is_empty() {
         return String::new();
     }
     let mut clients: Vec<&str> = Vec::new();
@@ -38,12 +37,12 @@ pub(super) fn draw(why: &Why) -> String {
             clients.push(&bar.client);
         }
     }
-    let (left, width) = (110, 110 + places.len().max(4) * 90 + 60);
-    let x = |line: u64| left + places.partition_point(|place| *place < line) * 90 + 20;
+    let (left, width) = (110, 110 + line_numbers.len().max(4) * 90 + 60);
+    let x = |line: u64| left + line_numbers.partition_point(|number| *number < line) * 90 + 20;
     let height = clients.len() * ROW + 34;
     let mut svg = format!(
         "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"The operations\"><svg class=\"operations\" width=\"{width}\" height=\"{height}\" \
-         viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"{} operations that cannot have happened together\">\n",
+         viewBox=\"0 0 {width} {height}\" role=\"img\" aria-label=\"Counterexample of {} operations\">\n",
         bars.len()
     );
     for (row, client) in clients.iter().enumerate() {
@@ -61,25 +60,25 @@ pub(super) fn draw(why: &Why) -> String {
         let row = clients.iter().position(|client| **client == bar.client).unwrap_or_default();
         let (y, from) = (row * ROW + 26, x(bar.from.line));
         let to = bar.to.map_or(width - 10, |to| x(to.line));
-        let class = match (bar.is_wrong, bar.to) {
+        let class = match (bar.is_violation, bar.to) {
             (true, _) => "overlap",
             (_, None) => "trouble",
             _ => "owned",
         };
-        let said = escaped(&bar.said);
+        let label = escaped(&bar.label);
         let _ = writeln!(
             svg,
-            "<rect class=\"{class}\" x=\"{from}\" y=\"{y}\" width=\"{}\" height=\"12\"><title>{said}</title></rect>\
-             <text x=\"{from}\" y=\"{}\">{said}</text>",
+            "<rect class=\"{class}\" x=\"{from}\" y=\"{y}\" width=\"{}\" height=\"12\"><title>{label}</title></rect>\
+             <text x=\"{from}\" y=\"{}\">{label}</text>",
             to.saturating_sub(from).max(6),
             y - 4
         );
     }
-    for place in &places {
+    for number in &line_numbers {
         let _ = writeln!(
             svg,
-            "<text class=\"time\" x=\"{}\" y=\"{}\">line {place}</text>",
-            x(*place),
+            "<text class=\"time\" x=\"{}\" y=\"{}\">line {number}</text>",
+            x(*number),
             height - 6
         );
     }
@@ -87,23 +86,23 @@ pub(super) fn draw(why: &Why) -> String {
 }
 
 fn bars(why: &Why) -> Vec<Bar> {
-    let hold = |hold: &Hold, is_wrong| Bar {
+    let hold = |hold: &Hold, is_violation| Bar {
         client: format!("client {}", hold.client),
-        said: hold.token.map_or_else(|| "acquire".to_owned(), |token| format!("acquire: token {token}")),
+        label: hold.token.map_or_else(|| "acquire".to_owned(), |token| format!("acquire: token {token}")),
         from: hold.invoked,
         to: Some(hold.granted),
-        is_wrong,
+        is_violation,
     };
     match why {
         Why::Impossible(Impossible { operation, witness, .. }) => witness
             .iter()
-            .take(MOST)
+            .take(OPERATIONS_MAX)
             .map(|it| Bar {
                 client: it.process.to_string(),
-                said: it.to_string(),
+                label: it.to_string(),
                 from: it.invoked,
                 to: it.outcome.as_ref().map(|outcome| outcome.at),
-                is_wrong: it == operation,
+                is_violation: it == operation,
             })
             .collect(),
         Why::Lock(Violation { wrong: Wrong::Overlap { had, got }, .. }) => {
@@ -112,12 +111,12 @@ fn bars(why: &Why) -> Vec<Bar> {
         Why::Lease(grants) => grants
             .iter()
             .enumerate()
-            .map(|(place, grant)| Bar {
+            .map(|(index, grant)| Bar {
                 client: format!("client {}", grant.client),
-                said: format!("lease of {} ms", grant.ttl_ns / 1_000_000),
+                label: format!("lease of {} ms", grant.ttl_ns / 1_000_000),
                 from: grant.invoked,
                 to: Some(grant.granted),
-                is_wrong: place == 1,
+                is_violation: index == 1,
             })
             .collect(),
         Why::Lock(_) | Why::Elements(_) | Why::Account(_) => Vec::new(),

@@ -1,6 +1,7 @@
-//! Draws a scene as SVG: a lane for each client, with what it believed above what it had. The gap between the two is the bug.
+//! Draws a scene as an SVG timeline. Each client's lane shows its belief above its ownership, so that stale belief
+//! stands out.
 //!
-//! Each mark carries its time (`data-a`, `data-b`, in microseconds), so that the page can zoom without knowing anything else.
+//! Each mark carries its times in microseconds (`data-a`, `data-b`), which is all that the page needs to zoom.
 
 use std::fmt::Write;
 
@@ -8,12 +9,12 @@ use fencepost_checker::history::RefuseReason;
 
 use crate::scene::{Kind, Lane, Scene, Span, Trouble};
 
-/// How wide a picture is, and where its lanes begin.
+/// The width of a timeline and the left edge of its lanes, in pixels.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Frame {
     pub(super) width: u64,
     pub(super) left: u64,
-    /// Whether names stand above their lanes.
+    /// Whether labels are placed above their lanes.
     pub(super) is_narrow: bool,
 }
 
@@ -29,12 +30,12 @@ struct Drawing<'s> {
     svg: String,
 }
 
-/// The picture. `id` keeps the names in it apart from those of other pictures.
+/// Draws the timeline. `id` prefixes its element IDs, which must be unique on the page.
 pub(super) fn draw(scene: &Scene, frame: Frame, id: &str) -> String {
-    Drawing { scene, frame, svg: String::new() }.drawn(id)
+    Drawing { scene, frame, svg: String::new() }.render(id)
 }
 
-/// In text, and between quotes.
+/// Escapes text for XML content and attribute values.
 pub(super) fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -50,7 +51,7 @@ pub(super) fn escaped(text: &str) -> String {
     safe
 }
 
-/// `12.345 s`
+/// Formats nanoseconds as `12.345 s`.
 pub(super) fn seconds(ns: u64) -> String {
     format!("{}.{:03} s", ns / 1_000_000_000, ns / 1_000_000 % 1_000)
 }
@@ -68,29 +69,29 @@ impl Drawing<'_> {
         (name, own)
     }
 
-    fn bar(&mut self, class: &str, span: Span, (y, height): (u64, u64), said: &str) {
+    fn bar(&mut self, class: &str, span: Span, (y, height): (u64, u64), label: &str) {
         let (a, b) = (span.from_ns / 1_000, span.to_ns / 1_000);
         let (x, end) = (self.x(span.from_ns), self.x(span.to_ns));
-        let said = escaped(said);
+        let label = escaped(label);
         let fill = if class.starts_with("trouble") { " fill=\"%HATCH%\"" } else { "" };
         let _ = writeln!(
             self.svg,
             "<rect{fill} class=\"{class}\" data-a=\"{a}\" data-b=\"{b}\" x=\"{x:.1}\" y=\"{y}\" width=\"{:.1}\" height=\"{height}\" tabindex=\"0\" \
-             role=\"img\" aria-label=\"{said}\"><title>{said}</title></rect>",
+             role=\"img\" aria-label=\"{label}\"><title>{label}</title></rect>",
             (end - x).max(1.0)
         );
     }
 
-    fn text(&mut self, class: &str, at_ns: u64, y: u64, said: &str) {
+    fn text(&mut self, class: &str, at_ns: u64, y: u64, label: &str) {
         let (a, x) = (at_ns / 1_000, self.x(at_ns));
         let _ = writeln!(
             self.svg,
             "<text class=\"{class}\" data-a=\"{a}\" x=\"{x:.1}\" y=\"{y}\">{}</text>",
-            escaped(said)
+            escaped(label)
         );
     }
 
-    fn drawn(mut self, id: &str) -> String {
+    fn render(mut self, id: &str) -> String {
         let Frame { width, left, is_narrow } = self.frame;
         let lanes = &self.scene.lanes;
         let mut tops = Vec::new();
@@ -106,21 +107,21 @@ impl Drawing<'_> {
         let scene = self.scene;
         for overlap in &scene.overlaps {
             let lasts = seconds(overlap.to_ns - overlap.from_ns);
-            let said = format!("two holders at once for {lasts}, from {} on", seconds(overlap.from_ns));
-            self.bar("overlap", *overlap, (TOP - 4, clients_end - TOP + 4), &said);
+            let label = format!("two holders for {lasts}, starting at {}", seconds(overlap.from_ns));
+            self.bar("overlap", *overlap, (TOP - 4, clients_end - TOP + 4), &label);
         }
         let cuts = lanes.iter().flat_map(|lane| &lane.troubles).filter(|(_, it)| *it == Trouble::CutOff);
         let mut cuts: Vec<Span> = cuts.map(|(span, _)| *span).collect();
         cuts.sort_by_key(|span| (span.from_ns, span.to_ns));
         cuts.dedup();
         for cut in cuts {
-            let said = format!("the network is cut from {} to {}", seconds(cut.from_ns), seconds(cut.to_ns));
-            self.bar("partition", cut, (TOP - 4, bottom - TOP + 4), &said);
+            let label = format!("network partition from {} to {}", seconds(cut.from_ns), seconds(cut.to_ns));
+            self.bar("partition", cut, (TOP - 4, bottom - TOP + 4), &label);
         }
         if let Some(longest) = scene.overlaps.iter().max_by_key(|it| it.to_ns - it.from_ns) {
             let middle_ns = longest.from_ns.midpoint(longest.to_ns);
-            let said = format!("two holders: {}", seconds(longest.to_ns - longest.from_ns));
-            self.text("overlap-label", middle_ns, TOP - 10, &said);
+            let label = format!("two holders: {}", seconds(longest.to_ns - longest.from_ns));
+            self.text("overlap-label", middle_ns, TOP - 10, &label);
         }
         for (lane, (name_y, top)) in scene.lanes.iter().zip(&tops) {
             self.lane(lane, *name_y, *top);
@@ -131,22 +132,22 @@ impl Drawing<'_> {
         let (from, to) = (scene.from_ns / 1_000, scene.to_ns / 1_000);
         let class = if is_narrow { "narrow" } else { "wide" };
         let first = scene.overlaps.first();
-        let told = match first {
+        let description = match first {
             Some(overlap) => {
-                format!("From {} on two clients believe that they have the lock.", seconds(overlap.from_ns))
+                format!("At {}, two clients believe that they hold the lock.", seconds(overlap.from_ns))
             }
-            None => "At no time do two clients believe that they have the lock.".to_owned(),
+            None => "No two clients believe that they hold the lock at the same time.".to_owned(),
         };
         format!(
             "<svg class=\"picture {class}\" viewBox=\"0 0 {width} {height}\" role=\"group\" aria-labelledby=\"{id}-{class}-t {id}-{class}-d\" \
              data-from=\"{from}\" data-to=\"{to}\" data-left=\"{left}\" data-right=\"{}\" xmlns=\"http://www.w3.org/2000/svg\">\n\
-             <title id=\"{id}-{class}-t\">Who had the lock, and who believed that he had it</title>\n\
+             <title id=\"{id}-{class}-t\">Timeline of lock ownership and belief</title>\n\
              <desc id=\"{id}-{class}-d\">{}</desc>\n\
              <defs><pattern id=\"{id}-{class}-hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" \
              patternTransform=\"rotate(45)\"><rect class=\"hatch\" width=\"3\" height=\"6\"/></pattern></defs>\n{}\
              <line class=\"cursor\" x1=\"-9\" x2=\"-9\" y1=\"{}\" y2=\"{bottom}\"/>\n</svg>",
             width - RIGHT,
-            escaped(&told),
+            escaped(&description),
             self.svg.replace("%HATCH%", &format!("url(#{id}-{class}-hatch)")),
             TOP - 6,
         )
@@ -167,42 +168,42 @@ impl Drawing<'_> {
         let name = &lane.name;
         for (span, token) in &lane.owned {
             let token = token.map_or(String::new(), |token| format!(", token {token}"));
-            let said = format!(
-                "{name} has the lock from {} to {}{token}",
+            let label = format!(
+                "{name} owns the lock from {} to {}{token}",
                 seconds(span.from_ns),
                 seconds(span.to_ns)
             );
-            self.bar("owned", *span, (top + 23, 12), &said);
+            self.bar("owned", *span, (top + 23, 12), &label);
             if !token.is_empty() && self.x(span.to_ns) - self.x(span.from_ns) > 18.0 {
                 self.text("token", span.from_ns, top + 33, token.trim_start_matches(", token "));
             }
         }
         for span in &lane.believed {
-            let said = format!(
-                "{name} believes that it has the lock from {} to {}",
+            let label = format!(
+                "{name} believes that it holds the lock from {} to {}",
                 seconds(span.from_ns),
                 seconds(span.to_ns)
             );
-            self.bar("believed", *span, (top + 6, 14), &said);
+            self.bar("believed", *span, (top + 6, 14), &label);
         }
         for (span, trouble) in &lane.troubles {
             let what = match trouble {
-                Trouble::Stopped => "is stopped",
-                Trouble::Gone => "is gone",
-                Trouble::CutOff => "is cut off",
+                Trouble::Stopped => "is paused",
+                Trouble::Gone => "is down",
+                Trouble::CutOff => "is partitioned",
             };
-            let said = format!("{name} {what} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
+            let label = format!("{name} {what} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
             let class = match trouble {
                 Trouble::Stopped => "trouble",
                 Trouble::Gone => "trouble gone",
                 Trouble::CutOff => "cut",
             };
-            self.bar(class, *span, (top + 2, own - 4), &said);
+            self.bar(class, *span, (top + 2, own - 4), &label);
         }
         for (at_ns, by_ns) in &lane.steps {
-            let way = if *by_ns < 0 { "back" } else { "forward" };
-            let said = format!("clock {way} {}", seconds(by_ns.unsigned_abs()));
-            self.text("step", *at_ns, top + 14, &said);
+            let direction = if *by_ns < 0 { "back" } else { "forward" };
+            let label = format!("clock {direction} {}", seconds(by_ns.unsigned_abs()));
+            self.text("step", *at_ns, top + 14, &label);
             let (a, b) = (at_ns / 1_000, self.scene.to_ns / 1_000);
             let (x1, x2, y) = (self.x(*at_ns), self.x(self.scene.to_ns), top + 3);
             let _ = writeln!(
@@ -213,26 +214,28 @@ impl Drawing<'_> {
         for write in &lane.writes {
             let (class, what) = match (write.refused, write.does_harm) {
                 (None, false) => ("write", "accepts the write".to_owned()),
-                (None, true) => ("write harm", "accepts the write, which does harm,".to_owned()),
-                (Some(reason), _) => ("write refused", format!("refuses, {},", reason_in_words(reason))),
+                (None, true) => ("write harm", "accepts the corrupting write".to_owned()),
+                (Some(reason), _) => {
+                    ("rejects the write ({})", format!("refuses, {},", describe_reason(reason)))
+                }
             };
             let token = write.token.map_or(String::new(), |token| format!(" with token {token}"));
-            let said = format!(
+            let label = format!(
                 "{} {what} of client-{}{token} at {}",
                 lane.name,
                 write.by.0 + 1,
                 seconds(write.at_ns)
             );
-            let (a, x, y, said) = (write.at_ns / 1_000, self.x(write.at_ns), top + 13, escaped(&said));
+            let (a, x, y, label) = (write.at_ns / 1_000, self.x(write.at_ns), top + 13, escaped(&label));
             let _ = writeln!(
                 self.svg,
-                "<circle class=\"{class}\" data-a=\"{a}\" cx=\"{x:.1}\" cy=\"{y}\" r=\"5\" tabindex=\"0\" role=\"img\" aria-label=\"{said}\">\
-                 <title>{said}</title></circle>"
+                "<circle class=\"{class}\" data-a=\"{a}\" cx=\"{x:.1}\" cy=\"{y}\" r=\"5\" tabindex=\"0\" role=\"img\" aria-label=\"{label}\">\
+                 <title>{label}</title></circle>"
             );
         }
     }
 
-    /// Writes on their way: from the client that sent them to the resource.
+    /// Draws a line for each write, from its client to the resource.
     fn messages(&mut self, tops: &[(u64, u64)]) {
         let scene = self.scene;
         for (lane, (_, to_y)) in scene.lanes.iter().zip(tops).filter(|(lane, _)| !lane.writes.is_empty()) {
@@ -264,23 +267,23 @@ impl Drawing<'_> {
         let step_ns = steps.into_iter().find(|step| (to_ns - from_ns) / step <= most).unwrap_or(to_ns);
         let mut at_ns = from_ns.div_ceil(step_ns) * step_ns;
         while at_ns <= to_ns {
-            let said = if step_ns >= 1_000_000_000 {
+            let label = if step_ns >= 1_000_000_000 {
                 format!("{} s", at_ns / 1_000_000_000)
             } else {
                 seconds(at_ns)
             };
-            self.text("time", at_ns, bottom + 16, &said);
+            self.text("time", at_ns, bottom + 16, &label);
             at_ns += step_ns;
         }
     }
 }
 
-fn reason_in_words(reason: RefuseReason) -> &'static str {
+fn describe_reason(reason: RefuseReason) -> &'static str {
     match reason {
-        RefuseReason::StaleToken => "since its token is too small",
-        RefuseReason::Overtaken => "since a newer one has overtaken it",
-        RefuseReason::NoToken => "since it has no token",
-        RefuseReason::VersionMismatch => "since the data has changed",
-        RefuseReason::DuplicateKey => "since it is there already",
+        RefuseReason::StaleToken => "stale token",
+        RefuseReason::Overtaken => "superseded by a newer request",
+        RefuseReason::NoToken => "no token",
+        RefuseReason::VersionMismatch => "version mismatch",
+        RefuseReason::DuplicateKey => "duplicate idempotency key",
     }
 }

@@ -1,4 +1,4 @@
-//! All rows of a scenario, as a table.
+//! The results table of the HTML report.
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
@@ -9,7 +9,7 @@ use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
 use crate::terminal::rows::{harm, harm_title, worst};
 
-/// A row.
+/// The formatted cells of one row.
 pub(super) struct Line {
     pub(super) lock: &'static str,
     pub(super) fence: &'static str,
@@ -19,8 +19,8 @@ pub(super) struct Line {
     pub(super) harm: String,
     pub(super) verdict: &'static str,
     pub(super) class: &'static str,
-    pub(super) fault: String,
-    /// Shows a run of it; empty if there is none to look at.
+    pub(super) blame: String,
+    /// The command that replays an example run; empty if there is none.
     pub(super) reproduce: String,
 }
 
@@ -31,13 +31,13 @@ impl Line {
         let (verdict, class) = match Claim::of(row) {
             Claim::Failed => ("✗ failed here", "fail"),
             Claim::Held => ("✓ held here", "pass"),
-            Claim::ByLuck => ("? no claim: luck", "unknown"),
-            Claim::NotGuaranteed | Claim::ReadsUnseen => ("? held here, not promised", "unknown"),
+            Claim::ByLuck => ("? held by chance", "unknown"),
+            Claim::NotGuaranteed | Claim::ReadsUnseen => ("? held here, not guaranteed", "unknown"),
             Claim::Unknown if row.is_inconclusive() => ("? inconclusive", "unknown"),
             Claim::Unknown => ("? unknown", "unknown"),
         };
         let blamed = row.blamed();
-        let fault = blamed.iter().map(|party| party.name()).collect::<Vec<_>>().join(", ");
+        let blame = blamed.iter().map(|party| party.name()).collect::<Vec<_>>().join(", ");
         let example = row.first_example_seed().map(|seed| Example { seed, finding: None });
         Line {
             lock: row.row.lock.name,
@@ -48,7 +48,7 @@ impl Line {
             harm: format!("{} {}", rate(row.tally(worst).seeds, row.seeds), harm_title(count)),
             verdict,
             class,
-            fault: if fault.is_empty() { "–".to_owned() } else { fault },
+            blame: if blame.is_empty() { "–".to_owned() } else { blame },
             reproduce: example
                 .map(|it| command_line::replay(program, scenario, row.row, it))
                 .unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! What `fencepost check` prints: whether a history could have happened, and if not, why not.
+//! The output of `fencepost check`: verdicts and counterexamples.
 
 use std::fmt::Write;
 
@@ -16,33 +16,33 @@ use crate::numbers::{grouped, wrapped};
 use crate::story::listed;
 use crate::terminal::paint::Paint;
 
-/// More operations, or elements, than these say no more.
-const FEW: usize = 12;
+/// Base limit on the length of lists of operations or elements.
+const LISTED_MAX: usize = 12;
 
-/// What the text depends on besides the judgement.
+/// Display options.
 #[derive(Clone, Copy, Debug)]
 pub struct View {
-    /// Columns of the terminal.
+    /// Terminal width, in columns.
     pub width: usize,
-    /// Whether it shows colours.
+    /// Whether to use colour.
     pub colour: bool,
-    /// Whether only the verdict is wanted.
+    /// Whether to print only the verdict.
     pub is_short: bool,
 }
 
-/// What is said of a history that Fencepost has recorded: the contract, the harm, and whose fault it was.
+/// Renders the violated guarantees, findings and blame of a Fencepost history.
 pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
     let paint = Paint::new(view.colour);
     let broken: Vec<&str> = analysis.contract.broken().into_iter().map(Promise::name).collect();
     let word = if is_fine(analysis) { paint.good("ok") } else { paint.harm("ILLEGAL") };
     let (operations, findings) = (grouped(analysis.counts.operations), grouped(analysis.findings_total));
-    let said = match (&broken[..], analysis.findings_total) {
-        ([], 0) => "the contract was kept, and nothing was harmed".to_owned(),
-        // Harm without a broken promise: a lock cannot prevent everything.
-        ([], _) => format!("{findings} findings, though lock and resource kept their promises"),
-        (broken, _) => format!("broken: {}; {findings} findings", broken.join(", ")),
+    let summary = match (&broken[..], analysis.findings_total) {
+        ([], 0) => "no guarantee violated, no findings".to_owned(),
+        // Anomalies can occur even if every guarantee holds.
+        ([], _) => format!("{findings} findings, although the lock and the resource upheld their guarantees"),
+        (broken, _) => format!("violated: {}; {findings} findings", broken.join(", ")),
     };
-    let first = format!("{word}  {name}: {operations} operations done; {said}");
+    let first = format!("{word}  {name}: {operations} completed operations; {summary}");
     let mut text = wrapped(&first, view.width, "", "    ") + "\n";
     if !view.is_short {
         listed(analysis)
@@ -52,12 +52,12 @@ pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
     text
 }
 
-/// Whether the contract was kept and nothing was harmed.
+/// Returns `true` if the history violates no guarantee and has no findings.
 pub fn is_fine(analysis: &Analysis) -> bool {
     analysis.contract.broken().is_empty() && analysis.findings_total == 0
 }
 
-/// What is said of a history.
+/// Renders the verdict on a history, with a counterexample unless `view.is_short`.
 pub fn text(name: &str, judgement: &Judgement, view: View) -> String {
     let paint = Paint::new(view.colour);
     let Judgement { model, events, answered, ttl_ns, verdict } = judgement;
@@ -66,7 +66,7 @@ pub fn text(name: &str, judgement: &Judgement, view: View) -> String {
         Verdict::Illegal(_) => (paint.harm("ILLEGAL"), String::new()),
         Verdict::Unknown(why) => (paint.doubt("unknown"), format!(": {why}")),
     };
-    let size = format!("{} events, {} operations done", grouped(*events), grouped(*answered));
+    let size = format!("{} events, {} completed operations", grouped(*events), grouped(*answered));
     let leases = match ttl_ns.map(|both| both.map(written_duration)) {
         None => String::new(),
         Some([shortest, longest]) if shortest == longest => format!(" with leases of {shortest}"),
@@ -84,29 +84,29 @@ pub fn text(name: &str, judgement: &Judgement, view: View) -> String {
 
 fn explanation(why: &Why, width: usize) -> String {
     let mut text = String::new();
-    let mut say = |line: &str| text += &(wrapped(line, width, "  ", "    ") + "\n");
+    let mut emit = |line: &str| text += &(wrapped(line, width, "  ", "    ") + "\n");
     match why {
-        Why::Impossible(impossible) => return of_search(impossible, width),
+        Why::Impossible(impossible) => return explain_search(impossible, width),
         Why::Lock(violation) => {
-            say(&format!("{violation}."));
-            for line in of_lock(violation) {
-                say(&line);
+            emit(&format!("{violation}."));
+            for line in explain_lock(violation) {
+                emit(&line);
             }
         }
         Why::Lease([had, got]) => {
             let (one, other) = (&had.client, &got.client);
-            say(&if had.token.is_some() && had.token == got.token {
-                format!("Clients {one} and {other} got the lock with the same token.")
+            emit(&if had.token.is_some() && had.token == got.token {
+                format!("Clients {one} and {other} acquired the lock with the same token.")
             } else {
-                format!("The lease of client {one} cannot have ended when client {other} got the lock.")
+                format!("The lease of client {one} cannot have ended when client {other} acquired the lock.")
             });
-            [had, got].into_iter().for_each(|grant| say(&lease(grant)));
+            [had, got].into_iter().for_each(|grant| emit(&lease(grant)));
         }
-        Why::Elements(elements) => of_elements(elements, "", &mut say),
+        Why::Elements(elements) => explain_elements(elements, "", &mut emit),
         Why::Account(Account { debits, wrong_sums }) => {
-            of_elements(debits, "debits ", &mut say);
-            for (line, expected, found) in wrong_sums.iter().take(FEW) {
-                say(&format!("the balance on line {line} is {found}, and its debits leave {expected}"));
+            explain_elements(debits, "debits ", &mut emit);
+            for (line, expected, found) in wrong_sums.iter().take(LISTED_MAX) {
+                emit(&format!("the balance on line {line} is {found}, but its debits imply {expected}"));
             }
         }
     }
@@ -115,29 +115,32 @@ fn explanation(why: &Why, width: usize) -> String {
 
 fn lease(grant: &Grant) -> String {
     let token = grant.token.map_or(String::new(), |token| format!(", token {token}"));
-    let (asked, told, ttl) = (grant.invoked.line, grant.granted.line, written_duration(grant.ttl_ns));
-    format!("client {}: asked on line {asked}, answered on line {told}, for {ttl}{token}", grant.client)
+    let (invoked, completed, ttl) = (grant.invoked.line, grant.granted.line, written_duration(grant.ttl_ns));
+    format!(
+        "client {}: acquire invoked on line {invoked}, completed on line {completed}, TTL {ttl}{token}",
+        grant.client
+    )
 }
 
-fn of_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
+fn explain_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
     match wrong {
         Wrong::Overlap { had, got } => vec![
             format!(
-                "client {} asked for it on line {}, and got it on line {}",
+                "client {}: acquire invoked on line {}, completed on line {}",
                 had.client, had.invoked.line, had.granted.line
             ),
             format!(
-                "client {} asked for it on line {}, and got it on line {}",
+                "client {}: acquire invoked on line {}, completed on line {}",
                 got.client, got.invoked.line, got.granted.line
             ),
             format!(
-                "between line {} and line {} nobody asked for a release of the first one that was carried out",
+                "no effective release of the first grant was invoked between lines {} and {}",
                 had.granted.line, got.granted.line
             ),
         ],
         Wrong::NotHeld { released, .. } => {
             vec![format!(
-                "he asked for that on line {}, and was told that it is done on line {}",
+                "the release was invoked on line {} and completed on line {}",
                 released[0].line, released[1].line
             )]
         }
@@ -145,66 +148,71 @@ fn of_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
     }
 }
 
-fn of_elements(elements: &Elements, of: &str, say: &mut impl FnMut(&str)) {
+fn explain_elements(elements: &Elements, prefix: &str, emit: &mut impl FnMut(&str)) {
     let parts = [
-        ("lost: known to be there, and gone from a later read for good", &elements.lost),
-        ("there twice in one read", &elements.duplicated),
-        ("read, and never added", &elements.unexpected),
-        ("stale: absent from a read that began when it was known", &elements.stale),
+        ("lost (confirmed, then permanently missing from reads)", &elements.lost),
+        ("duplicated (twice in one read)", &elements.duplicated),
+        ("unexpected (read but never added)", &elements.unexpected),
+        ("stale (missing from a read invoked after it was confirmed)", &elements.stale),
     ];
     for (what, all) in parts.into_iter().filter(|(_, all)| !all.is_empty()) {
-        let some: Vec<String> = all.iter().take(FEW).map(Value::to_string).collect();
-        let more = if all.len() > FEW {
-            format!(" and {} more", grouped((all.len() - FEW) as u64))
+        let some: Vec<String> = all.iter().take(LISTED_MAX).map(Value::to_string).collect();
+        let more = if all.len() > LISTED_MAX {
+            format!(" and {} more", grouped((all.len() - LISTED_MAX) as u64))
         } else {
             String::new()
         };
-        say(&format!("{of}{what}: {}{more}", some.join(", ")));
+        emit(&format!("{prefix}{what}: {}{more}", some.join(", ")));
     }
 }
 
-fn of_search(impossible: &Impossible, width: usize) -> String {
+fn explain_search(impossible: &Impossible, width: usize) -> String {
     let Impossible { operation, states, witness, order, is_minimal, circle } = impossible;
     let mut text = String::new();
-    let mut say = |line: &str, first: &str, rest: &str| text += &(wrapped(line, width, first, rest) + "\n");
-    say(&format!("{} cannot have happened.", told(operation)), "  ", "    ");
+    let mut emit = |line: &str, first: &str, rest: &str| text += &(wrapped(line, width, first, rest) + "\n");
+    emit(&format!("Not linearizable at {}.", describe(operation)), "  ", "    ");
     if !states.is_empty() {
-        let then = if states.len() == 1 { "By then it was" } else { "By then it was one of these" };
-        say(&format!("{then}: {}.", states.join("; ")), "  ", "    ");
+        let then = if states.len() == 1 { "State at that point" } else { "Possible states at that point" };
+        emit(&format!("{then}: {}.", states.join("; ")), "  ", "    ");
     }
     if witness.len() == 1 {
-        say("It is impossible by itself: nothing in the history could have led to it.", "  ", "    ");
+        emit(
+            "This operation alone is a counterexample: nothing in the history explains its result.",
+            "  ",
+            "    ",
+        );
         return text;
     }
-    let size = if *is_minimal {
-        "the smallest part that is impossible by itself"
+    let size = grouped(witness.len() as u64);
+    let heading = if *is_minimal {
+        format!("Minimal counterexample ({size} operations):")
     } else {
-        "a part that is impossible by itself; time was up before it was the smallest"
+        format!("Counterexample ({size} operations; minimization hit the time limit):")
     };
-    say(&format!("{} operations are {size}:", grouped(witness.len() as u64)), "  ", "    ");
-    for operation in witness.iter().take(3 * FEW) {
-        say(&told(operation), "    ", "      ");
+    emit(&heading, "  ", "    ");
+    for operation in witness.iter().take(3 * LISTED_MAX) {
+        emit(&describe(operation), "    ", "      ");
     }
-    if witness.len() > 3 * FEW {
-        say(&format!("and {} more", grouped((witness.len() - 3 * FEW) as u64)), "    ", "      ");
+    if witness.len() > 3 * LISTED_MAX {
+        emit(&format!("and {} more", grouped((witness.len() - 3 * LISTED_MAX) as u64)), "    ", "      ");
     }
-    if !order.is_empty() && order.len() <= FEW {
-        let line = |place: &usize| witness.get(*place).map_or(0, |it| it.invoked.line).to_string();
+    if !order.is_empty() && order.len() <= LISTED_MAX {
+        let line = |index: &usize| witness.get(*index).map_or(0, |it| it.invoked.line).to_string();
         let lines: Vec<String> = order.iter().map(line).collect();
-        say(&format!("Up to there this order works, by their lines: {}.", lines.join(", ")), "  ", "    ");
+        emit(&format!("Valid linearization up to that point, by line: {}.", lines.join(", ")), "  ", "    ");
     }
     if !circle.is_empty() {
-        say("Why there is no order:", "  ", "    ");
+        emit("The ordering constraints form a cycle:", "  ", "    ");
         for before in circle {
             let (first, then) = (&witness[before.first], &witness[before.then]);
             let line = format!(
-                "line {} comes before line {}: {}",
+                "line {} must precede line {}: {}",
                 first.invoked.line, then.invoked.line, before.since
             );
-            say(&line, "    ", "      ");
+            emit(&line, "    ", "      ");
         }
-        say(
-            &format!("and so line {} comes before itself", witness[circle[0].first].invoked.line),
+        emit(
+            &format!("so line {} must precede itself", witness[circle[0].first].invoked.line),
             "    ",
             "      ",
         );
@@ -212,8 +220,8 @@ fn of_search(impossible: &Impossible, width: usize) -> String {
     text
 }
 
-/// An operation with its lines.
-fn told(operation: &Operation) -> String {
+/// Formats an operation with its line numbers.
+fn describe(operation: &Operation) -> String {
     let mut lines = format!("line {}", operation.invoked.line);
     let _ = match &operation.outcome {
         Some(outcome) => write!(lines, " to {}", outcome.at.line),

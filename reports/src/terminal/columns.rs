@@ -1,10 +1,10 @@
-//! Text in columns.
+//! Column layout.
 
 use comfy_table::{Cell, Row, Table, presets};
 
 use super::paint::Paint;
 
-/// A line for the header and one for each row, with columns that are `gap` apart. Cells are never wrapped.
+/// Returns the header line and one line per row, with `gap` spaces between columns. Cells are never wrapped.
 pub(super) fn in_columns<R: Into<Row>>(
     header: &[impl AsRef<str>],
     rows: impl IntoIterator<Item = R>,

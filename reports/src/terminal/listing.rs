@@ -1,14 +1,14 @@
-//! Names with their meanings, in columns.
+//! Two-column lists of names and descriptions.
 
 use crate::terminal::paint::Paint;
 
-/// Named things under headings.
+/// Items grouped under headings.
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
     groups: Vec<(String, Vec<Item>)>,
 }
 
-/// A name and what it means.
+/// A name and its description.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
     name: String,
@@ -17,12 +17,12 @@ pub struct Item {
 }
 
 impl Item {
-    /// A name and what it means, in one line.
+    /// Creates an item.
     pub fn new(name: impl Into<String>, meaning: impl Into<String>) -> Self {
         Item { name: name.into(), meaning: meaning.into(), facts: None }
     }
 
-    /// With facts on lines of their own.
+    /// Adds details, which start on a new line.
     #[must_use]
     pub fn with_facts(self, facts: impl Into<String>) -> Self {
         Item { facts: Some(facts.into()), ..self }
@@ -30,12 +30,12 @@ impl Item {
 }
 
 impl Listing {
-    /// Adds a group below those that are there.
+    /// Appends a group.
     pub fn add(&mut self, heading: &str, items: Vec<Item>) {
         self.groups.push((heading.to_owned(), items));
     }
 
-    /// The text, for a screen of `width` columns.
+    /// Renders the listing for `width` columns.
     pub fn text(&self, width: usize, colour: bool) -> String {
         let paint = Paint::new(colour);
         let longest = self.groups.iter().flat_map(|(_, items)| items).map(|item| item.name.chars().count());

@@ -1,35 +1,35 @@
-//! What `fencepost matrix` prints: which fault breaks which lock, what each is fit for and what it costs, and what to take.
+//! The output of `fencepost matrix`: results by fault, ratings, costs and recommendations.
 
 use std::fmt::Write;
 
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cost, FAMILIES, Family, Fit, Matrix};
 
-use crate::fitness::{self, FITNESS, Said, Tone, WORDS, columns, fitness, word};
+use crate::fitness::{self, CELL_LEGEND, FITNESS, Label, Tone, cell_label, columns, fitness};
 use crate::numbers::{grouped, wrapped};
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 
-/// What the text depends on besides the results.
+/// Display options.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// Columns of the terminal.
+    /// Terminal width, in columns.
     pub width: usize,
-    /// Whether it shows colours.
+    /// Whether to use colour.
     pub colour: bool,
-    /// How many jobs of 10,000 may be begun twice because of one fault.
+    /// Duplicate jobs per 10,000 that one fault may cause under an efficiency lock.
     pub duplicates_max: u64,
-    /// How the program was started: commands to paste begin with it.
+    /// The invocation that prefixes suggested commands.
     pub program: &'a Program,
 }
 
-/// The whole text.
+/// Renders the matrix.
 pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let fits = matrix.fits();
     let runs: u64 = matrix.parts.iter().map(|finished| finished.results.runs()).sum();
     let title = format!(
-        "Which lock, for what? {} locks under {} kinds of faults: {} runs, {} seeds in each cell",
+        "{} locks under {} classes of fault: {} runs, {} seeds per cell",
         fits.len(),
         FAMILIES.len(),
         grouped(runs),
@@ -39,9 +39,9 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     let parts = [
         paint.strong(&wrapped(&title, view.width, "", "  ")),
         faults(&fits, paint).trim_end().to_owned(),
-        plain(WORDS),
+        plain(CELL_LEGEND),
         assumptions(view.width),
-        fitnesses(&fits, &matrix.costs, view.duplicates_max, paint).trim_end().to_owned(),
+        ratings_and_costs(&fits, &matrix.costs, view.duplicates_max, paint).trim_end().to_owned(),
         plain(&columns(view.duplicates_max)),
         advice(matrix, view, paint).trim_end().to_owned(),
     ];
@@ -52,18 +52,19 @@ fn faults(fits: &[Fit], paint: Paint) -> String {
     let header: Vec<&str> =
         std::iter::once("lock").chain(FAMILIES.iter().map(|family| family.name)).collect();
     let row = |fit: &Fit| {
-        let words = fit.cells.iter().map(|cell| painted(&word(*cell), paint));
-        std::iter::once(fit.lock.name.to_owned()).chain(words).collect::<Vec<_>>()
+        let labels = fit.cells.iter().map(|cell| painted(&cell_label(*cell), paint));
+        std::iter::once(fit.lock.name.to_owned()).chain(labels).collect::<Vec<_>>()
     };
-    in_columns(&header, fits.iter().map(row), 1, paint).concat()
+    let table = in_columns(&header, fits.iter().map(row), 1, paint).concat();
+    format!("Fence that prevented data loss, under the one schedule tried per fault:\n{table}")
 }
 
-fn painted(said: &Said, paint: Paint) -> String {
-    match said.tone {
-        Tone::Plain => said.text.clone(),
-        Tone::Good => paint.good(&said.text),
-        Tone::Doubt => paint.doubt(&said.text),
-        Tone::Harm => paint.harm(&said.text),
+fn painted(label: &Label, paint: Paint) -> String {
+    match label.tone {
+        Tone::Plain => label.text.clone(),
+        Tone::Good => paint.good(&label.text),
+        Tone::Warning => paint.doubt(&label.text),
+        Tone::Bad => paint.harm(&label.text),
     }
 }
 
@@ -74,23 +75,30 @@ fn assumptions(width: usize) -> String {
         wrapped(family.assumption, width, &first, &" ".repeat(column + 2))
     };
     let lines: Vec<String> = FAMILIES.iter().map(line).collect();
-    format!("Each breaks something that people take for granted:\n{}", lines.join("\n"))
+    format!("Assumption that each fault violates:\n{}", lines.join("\n"))
 }
 
-fn fitnesses(fits: &[Fit], costs: &[Cost], duplicates_max: u64, paint: Paint) -> String {
-    let row = |(fit, cost)| fitness(fit, cost, duplicates_max).map(|said| painted(&said, paint));
-    in_columns(&FITNESS, fits.iter().zip(costs).map(row), 2, paint).concat()
+/// Renders the ratings and the costs as separate tables, so that their headers fit 80 columns.
+fn ratings_and_costs(fits: &[Fit], costs: &[Cost], duplicates_max: u64, paint: Paint) -> String {
+    let row = |(fit, cost)| fitness(fit, cost, duplicates_max).map(|label| painted(&label, paint));
+    let rows: Vec<_> = fits.iter().zip(costs).map(row).collect();
+    let table = |indices: &[usize]| {
+        let header: Vec<&str> = indices.iter().map(|&index| FITNESS[index]).collect();
+        let cells = rows.iter().map(|row| indices.iter().map(|&index| &row[index]).collect::<Vec<_>>());
+        in_columns(&header, cells, 2, paint).concat()
+    };
+    format!("Ratings, for these schedules only:\n{}\nCosts:\n{}", table(&[0, 1, 2]), table(&[0, 3, 4, 5, 6]))
 }
 
 fn advice(matrix: &Matrix, view: View<'_>, paint: Paint) -> String {
-    let mut text = paint.strong("What to take") + "\n";
+    let mut text = paint.strong("Recommendations") + "\n";
     for (line, evidence) in fitness::advice(matrix, view.duplicates_max) {
         let line = line + &painted(&evidence, paint);
         let _ = writeln!(text, "{}", wrapped(&line, view.width, "  ", "    "));
     }
     let program = view.program;
-    let others = "Any other lock of `list locks` can be run, too, such as that of a client which never looks at its deadline. Much \
-                  code is like that:";
-    text + &format!("\nEach cell is a scenario of its own. To see one:\n  {program} scenario matrix-pause\n")
+    let others = "Any lock from `list locks` can be run, such as the common kind of client that never \
+        checks its lease:";
+    text + &format!("\nEach cell comes from a scenario. To run one:\n  {program} scenario matrix-pause\n")
         + &format!("{}\n  {program} matrix --lock redis-unchecked\n", wrapped(others, view.width, "", ""))
 }

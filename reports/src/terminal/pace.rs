@@ -1,34 +1,34 @@
-//! How fast the runs go, how long that takes, and what makes it shorter: in words for people who wait.
+//! Progress messages: throughput, time estimates and hints for shortening a batch.
 //!
-//! There is no clock here: whoever has one says what time it is.
+//! This module reads no clock. The caller supplies the elapsed time.
 
 use std::time::Duration;
 
 use crate::numbers::grouped;
 
-/// Many runs, for which somebody waits.
+/// A batch of runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     /// The name of the scenario.
     pub name: String,
-    /// How many runs it takes.
+    /// Total number of runs.
     pub runs: u64,
-    /// Flags that make it smaller.
+    /// Flags that would shorten the batch.
     pub smaller: Vec<String>,
 }
 
-/// How long to look before an estimate is worth something.
+/// Sampling time before the first estimate.
 const PROBE: Duration = Duration::from_secs(3);
-/// How long to wait for the first run before that is worth a word.
+/// Time after which to warn that no run has finished.
 const FIRST_RUN: Duration = Duration::from_secs(10);
-/// For shorter work nobody needs an estimate.
+/// Batches up to this duration get no estimate.
 const SHORT: Duration = Duration::from_secs(60);
-/// Longer work may not be what was meant.
+/// Batches over this duration also get hints for shortening them.
 const LONG: Duration = Duration::from_secs(600);
-/// How often there is a sign of life where there is no progress bar.
+/// Interval between progress lines when there is no progress bar.
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
-/// Decides when to say what.
+/// The schedule of progress messages for a batch.
 #[derive(Clone, Debug)]
 pub struct Pace {
     work: Work,
@@ -39,12 +39,12 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Of some work; with a progress bar there is no need for signs of life.
+    /// Creates a schedule. `has_bar` suppresses the periodic progress lines.
     pub fn new(work: Work, has_bar: bool) -> Pace {
         Pace { work, has_bar, is_estimated: false, is_slow: false, beats: 0 }
     }
 
-    /// What to say at this moment, if anything.
+    /// Returns the message that is due, if any, and marks it as delivered.
     pub fn say(&mut self, elapsed: Duration, done: u64) -> Option<String> {
         if !self.is_estimated && done > 0 && elapsed >= PROBE {
             self.is_estimated = true;
@@ -65,14 +65,14 @@ impl Pace {
     }
 }
 
-/// How long it takes, if that is long.
+/// Formats the estimated total time, or returns `None` for a short batch.
 fn estimate(work: &Work, done: u64, elapsed: Duration) -> Option<String> {
     let all = elapsed.as_secs_f64() / done as f64 * work.runs as f64;
     if all <= SHORT.as_secs_f64() {
         return None;
     }
     let mut text = format!(
-        "{} takes about {}: {} runs at {}; press Ctrl-C to stop and see what was finished",
+        "{} takes about {}: {} runs at {}; press Ctrl-C to stop with partial results",
         work.name,
         roughly(all),
         grouped(work.runs),
@@ -86,7 +86,7 @@ fn estimate(work: &Work, done: u64, elapsed: Duration) -> Option<String> {
 
 fn no_run_yet(work: &Work, elapsed: Duration) -> String {
     format!(
-        "{}: none of {} runs is finished after {}; press Ctrl-C to stop{}",
+        "{}: none of {} runs has finished after {}; press Ctrl-C to stop{}",
         work.name,
         grouped(work.runs),
         roughly(elapsed.as_secs_f64()),
@@ -97,7 +97,7 @@ fn no_run_yet(work: &Work, elapsed: Duration) -> String {
 fn smaller(work: &Work) -> String {
     match work.smaller.is_empty() {
         true => String::new(),
-        false => format!("\n  what makes it smaller: {}", work.smaller.join("  or  ")),
+        false => format!("\n  to shorten it: {}", work.smaller.join("  or  ")),
     }
 }
 
@@ -106,7 +106,7 @@ fn heartbeat(work: &Work, done: u64, elapsed: Duration) -> String {
     format!("{}: {} of {} runs{left}", work.name, grouped(done), grouped(work.runs))
 }
 
-/// What stands beside a progress bar: `170 a second, 3 min left`.
+/// Formats the status next to a progress bar: `170 per second, 3 min left`.
 pub fn beside_bar(runs: u64, done: u64, elapsed: Duration) -> String {
     match left(runs, done, elapsed) {
         Some(left) => format!("{}, {left} left", speed(done, elapsed)),
@@ -119,17 +119,17 @@ fn left(runs: u64, done: u64, elapsed: Duration) -> Option<String> {
     (done > 0).then(|| roughly(elapsed.as_secs_f64() / done as f64 * remaining as f64))
 }
 
-/// `170 a second`, `2.5 a second`, `one in 12 s`.
+/// Formats a rate: `170 per second`, `2.5 per second`, `one every 12 s`.
 fn speed(done: u64, elapsed: Duration) -> String {
-    let a_second = done as f64 / elapsed.as_secs_f64().max(1e-3);
-    match a_second {
-        fast if fast >= 9.95 => format!("{} a second", grouped(fast.round() as u64)),
-        slow if slow >= 0.95 => format!("{slow:.1} a second"),
-        slower => format!("one in {}", roughly(1.0 / slower)),
+    let per_second = done as f64 / elapsed.as_secs_f64().max(1e-3);
+    match per_second {
+        fast if fast >= 9.95 => format!("{} per second", grouped(fast.round() as u64)),
+        slow if slow >= 0.95 => format!("{slow:.1} per second"),
+        slower => format!("one every {}", roughly(1.0 / slower)),
     }
 }
 
-/// `40 s`, `3 min`, `5 h`, `12 days`, `190 years`.
+/// Formats an approximate duration: `40 s`, `3 min`, `5 h`, `12 days`, `190 years`.
 fn roughly(seconds: f64) -> String {
     let (minute, hour, day, year) = (60.0, 3_600.0, 86_400.0, 365.25 * 86_400.0);
     let (unit, name) = match seconds {
@@ -139,7 +139,7 @@ fn roughly(seconds: f64) -> String {
         s if s < 1.5 * year => (day, "days"),
         _ => (year, "years"),
     };
-    // A float that is too large for an integer becomes the largest one.
+    // The cast saturates.
     format!("{} {name}", grouped((seconds / unit).round().max(1.0) as u64))
 }
 
@@ -156,82 +156,82 @@ mod tests {
     }
 
     #[test]
-    fn an_estimate_is_for_what_takes_more_than_a_minute() {
+    fn only_batches_over_a_minute_get_an_estimate() {
         assert_eq!(estimate(&work(3_200), 510, s(3)), None);
         assert_eq!(
             estimate(&work(30_000), 510, s(3)).unwrap(),
-            "gc-pause takes about 3 min: 30,000 runs at 170 a second; \
-             press Ctrl-C to stop and see what was finished"
+            "gc-pause takes about 3 min: 30,000 runs at 170 per second; \
+             press Ctrl-C to stop with partial results"
         );
     }
 
     #[test]
-    fn what_takes_very_long_is_told_how_to_be_smaller() {
+    fn very_long_batches_get_hints() {
         assert_eq!(
             estimate(&work(3_200_000_000_000), 510, s(3)).unwrap(),
-            "gc-pause takes about 596 years: 3,200,000,000,000 runs at 170 a second; \
-             press Ctrl-C to stop and see what was finished\n  \
-             what makes it smaller: --seeds 300"
+            "gc-pause takes about 596 years: 3,200,000,000,000 runs at 170 per second; \
+             press Ctrl-C to stop with partial results\n  \
+             to shorten it: --seeds 300"
         );
         let slow =
             Work { smaller: vec!["--set clients=3".to_owned(), "--lock redis".to_owned()], ..work(320) };
         assert_eq!(
             estimate(&slow, 1, s(12)).unwrap(),
-            "gc-pause takes about 64 min: 320 runs at one in 12 s; \
-             press Ctrl-C to stop and see what was finished\n  \
-             what makes it smaller: --set clients=3  or  --lock redis"
+            "gc-pause takes about 64 min: 320 runs at one every 12 s; \
+             press Ctrl-C to stop with partial results\n  \
+             to shorten it: --set clients=3  or  --lock redis"
         );
         let nothing_to_advise = Work { smaller: Vec::new(), ..slow };
-        assert!(estimate(&nothing_to_advise, 1, s(12)).unwrap().ends_with("finished"));
+        assert!(estimate(&nothing_to_advise, 1, s(12)).unwrap().ends_with("partial results"));
     }
 
     #[test]
-    fn it_is_said_once_and_as_soon_as_something_is_known() {
+    fn estimate_is_printed_once_after_sampling() {
         let mut pace = Pace::new(work(30_000), true);
-        assert_eq!(pace.say(s(1), 170), None, "too early to tell");
+        assert_eq!(pace.say(s(1), 170), None, "too early to estimate");
         assert!(pace.say(s(3), 510).unwrap().contains("about 3 min"));
         assert_eq!(pace.say(s(4), 680), None);
-        assert_eq!(pace.say(s(60), 10_200), None, "the bar says it");
+        assert_eq!(pace.say(s(60), 10_200), None, "the bar shows the progress");
     }
 
     #[test]
-    fn without_a_finished_run_that_is_said_and_the_estimate_follows() {
+    fn slow_first_run_warns_before_the_estimate() {
         let mut pace = Pace::new(work(320), true);
         assert_eq!(pace.say(s(9), 0), None);
         assert_eq!(
             pace.say(s(10), 0).unwrap(),
-            "gc-pause: none of 320 runs is finished after 10 s; press Ctrl-C to stop\n  \
-             what makes it smaller: --seeds 300"
+            "gc-pause: none of 320 runs has finished after 10 s; press Ctrl-C to stop\n  \
+             to shorten it: --seeds 300"
         );
         assert_eq!(pace.say(s(11), 0), None);
-        assert!(pace.say(s(12), 1).unwrap().contains("at one in 12 s"));
+        assert!(pace.say(s(12), 1).unwrap().contains("at one every 12 s"));
     }
 
     #[test]
-    fn without_a_bar_there_is_a_sign_of_life_every_30_s() {
+    fn without_a_bar_progress_is_printed_every_30_s() {
         let mut pace = Pace::new(work(30_000), false);
         assert!(pace.say(s(3), 120).is_some());
         assert_eq!(pace.say(s(29), 1_160), None);
         assert_eq!(pace.say(s(30), 1_200).unwrap(), "gc-pause: 1,200 of 30,000 runs, 12 min left");
         assert_eq!(pace.say(s(31), 1_240), None);
         assert_eq!(pace.say(s(95), 3_800).unwrap(), "gc-pause: 3,800 of 30,000 runs, 11 min left");
-        assert_eq!(pace.say(s(96), 3_840), None, "what was missed is not made up for");
+        assert_eq!(pace.say(s(96), 3_840), None, "missed lines are skipped");
         let mut nothing = Pace::new(work(300), false);
         nothing.say(s(10), 0);
         assert_eq!(nothing.say(s(30), 0).unwrap(), "gc-pause: 0 of 300 runs");
     }
 
     #[test]
-    fn beside_the_bar_stand_rate_and_time_left() {
-        assert_eq!(beside_bar(30_000, 1_700, s(10)), "170 a second, 3 min left");
-        assert_eq!(beside_bar(10, 4, s(2)), "2.0 a second, 3 s left");
-        assert_eq!(beside_bar(10, 10, s(2)), "5.0 a second, 1 s left");
+    fn bar_status_shows_rate_and_time_left() {
+        assert_eq!(beside_bar(30_000, 1_700, s(10)), "170 per second, 3 min left");
+        assert_eq!(beside_bar(10, 4, s(2)), "2.0 per second, 3 s left");
+        assert_eq!(beside_bar(10, 10, s(2)), "5.0 per second, 1 s left");
         assert_eq!(beside_bar(10, 0, s(2)), "");
-        assert_eq!(beside_bar(10, 1, s(0)), "1,000 a second, 1 s left");
+        assert_eq!(beside_bar(10, 1, s(0)), "1,000 per second, 1 s left");
     }
 
     #[test]
-    fn long_times_have_a_unit_that_can_be_imagined() {
+    fn durations_use_a_suitable_unit() {
         let words = [0.0, 89.0, 90.0, 5_400.0, 130_000.0, 50_000_000.0].map(roughly);
         assert_eq!(words, ["1 s", "89 s", "2 min", "2 h", "2 days", "2 years"]);
     }

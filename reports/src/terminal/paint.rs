@@ -2,39 +2,39 @@
 
 use anstyle::{AnsiColor, Style};
 
-/// Whether to paint, and how each kind of text looks then.
+/// Text styles that can be disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Paint {
     on: bool,
 }
 
 impl Paint {
-    /// Paints if `on`.
+    /// Creates the styles, which have no effect unless `on`.
     pub fn new(on: bool) -> Self {
         Paint { on }
     }
 
-    /// Harm that was done.
+    /// Styles an anomaly or failure.
     pub fn harm(self, text: &str) -> String {
         self.apply(AnsiColor::Red.on_default().bold(), text)
     }
 
-    /// What held.
+    /// Styles a passing result.
     pub fn good(self, text: &str) -> String {
         self.apply(AnsiColor::Green.on_default(), text)
     }
 
-    /// What neither held nor failed.
+    /// Styles an inconclusive result.
     pub fn doubt(self, text: &str) -> String {
         self.apply(AnsiColor::Yellow.on_default(), text)
     }
 
-    /// Headings.
+    /// Styles a heading.
     pub fn strong(self, text: &str) -> String {
         self.apply(Style::new().bold(), text)
     }
 
-    /// What can be skipped.
+    /// Styles secondary text.
     pub fn faint(self, text: &str) -> String {
         self.apply(Style::new().dimmed(), text)
     }

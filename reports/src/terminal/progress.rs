@@ -1,4 +1,4 @@
-//! Whether all work was finished, and what became of the jobs.
+//! Summary lines on liveness and job outcomes.
 
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::RowResult;
@@ -7,59 +7,61 @@ use fencepost_scenarios::expectation::Count;
 use crate::numbers::{grouped, interval};
 use crate::terminal::paint::Paint;
 
-/// Only where not all was finished; in the row in which that happened most.
+/// Describes the row with the most liveness failures, or returns `None` if there are none.
 pub(crate) fn liveness_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
     let worst = rows.iter().rev().max_by_key(|row| row.liveness_failures)?;
     let (count, seeds) = (worst.liveness_failures, worst.seeds);
     if count == 0 {
         return None;
     }
-    let (title, how) = (paint.harm(standstill(worst)), how(worst).join("; "));
+    let (title, symptoms) = (paint.harm(liveness_label(worst)), symptoms(worst).join("; "));
     let rate = interval(count, seeds);
-    let line = format!("{title}: in {} of {} seeds ({rate}): {how}", grouped(count), grouped(seeds));
-    let why = why(worst);
-    Some(if why.is_empty() { line } else { format!("{line}. Why: {}", why.join("; ")) })
+    let line = format!("{title}: in {} of {} seeds ({rate}): {symptoms}", grouped(count), grouped(seeds));
+    let causes = causes(worst);
+    Some(if causes.is_empty() { line } else { format!("{line}. Cause: {}", causes.join("; ")) })
 }
 
-/// What to call it if not all went on: all may have been done in the end in spite of that.
-pub(crate) fn standstill(row: &RowResult) -> &'static str {
+/// Names a liveness failure, distinguishing a stall that recovered from unfinished jobs.
+pub(crate) fn liveness_label(row: &RowResult) -> &'static str {
     match (undone(row), row.tally(Count::Unfinished).seeds) {
-        (0, 0) if row.stuck_seeds > 0 => "the work stood still, and was finished late",
+        (0, 0) if row.stuck_seeds > 0 => "jobs stalled and finished late",
         _ => "not all work was finished",
     }
 }
 
-/// Jobs that were left, though somebody could have known it.
+/// Counts unfinished and abandoned jobs, excluding indeterminate ones.
 fn undone(row: &RowResult) -> u64 {
     let total = |count| row.tally(count).total;
     total(Count::JobsUnfinished) + total(Count::JobsGivenUp) - total(Count::JobsUnknown)
 }
 
-/// What did not go on.
-fn how(row: &RowResult) -> Vec<String> {
+/// Lists the ways in which progress failed.
+fn symptoms(row: &RowResult) -> Vec<String> {
     let (undone, waiting) = (undone(row), row.tally(Count::Unfinished).seeds);
     let all_of = |number: u64, all: u64| match number == all {
         true => format!("none of the {} jobs was finished", grouped(all)),
         false => format!("{} of the {} jobs were not finished", grouped(number), grouped(all)),
     };
-    let mut how = Vec::new();
+    let mut symptoms = Vec::new();
     if undone > 0 {
-        how.push(all_of(undone, row.planned_jobs));
+        symptoms.push(all_of(undone, row.planned_jobs));
     }
     if row.stuck_seeds > 0 {
-        how.push(format!("the lock was stuck for longer than a lease (in {})", grouped(row.stuck_seeds)));
+        symptoms
+            .push(format!("the lock was stuck for longer than a lease (in {})", grouped(row.stuck_seeds)));
     }
     if waiting > 0 {
-        how.push(format!("workers still waited for the lock in the end (in {})", grouped(waiting)));
+        symptoms
+            .push(format!("workers were still waiting for the lock at the end (in {})", grouped(waiting)));
     }
-    if how.is_empty() {
-        how.push("the run did not come to its end".to_owned());
+    if symptoms.is_empty() {
+        symptoms.push("the run did not complete".to_owned());
     }
-    how
+    symptoms
 }
 
-/// Why, as far as it can be told; how often if not always.
-fn why(row: &RowResult) -> Vec<String> {
+/// Lists the known causes, with a seed count for those that do not apply to every failure.
+fn causes(row: &RowResult) -> Vec<String> {
     let one = |(obstacle, seeds): (&_, &u64)| match *seeds == row.liveness_failures {
         true => format!("{obstacle}"),
         false => format!("{obstacle} (in {})", grouped(*seeds)),
@@ -67,25 +69,27 @@ fn why(row: &RowResult) -> Vec<String> {
     row.obstacles.iter().map(one).collect()
 }
 
-/// How often scheduled tasks were missed, and how often they were run once too much.
+/// Reports missed and duplicate runs of scheduled tasks.
 pub(crate) fn ticks_line(rows: &[&RowResult]) -> Option<String> {
-    let is_worse =
+    let severity =
         |row: &&&RowResult| row.tally(Count::JobsMissed).total + row.tally(Count::DuplicateRuns).total;
     let of_ticks = rows.iter().filter(|row| row.row.workload.pace == Pace::AtEachTick);
-    let row = of_ticks.rev().max_by_key(is_worse)?;
+    let row = of_ticks.rev().max_by_key(severity)?;
     let (all, missed) = (grouped(row.planned_jobs), row.tally(Count::JobsMissed).total);
     let missed = match missed {
         0 => format!("none of {all} was missed"),
-        missed => format!("{} of {all} were missed, since everybody found the lock taken", grouped(missed)),
+        missed => {
+            format!("{} of {all} were missed because every worker found the lock held", grouped(missed))
+        }
     };
-    let again = match row.tally(Count::DuplicateRuns).total {
+    let duplicates = match row.tally(Count::DuplicateRuns).total {
         0 => "none was run twice".to_owned(),
-        again => format!("there were {} runs too many", grouped(again)),
+        duplicates => format!("there were {} duplicate runs", grouped(duplicates)),
     };
-    Some(format!("ticks: {missed}; {again}"))
+    Some(format!("ticks: {missed}; {duplicates}"))
 }
 
-/// What became of the jobs, where not all of them were finished.
+/// Reports job outcomes, or returns `None` if all jobs finished.
 pub(crate) fn jobs_line(rows: &[&RowResult]) -> Option<String> {
     let total = |count| rows.iter().map(|row| row.tally(count).total).sum::<u64>();
     let planned: u64 = rows.iter().map(|row| row.planned_jobs).sum();
@@ -99,8 +103,8 @@ pub(crate) fn jobs_line(rows: &[&RowResult]) -> Option<String> {
         line += &format!("; {} given up", grouped(given_up));
         line += &match unknown {
             0 => String::new(),
-            all if all == given_up => ", since nobody could know whether they were done".to_owned(),
-            some => format!(" ({} of them since nobody could know whether they were done)", grouped(some)),
+            all if all == given_up => " with an indeterminate outcome".to_owned(),
+            some => format!(" ({} with an indeterminate outcome)", grouped(some)),
         };
     }
     if unfinished > 0 {

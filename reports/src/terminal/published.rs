@@ -1,4 +1,4 @@
-//! What was published of an experiment, beside what came of it here: with the numbers of the file, and with others.
+//! Compares the published result of an experiment with the simulated one.
 
 use std::fmt::Write;
 
@@ -10,8 +10,8 @@ use crate::grouping::workloads;
 use crate::numbers::{grouped, share_between, wrapped};
 use crate::terminal::rows;
 
-/// The published figure, and below it ours for each row, with all numbers that the file gives. `others` are results with
-/// other numbers, each with what was set.
+/// Renders the published figure, the scenario's parameters and the simulated figure for each row. `others` pairs
+/// the overrides of each variant with its results.
 pub fn published(
     scenario: &Scenario,
     results: &Results,
@@ -20,13 +20,13 @@ pub fn published(
 ) -> String {
     let Some(published) = &scenario.published else { return String::new() };
     let given = scenario.parameters.iter().filter(|it| it.origin != Origin::Default);
-    // A name stays with its value.
+    // Keep each name on the same line as its value.
     let given: Vec<String> =
         given.map(|it| format!("{} {}", it.name, it.written).replace(' ', "\u{a0}")).collect();
     let harms = workloads(results).into_iter().map(|it| rows::harm_title(Count::harm_of(it)));
     let harms: Vec<&str> = harms.collect();
     let ours = format!(
-        "Here: {} in the finished jobs, and the 95 % interval of that share, with {}:",
+        "Simulated: {} as a share of finished jobs (95 % confidence interval), with {}:",
         harms.join(" or "),
         given.join(" · ")
     );
@@ -35,7 +35,7 @@ pub fn published(
         paragraphs.iter().map(|it| format!("\n{}\n", wrapped(it, width, "", "  "))).collect();
     text += &shares(results);
     for (settings, results) in others {
-        let _ = write!(text, "the same with {settings}:\n{}", shares(results));
+        let _ = write!(text, "variant with {settings}:\n{}", shares(results));
     }
     text
 }

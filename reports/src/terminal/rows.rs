@@ -1,4 +1,4 @@
-//! The table of a scenario: one for each workload, a row for each lock and fence mode.
+//! The verbose tables: one per workload, with a row for each lock and fence mode.
 
 use comfy_table::{Cell, CellAlignment};
 use fencepost_models::workload::{Harm, WorkloadInfo};
@@ -11,10 +11,10 @@ use crate::terminal::columns::in_columns;
 use crate::terminal::notes::Notes;
 use crate::terminal::paint::Paint;
 
-/// From this width on the table shows what is nice to know, too.
+/// Minimum terminal width for the stale-write columns.
 const WIDE: usize = 112;
 
-/// The table of one workload: the rows of a lock below its name.
+/// Renders the table of one workload, grouped by lock.
 pub(crate) fn table(
     workload: &WorkloadInfo,
     rows: &[&RowResult],
@@ -24,13 +24,13 @@ pub(crate) fn table(
 ) -> String {
     let wide = width >= WIDE;
     let harm = harm(workload);
-    let mut header = vec!["  fence", "double holders", harm_title(harm), "verdict", "fault of"];
+    let mut header = vec!["  fence", "double holders", harm_title(harm), "verdict", "blame"];
     if wide {
-        header.splice(3..3, ["late taken", "late refused"]);
+        header.splice(3..3, ["stale accepted", "stale rejected"]);
     }
     let cells = rows.iter().map(|row| cells(row, harm, notes, wide, paint));
-    // Each row is one line: the columns fit 80 as they are.
-    let mut lines = in_columns(&header, cells, 3, paint).into_iter();
+    // Cells are not wrapped, so each row is one line.
+    let mut lines = in_columns(&header, cells, if wide { 2 } else { 3 }, paint).into_iter();
     let mut text = lines.next().unwrap_or_default();
     let mut last_lock = "";
     for (line, row) in lines.zip(rows) {
@@ -52,7 +52,7 @@ fn cells(row: &RowResult, harm: Count, notes: &Notes, wide: bool, paint: Paint) 
         Cell::new(seeds_with(row, Count::DoubleHolders)),
         Cell::new(worst_cell(row, harm)),
         Cell::new(painted(Claim::of(row), &notes.marks(row), paint)),
-        Cell::new(faults(row)),
+        Cell::new(blame(row)),
     ];
     if wide {
         let number = |count| Cell::new(grouped(row.tally(count).total)).set_alignment(CellAlignment::Right);
@@ -61,7 +61,7 @@ fn cells(row: &RowResult, harm: Count, notes: &Notes, wide: bool, paint: Paint) 
     cells
 }
 
-/// What an overlap costs in a workload.
+/// Returns the anomaly that an overlap causes in a workload.
 pub(crate) fn harm(workload: &WorkloadInfo) -> Count {
     match workload.harm {
         Harm::LostDebits => Count::LostDebits,
@@ -73,7 +73,7 @@ pub(crate) fn harm_title(harm: Count) -> &'static str {
     if harm == Count::DoubleDebits { "double debits" } else { "lost debits" }
 }
 
-/// The harm to the data that the most seeds show; a word where it is not the one that the column is about.
+/// Returns the data anomaly that occurs in the most seeds, with a label if it differs from `harm`.
 pub(crate) fn worst(row: &RowResult, harm: Count) -> (Count, &'static str) {
     let all = [
         (harm, ""),
@@ -82,7 +82,7 @@ pub(crate) fn worst(row: &RowResult, harm: Count) -> (Count, &'static str) {
         (Count::PhantomDebits, " phantom"),
         (Count::DestroyedConfirmed, " destroyed"),
     ];
-    // Of equal ones the first.
+    // The first wins a tie.
     all.into_iter().rev().max_by_key(|(count, _)| row.tally(*count).seeds).unwrap_or((harm, ""))
 }
 
@@ -91,14 +91,13 @@ fn worst_cell(row: &RowResult, harm: Count) -> String {
     seeds_with(row, count) + word
 }
 
-/// Where the harm of a row is that confirmed updates were destroyed, more often than they were missing in the
-/// end.
+/// Returns a note if more seeds destroyed a confirmed update than ended with a lost debit.
 pub(crate) fn written_back(row: &RowResult) -> Option<String> {
     let (destroyed, lost) = (row.tally(Count::DestroyedConfirmed).seeds, row.tally(Count::LostDebits).seeds);
     (destroyed > lost).then(|| {
         format!(
-            "destroyed ({}, fence {}): a confirmed update was overwritten in {} seeds. In {} of them nothing was \
-             missing in the end, since another stale write put it back by luck",
+            "destroyed ({}, fence {}): a confirmed update was overwritten in {} seeds. In {} of them the \
+             final ledger is correct because another stale write happened to restore it",
             row.row.lock.name,
             fence_name(row.row.fence),
             grouped(destroyed),
@@ -111,7 +110,7 @@ fn seeds_with(row: &RowResult, count: Count) -> String {
     rate(row.tally(count).seeds, row.seeds)
 }
 
-fn faults(row: &RowResult) -> String {
+fn blame(row: &RowResult) -> String {
     let blamed = row.blamed();
     if blamed.is_empty() {
         return "-".to_owned();
@@ -123,7 +122,7 @@ fn painted(claim: Claim, marks: &str, paint: Paint) -> String {
     match claim {
         Claim::Failed => paint.harm(&format!("FAILED HERE{marks}")),
         Claim::Held => paint.good(&format!("held here{marks}")),
-        Claim::ByLuck => paint.doubt(&format!("no claim{marks}")),
+        Claim::ByLuck => paint.doubt(&format!("by chance{marks}")),
         Claim::NotGuaranteed | Claim::ReadsUnseen => paint.doubt(&format!("held here{marks}")),
         Claim::Unknown => paint.doubt(&format!("unknown{marks}")),
     }

@@ -1,18 +1,18 @@
-//! What a run would use, as lines of a scenario file, and where each value comes from.
+//! The output of `--print-config`: effective settings and their sources.
 
 use fencepost_scenarios::settings::{Section, Setting};
 
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 
-/// Between a value and its comment.
+/// Minimum number of spaces between a value and its comment.
 const GAP: usize = 3;
 
-/// All of it is valid in a scenario file: what is no value is a comment.
+/// Renders the settings as valid scenario-file syntax, with their sources in comments.
 pub fn text(scenario: &str, sections: &[Section], width: usize, colour: bool) -> String {
     let paint = Paint::new(colour);
     let title = format!(
-        "# What {scenario} would be run with, and where each value comes from: a line of its file, a flag, or the \
+        "# Effective settings of {scenario}, each with its source: a line of the file, a flag or the \
          default. Nothing was run."
     );
     let mut text = paint.faint(&wrapped(&title, width, "", "# ")) + "\n";
@@ -35,7 +35,7 @@ fn line(Setting { line, origin }: &Setting, column: usize, width: usize, paint: 
     let (taken, needed) = (columns(line), columns(&comment));
     let comment = paint.faint(&comment);
     if taken + GAP + needed > width {
-        // A list may go on in the next line.
+        // Only arrays may span lines.
         let line = if line.contains(" = [") { wrapped(line, width, "", "  ") } else { line.clone() };
         return format!("{comment}\n{line}\n");
     }

@@ -1,4 +1,4 @@
-//! What `fencepost suite` prints.
+//! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::suite::{Outcome, Report, Status, Verdict};
@@ -7,7 +7,7 @@ use fencepost_scenarios::{Example, Row, fence_name};
 use crate::numbers::{grouped, wrapped};
 use crate::terminal::paint::Paint;
 
-/// One file: a line, and one for each expectation that did not hold.
+/// Renders the status line of one scenario, followed by its problems.
 pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) -> String {
     let paint = Paint::new(colour);
     let word = match outcome.status() {
@@ -25,18 +25,18 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
         verdict.results.digest().short(),
         space = if outcome.status() == Status::Error { 1 } else { 2 },
     );
-    for (message, to_see) in problems(verdict, program) {
+    for (message, replay) in problems(verdict, program) {
         text += &wrapped(&message, width, "      ", "        ");
         text.push('\n');
-        // A command is pasted: it is never broken into lines.
-        text.extend(to_see.map(|command| format!("        {command}\n")));
+        // Commands are not wrapped, so that they can be pasted.
+        text.extend(replay.map(|command| format!("        {command}\n")));
     }
     text
 }
 
-/// What is not as it should be, each with the command that shows it.
+/// Lists the problems of a scenario, each with a replay command if it has an example run.
 pub(crate) fn problems(verdict: &Verdict, program: &Program) -> Vec<(String, Option<String>)> {
-    let to_see = |row: Row, example: Option<Example>| {
+    let replay = |row: Row, example: Option<Example>| {
         example.map(|example| command_line::replay(program, &verdict.scenario, row, example))
     };
     let not_judged = verdict.why_not_judged().into_iter().map(|why| (format!("not judged: {why}"), None));
@@ -49,20 +49,20 @@ pub(crate) fn problems(verdict: &Verdict, program: &Program) -> Vec<(String, Opt
             failure.expected,
             failure.found
         );
-        (message, to_see(failure.row, failure.example))
+        (message, replay(failure.row, failure.example))
     });
-    let own = verdict.own_faults().into_iter().map(|fault| {
-        let to_see = fault.example.and_then(|(row, example)| to_see(row, Some(example)));
-        (fault.message, to_see)
+    let internal = verdict.own_faults().into_iter().map(|fault| {
+        let replay = fault.example.and_then(|(row, example)| replay(row, Some(example)));
+        (fault.message, replay)
     });
-    // That nothing went wrong may be why something is not as expected.
-    not_judged.chain(inconclusive(verdict)).chain(failures).chain(own).collect()
+    // Inconclusive rows precede the failures that they may explain.
+    not_judged.chain(inconclusive(verdict)).chain(failures).chain(internal).collect()
 }
 
-/// More rows than these say the same.
+/// Maximum number of inconclusive rows to list.
 const INCONCLUSIVE_MAX: usize = 3;
 
-/// Rows of which nothing is known.
+/// Lists the inconclusive rows with their reasons.
 fn inconclusive(verdict: &Verdict) -> Vec<(String, Option<String>)> {
     if verdict.why_not_judged().is_some() {
         return Vec::new();
@@ -81,7 +81,7 @@ fn inconclusive(verdict: &Verdict) -> Vec<(String, Option<String>)> {
     all.into_iter().map(|message| (message, None)).collect()
 }
 
-/// The closing line: how many scenarios are as expected, and how many are not.
+/// Renders the number of scenarios with each status.
 pub fn totals(report: &Report) -> String {
     let mut text =
         format!("\n{} passed, {} failed", report.count(Status::Passed), report.count(Status::Failed));

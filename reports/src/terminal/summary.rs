@@ -21,23 +21,23 @@ use crate::terminal::rows;
 
 pub use judged::Judgement;
 
-/// What the text depends on besides the results.
+/// Display options.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// Columns of the terminal.
+    /// Terminal width, in columns.
     pub width: usize,
-    /// Whether it shows colours.
+    /// Whether to use colour.
     pub colour: bool,
-    /// What the run took, with how many threads; left out where output must not depend on the machine.
+    /// Wall time and thread count, or `None` if the output must not depend on the machine.
     pub took: Option<(Duration, usize)>,
-    /// How the program was started: commands to paste begin with it.
+    /// The invocation that prefixes suggested commands.
     pub program: &'a Program,
 }
 
 /// Renders the `--verbose` summary: the overview, then every row with its confidence intervals.
 pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
     if results.interrupted && results.runs() == 0 {
-        return nothing(scenario, view.width);
+        return no_results(scenario, view.width);
     }
     let paint = Paint::new(view.colour);
     let mut sections = overview::sections(scenario, results, view);
@@ -55,7 +55,7 @@ pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>,
 /// Renders the `--quiet` summary: the results, failed checks and inconclusive rows.
 pub fn answer(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
     if results.interrupted && results.runs() == 0 {
-        return nothing(scenario, view.width);
+        return no_results(scenario, view.width);
     }
     let interrupted = if results.interrupted { judged::INTERRUPTED } else { "" };
     let mut sections = overview::sections(scenario, results, view);
@@ -66,16 +66,16 @@ pub fn answer(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, 
 /// Renders the default summary, which fits one screen.
 pub fn overview(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
     if results.interrupted && results.runs() == 0 {
-        return nothing(scenario, view.width);
+        return no_results(scenario, view.width);
     }
     joined(&overview::sections(scenario, results, view))
         + &judged::judged(scenario, results, judgement, view)
         + &overview::next_steps(scenario, results, view)
 }
 
-fn nothing(scenario: &Scenario, width: usize) -> String {
-    let nothing = "interrupted before one seed was finished in all rows: there is nothing to show";
-    wrapped(&format!("{}: {nothing}", scenario.name), width, "", "  ") + "\n"
+fn no_results(scenario: &Scenario, width: usize) -> String {
+    let no_results = "interrupted before any seed finished in all rows: no results";
+    wrapped(&format!("{}: {no_results}", scenario.name), width, "", "  ") + "\n"
 }
 
 fn joined(sections: &[String]) -> String {
@@ -92,7 +92,7 @@ fn workload_part(
 ) -> String {
     let rows: Vec<&RowResult> = of_workload(results, workload).collect();
     let title = format!("{}: {}", workload.name, workload.summary);
-    let unit = "In how many runs (one for each seed) it happened, and the 95 % interval of that rate:";
+    let unit = "Runs with each anomaly (one run per seed), with 95 % confidence intervals:";
     format!(
         "{}\n{}\n\n{}",
         paint.strong(&wrapped(&title, width, "", "  ")),
@@ -113,7 +113,7 @@ fn below_tables(results: &Results, notes: &Notes, width: usize) -> String {
     text
 }
 
-/// `seeds 0 to 299`, `seed 7`.
+/// Formats the seed range: `seeds 0 to 299`, `seed 7`.
 fn seeds_of(results: &Results) -> String {
     match (results.first_seed, results.seeds()) {
         (first, 0 | 1) => format!("seed {first}"),
@@ -143,7 +143,7 @@ fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
     let first = examples(results);
     if !first.is_empty() {
         let note = command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default();
-        let line = format!("See it happen, step by step{note}:");
+        let line = format!("Replay a failing run{note}:");
         let _ = writeln!(text, "\n{}", wrapped(&line, view.width, "", "  "));
     }
     for (row, seed) in first {
@@ -153,8 +153,8 @@ fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
     text
 }
 
-/// One run for each fence that failed, of the first lock that did; if none failed, the first run in which
-/// anything was broken.
+/// Returns one run per failing fence of the first failing lock. If no data anomaly occurred, returns the first run
+/// with any violation.
 fn examples(results: &Results) -> Vec<(&RowResult, u64)> {
     let mut examples: Vec<(&RowResult, u64)> = Vec::new();
     for row in &results.rows {

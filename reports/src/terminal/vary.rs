@@ -1,5 +1,4 @@
-//! What `fencepost scenario --vary` prints: each row of the table over the values of one parameter, or the answer
-//! for each lock if there are many rows.
+//! The output of `fencepost scenario --vary`: a curve per row, or a table per lock if there are many rows.
 
 mod answers;
 
@@ -15,22 +14,22 @@ use crate::terminal::paint::Paint;
 use crate::terminal::rows;
 use crate::terminal::summary::View;
 
-/// Results with one value of the parameter.
+/// The results for one value of the parameter.
 #[derive(Debug)]
 pub struct Point<'a> {
-    /// The value, as one writes it.
+    /// The value in command-line syntax.
     pub value: &'a str,
-    /// What was found with it, row by row.
+    /// The results of all rows.
     pub results: &'a Results,
 }
 
-/// With more rows, nobody would find the one that matters.
+/// Maximum number of rows that get their own curves.
 const ROWS_MAX: usize = 8;
 
-/// The longest bar.
+/// Maximum bar width, in columns.
 const BAR_MAX: usize = 30;
 
-/// A block for each row, with a line for each value; with many rows, a block for each lock.
+/// Renders a block per row, or per lock if there are many rows, with a line for each value.
 pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let key = &vary.key;
@@ -40,13 +39,12 @@ pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<
     if rows > ROWS_MAX {
         return text + &answers::answers(scenario, vary, points, view);
     }
-    let legend = "In what share of the runs it happened: the 95 % interval. In the bar, █ is certain, ▒ is the \
-                  width of the interval. Each run is aimed at the fault: this is no share of your production \
-                  time.";
+    let legend = "Runs with each anomaly, with 95 % confidence intervals. █ extends to the lower bound and \
+        ▒ to the upper. Every run is aimed at the fault, so these are not production failure rates.";
     let _ = writeln!(text, "{}", paint.faint(&wrapped(legend, view.width, "", "")));
-    for place in 0..rows {
+    for index in 0..rows {
         let of_row: Vec<(&str, &RowResult)> =
-            points.iter().map(|point| (point.value, &point.results.rows[place])).collect();
+            points.iter().map(|point| (point.value, &point.results.rows[index])).collect();
         text.push('\n');
         text += &block(key, &of_row, view.width, paint);
     }
@@ -72,10 +70,10 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
         let harmed = row.tally(count).seeds;
         let shown = rate(harmed, row.seeds) + word;
         let rest = if row.lacks_fault() {
-            paint.doubt("the fault never struck")
+            paint.doubt("the fault never fired")
         } else if row.data() == Verdict::Unknown {
             let is_short = row.writes_applied > 0 && row.is_cut_short();
-            paint.doubt(if is_short { "cut off at the limit" } else { "nothing was done" })
+            paint.doubt(if is_short { "hit the time limit" } else { "no write accepted" })
         } else {
             bar(row, count, bar_width)
         };
@@ -89,16 +87,16 @@ fn bar(row: &RowResult, count: Count, width: usize) -> String {
     let ends = row.interval(count);
     let columns = |rate: f64| (rate * width as f64).round() as usize;
     let (low, high) = (columns(ends.low), columns(ends.high));
-    // Of what was not seen at all, nothing is shown.
+    // Draw no bar for an anomaly that never occurred.
     let high = if row.tally(count).seeds == 0 { 0 } else { high };
     "█".repeat(low) + &"▒".repeat(high.saturating_sub(low))
 }
 
-/// All counts of all rows and values as CSV: how many in all, in how many seeds, and the 95 % interval of that
-/// rate.
+/// Renders every count of each row and value as CSV: its total, its number of seeds and the 95 % confidence
+/// interval of that rate.
 ///
 /// # Errors
-/// Those of the writer.
+/// Fails if serialization does.
 pub fn csv(vary: &Vary, points: &[Point<'_>]) -> Result<String, csv::Error> {
     let mut writer = csv::Writer::from_writer(Vec::new());
     writer.write_record(columns(vary))?;
@@ -137,9 +135,9 @@ fn columns(vary: &Vary) -> Vec<String> {
     header
 }
 
-/// What was found in a row with one of the values.
+/// Returns the CSV record for one row and value.
 fn fields(value: &str, row: &RowResult) -> Vec<String> {
-    let strikes = row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
+    let fired = row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
     let mut fields = vec![
         value.to_owned(),
         row.row.lock.name.to_owned(),
@@ -149,7 +147,7 @@ fn fields(value: &str, row: &RowResult) -> Vec<String> {
         row.exclusion().name().to_owned(),
         row.data().name().to_owned(),
         row.liveness().name().to_owned(),
-        strikes.map(|runs| runs.to_string()).unwrap_or_default(),
+        fired.map(|runs| runs.to_string()).unwrap_or_default(),
     ];
     for count in Count::ALL {
         let (tally, [low, high]) = (row.tally(*count), row.interval(*count).into());
@@ -159,7 +157,7 @@ fn fields(value: &str, row: &RowResult) -> Vec<String> {
     fields
 }
 
-/// What was required and does not hold with one of the values, with a command that shows it.
+/// Renders the requirements that failed for one value, with replay commands.
 pub fn alarms(
     scenario: &Scenario,
     vary: &Vary,
@@ -170,7 +168,7 @@ pub fn alarms(
     let paint = Paint::new(view.colour);
     let mut text = String::new();
     for failure in failures {
-        let what = if failure.is_broken { "NOT AS REQUIRED" } else { "CANNOT TELL with so few seeds" };
+        let what = if failure.is_broken { "NOT AS REQUIRED" } else { "INCONCLUSIVE (too few seeds)" };
         let line = format!(
             "{what} with {}={}: {}: {} {}, found {}",
             vary.key,

@@ -7,12 +7,12 @@ use std::path::Path;
 use fencepost_checker::history::SCHEMA;
 use fencepost_checker::{Analysis, jsonl};
 
-/// Whether this is the first line of one.
+/// Returns `true` if `line` is the header of a Fencepost history.
 pub(super) fn is_header(line: &str) -> bool {
     line.contains(SCHEMA)
 }
 
-/// Whether a file is one.
+/// Returns `true` if the file starts with such a header.
 pub(super) fn is_saved(path: &Path) -> bool {
     let first = || {
         let mut text = BufReader::new(File::open(path).ok()?);
@@ -22,7 +22,7 @@ pub(super) fn is_saved(path: &Path) -> bool {
     first().unwrap_or(false)
 }
 
-/// All that can be said of one: nothing comes out if the file is none.
+/// Analyses the file. Returns `None` if it is not a Fencepost history.
 pub(super) fn analysis(path: &Path) -> Option<Result<Analysis, jsonl::HistoryError>> {
     is_saved(path).then(|| Some(jsonl::analyse(BufReader::new(File::open(path).ok()?)))).flatten()
 }

@@ -1,4 +1,4 @@
-//! What was expected and required, and how it turned out.
+//! Reports the outcome of expectations and requirements.
 
 use std::fmt::Write;
 
@@ -10,21 +10,21 @@ use crate::conclusion::inconclusive;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 
-/// What was expected, and how it turned out.
+/// The outcome of a scenario's expectations and requirements.
 #[derive(Clone, Copy, Debug)]
 pub struct Judgement<'a> {
     /// Whether the file's expectations were judged.
     pub judged: bool,
-    /// What was required on the command line.
+    /// The requirements from `--require`.
     pub required: &'a [Requirement],
-    /// What did not hold, or cannot be told.
+    /// The checks that failed or were inconclusive.
     pub failures: &'a [Failure],
 }
 
-/// What stands in the place of a judgement.
+/// The message that replaces the judgement after an interruption.
 pub(super) const INTERRUPTED: &str = "INTERRUPTED: nothing was judged, since not all seeds were run.";
 
-/// All that speaks against the results, with a command that shows it; then what can be said all in all.
+/// Renders each failed check with its replay command, then the overall outcome.
 pub(super) fn judged(
     scenario: &Scenario,
     results: &Results,
@@ -55,7 +55,7 @@ pub(super) fn alarms(
     for row in &results.rows {
         if row.first_unexplained.is_some() {
             let line =
-                "NOT EXPLAINED: no rule explains a finding, which is a fault of ours: please report this run";
+                "UNEXPLAINED: no blame rule matches a finding. This is an internal error: please report it";
             alarm(line, row.row, row.first_unexplained);
         }
     }
@@ -63,7 +63,7 @@ pub(super) fn alarms(
         let what = match (failure.by, failure.is_broken) {
             (Expecter::File, _) => "NOT AS EXPECTED",
             (Expecter::Requirement, true) => "NOT AS REQUIRED",
-            (Expecter::Requirement, false) => "CANNOT TELL with so few seeds",
+            (Expecter::Requirement, false) => "INCONCLUSIVE (too few seeds)",
         };
         let seed = failure.example.map(|it| format!(", first in seed {}", it.seed)).unwrap_or_default();
         let line = format!(
@@ -81,7 +81,7 @@ pub(super) fn alarms(
     text
 }
 
-/// What can be said all in all.
+/// Returns the sentences that state the overall outcome.
 fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -> Vec<String> {
     let Judgement { judged, required, failures } = judgement;
     let fails = |by| failures.iter().any(|failure| failure.by == by);
@@ -99,13 +99,13 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
         match judged {
             false if results.interrupted => INTERRUPTED,
             _ if scenario.expectations.is_empty() => {
-                "The scenario says nothing of what to expect, so there was nothing to judge."
+                "The scenario has no expectations, so there was nothing to judge."
             }
             false => "Expectations not judged: they are written for the file's own parameters and seeds.",
             true if fails(Expecter::File) => return lines,
-            true if has_alarm => "Apart from that, nothing is against what the scenario expects.",
-            true if has_anomaly => "Everything is as the scenario expects, including the failures above.",
-            true => "Everything is as the scenario expects.",
+            true if has_alarm => "Otherwise, no expectation in the scenario file is violated.",
+            true if has_anomaly => "The failures above are expected: the results match the scenario file.",
+            true => "The results match the expectations in the scenario file.",
         }
         .to_owned(),
     );

@@ -1,4 +1,4 @@
-//! What happens in a scenario, with the values as they are set.
+//! Renders a scenario's description, parameters and faults.
 
 use std::fmt::Write;
 
@@ -24,7 +24,7 @@ pub(super) fn story(scenario: &Scenario, width: usize) -> String {
     text
 }
 
-/// Text in one line, with each number held to its unit by a space that no line breaks at.
+/// Joins text into one line, with a no-break space between each number and its unit.
 pub(super) fn with_units(text: &str) -> String {
     let mut line = String::new();
     let mut after_number = false;
@@ -58,7 +58,7 @@ pub(super) fn setups(scenario: &Scenario, results: &Results, width: usize) -> St
 
 /// Lists the parameters needed to interpret the table.
 fn numbers(parameters: &Parameters, width: usize) -> String {
-    // Most scenarios are not about these.
+    // The rarely used parameters are shown only if they are set.
     let is_given = |it: &&Parameter| it.origin != Origin::Default;
     let seldom = ["tick_every", "lock_at_least", "clock_offset"];
     let given = seldom.iter().filter_map(|name| parameters.get(name)).filter(is_given);
@@ -66,36 +66,36 @@ fn numbers(parameters: &Parameters, width: usize) -> String {
     let shown = ["clients", "jobs", "lease", "work"].iter().filter_map(|name| parameters.get(name));
     let parts =
         shown.chain(given).chain(own).map(|it| format!("{} {}", it.name.replace('_', "\u{a0}"), it.written));
-    // A name stays with its value.
+    // Keep each name on the same line as its value.
     let parts: Vec<String> = parts.map(|part| part.replace(' ', "\u{a0}")).collect();
     wrapped(&parts.join(" · "), width, "", "  ")
 }
 
-/// In how many runs each fault struck.
+/// Lists each fault with the number of runs in which it fired.
 fn faults(faults: &[Template], all: &[&RowResult], width: usize) -> String {
     let mut text = String::new();
-    for (place, fault) in faults.iter().enumerate() {
-        if faults[..place].iter().any(|earlier| is_again(earlier, fault)) {
+    for (index, fault) in faults.iter().enumerate() {
+        if faults[..index].iter().any(|earlier| is_again(earlier, fault)) {
             continue;
         }
-        let again = (place..faults.len()).filter(|&later| is_again(fault, &faults[later]));
-        let places: Vec<usize> = [place].into_iter().chain(again).collect();
+        let again = (index..faults.len()).filter(|&later| is_again(fault, &faults[later]));
+        let indices: Vec<usize> = [index].into_iter().chain(again).collect();
         let rows: Vec<&RowResult> =
-            all.iter().copied().filter(|row| row.faults.get(place).is_some_and(|it| it.applies)).collect();
+            all.iter().copied().filter(|row| row.faults.get(index).is_some_and(|it| it.applies)).collect();
         let runs: u64 = rows.iter().map(|row| row.seeds).sum();
-        let struck = |place: &usize| -> u64 { rows.iter().map(|row| row.faults[*place].runs).sum() };
-        // Of the same fault at several times, the one that struck least often.
-        let struck = places.iter().map(struck).min().unwrap_or(0);
-        let how_often = match struck {
-            0 => format!("struck in none of {} runs", grouped(runs)),
-            all if all == runs => format!("struck in each of {} runs", grouped(runs)),
-            some => format!("struck in {} of {} runs", grouped(some), grouped(runs)),
+        let fired = |index: &usize| -> u64 { rows.iter().map(|row| row.faults[*index].runs).sum() };
+        // For a repeated fault, report the repetition that fired least often.
+        let fired = indices.iter().map(fired).min().unwrap_or(0);
+        let how_often = match fired {
+            0 => format!("fired in none of {} runs", grouped(runs)),
+            all if all == runs => format!("fired in each of {} runs", grouped(runs)),
+            some => format!("fired in {} of {} runs", grouped(some), grouped(runs)),
         };
         let other = all.iter().find_map(|row| can_strike(fault, row.row).err());
         let other = other.map(|why| format!(" ({why})")).unwrap_or_default();
-        let again = match places.len() - 1 {
+        let again = match indices.len() - 1 {
             0 => String::new(),
-            times => format!(", and {times} times more"),
+            times => format!(", repeated {times} more times"),
         };
         let line = format!("fault: {}{again}: {how_often}{other}", in_words(fault));
         let _ = writeln!(text, "{}", wrapped(&line, width, "", "  "));

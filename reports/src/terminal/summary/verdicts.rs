@@ -1,4 +1,4 @@
-//! One paragraph a lock: what it is good for here, and whose fault the rest is.
+//! The verbose verdict on each lock: ratings, violations and blame.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -20,7 +20,7 @@ use crate::terminal::progress;
 
 pub(super) fn verdicts(scenario: &Scenario, results: &Results, width: usize, paint: Paint) -> String {
     let mut text =
-        paint.strong("Verdict") + ", for this scenario and these seeds (what held here is no proof)\n";
+        paint.strong("Verdict") + ", for this scenario and these seeds (a clean result is not a proof)\n";
     for (lock, rows) in by_lock(results) {
         let _ = writeln!(text, "{}", paint.strong(lock));
         for line in lock_verdict(scenario, &rows, paint) {
@@ -34,21 +34,21 @@ fn lock_verdict(scenario: &Scenario, rows: &[&RowResult], paint: Paint) -> Vec<S
     let mut lines = vec![exclusion_line(rows, paint)];
     lines.extend(efficiency_line(rows, paint));
     lines.extend(cost_line(rows));
-    lines.extend(asking_line(scenario, rows));
+    lines.extend(attempts_line(scenario, rows));
     lines.push(correctness_line(rows, paint));
     lines.push(format!("not linearizable: {}", linearizability(rows)));
     lines.extend(contract_line(rows, paint));
     lines.extend(progress::liveness_line(rows, paint));
     lines.extend(progress::ticks_line(rows));
     lines.extend(progress::jobs_line(rows));
-    lines.extend(fault_line(rows));
+    lines.extend(blame_line(rows));
     lines
 }
 
 /// Returns the measure that a scenario about cost, contention or scheduling exists to show.
 pub(super) fn scenario_metric(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
     cost_line(rows)
-        .or_else(|| asking_line(scenario, rows))
+        .or_else(|| attempts_line(scenario, rows))
         .or_else(|| progress::ticks_line(rows))
         .or_else(|| waiting_line(scenario, rows))
 }
@@ -68,8 +68,8 @@ fn waiting_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
     Some(format!("clients waited {} per run for {what}", long_time(mean_ms.saturating_mul(1_000_000))))
 }
 
-/// How often two workers held the lock at once, in the row in which it happened most: rows share their seeds,
-/// so that adding them up would only seem to know more.
+/// Reports double holders for the worst row. Rows share their seeds, so summing them would overstate the
+/// confidence.
 fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
     let with = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
     let Some(worst) = rows.iter().rev().max_by_key(|row| with(row)) else { return String::new() };
@@ -77,61 +77,62 @@ fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
     let rate = interval(count, seeds);
     if worst.exclusion() == Verdict::Unknown {
         let why = match worst.grants {
-            0 => "nobody got the lock",
-            _ if worst.is_cut_short() => "the runs were cut off at their limit",
-            _ => "a fault never struck",
+            0 => "no client acquired the lock",
+            _ if worst.is_cut_short() => "the runs hit the time limit",
+            _ => "a fault never fired",
         };
-        return format!("{}: unknown, since {why}", paint.doubt("two holders at once"));
+        return format!("{}: unknown, since {why}", paint.doubt("double holders"));
     }
     if count == 0 {
-        return format!("{}: never, in {} seeds ({rate})", paint.good("two holders at once"), grouped(seeds));
+        return format!("{}: none in {} seeds ({rate})", paint.good("double holders"), grouped(seeds));
     }
     let acted = match worst.tally(Count::DoubleHoldersActing).seeds {
-        0 => "the old holder always looked again before it acted".to_owned(),
-        acting => format!("in {} of them the old holder acted without looking again", grouped(acting)),
+        0 => "the old holder always rechecked its lease before acting".to_owned(),
+        acting => format!("in {} of them the old holder acted without a recheck", grouped(acting)),
     };
-    let title = paint.harm("two holders at once");
+    let title = paint.harm("double holders");
     format!("{title}: in {} of {} seeds ({rate}); {acted}", grouped(count), grouped(seeds))
 }
 
-/// Whether it saves work: judged where a second run does no harm, and as the matrix does it. Each run is aimed at the fault, so
-/// it counts what one fault does.
+/// Rates the lock for efficiency as the matrix does, on a row where duplicates are harmless. Every run is aimed at
+/// the fault, so duplicates are counted per fault.
 fn efficiency_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
     let row = rows.iter().find(|row| row.row.fence.promise().keys && row.jobs > 0)?;
     let duplicates = row.tally(Count::DuplicateRuns).total;
     let (in_10_000, again) = match row.duplicates_per_fault() {
-        Some(0.0) => (0.0, "no job was begun again".to_owned()),
-        Some(each) => (each, format!("{each:.1} jobs were begun again for each such fault")),
+        Some(0.0) => (0.0, "no duplicate jobs".to_owned()),
+        Some(each) => (each, format!("{each:.1} duplicate jobs per fault")),
         None => {
-            let again = format!("{} of the jobs were begun again", share(duplicates, row.jobs));
+            let again = format!("{} of the jobs were duplicated", share(duplicates, row.jobs));
             (duplicates as f64 * 10_000.0 / row.jobs as f64, again)
         }
     };
     let is_rare = in_10_000 <= DUPLICATES as f64;
     let (verdict, rest) = match (is_rare, row.liveness()) {
         _ if row.tally(Count::JobsFinished).total == 0 => {
-            (paint.harm("failed here"), ", and none was ever finished".to_owned())
+            (paint.harm("failed here"), ", and no job finished".to_owned())
         }
         (false, _) => (paint.harm("failed here"), String::new()),
-        (true, Verdict::Fail) => (paint.doubt("held here"), format!("; but {}", progress::standstill(row))),
+        (true, Verdict::Fail) => {
+            (paint.doubt("held here"), format!("; but {}", progress::liveness_label(row)))
+        }
         (true, Verdict::Unknown) => (paint.doubt("unknown"), String::new()),
         (true, Verdict::Pass) => (paint.good("held here"), String::new()),
     };
-    Some(format!("as an efficiency lock: {verdict}: {again} (up to {DUPLICATES} in 10,000 are fine){rest}"))
+    Some(format!("as an efficiency lock: {verdict}: {again} (budget: {DUPLICATES} in 10,000 jobs){rest}"))
 }
 
-/// What the lock costs where it only saves work: there its price is the other half of the answer. Elsewhere workers
-/// wait for each other, which is what they want.
+/// Reports the lock's overhead for batch workloads. In other workloads, waiting for the lock is intended.
 fn cost_line(rows: &[&RowResult]) -> Option<String> {
-    let is_one = |row: &&&RowResult| row.row.workload.pace == Pace::FromAList && row.lock_ns[0] > 0;
-    let row = rows.iter().filter(is_one).max_by_key(|row| row.row.fence == FenceMode::Idempotency)?;
+    let has_overhead = |row: &&&RowResult| row.row.workload.pace == Pace::FromAList && row.lock_ns[0] > 0;
+    let row = rows.iter().filter(has_overhead).max_by_key(|row| row.row.fence == FenceMode::Idempotency)?;
     let seconds = |ns: u64| format!("{:.1}\u{a0}s", ns as f64 / 1e9);
     let [acquiring_ns, releasing_ns] = row.lock_ns;
-    let typical_ms = row.acquire_quantile_ns(0.5)? as f64 / 1e6;
+    let p50_ms = row.acquire_quantile_ns(0.5)? as f64 / 1e6;
     let percent = (acquiring_ns + releasing_ns) as f64 * 100.0 / row.all_workers_ns.max(1) as f64;
     Some(format!(
-        "price of the lock: {typical_ms:.2}\u{a0}ms for an acquire (median); for {} jobs {} in all, {} with the releases, \
-         which is {percent:.2}\u{a0}% of the workers' time; {} of these jobs were begun again",
+        "lock overhead: acquire p50 {p50_ms:.2}\u{a0}ms; {} jobs spent {} acquiring, {} including \
+         releases, or {percent:.2}\u{a0}% of worker time; {} duplicate jobs",
         grouped(row.jobs),
         seconds(acquiring_ns),
         seconds(acquiring_ns + releasing_ns),
@@ -139,22 +140,22 @@ fn cost_line(rows: &[&RowResult]) -> Option<String> {
     ))
 }
 
-/// How often the clients asked until they had the lock, if the scenario is about that.
-fn asking_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
-    let is_it = |check: &Check| matches!(check, Check::Count(Count::AcquireAttempts, _));
-    scenario.expectations.iter().flat_map(|it| &it.checks).find(|check| is_it(check))?;
-    let asked = |row: &RowResult| row.tally(Count::AcquireAttempts).total;
-    let row = rows.iter().filter(|row| row.grants > 0).max_by_key(|row| asked(row))?;
-    let (asked, grants) = (asked(row), row.grants);
-    let each = asked as f64 / grants as f64;
+/// Reports the acquire attempts per grant, if the scenario has an expectation on them.
+fn attempts_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
+    let counts_attempts = |check: &Check| matches!(check, Check::Count(Count::AcquireAttempts, _));
+    scenario.expectations.iter().flat_map(|it| &it.checks).find(|check| counts_attempts(check))?;
+    let attempts = |row: &RowResult| row.tally(Count::AcquireAttempts).total;
+    let row = rows.iter().filter(|row| row.grants > 0).max_by_key(|row| attempts(row))?;
+    let (attempts, grants) = (attempts(row), row.grants);
+    let each = attempts as f64 / grants as f64;
     Some(format!(
-        "asking for the lock: {} times for {} grants, {each:.1} for each",
-        grouped(asked),
+        "acquire attempts: {} for {} grants, {each:.1} per grant",
+        grouped(attempts),
         grouped(grants)
     ))
 }
 
-/// Whether the ledger is right, fence by fence; the worst workload counts.
+/// Rates the lock for correctness under each fence, using the worst workload.
 fn correctness_line(rows: &[&RowResult], paint: Paint) -> String {
     let mut fences: Vec<(FenceMode, Claim)> = Vec::new();
     for row in rows {
@@ -171,7 +172,7 @@ fn correctness_line(rows: &[&RowResult], paint: Paint) -> String {
     };
     let parts = [
         with(Claim::Failed).map(|names| format!("{} with fence {names}", paint.harm("failed here"))),
-        with(Claim::ByLuck).map(|names| format!("{} with fence {names}", paint.doubt("no claim"))),
+        with(Claim::ByLuck).map(|names| format!("{} with fence {names}", paint.doubt("held by chance"))),
         with(Claim::ReadsUnseen)
             .map(|names| format!("{} with fence {names}, but not guaranteed", paint.doubt("held here"))),
         with(Claim::Unknown).map(|names| format!("{} with fence {names}", paint.doubt("unknown"))),
@@ -183,7 +184,7 @@ fn correctness_line(rows: &[&RowResult], paint: Paint) -> String {
     format!("as a correctness lock: {}", parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
 }
 
-/// Which lines of the contract were broken, whether that did any harm here or not; each in the row in which it was broken most.
+/// Lists the violated guarantees, even if no anomaly resulted, each with the count of its worst row.
 fn contract_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
     let breach = |promise: Promise| {
         let worst = rows.iter().max_by_key(|row| row.breaches(promise))?;
@@ -192,12 +193,12 @@ fn contract_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
         (count > 0).then(|| format!("{} ({seeds})", promise.breach()))
     };
     let breaches: Vec<String> = Promise::ALL.into_iter().filter_map(breach).collect();
-    (!breaches.is_empty()).then(|| format!("{}: {}", paint.harm("contract broken"), breaches.join("; ")))
+    (!breaches.is_empty()).then(|| format!("{}: {}", paint.harm("contract violated"), breaches.join("; ")))
 }
 
-fn fault_line(rows: &[&RowResult]) -> Option<String> {
-    let who: Vec<&str> = blamed(rows).into_iter().map(in_words).collect();
-    if who.is_empty() {
+fn blame_line(rows: &[&RowResult]) -> Option<String> {
+    let parties: Vec<&str> = blamed(rows).into_iter().map(party_name).collect();
+    if parties.is_empty() {
         return None;
     }
     let reasons: BTreeSet<&str> = rows.iter().flat_map(|row| &row.reasons).copied().collect();
@@ -206,17 +207,17 @@ fn fault_line(rows: &[&RowResult]) -> Option<String> {
     let broken: Vec<&str> = broken.map(|it| it.phrase()).collect();
     let broken = match broken.is_empty() {
         true => String::new(),
-        false => format!("; assumed, and did not hold: {}", broken.join(", ")),
+        false => format!("; violated assumptions: {}", broken.join(", ")),
     };
-    Some(format!("fault of {}: {}{broken}", who.join(" and "), reasons.join("; ")))
+    Some(format!("blamed on {}: {}{broken}", parties.join(" and "), reasons.join("; ")))
 }
 
-fn in_words(party: Party) -> &'static str {
+fn party_name(party: Party) -> &'static str {
     match party {
         Party::Service => "the lock service",
         Party::Token => "the service's tokens",
         Party::Resource => "the resource",
         Party::Client => "the client's code",
-        Party::Holder => "the holder (no code is wrong)",
+        Party::Holder => "the holder (no bug)",
     }
 }

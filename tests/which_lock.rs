@@ -1,4 +1,4 @@
-//! What `docs/which-lock.md` tells people to type is understood.
+//! Checks the lock names, parameters and commands in `docs/which-lock.md`.
 
 use std::process::Command;
 
@@ -8,12 +8,12 @@ use fencepost::scenarios::{builtin, parameters};
 const PAGE: &str = include_str!("../docs/which-lock.md");
 
 fn code_spans() -> impl Iterator<Item = &'static str> {
-    let outside_of_blocks = PAGE.split("```").step_by(2);
-    outside_of_blocks.flat_map(|text| text.split('`').skip(1).step_by(2))
+    let prose = PAGE.split("```").step_by(2);
+    prose.flat_map(|text| text.split('`').skip(1).step_by(2))
 }
 
 #[test]
-fn its_locks_exist_and_its_parameters_can_have_these_values() {
+fn locks_exist_and_parameter_values_are_valid() {
     let (mut locks, mut values) = (0, 0);
     for span in code_spans() {
         let is_name = !span.contains(|c: char| c.is_whitespace() || c == '=');
@@ -34,7 +34,7 @@ fn its_locks_exist_and_its_parameters_can_have_these_values() {
 }
 
 #[test]
-fn its_commands_run() {
+fn commands_succeed() {
     let block = PAGE.split("```sh\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     for line in block.lines() {
         let command = line.split(['>', '#']).next().unwrap();

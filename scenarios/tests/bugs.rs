@@ -1,9 +1,9 @@
-//! Public bugs of locks, reproduced: one scenario file each, and all of them in docs/bugs.md.
+//! Reproduces publicly reported lock bugs, one scenario file each, and lists them in docs/bugs.md.
 //!
-//! Each system has a folder. A file is named for the number of its bug and what goes wrong. Its first line says where the bug
-//! was reported, its title what people saw. Beside the client with the bug stands one without.
+//! Each system has a directory. A file's name starts with the bug's number, its first line cites the reports, and its
+//! title is the symptom.
 //!
-//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios bugs` writes docs/bugs.md anew.
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios bugs` regenerates docs/bugs.md.
 
 #[path = "bugs/consul/unreproduced.rs"]
 mod consul;
@@ -26,64 +26,63 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Exit, Scenario, judge};
 
-/// A system whose locks have bugs.
+/// A lock service, with its section of the page.
 struct System {
-    /// Its folder.
-    folder: &'static str,
-    /// Its name, as a headline has it.
+    directory: &'static str,
+    /// The section heading.
     name: &'static str,
-    /// What its numbers count, as a sentence goes on after them.
-    counts: &'static str,
+    /// Completes the phrase "N bugs in …".
+    scope: &'static str,
     unreproduced: &'static [Unreproduced],
 }
 
-/// A bug that no scenario shows: its number, what people saw, where it was reported, and why it is not reproduced.
+/// A bug without a scenario: number, symptom, reports, and the reason why it is not reproduced.
 type Unreproduced = (u32, &'static str, &'static str, &'static str);
 
 const SYSTEMS: &[System] = &[
     System {
-        folder: "redis",
+        directory: "redis",
         name: "Redis",
-        counts: "of lock libraries for Redis, and of Redis where a lock depends on it",
+        scope: "Redis and its lock libraries",
         unreproduced: redis::UNREPRODUCED,
     },
     System {
-        folder: "zookeeper",
+        directory: "zookeeper",
         name: "ZooKeeper",
-        counts: "of Curator's lock, and of ZooKeeper where it depends on it",
+        scope: "ZooKeeper and Curator's lock",
         unreproduced: zookeeper::UNREPRODUCED,
     },
     System {
-        folder: "etcd",
+        directory: "etcd",
         name: "etcd",
-        counts: "of etcd's locks and elections, and of etcd where they depend on it",
+        scope: "etcd and its locks and elections",
         unreproduced: etcd::UNREPRODUCED,
     },
     System {
-        folder: "consul",
+        directory: "consul",
         name: "Consul",
-        counts: "of Consul's locks, and of programs that depend on them",
+        scope: "Consul's locks and the programs that use them",
         unreproduced: consul::UNREPRODUCED,
     },
     System {
-        folder: "kubernetes",
+        directory: "kubernetes",
         name: "Kubernetes",
-        counts: "of Kubernetes' leader election, and of controllers that depend on it",
+        scope: "Kubernetes leader election and the controllers that use it",
         unreproduced: kubernetes::UNREPRODUCED,
     },
     System {
-        folder: "postgres",
+        directory: "postgres",
         name: "PostgreSQL",
-        counts: "of programs that lock in PostgreSQL, or in another database by the same means",
+        scope: "programs that keep locks in PostgreSQL or a similar database",
         unreproduced: postgres::UNREPRODUCED,
     },
 ];
 
-/// A bug that a scenario shows.
+/// A bug that a scenario reproduces.
 struct Bug {
-    /// Its path, seen from the folder of all bugs.
+    /// The path, relative to `tests/bugs`.
     file: String,
-    /// Where it was reported.
+    /// References to the upstream reports.
     reports: String,
     scenario: Scenario,
 }
@@ -92,121 +91,126 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Those of a system, by their numbers.
+/// Loads the reproduced bugs of a system, keyed by number.
 fn bugs(system: &System) -> BTreeMap<u32, Bug> {
-    let folder = root().join("scenarios/tests/bugs").join(system.folder);
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let of_file = |path: PathBuf| {
+    let directory = root().join("scenarios/tests/bugs").join(system.directory);
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let load = |path: PathBuf| {
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
-        let number = name.split('-').next().unwrap().parse().expect("a file begins with its number");
+        let number = name.split('-').next().unwrap().parse().expect("the file name starts with a number");
         let text = fs::read_to_string(&path).unwrap();
         let reports =
-            text.lines().next().unwrap().strip_prefix("# ").expect("a file begins with its reports");
+            text.lines().next().unwrap().strip_prefix("# ").expect("the first line cites the reports");
         let scenario = Scenario::parse(&name, &name, &text).unwrap_or_else(|error| panic!("{error}"));
-        (number, Bug { file: format!("{}/{name}", system.folder), reports: reports.to_owned(), scenario })
+        (number, Bug { file: format!("{}/{name}", system.directory), reports: reports.to_owned(), scenario })
     };
-    paths.filter(|path| path.extension().is_some_and(|it| it == "toml")).map(of_file).collect()
+    paths.filter(|path| path.extension().is_some_and(|it| it == "toml")).map(load).collect()
 }
 
-/// What is not as it was expected.
-fn surprises(bug: &Bug) -> Vec<String> {
+/// Runs the bug's scenario and returns a message for each failed expectation.
+fn failed_expectations(bug: &Bug) -> Vec<String> {
     let scenario = &bug.scenario;
     let results = run_scenario(scenario, &Selection::all(scenario), &Options::default(), &|| {}).unwrap();
     let failures = judge::expectations(scenario, &results);
     let exit = judge::exit(&results, &failures);
-    let told = failures.iter().map(|it| {
+    let messages = failures.iter().map(|it| {
         format!("{}: {}: {} is {}, expected {}", bug.file, it.row_name(), it.key, it.found, it.expected)
     });
-    let told: Vec<String> = told.collect();
-    if told.is_empty() && exit != Exit::AsExpected { vec![format!("{}: {exit:?}", bug.file)] } else { told }
+    let messages: Vec<String> = messages.collect();
+    if messages.is_empty() && exit != Exit::AsExpected {
+        vec![format!("{}: {exit:?}", bug.file)]
+    } else {
+        messages
+    }
 }
 
-fn assert_bugs_show(folder: &str) {
-    let system = SYSTEMS.iter().find(|system| system.folder == folder).unwrap();
-    let told: Vec<String> = bugs(system).values().flat_map(surprises).collect();
-    assert!(told.is_empty(), "{}", told.join("\n"));
-}
-
-#[test]
-fn each_bug_of_redis_shows_as_it_was_reported_and_its_fix_removes_it() {
-    assert_bugs_show("redis");
-}
-
-#[test]
-fn each_bug_of_zookeeper_shows_as_it_was_reported_and_its_fix_removes_it() {
-    assert_bugs_show("zookeeper");
+fn assert_reproduced(directory: &str) {
+    let system = SYSTEMS.iter().find(|system| system.directory == directory).unwrap();
+    let messages: Vec<String> = bugs(system).values().flat_map(failed_expectations).collect();
+    assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
 #[test]
-fn each_bug_of_etcd_shows_as_it_was_reported_and_its_fix_removes_it() {
-    assert_bugs_show("etcd");
+fn redis_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("redis");
 }
 
 #[test]
-fn each_bug_of_consul_shows_as_it_was_reported_and_its_fix_removes_it() {
-    assert_bugs_show("consul");
+fn zookeeper_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("zookeeper");
 }
 
 #[test]
-fn each_bug_of_kubernetes_shows_as_it_was_reported_and_its_fix_removes_it() {
-    assert_bugs_show("kubernetes");
+fn etcd_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("etcd");
 }
 
 #[test]
-fn each_bug_of_postgres_shows_as_it_was_reported_and_its_fix_removes_it() {
-    assert_bugs_show("postgres");
+fn consul_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("consul");
 }
 
 #[test]
-fn beside_each_bug_stands_a_client_without_it() {
+fn kubernetes_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("kubernetes");
+}
+
+#[test]
+fn postgres_bugs_reproduce_and_their_fixes_work() {
+    assert_reproduced("postgres");
+}
+
+#[test]
+fn each_bug_is_compared_with_its_fix_if_it_has_one() {
     for bug in SYSTEMS.iter().flat_map(|system| bugs(system).into_values()) {
         let names: Vec<&str> = bug.scenario.locks.iter().map(|lock| lock.name).collect();
-        // Or it is the resource that makes up for it.
+        // The fix may be a fence instead of a second client.
         let is_fenced = bug.scenario.fences.as_ref().is_some_and(|fences| fences.len() > 1);
         let has_no_fix = bug.scenario.story().contains("There is no fix");
         assert!(names.len() > 1 || is_fenced || has_no_fix, "{}: {names:?}", bug.file);
     }
 }
 
-/// A table of a page.
+/// Renders a Markdown table.
 fn table(head: [&str; 3], rows: impl Iterator<Item = [String; 3]>) -> String {
     let line = |cells: [&str; 3]| format!("| {} |\n", cells.join(" | "));
     let rows = rows.map(|row| line([&row[0], &row[1], &row[2]]));
     line(head) + "|---|---|---|\n" + &rows.collect::<String>()
 }
 
-fn part(system: &System) -> String {
-    let (bugs, System { name, counts, unreproduced, .. }) = (bugs(system), system);
-    let shown = bugs.iter().map(|(number, bug)| {
+fn section(system: &System) -> String {
+    let (bugs, System { name, scope, unreproduced, .. }) = (bugs(system), system);
+    let reproduced = bugs.iter().map(|(number, bug)| {
         let Bug { file, reports, scenario } = bug;
         let link = format!("[{number}](../scenarios/tests/bugs/{file})");
         [link, scenario.title(), reports.clone()]
     });
-    let (all, shown_count) = (bugs.len() + unreproduced.len(), bugs.len());
+    let (all, reproduced_count) = (bugs.len() + unreproduced.len(), bugs.len());
     let unreproduced = unreproduced.iter().map(|(number, what, reports, why)| {
         [number.to_string(), format!("{what} ({reports})"), (*why).to_owned()]
     });
     format!(
-        "## {name}\n\n{all} {counts}; {shown_count} are reproduced.\n\n{}\nNot reproduced:\n\n{}",
-        table(["bug", "what people saw", "reported as"], shown),
-        table(["bug", "what people saw", "why it is not here"], unreproduced),
+        "## {name}\n\n{all} bugs in {scope}, of which {reproduced_count} are reproduced.\n\n{}\nNot reproduced:\n\n{}",
+        table(["Bug", "Symptom", "Source"], reproduced),
+        table(["Bug", "Symptom", "Reason"], unreproduced),
     )
 }
 
 fn page() -> String {
-    let parts: Vec<String> = SYSTEMS.iter().map(part).collect();
+    let sections: Vec<String> = SYSTEMS.iter().map(section).collect();
     format!(
-        "# Public bugs of locks\n\n\
-         Bugs and design flaws that people have reported. Those that are reproduced run with the tests: each has a scenario\n\
-         file with the schedule of the report, the client that has the bug, and one that has not. To see one:\n\n\
+        "# Public lock bugs\n\n\
+         Publicly reported bugs and design flaws, plus a few measured on real servers. Each reproduction is a scenario file\n\
+         that runs with the tests. It models the reported schedule and, where one exists, the client or fence that fixes the\n\
+         bug. It does not run the library's code. To run one:\n\n\
          ```text\nfencepost scenario scenarios/tests/bugs/{}\n```\n\n{}",
         bugs(&SYSTEMS[0])[&2].file,
-        parts.join("\n"),
+        sections.join("\n"),
     )
 }
 
 #[test]
-fn the_page_lists_all_of_them() {
+fn page_lists_every_bug() {
     for system in SYSTEMS {
         let unreproduced = system.unreproduced.iter().map(|it| it.0);
         let mut numbers: Vec<u32> = bugs(system).into_keys().chain(unreproduced).collect();

@@ -1,10 +1,10 @@
-//! The bugs of Consul's locks that no scenario shows.
+//! Consul lock bugs that no scenario reproduces.
 
 use super::Unreproduced;
 
 pub const UNREPRODUCED: &[Unreproduced] = &[(
     5,
-    "After a restart of the leader a lock stays taken, and nobody works under it",
+    "A lock stays held but unused after a leader restart",
     "hashicorp/consul#2371",
-    "a client here that gives a lock up lets its session run out; why it gives it up is bug 3",
+    "A model client that abandons a lock lets its session expire. Bug 3 shows why it abandons it.",
 )];

@@ -1,42 +1,42 @@
-//! The bugs of etcd's locks that no scenario shows.
+//! etcd lock bugs that no scenario reproduces.
 
 use super::Unreproduced;
 
 pub const UNREPRODUCED: &[Unreproduced] = &[
     (
         3,
-        "Two of three waiters get the lock",
+        "Two of three waiters acquire the lock",
         "etcd-io/etcd#664",
-        "it is the lock module of etcd 0.4, which is gone since version 2",
+        "It affects the lock module of etcd 0.4, which version 2 removed.",
     ),
     (
         4,
-        "A writer whose lease was revoked, and a reader, are both in",
+        "A reader overlaps a writer whose lease was revoked",
         "etcd-io/etcd#16221",
-        "it is the experimental `RWMutex`; no lock here can be shared",
+        "It affects the experimental `RWMutex`. Shared locks are not modelled.",
     ),
     (
         6,
-        "A lease was renewed a moment ago, and is revoked",
+        "A lease is revoked just after a renewal",
         "etcd-io/etcd@0f0c048e2",
-        "the leader here has applied what came before its term when it begins to renew, as in etcd since 2016",
+        "The model's leader applies entries of earlier terms before it renews, as etcd has since 2016.",
     ),
     (
         7,
-        "A renewal succeeds, and the lease is gone",
+        "A renewal succeeds for a revoked lease",
         "etcd-io/etcd#14758",
-        "a renewal hangs there while the rest of a long lease is written down; no such checkpoints are made here",
+        "The renewal must block on a lease checkpoint. Checkpoints are not modelled.",
     ),
     (
         9,
-        "The rest of a long lease is forgotten when the leader changes for the third time",
+        "The third leader change loses a long lease's remaining TTL",
         "etcd-io/etcd#17132",
-        "it takes such a checkpoint, which etcd makes only of leases of more than five minutes",
+        "It needs a checkpoint, which etcd makes only for leases longer than five minutes.",
     ),
     (
         10,
-        "A waiter waits on for a minute, though its session is over",
+        "A waiter keeps waiting for a minute after its session ends",
         "etcd-io/etcd#19597",
-        "the waiters here do the same, also those of 1; nobody gets in by it, and nothing that is counted shows it",
+        "Model waiters do so too, including in bug 1, but this admits no holder and affects no count.",
     ),
 ];

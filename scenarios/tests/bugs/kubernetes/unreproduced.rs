@@ -1,10 +1,10 @@
-//! The bugs of Kubernetes' leader election that no scenario shows.
+//! Kubernetes leader election bugs that no scenario reproduces.
 
 use super::Unreproduced;
 
 pub const UNREPRODUCED: &[Unreproduced] = &[(
     4,
-    "A clock is set forward by an hour, and there are two leaders",
+    "Two leaders after a clock steps forward by an hour",
     "kubernetes/kubernetes#125761",
-    "a client measures with its monotonic clock, here as in Go, so a step changes nothing; the report has no cause",
+    "Clients use the monotonic clock, as in Go, so a step has no effect. The report gives no cause.",
 )];

@@ -1,24 +1,24 @@
-//! The bugs of PostgreSQL's locks that no scenario shows.
+//! PostgreSQL lock bugs that no scenario reproduces.
 
 use super::Unreproduced;
 
 pub const UNREPRODUCED: &[Unreproduced] = &[
     (
         15,
-        "A migration waits for all who look at the table, and they wait for its lock",
+        "A migration deadlocks with the sessions that wait for its lock",
         "flyway/flyway#1654, golang-migrate/migrate#960",
-        "nothing here waits for whoever looks",
+        "No modelled statement waits for readers.",
     ),
     (
         18,
         "A query for one job locks fifty",
         "tobymao/saq#240",
-        "it is a test beside the database, with the query of the report",
+        "A test of the database model runs the reported query instead.",
     ),
     (
         19,
-        "A unique job is never inserted: both callers take the other one for a duplicate",
+        "A unique job is never inserted because both callers see a duplicate",
         "oban-bg/oban#1093",
-        "workers insert nothing for others",
+        "Model clients do not enqueue jobs.",
     ),
 ];

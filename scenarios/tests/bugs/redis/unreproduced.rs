@@ -1,42 +1,42 @@
-//! The bugs of Redis locks that no scenario shows.
+//! Redis lock bugs that no scenario reproduces.
 
 use super::Unreproduced;
 
 pub const UNREPRODUCED: &[Unreproduced] = &[
     (
         11,
-        "RedLock says yes, though one of its names is locked by somebody else",
+        "RedLock succeeds although another client holds one of its keys",
         "redisson/redisson#656",
-        "a client takes one lock at a time here, not several names on one server",
+        "Model clients acquire one lock at a time, not several keys on one server.",
     ),
     (
         16,
-        "The TTL on a replica is longer than on its primary",
+        "The TTL is longer on a replica than on its primary",
         "redis/redis#8433",
-        "the replicas here copy the time at which a lease ends, as they do since Redis 7.0",
+        "The model replicates absolute expiry times, as Redis has since 7.0.",
     ),
     (
         22,
-        "The last second of writes is never synced",
+        "The last second of writes is never fsynced",
         "redis/redis#5985",
-        "the log here is synced also when no more writes come, as in Redis since this was fixed",
+        "The model includes the fix: it fsyncs even if no further writes arrive.",
     ),
     (
         36,
-        "A release that failed cannot be repeated",
+        "A failed release cannot be retried",
         "redis/redis-py#4258",
-        "it leaves behind what a client leaves that never repeats a release, and the lease ends it",
+        "The effect is that of any client that does not retry: the lock is held until it expires.",
     ),
     (
         45,
-        "A thread waits for a lock inside its own process for ever",
+        "A thread waits forever for an in-process lock",
         "spring-projects/spring-integration#1888, #2660",
-        "each client has one worker here, so there is no lock inside a process",
+        "Each model client has one worker, so there are no in-process locks.",
     ),
     (
         47,
-        "A waiter misses the message that the lock is free",
+        "A waiter misses the release notification",
         "miintto/redis-lock-py#3, redisson/redisson#5761",
-        "all clients here poll; there is no publish and subscribe",
+        "The model's Redis clients poll. Pub/sub is not modelled.",
     ),
 ];

@@ -1,24 +1,24 @@
-//! The bugs of ZooKeeper and Curator that no scenario shows.
+//! ZooKeeper and Curator bugs that no scenario reproduces.
 
 use super::Unreproduced;
 
 pub const UNREPRODUCED: &[Unreproduced] = &[
     (
         4,
-        "After a restart, changes are gone that were confirmed",
+        "Acknowledged changes are lost after a restart",
         "ZOOKEEPER-4646, ZOOKEEPER-4643",
-        "a follower gets what it lacks from its new leader like all else here, and confirms it once it is on its disk",
+        "Model followers catch up by ordinary replication and acknowledge only durable entries.",
     ),
     (
         5,
-        "Two servers have different nodes after one has caught up",
+        "Two servers have different znodes after one catches up",
         "ZOOKEEPER-4925",
-        "the servers here have no second log in memory in which an entry could be missing",
+        "The model has no separate in-memory log that could miss an entry.",
     ),
     (
         6,
-        "A node is still there when its session has long ended",
+        "An ephemeral znode outlives its session",
         "ZOOKEEPER-2355, ZOOKEEPER-4837, ZOOKEEPER-5010",
-        "it stays on one server only, which has skipped the end of the session; the servers here skip nothing",
+        "One server must skip the session's close. Model servers never skip entries.",
     ),
 ];

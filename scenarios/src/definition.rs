@@ -1,4 +1,5 @@
-//! What a scenario is: rows, parameters, faults and expectations, and the run that a seed draws from them.
+//! The definition of a scenario: rows, parameters, faults and expectations, and the run that a seed draws from
+//! them.
 
 mod draw;
 pub mod expectation;

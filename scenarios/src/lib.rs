@@ -1,6 +1,6 @@
 //! Scenario files: schema, runner, suite.
 //!
-//! A [`Scenario`] says in one file which locks and workloads meet which faults, and what is expected of them:
+//! A [`Scenario`] lists locks, workloads, faults and expected results:
 //!
 //! ```
 //! use fencepost_scenarios::Scenario;
@@ -8,24 +8,24 @@
 //! let text = r#"
 //!     format = 1
 //!     title = "A pause of the holder"
-//!     story = "The holder is stopped between its check and its write."
+//!     description = "The holder is paused between its check and its write."
 //!     locks = ["redis", "none"]
-//!     workloads = ["ledger"]             # both, if left out
-//!     fences = ["off", "read-write"]     # all that apply, if left out
+//!     workloads = ["ledger"]             # default: ledger and invoice
+//!     fences = ["off", "read-write"]     # default: all that apply
 //!     seeds = 300
 //!
 //!     [parameters]                       # see `parameters::KNOWN` for those that every scenario has
 //!     clients = 3
 //!     lease = "10s"
-//!     pause = "8s..20s"                  # its own: a value is drawn for each run
+//!     pause = "8s..20s"                  # custom parameter, drawn for each run
 //!
-//!     [[faults]]                         # what, to whom, when, how long
-//!     what = "pause"
+//!     [[faults]]
+//!     kind = "pause"
 //!     target = "holder"
-//!     at = { point = "before-write", passing = "1..3" }
-//!     lasts = "$pause"
+//!     at = { point = "before-write", occurrence = "1..3" }
+//!     duration = "$pause"
 //!
-//!     [[expect]]                         # of which rows, and what
+//!     [[expect]]                         # a row selector and assertions
 //!     lock = "redis"
 //!     fence = "read-write"
 //!     double_holders = ">0"

@@ -1,4 +1,4 @@
-//! Scenario files beside the tests that are about one thing each.
+//! A helper for tests that are written as scenario files.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Exit, judge};
 
-/// Runs a scenario file of this folder and sees that all comes as it says.
+/// Runs `tests/{file}.toml` and asserts that its expectations hold.
 #[track_caller]
 pub fn is_as_expected(file: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/{file}.toml"));
@@ -17,9 +17,9 @@ pub fn is_as_expected(file: &str) {
         assert_eq!(row.linearizability.first_disagreement, None, "{file}: {}", row.row.lock.name);
     }
     let failures = judge::expectations(&scenario, &results);
-    let told = failures
+    let messages = failures
         .iter()
         .map(|it| format!("{}: {} is {}, expected {}", it.row_name(), it.key, it.found, it.expected));
-    assert_eq!(told.collect::<Vec<_>>(), [""; 0]);
+    assert_eq!(messages.collect::<Vec<_>>(), [""; 0]);
     assert_eq!(judge::exit(&results, &failures), Exit::AsExpected);
 }

@@ -1,4 +1,4 @@
-//! The scenarios that are compiled in.
+//! The built-in scenarios.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use fencepost_scenarios::builtin::{self, LoadError};
 use fencepost_scenarios::{Check, fence_name};
 
 #[test]
-fn every_one_of_them_is_a_scenario() {
+fn every_builtin_parses_and_has_enough_runs() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(scenario.name, builtin.name);
@@ -15,25 +15,26 @@ fn every_one_of_them_is_a_scenario() {
         // Many runs, or few with many jobs.
         let jobs = (scenario.parameters.jobs().low * scenario.parameters.clients().low) as u64;
         let is_enough = |seeds: u64| seeds == 300 || seeds * jobs >= 4_000;
-        // Servers that agree take ten times as long to simulate.
-        let agree = |lock: &LockInfo| lock.family.aims.roles.iter().any(|role| role.name == "leader");
-        let has_enough = |lock: &LockInfo| is_enough(scenario.seeds.of(lock)) || agree(lock);
+        // Consensus clusters take ten times as long to simulate.
+        let uses_consensus =
+            |lock: &LockInfo| lock.family.aims.roles.iter().any(|role| role.name == "leader");
+        let has_enough = |lock: &LockInfo| is_enough(scenario.seeds.of(lock)) || uses_consensus(lock);
         assert!(scenario.locks.iter().any(|lock| has_enough(lock)), "{}", builtin.name);
         assert!(!scenario.is_modified());
         scenario.variations().unwrap_or_else(|error| panic!("{}: {error}", builtin.name));
-        assert!(scenario.story().lines().count() >= 2, "{}: a story has a few sentences", builtin.name);
+        assert!(scenario.story().lines().count() >= 2, "{}: a description has a few sentences", builtin.name);
     }
 }
 
-/// A row that nothing is expected of could change unseen.
+/// A row without expectations could regress unnoticed.
 #[test]
-fn every_row_has_an_expectation_of_its_harm_and_of_its_blame() {
+fn every_row_has_expectations_for_anomalies_and_blame() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
         for row in scenario.rows() {
             let keys: BTreeSet<&str> =
                 scenario.expectations_of(row).flat_map(|it| &it.checks).map(Check::key).collect();
-            let place = format!(
+            let context = format!(
                 "{}: {} × {} × {}",
                 builtin.name,
                 row.lock.name,
@@ -41,14 +42,14 @@ fn every_row_has_an_expectation_of_its_harm_and_of_its_blame() {
                 row.workload.name
             );
             for key in ["blame", "contract", "double_holders", "phantom_debits"] {
-                assert!(keys.contains(key), "{place} expects nothing of `{key}`");
+                assert!(keys.contains(key), "{context} expects nothing of `{key}`");
             }
         }
     }
 }
 
 #[test]
-fn they_are_found_by_name() {
+fn builtins_are_found_by_name() {
     let names: Vec<&str> = builtin::all().iter().map(|it| it.name).collect();
     assert_eq!(names.first().zip(names.last()), Some((&"gc-pause", &"calm")));
     for name in names {
@@ -68,7 +69,7 @@ fn a_path_is_read_from_disk() {
 }
 
 #[test]
-fn what_cannot_be_loaded_is_told_apart() {
+fn load_errors_are_distinguished() {
     let here = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
     let scratch = std::env::temp_dir().join(format!("fencepost-scenarios-{}", std::process::id()));
     std::fs::create_dir_all(&scratch).unwrap();

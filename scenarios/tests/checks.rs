@@ -1,7 +1,8 @@
-//! Scenario files: what they say, and what comes of it. All in one program, which is built in a fraction of the time that one for each file takes.
+//! The integration tests, in one binary because that builds much faster than one per file.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod aliases;
 mod as_expected;
 mod broken;
 mod bugs;

@@ -12,9 +12,9 @@ use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Exit, Scenario, judge};
 
 const HEAD: &str =
-    "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\nworkloads = [\"invoice\"]\n";
+    "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\nworkloads = [\"invoice\"]\n";
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/faults")
 }
 
@@ -23,7 +23,7 @@ fn names() -> Vec<&'static str> {
 }
 
 fn scenario(kind: &str) -> Scenario {
-    let path = folder().join(kind).with_extension("toml");
+    let path = directory().join(kind).with_extension("toml");
     let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     Scenario::parse(kind, &path.display().to_string(), &text).unwrap_or_else(|error| panic!("{error}"))
 }
@@ -34,33 +34,33 @@ fn each_kind_has_a_scenario_about_it() {
         let first = &scenario(kind).faults[0];
         assert_eq!(kinds::of(&first.what).name, kind);
     }
-    assert_eq!(fs::read_dir(folder()).unwrap().count(), names().len(), "and there are no others");
+    assert_eq!(fs::read_dir(directory()).unwrap().count(), names().len(), "and there are no others");
 }
 
-/// What is not as it was expected before anybody ran it.
-fn surprises(kind: &str) -> Vec<String> {
+/// Runs the scenario of a fault kind and describes each failure.
+fn failed_expectations(kind: &str) -> Vec<String> {
     let scenario = scenario(kind);
     let results = run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
     let failures = judge::expectations(&scenario, &results);
-    let mut told: Vec<String> = failures
+    let mut found: Vec<String> = failures
         .iter()
         .map(|it| format!("{kind}: {}: {} is {}, expected {}", it.row_name(), it.key, it.found, it.expected))
         .collect();
     let exit = judge::exit(&results, &failures);
-    if told.is_empty() && exit != Exit::AsExpected {
-        told.push(format!("{kind}: {exit:?}"));
+    if found.is_empty() && exit != Exit::AsExpected {
+        found.push(format!("{kind}: {exit:?}"));
     }
-    told
+    found
 }
 
 #[test]
-fn each_scenario_shows_what_it_says() {
-    let told: Vec<String> = names().into_iter().flat_map(surprises).collect();
-    assert!(told.is_empty(), "{}", told.join("\n"));
+fn each_scenario_meets_its_expectations() {
+    let found: Vec<String> = names().into_iter().flat_map(failed_expectations).collect();
+    assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
 #[test]
-fn each_preset_is_a_fault_that_can_be() {
+fn each_preset_is_a_valid_fault() {
     for preset in presets::all() {
         let target = match preset.has("target") {
             true => "",
@@ -70,7 +70,7 @@ fn each_preset_is_a_fault_that_can_be() {
         let scenario = Scenario::parse("t", "t.toml", &text);
         assert!(scenario.is_ok(), "{}", scenario.unwrap_err());
         assert!(
-            !preset.meaning.is_empty() && preset.written().starts_with("what = "),
+            !preset.meaning.is_empty() && preset.written().starts_with("kind = "),
             "{}",
             preset.written()
         );
@@ -78,12 +78,12 @@ fn each_preset_is_a_fault_that_can_be() {
 }
 
 #[test]
-fn the_page_about_faults_tells_of_each_kind_and_its_examples_are_right() {
+fn the_fault_page_has_a_valid_example_for_each_kind() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/faults.md");
     let page = fs::read_to_string(page).unwrap();
     let sections: Vec<&str> = page.split("\n### `").skip(1).collect();
-    let told: Vec<&str> = sections.iter().filter_map(|section| section.split('`').next()).collect();
-    assert_eq!(told, names());
+    let found: Vec<&str> = sections.iter().filter_map(|section| section.split('`').next()).collect();
+    assert_eq!(found, names());
     for (kind, section) in names().into_iter().zip(sections) {
         let example = section.split("```toml\n").nth(1).and_then(|rest| rest.split("```").next());
         let text = format!("{HEAD}{}", example.unwrap_or_else(|| panic!("{kind} has no example")));
@@ -97,7 +97,7 @@ fn the_page_about_faults_tells_of_each_kind_and_its_examples_are_right() {
 }
 
 #[test]
-fn no_two_things_that_a_target_can_mean_have_one_name() {
+fn target_names_are_unique() {
     for lock in LOCKS.iter() {
         let scene = Scene::of([lock], WORKLOADS, Span::exactly(3));
         let mut names = scene.names();

@@ -1,4 +1,4 @@
-//! What the tables of keys say is what the reader does.
+//! The key tables agree with the parser.
 
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::fault::keys::{EVENT_KEYS, POINT_KEYS};
@@ -11,9 +11,9 @@ type File = dyn Fn(&[String]) -> String;
 /// A section of a file.
 struct Section {
     keys: Vec<Key>,
-    /// Those of which at least one must be there.
+    /// The keys of which at least one is required.
     one_of: Vec<Key>,
-    /// A file with these lines of it.
+    /// Builds a file from the lines of this section.
     file: Box<File>,
 }
 
@@ -26,7 +26,7 @@ impl Section {
         self.keys.iter().filter(|key| key.absent == Absent::Refused).chain(&self.one_of)
     }
 
-    /// A file with what it must have, and with `value` under a key.
+    /// Builds a file with the required keys, and with `key` set to `value` or omitted.
     fn with(&self, key: &Key, value: Option<&str>) -> String {
         let others = self.needed().filter(|it| it.name != key.name).map(Key::line);
         let own = value.map(|value| format!("{} = {value}", key.name));
@@ -48,16 +48,16 @@ fn sections() -> Vec<Section> {
     sections
         .push(Section::new(SETUP.to_vec(), |lines| format!("{}\n[[setups]]\n{}", head(), lines.join("\n"))));
     for kind in kinds::all() {
-        let keys: Vec<Key> = kind.keys().into_iter().filter(|key| key.name != "what").collect();
+        let keys: Vec<Key> = kind.keys().into_iter().filter(|key| key.name != "kind").collect();
         let file = |lines: &[String]| {
-            format!("{}\n[[faults]]\nwhat = \"{}\"\n{}", head(), kind.name, lines.join("\n"))
+            format!("{}\n[[faults]]\nkind = \"{}\"\n{}", head(), kind.name, lines.join("\n"))
         };
         let one_of = if kind.needs_one { kind.own_keys() } else { Vec::new() };
         sections.push(Section { one_of, ..Section::new(keys, file) });
     }
     for keys in [POINT_KEYS, EVENT_KEYS] {
         sections.push(Section::new(keys.to_vec(), |lines| {
-            let fault = "[[faults]]\nwhat = \"pause\"\ntarget = \"holder\"";
+            let fault = "[[faults]]\nkind = \"pause\"\ntarget = \"holder\"";
             format!("{}\n{fault}\nat = {{ {} }}", head(), lines.join(", "))
         }));
     }
@@ -69,7 +69,7 @@ fn sections() -> Vec<Section> {
 }
 
 #[test]
-fn every_example_is_one_that_the_reader_takes() {
+fn every_example_parses() {
     for section in sections() {
         for key in &section.keys {
             parse(&section.with(key, Some(key.example))).unwrap_or_else(|error| panic!("{error}"));
@@ -78,7 +78,7 @@ fn every_example_is_one_that_the_reader_takes() {
 }
 
 #[test]
-fn what_is_said_to_be_needed_is_missed() {
+fn a_missing_required_key_is_reported() {
     for section in sections() {
         for key in section.needed().filter(|key| key.absent == Absent::Refused) {
             let error = parse(&section.with(key, None)).expect_err(key.name);
@@ -88,7 +88,35 @@ fn what_is_said_to_be_needed_is_missed() {
 }
 
 #[test]
-fn a_default_says_the_same_as_nothing() {
+fn an_alias_can_replace_its_key_but_not_accompany_it() {
+    let validator = crate::reference::validator();
+    let is_valid = |text: &str| validator.is_valid(&toml::from_str::<serde_json::Value>(text).unwrap());
+    let mut seen = std::collections::BTreeSet::new();
+    for section in sections() {
+        for key in &section.keys {
+            let Some(alias) = key.alias() else { continue };
+            let mut lines: Vec<_> =
+                section.needed().filter(|it| it.name != key.name).map(Key::line).collect();
+            lines.push(Key { name: alias, ..*key }.line());
+            let (old, new) = ((section.file)(&lines), section.with(key, Some(key.example)));
+            assert!(parse(&old).unwrap().says_the_same_as(&parse(&new).unwrap()), "{old}");
+            assert!(is_valid(&old) && is_valid(&new), "{old}");
+
+            lines.push(key.line());
+            let both = (section.file)(&lines);
+            let error = parse(&both).unwrap_err();
+            let location = format!("t.toml:{}:", both.lines().count());
+            assert!(error.contains("two spellings") && error.contains(&location), "{error}");
+            assert!(!is_valid(&both), "{both}");
+            seen.insert(alias);
+        }
+    }
+    // `sections` fixes the kind of each fault. `broken/both-spellings.toml` covers `what`.
+    assert_eq!(Vec::from_iter(seen), ["also_with", "both_ways", "lasts", "passing", "story"]);
+}
+
+#[test]
+fn an_explicit_default_equals_an_omitted_key() {
     let mut seen = 0;
     for section in sections() {
         for key in &section.keys {

@@ -1,6 +1,6 @@
-//! A history may be longer than memory: the checker reads it line by line, and keeps of it what a verdict needs.
+//! The checker streams a history and keeps only what its verdict needs, so a history can be larger than memory.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::io::{BufReader, Seek};
 
@@ -8,7 +8,7 @@ use fencepost_checker::{analyse, jsonl};
 use fencepost_models::harness::run::run;
 use fencepost_scenarios::{Scenario, builtin};
 
-/// How many bytes are in use at once when a history is checked as it is read, and when it is read whole.
+/// Returns the peak bytes allocated for a streaming check, and for loading the whole history.
 fn memory(scenario: &Scenario) -> [u64; 2] {
     let output = run(&scenario.run_config(scenario.rows()[0], 0));
     let mut file = tempfile::tempfile().unwrap();
@@ -31,13 +31,13 @@ fn memory(scenario: &Scenario) -> [u64; 2] {
 #[test]
 fn the_largest_history_of_the_suite_is_checked_without_being_held() {
     let [checked, held] = memory(&builtin::find("nightly-batch").unwrap().scenario().unwrap());
-    // Most of it is what a thousand locks take, one for each account.
+    // Most of the memory goes to a thousand locks, one per account.
     assert!(checked < held, "{checked} bytes to check it, {held} to hold it");
 }
 
 #[test]
-fn of_a_long_history_only_a_fraction_is_kept() {
-    let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\nfences = [\"off\"]\n\
+fn streaming_keeps_a_fraction_of_a_long_history() {
+    let text = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\nfences = [\"off\"]\n\
                 workloads = [\"invoice\"]\n[parameters]\njobs = 3000\nlimit = \"2h\"\n";
     let [checked, held] = memory(&Scenario::parse("t", "t.toml", text).unwrap());
     assert!(checked < held / 6, "{checked} bytes to check it, {held} to hold it");

@@ -18,9 +18,9 @@ fn narrowed(scenario: &Scenario, wanted: &Wanted) -> Scenario {
     read
 }
 
-/// Each row of the narrowed file is expected to do what the file expects of it, whatever was left out.
+/// Narrowing preserves the expectations of the remaining rows.
 #[test]
-fn every_row_of_every_file_can_be_printed_alone_with_what_is_expected_of_it() {
+fn every_row_can_be_printed_alone_with_its_expectations() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
         assert_eq!(scenario.narrowed(&Wanted::default()).unwrap(), builtin.source);
@@ -43,7 +43,7 @@ fn every_row_of_every_file_can_be_printed_alone_with_what_is_expected_of_it() {
 }
 
 #[test]
-fn comments_stay_with_what_they_speak_of() {
+fn comments_stay_with_their_tables() {
     let scenario = builtin::load("gc-pause").unwrap();
     let text = scenario.narrowed(&wanted(&["redis"], &["off", "read-write"], &["ledger"], None)).unwrap();
     for kept in [
@@ -65,7 +65,7 @@ fn comments_stay_with_what_they_speak_of() {
 }
 
 #[test]
-fn what_a_file_does_not_list_can_be_added() {
+fn unlisted_rows_can_be_added() {
     let scenario = Scenario::parse("t", "t.toml", FILE).unwrap();
     let read = narrowed(&scenario, &wanted(&["none"], &[], &["invoice"], None));
     assert!(read.expectations.is_empty(), "nothing was ever expected of this row");
@@ -74,11 +74,11 @@ fn what_a_file_does_not_list_can_be_added() {
     assert_eq!(read.expectations.len(), 1);
 }
 
-const FILE: &str = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"] # one\nworkloads = \"ledger\"\n\
+const FILE: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"] # one\nworkloads = \"ledger\"\n\
                     expect = [{ lock = \"redis\", lost_debits = 0 }, { fence = \"cas\", double_debits = 0 }]\n";
 
 #[test]
-fn all_ways_to_write_a_file_can_be_narrowed() {
+fn every_toml_layout_can_be_narrowed() {
     for (from, to) in [
         ("\n", "\r\n"),
         ("workloads = \"ledger\"\n", ""),
@@ -106,7 +106,7 @@ fn all_ways_to_write_a_file_can_be_narrowed() {
 }
 
 #[test]
-fn one_seed_is_no_scenario() {
+fn a_single_seed_cannot_be_printed() {
     let scenario = builtin::load("calm").unwrap();
     let error = scenario.narrowed(&Wanted { seed: Some(3), ..Wanted::default() }).unwrap_err();
     assert!(error.to_string().contains("--seed 3 cannot be printed"));

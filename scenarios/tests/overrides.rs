@@ -1,4 +1,4 @@
-//! Parameters that are set from outside, and the text that is printed for them.
+//! Parameter overrides and the scenario text that they produce.
 
 use fencepost_checker::history::RestartPolicy;
 use fencepost_scenarios::parameters::Origin;
@@ -15,7 +15,7 @@ fn reread(scenario: &Scenario) -> Scenario {
 }
 
 #[test]
-fn a_value_of_the_file_is_replaced_in_its_place() {
+fn an_existing_value_is_replaced_in_place() {
     let mut scenario = gc_pause();
     scenario.set("pause=6.3s").unwrap();
     assert!(scenario.is_modified());
@@ -46,7 +46,7 @@ fn a_value_that_the_file_leaves_out_is_added() {
 }
 
 #[test]
-fn a_word_is_set_like_a_number() {
+fn a_choice_can_be_overridden() {
     let mut scenario = gc_pause();
     scenario.set("restart=redo").unwrap();
     assert!(scenario.source_with_overrides().contains("restart = \"redo\"\n"));
@@ -60,7 +60,7 @@ fn a_word_is_set_like_a_number() {
 }
 
 #[test]
-fn the_last_of_several_values_counts() {
+fn the_last_override_wins() {
     let mut scenario = gc_pause();
     scenario.set("clients=5").unwrap();
     scenario.set("clients=3").unwrap();
@@ -68,10 +68,9 @@ fn the_last_of_several_values_counts() {
     assert_eq!(scenario.source_with_overrides(), scenario.source);
 }
 
-/// However TOML lets one write the table.
 #[test]
-fn every_layout_of_the_parameters_takes_a_new_one() {
-    let head = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\n";
+fn a_parameter_can_be_added_to_every_toml_layout() {
+    let head = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n";
     for (before, after) in [
         ("", "\n[parameters]\njobs = 9\n"),
         ("# no newline at the end", "# no newline at the end\n\n[parameters]\njobs = 9\n"),
@@ -120,8 +119,8 @@ fn an_error_leaves_the_scenario_as_it_was() {
 
 #[test]
 fn the_rest_of_the_scenario_is_checked_again() {
-    let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\n\
-                [[faults]]\nwhat = \"kill\"\ntarget = \"client-2\"\nat = \"2s\"\n";
+    let text = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n\
+                [[faults]]\nkind = \"kill\"\ntarget = \"client-2\"\nat = \"2s\"\n";
     let mut scenario = Scenario::parse("t", "t.toml", text).unwrap();
     assert!(matches!(scenario.set("clients=1"), Err(SetError::Unfit { .. })));
     assert_eq!(scenario.parameters.clients().low, 3);
@@ -130,7 +129,9 @@ fn the_rest_of_the_scenario_is_checked_again() {
 
 #[test]
 fn messages() {
-    let mut scenario = gc_pause();
+    // Messages quote the file, so fix the spelling of the quoted key.
+    let text = gc_pause().source.replace("lasts = ", "duration = ");
+    let mut scenario = Scenario::parse("gc-pause", "gc-pause.toml", &text).unwrap();
     scenario.set("clients=2").unwrap();
     let mut messages: Vec<String> = [
         "pause",
@@ -144,15 +145,15 @@ fn messages() {
     ]
     .map(|flag| scenario.set(flag).unwrap_err().to_string())
     .into();
-    let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\n\
-                [[faults]]\nwhat = \"kill\"\ntarget = \"client-2\"\nat = \"2s\"\n";
+    let text = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n\
+                [[faults]]\nkind = \"kill\"\ntarget = \"client-2\"\nat = \"2s\"\n";
     let mut scenario = Scenario::parse("two", "two.toml", text).unwrap();
     messages.push(scenario.set("clients=1").unwrap_err().to_string());
     insta::assert_snapshot!(messages.join("\n\n"));
 }
 
 proptest! {
-    /// What is printed for a parameter can be set, and changes nothing.
+    /// Setting a parameter to its printed value changes nothing.
     #[test]
     fn setting_what_is_printed_is_the_identity(which in 0..8_usize, pick in any::<prop::sample::Index>()) {
         let scenario = builtin::all()[which].scenario().unwrap();
@@ -182,7 +183,7 @@ proptest! {
     ) {
         let mut scenario = gc_pause();
         for (key, value) in flags {
-            // Many of them are refused; whatever is taken must be printed.
+            // Many overrides are rejected. Every accepted one must appear in the text.
             let _ = scenario.set(&format!("{key}={value}"));
             prop_assert!(reread(&scenario).says_the_same_as(&scenario));
         }

@@ -1,17 +1,17 @@
-//! Published experiments, done again: what comes of them is near what was published, and the documented fix removes it.
+//! Reproductions of published experiments: the results are similar, and the documented fix works.
 
 use fencepost_scenarios::runner::run_seed;
 use fencepost_scenarios::{RowResult, Scenario, Share, builtin, fence_name};
 
 const SEEDS: u64 = 12;
 
-/// The experiment with other numbers, one of those that its file names.
+/// Returns one of the variants that the scenario file lists.
 fn jepsen(settings: &str) -> Scenario {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
     scenario.variations().unwrap().into_iter().find(|(it, _)| it == settings).unwrap().1
 }
 
-/// The lost ones of all acknowledged updates.
+/// Returns the share of acknowledged updates that were lost.
 fn lost(scenario: &Scenario, lock: &str, fence: &str) -> Share {
     let row = scenario.rows().into_iter().find(|row| row.lock.name == lock && fence_name(row.fence) == fence);
     let row = row.unwrap();
@@ -23,7 +23,7 @@ fn percent(share: Share) -> f64 {
     share.part as f64 * 100.0 / share.whole as f64
 }
 
-/// Jepsen: about 18 %. One client whose library keeps no lease alive is enough, and no server need be stopped.
+/// Jepsen reports about 18 %. One client without keepalives is enough, with no server paused.
 #[test]
 fn etcd_3_4_3_loses_about_as_much_as_jepsen_has_published() {
     let scenario = jepsen("pause=0s etcd_without_keepalive=1");
@@ -33,7 +33,8 @@ fn etcd_3_4_3_loses_about_as_much_as_jepsen_has_published() {
     assert!(current.part > 0 && percent(current) < 5.0, "{current:?}");
 }
 
-/// Who waits for longer than servers are stopped is still in the queue when they go on, and its lease is gone.
+/// A client whose timeout outlasts the server pause is still queued when the servers resume, but its lease has
+/// expired.
 #[test]
 fn clients_that_outwait_the_pauses_of_servers_lose_more() {
     let scenario = jepsen("timeout=10s");
@@ -50,7 +51,7 @@ fn nothing_is_lost_while_every_lease_is_kept_alive() {
     assert!(old.part == 0 && old.whole > 1_000, "{old:?}");
 }
 
-/// Even if nobody keeps a lease alive.
+/// This holds even if no client sends keepalives.
 #[test]
 fn a_fence_on_reads_and_writes_loses_nothing() {
     let scenario = jepsen("pause=0s etcd_without_keepalive=5");

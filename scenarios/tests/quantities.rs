@@ -1,4 +1,4 @@
-//! Numbers as people write them.
+//! Parsing and formatting of quantities.
 
 use fencepost_scenarios::Span;
 use fencepost_scenarios::quantity::{DURATION_MAX, INTEGER_MAX, Kind, parse, written_duration};
@@ -35,7 +35,7 @@ fn counts_and_integers_have_no_unit() {
 }
 
 #[test]
-fn anything_else_is_refused() {
+fn invalid_quantities_are_rejected() {
     let durations = [
         "",
         " ",
@@ -74,7 +74,7 @@ fn anything_else_is_refused() {
 }
 
 #[test]
-fn durations_are_written_in_the_unit_that_people_would_choose() {
+fn durations_are_formatted_in_a_natural_unit() {
     for (ns, text) in [
         (0, "0s"),
         (1, "1ns"),
@@ -93,7 +93,7 @@ fn durations_are_written_in_the_unit_that_people_would_choose() {
 
 proptest! {
     #[test]
-    fn what_is_written_reads_the_same(a in -DURATION_MAX..=DURATION_MAX, b in -DURATION_MAX..=DURATION_MAX) {
+    fn durations_round_trip(a in -DURATION_MAX..=DURATION_MAX, b in -DURATION_MAX..=DURATION_MAX) {
         let span = Span { low: a.min(b), high: a.max(b) };
         prop_assert_eq!(parse(Kind::Duration, &span.written(Kind::Duration)), Ok(span));
     }

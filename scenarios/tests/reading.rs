@@ -1,4 +1,4 @@
-//! What a file says, and that no text breaks the reader.
+//! Parsing of valid files, and robustness against arbitrary input.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES};
@@ -11,14 +11,15 @@ use proptest::prelude::*;
 
 const S: i64 = 1_000_000_000;
 
-const HEAD: &str = "format = 1\ntitle = \" A title \"\nstory = \"A story.\"\nlocks = [\"redis\", \"none\"]\n";
+const HEAD: &str =
+    "format = 1\ntitle = \" A title \"\ndescription = \"A story.\"\nlocks = [\"redis\", \"none\"]\n";
 
 fn parsed(rest: &str) -> Scenario {
     Scenario::parse("t", "t.toml", &format!("{HEAD}{rest}")).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
-fn what_a_file_leaves_out_has_a_default() {
+fn omitted_keys_have_defaults() {
     let scenario = parsed("");
     assert_eq!((scenario.title().as_str(), scenario.story().as_str()), ("A title", "A story."));
     assert_eq!(scenario.workloads.iter().map(|it| it.name).collect::<Vec<_>>(), ["ledger", "invoice"]);
@@ -48,7 +49,7 @@ fn what_a_file_leaves_out_has_a_default() {
 fn parameters_are_listed_and_serialised_in_the_order_of_the_file() {
     let scenario = parsed(
         "[parameters]\nwork = \"1s\"\npause = \"8s..20s\"\nclients = 5\n\
-         [[faults]]\nwhat = \"pause\"\ntarget = \"holder\"\nat = \"1s\"\nlasts = \"$pause\"\n",
+         [[faults]]\nkind = \"pause\"\ntarget = \"holder\"\nat = \"1s\"\nduration = \"$pause\"\n",
     );
     let names: Vec<&str> = scenario.parameters.names().take(4).collect();
     assert_eq!(names, ["work", "pause", "clients", "jobs"]);
@@ -73,7 +74,7 @@ fn locks_and_workloads_come_as_in_the_file_and_fences_as_in_their_table() {
 }
 
 #[test]
-fn without_fences_a_file_means_all_without_a_bug_that_the_lock_and_the_workload_can_have() {
+fn fences_default_to_all_sound_and_applicable_modes() {
     let rows = parsed("workloads = [\"invoice\"]\n").rows();
     let fences = |lock| rows.iter().filter(move |row| row.lock.name == lock).map(|row| row.fence);
     let sound = FENCES.iter().filter(|fence| !fence.is_flawed).map(|fence| fence.mode);
@@ -93,62 +94,62 @@ fn faults_of_every_kind() {
         nth = "1..3"
 
         [[faults]]
-        what = "pause"
+        kind = "pause"
         cause = "vm-steal"
         target = "client-2"
-        at = { point = "before-write", passing = "$nth" }
-        lasts = "$lease"
+        at = { point = "before-write", occurrence = "$nth" }
+        duration = "$lease"
 
         [[faults]]
-        what = "kill"
+        kind = "kill"
         target = "waiter"
         at = "1s..5s"
 
         [[faults]]
-        what = "power-off"
+        kind = "power-off"
         target = "redis"
         at = { event = "release", occurrence = 2, after = "50ms" }
 
         [[faults]]
-        what = "clock-step"
+        kind = "clock-step"
         by = "$step"
         target = "redis"
         at = "first-grant + 50ms"
 
         [[faults]]
-        what = "clock-rate"
+        kind = "clock-rate"
         wall_ppm = "$rate"
         target = "redis"
         at = "first-grant"
 
         [[faults]]
-        what = "hold-message"
+        kind = "hold-message"
         to = "downstream"
         target = "holder"
         at = { point = "work" }
 
         [[faults]]
-        what = "cut"
+        kind = "cut"
         to = "redis"
-        both_ways = false
+        bidirectional = false
         target = "holder"
         at = "0s"
 
         [[faults]]
-        what = "isolate"
+        kind = "isolate"
         target = "ledger"
         at = "$late"
         "#,
     );
     let role = |name: &str| Target::Role(name.to_owned());
     let node = |name: &str| Target::Node(name.to_owned());
-    let mut asked = Vec::new();
+    let mut referenced = Vec::new();
     let faults: Vec<Fault> = scenario
         .faults
         .iter()
         .map(|fault| {
             drawn(fault, &mut |number: &Number| {
-                asked.push(number.parameter.clone().unwrap_or_default());
+                referenced.push(number.parameter.clone().unwrap_or_default());
                 number.most()
             })
         })
@@ -193,8 +194,9 @@ fn faults_of_every_kind() {
         .map(|(what, target, when, lasts_ns)| Fault { what, target, when, lasts_ns })
         .collect();
     assert_eq!(faults, expected);
-    let asked: Vec<&str> = asked.iter().map(String::as_str).filter(|name| !name.is_empty()).collect();
-    assert_eq!(asked, ["nth", "lease", "step", "rate", "late"], "what, when, how long");
+    let referenced: Vec<&str> =
+        referenced.iter().map(String::as_str).filter(|name| !name.is_empty()).collect();
+    assert_eq!(referenced, ["nth", "lease", "step", "rate", "late"], "kind, trigger, duration");
 }
 
 /// Two numbers that name the same parameter must be given the same value, so the name is kept.
@@ -229,8 +231,8 @@ fn expectations_keep_the_order_of_the_file() {
             count(Count::StuckMs, Relation::AtMost, 5),
         ]
     );
-    let said: Vec<String> = expectation.checks.iter().map(Check::expected).collect();
-    assert_eq!(said, [">=3", "holder, client", "broken", "<10", "0", "<=5"]);
+    let formatted: Vec<String> = expectation.checks.iter().map(Check::expected).collect();
+    assert_eq!(formatted, [">=3", "holder, client", "broken", "<10", "0", "<=5"]);
     assert_eq!(expectation.checks[5].property(), Property::Liveness);
     assert_eq!(expectation.line, 5);
     let selected =
@@ -276,35 +278,35 @@ fn comparisons_and_blame() {
     use Party::{Client, Holder};
     assert!(blame_holds(&[Holder], &[Holder], 3));
     assert!(blame_holds(&[Holder, Client], &[Holder], 3), "a set is what is allowed");
-    assert!(blame_holds(&[Holder], &[], 0), "nothing was found, so nobody is to blame");
-    assert!(!blame_holds(&[Holder], &[], 3), "something was found and nobody is blamed");
+    assert!(blame_holds(&[Holder], &[], 0), "no findings, so no blame");
+    assert!(!blame_holds(&[Holder], &[], 3), "findings without blame");
     assert!(!blame_holds(&[Holder], &[Holder, Client], 3));
     assert!(blame_holds(&[], &[], 0));
     assert!(!blame_holds(&[], &[Client], 1));
 }
 
-/// Cuts, doubles, exchanges and inserts pieces of a file.
+/// Deletes, duplicates and replaces slices of a file.
 fn mutated(text: &str, changes: &[(u16, u16, u16, String)]) -> String {
-    let mut letters: Vec<char> = text.chars().collect();
+    let mut chars: Vec<char> = text.chars().collect();
     for (from, length, to, inserted) in changes {
-        let at = |position: u16| usize::from(position) * letters.len() / (usize::from(u16::MAX) + 1);
+        let at = |position: u16| usize::from(position) * chars.len() / (usize::from(u16::MAX) + 1);
         let (from, to) = (at(*from), at(*to));
-        let end = (from + usize::from(*length % 40)).min(letters.len());
-        let piece: Vec<char> = letters[from..end].to_vec();
+        let end = (from + usize::from(*length % 40)).min(chars.len());
+        let piece: Vec<char> = chars[from..end].to_vec();
         match length % 3 {
-            0 => drop(letters.drain(from..end)),
-            1 => drop(letters.splice(to..to, piece)),
-            _ => drop(letters.splice(from..end, inserted.chars())),
+            0 => drop(chars.drain(from..end)),
+            1 => drop(chars.splice(to..to, piece)),
+            _ => drop(chars.splice(from..end, inserted.chars())),
         }
     }
-    letters.into_iter().collect()
+    chars.into_iter().collect()
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn no_file_breaks_the_reader(
+    fn mutated_files_never_panic(
         which in 0..5_usize,
         changes in prop::collection::vec(
             (any::<u16>(), any::<u16>(), any::<u16>(), "[\\PC\n\"'=\\[\\]{}.$0-9-]{0,8}"),
@@ -329,9 +331,9 @@ proptest! {
         }
     }
 
-    /// Misspelt keys and values at every place of a file that is otherwise right.
+    /// Replaces one key or value anywhere in a valid file.
     #[test]
-    fn no_wrong_word_breaks_the_reader(
+    fn replaced_words_never_panic(
         which in 0..5_usize,
         place in any::<prop::sample::Index>(),
         word in prop::sample::select(vec![
@@ -358,9 +360,11 @@ proptest! {
 }
 
 #[test]
-fn a_story_may_name_parameters_that_there_are() {
-    let text = |story: &str| {
-        format!("format = 1\ntitle = \"Of {{clients}}\"\nstory = \"{story}\"\nlocks = [\"redis\"]\n")
+fn placeholders_must_name_existing_parameters() {
+    let text = |description: &str| {
+        format!(
+            "format = 1\ntitle = \"Of {{clients}}\"\ndescription = \"{description}\"\nlocks = [\"redis\"]\n"
+        )
     };
     let scenario = Scenario::parse("x", "x.toml", &text("For {lease}, {not a name}.")).unwrap();
     assert_eq!(
@@ -368,5 +372,5 @@ fn a_story_may_name_parameters_that_there_are() {
         ("Of 3".to_owned(), "For 10 s, {not a name}.".to_owned())
     );
     let error = Scenario::parse("x", "x.toml", &text("For {leese}.")).unwrap_err().to_string();
-    assert!(error.contains("x.toml:3:14") && error.contains("did you mean `lease`?"), "{error}");
+    assert!(error.contains("x.toml:3:20") && error.contains("did you mean `lease`?"), "{error}");
 }

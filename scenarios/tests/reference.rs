@@ -1,6 +1,6 @@
-//! `docs/scenario-files.md` and `docs/scenario-file.schema.json` say what the tables of the reader say.
+//! `docs/scenario-files.md` and `docs/scenario-file.schema.json` agree with the key tables.
 //!
-//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` writes both anew.
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` regenerates both.
 
 #[path = "reference/page.rs"]
 mod page;
@@ -22,10 +22,10 @@ fn docs(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name)
 }
 
-/// Compares a file with what it should be, or makes it so.
+/// Compares a file with its expected contents, or rewrites it.
 fn check(name: &str, wanted: &str) {
     if env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
-        // The other tests read it meanwhile.
+        // Replace the file atomically, because other tests read it concurrently.
         let new = docs(&format!("{name}.new"));
         fs::write(&new, wanted).expect("the file can be written");
         fs::rename(&new, docs(name)).expect("the file can be replaced");
@@ -33,8 +33,8 @@ fn check(name: &str, wanted: &str) {
     }
     let found = fs::read_to_string(docs(name)).expect("the file is there");
     let differs = found.lines().zip(wanted.lines()).find(|(found, wanted)| found != wanted);
-    assert_eq!(differs, None, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to write it anew");
-    assert!(found == wanted, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to write it anew");
+    assert_eq!(differs, None, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to regenerate it");
+    assert!(found == wanted, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to regenerate it");
 }
 
 fn page_text() -> String {
@@ -50,9 +50,9 @@ fn the_page_shows_the_tables() {
     for piece in pieces {
         let (name, rest) = piece.split_once(" -->\n").expect("a mark ends");
         let (_, rest) = rest.split_once(END).expect("a part ends");
-        let place = parts.iter().position(|(it, _)| *it == name);
+        let index = parts.iter().position(|(it, _)| *it == name);
         let (name, part) =
-            parts.remove(place.unwrap_or_else(|| panic!("`{name}` is there twice, or unknown")));
+            parts.remove(index.unwrap_or_else(|| panic!("`{name}` is there twice, or unknown")));
         text += &format!("{MARK}{name} -->\n\n{part}\n{END}{rest}");
     }
     let left: Vec<&str> = parts.iter().map(|(name, _)| *name).collect();
@@ -61,12 +61,12 @@ fn the_page_shows_the_tables() {
 }
 
 #[test]
-fn the_schema_says_what_the_tables_say() {
+fn the_schema_matches_the_tables() {
     let text = serde_json::to_string_pretty(&schema::schema()).unwrap();
     check("scenario-file.schema.json", &format!("{text}\n"));
 }
 
-/// The examples of the page that are whole files.
+/// Returns the examples in the page that are complete files.
 fn examples() -> Vec<String> {
     let page = page_text();
     let blocks = page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default());
@@ -74,7 +74,7 @@ fn examples() -> Vec<String> {
 }
 
 #[test]
-fn the_examples_of_the_page_run_and_are_as_they_expect() {
+fn the_examples_meet_their_expectations() {
     let examples = examples();
     assert!(examples.len() >= 2, "{}", examples.len());
     for text in examples {
@@ -83,27 +83,27 @@ fn the_examples_of_the_page_run_and_are_as_they_expect() {
         let selection = Selection::all(&scenario);
         let results = run_scenario(&scenario, &selection, &Options::default(), &|| {}).unwrap();
         let failures = judge::expectations(&scenario, &results);
-        let told: Vec<String> =
+        let messages: Vec<String> =
             failures.iter().map(|it| format!("{}: {} is {}", it.row_name(), it.key, it.found)).collect();
-        assert_eq!(told, [""; 0], "{}", scenario.title());
+        assert_eq!(messages, [""; 0], "{}", scenario.title());
         assert_eq!(judge::exit(&results, &failures), Exit::AsExpected, "{}", scenario.title());
     }
 }
 
-/// What the schema finds wrong with a file.
+/// Returns the schema violations of a file.
 fn errors(validator: &jsonschema::Validator, text: &str) -> Vec<String> {
     let value: Value = toml::from_str(text).expect("it is TOML");
     validator.iter_errors(&value).map(|error| format!("{}: {error}", error.instance_path())).collect()
 }
 
-fn validator() -> jsonschema::Validator {
+pub fn validator() -> jsonschema::Validator {
     let schema = schema::schema();
     jsonschema::meta::validate(&schema).unwrap_or_else(|error| panic!("{error}"));
     jsonschema::validator_for(&schema).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
-fn the_schema_takes_every_scenario() {
+fn the_schema_accepts_every_scenario() {
     let validator = validator();
     for builtin in builtin::all() {
         assert_eq!(errors(&validator, builtin.source), [""; 0], "{}", builtin.name);
@@ -111,18 +111,18 @@ fn the_schema_takes_every_scenario() {
     for text in examples() {
         assert_eq!(errors(&validator, &text), [""; 0]);
     }
-    let all = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = \"redis\"\nseeds = 3\n\
-        faults = [{ what = \"clock-rate\", target = \"redis\", at = \"$start\", wall_ppm = \"-5..5\" },\n\
-        { what = \"cut\", target = \"client-1\", to = \"redis\", at = \" first-release + 5ms..1s \" },\n\
-        { what = \"kill\", target = \"waiter\", at = { event = \"grant\", after = \"$start\" }, lasts = \"1s\" }]\n\
+    let all = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = \"redis\"\nseeds = 3\n\
+        faults = [{ kind = \"clock-rate\", target = \"redis\", at = \"$start\", wall_ppm = \"-5..5\" },\n\
+        { kind = \"cut\", target = \"client-1\", to = \"redis\", at = \" first-release + 5ms..1s \" },\n\
+        { kind = \"kill\", target = \"waiter\", at = { event = \"grant\", after = \"$start\" }, duration = \"1s\" }]\n\
         [parameters]\nstart = \"1.5s .. 2min\"\ndrift_ppm = -20\nrestart = \"ask\"\n\
         [[expect]]\nlock = [\"redis*\"]\nblame = []\nstuck_ms = \"<= 5\"\n";
     Scenario::parse("t", "t.toml", all).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(errors(&validator, all), [""; 0]);
 }
 
-/// What no schema can see: how the parts of a file fit together.
-const TAKEN: &[&str] = &[
+/// The invalid files that the schema accepts, because it cannot check cross-references.
+const ACCEPTED: &[&str] = &[
     "client-too-many",
     "expectation-without-row",
     "fence-without-row",
@@ -132,21 +132,21 @@ const TAKEN: &[&str] = &[
 ];
 
 #[test]
-fn the_schema_refuses_what_the_reader_refuses_unless_it_takes_more_than_one_place_to_see() {
+fn the_schema_rejects_invalid_files_except_for_cross_references() {
     let validator = validator();
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/broken");
-    let mut taken = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/broken");
+    let mut accepted = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_none_or(|extension| extension != "toml") {
             continue;
         }
-        // What is no TOML is refused by every editor.
+        // Editors reject invalid TOML without a schema.
         let Ok(value) = toml::from_str::<Value>(&fs::read_to_string(&path).unwrap()) else { continue };
         if validator.is_valid(&value) {
-            taken.push(path.file_stem().and_then(|stem| stem.to_str()).unwrap().to_owned());
+            accepted.push(path.file_stem().and_then(|stem| stem.to_str()).unwrap().to_owned());
         }
     }
-    taken.sort();
-    assert_eq!(taken, TAKEN);
+    accepted.sort();
+    assert_eq!(accepted, ACCEPTED);
 }

@@ -8,9 +8,9 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::{Selection, Wanted};
 use fencepost_scenarios::{Exit, Results, Scenario, Verdict, builtin};
 
-const HEAD: &str = "format = 1\ntitle = 't'\nstory = 's'\nlocks = ['redis', 'raft']\nworkloads = 'ledger'\nfences = 'off'\n\
+const HEAD: &str = "format = 1\ntitle = 't'\ndescription = 's'\nlocks = ['redis', 'raft']\nworkloads = 'ledger'\nfences = 'off'\n\
                     seeds = { default = 2, raft = 3 }\n";
-const PAUSE: &str = "parameters = { pause = '1s' }\nfaults = [{ what = 'pause', target = 'holder', at = '1s', lasts = '$pause' }]\n";
+const PAUSE: &str = "parameters = { pause = '1s' }\nfaults = [{ kind = 'pause', target = 'holder', at = '1s', duration = '$pause' }]\n";
 
 fn parse(rest: &str) -> Result<Scenario, String> {
     Scenario::parse("t", "t.toml", &format!("{HEAD}{rest}")).map_err(|error| error.to_string())
@@ -78,7 +78,7 @@ fn mistakes_are_reported_with_their_line() {
         ("setups = [{ lock = [] }]", "`lock` is empty"),
         ("setups = [{ lock = 'etcd', parameters = { leese = '1s' } }]", "did you mean `lease`?"),
         (
-            "setups = [{ lock = 'etcd', faults = [{ what = 'kill', target = 'redis', at = '1s' }] }]",
+            "setups = [{ lock = 'etcd', faults = [{ kind = 'kill', target = 'redis', at = '1s' }] }]",
             "has `redis`",
         ),
         ("explain = [{ lock = 'etcd' }]", "needs either `withstands` or `weak_spot`"),
@@ -105,7 +105,7 @@ fn a_claim_to_withstand_does_not_survive_an_override() {
 
 #[test]
 fn only_a_declared_control_is_judged_without_a_fault() {
-    let fault = "faults = [{ what = 'kill', target = 'redis', at = '1s', lasts = '1s' }]";
+    let fault = "faults = [{ kind = 'kill', target = 'redis', at = '1s', duration = '1s' }]";
     for faults in [fault.to_owned(), format!("[[setups]]\nlock = 'redis'\n{fault}")] {
         for (controls, exit) in [("", Exit::Inconclusive), ("controls = 'etcd'\n", Exit::AsExpected)] {
             let results = run(&parse(&format!("{controls}{faults}")).unwrap(), &only("etcd"));
@@ -136,16 +136,16 @@ fn no_scenario_passes_any_family_without_a_fault() {
                     ..only(lock.name)
                 },
             );
-            let (row, place) = (&results.rows[0], format!("{} --lock {}", builtin.name, lock.name));
-            assert_eq!(row.linearizability.first_disagreement, None, "{place}");
+            let (row, context) = (&results.rows[0], format!("{} --lock {}", builtin.name, lock.name));
+            assert_eq!(row.linearizability.first_disagreement, None, "{context}");
             if is_headline && lock.name != "none" {
-                assert!(row.faults.iter().all(|fault| fault.applies) && row.faults[0].runs > 0, "{place}");
+                assert!(row.faults.iter().all(|fault| fault.applies) && row.faults[0].runs > 0, "{context}");
             }
             if row.faults.iter().all(|fault| fault.runs == 0) && !scenario.is_control(lock) {
                 unfaulted += 1;
-                assert!(row.inconclusive_reason(&scenario).is_some(), "{place}");
-                assert!(![row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Pass), "{place}");
-                assert_eq!(judge::exit(&results, &[]), Exit::Inconclusive, "{place}");
+                assert!(row.inconclusive_reason(&scenario).is_some(), "{context}");
+                assert!(![row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Pass), "{context}");
+                assert_eq!(judge::exit(&results, &[]), Exit::Inconclusive, "{context}");
                 assert_ne!(
                     judge::exit(&results, &judge::requirements(&required, &results)),
                     Exit::AsExpected

@@ -1,4 +1,4 @@
-//! A fault that never struck proves nothing, and one that never can is refused.
+//! A fault that never fires makes a row inconclusive, and one that cannot fire is rejected.
 
 use fencepost_checker::history::Event;
 use fencepost_models::harness::run::run;
@@ -9,11 +9,11 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::{Selection, SelectionError, Wanted};
 use fencepost_scenarios::{Exit, Results, Scenario, Strikes, Verdict, builtin, json};
 
-const HEAD: &str = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\n";
+const HEAD: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n";
 
-/// A pause of the holder for 15 s at some moment, for a few seeds.
+/// Builds a scenario that pauses the holder for 15 s at the given trigger.
 fn pause_at(at: &str) -> Scenario {
-    let fault = "[[faults]]\nwhat = \"pause\"\ntarget = \"holder\"\nlasts = \"15s\"\n";
+    let fault = "[[faults]]\nkind = \"pause\"\ntarget = \"holder\"\nduration = \"15s\"\n";
     let workload = "workloads = [\"ledger\"]\nseeds = 10\n";
     Scenario::parse("x", "x.toml", &format!("{HEAD}{workload}{fault}at = {at}\n")).unwrap()
 }
@@ -23,10 +23,10 @@ fn results(scenario: &Scenario) -> Results {
 }
 
 #[test]
-fn a_row_whose_fault_never_struck_is_inconclusive() {
+fn a_row_whose_fault_never_fired_is_inconclusive() {
     let mut cut_short = pause_at("\"2s\"");
     cut_short.set("limit=1s").unwrap();
-    let never = [pause_at("{ point = \"before-write\", passing = 99 }"), pause_at("\"9h\""), cut_short];
+    let never = [pause_at("{ point = \"before-write\", occurrence = 99 }"), pause_at("\"9h\""), cut_short];
     let required =
         [Requirement::parse("lost_debits=0").unwrap(), Requirement::parse("double_holders=0").unwrap()];
     for scenario in never {
@@ -42,10 +42,10 @@ fn a_row_whose_fault_never_struck_is_inconclusive() {
     }
 }
 
-/// The holder is still asleep when the run is cut off: its late write never comes.
+/// The holder is still paused at the time limit, so it never sends its stale write.
 #[test]
-fn a_fault_that_had_no_time_to_do_harm_is_inconclusive() {
-    let mut cut_short = pause_at("{ point = \"before-write\", passing = 2 }");
+fn a_fault_without_time_to_take_effect_is_inconclusive() {
+    let mut cut_short = pause_at("{ point = \"before-write\", occurrence = 2 }");
     for (limit, is_short) in [("limit=8s", true), ("limit=10min", false)] {
         cut_short.set(limit).unwrap();
         let results = results(&cut_short);
@@ -59,8 +59,8 @@ fn a_fault_that_had_no_time_to_do_harm_is_inconclusive() {
 }
 
 #[test]
-fn a_row_whose_fault_struck_is_judged() {
-    let results = results(&pause_at("{ point = \"before-write\", passing = 1 }"));
+fn a_row_whose_fault_fired_is_judged() {
+    let results = results(&pause_at("{ point = \"before-write\", occurrence = 1 }"));
     for row in &results.rows {
         assert_eq!(row.faults, [Strikes { applies: true, runs: 10 }]);
         assert_eq!(row.exclusion(), Verdict::Fail);
@@ -69,7 +69,7 @@ fn a_row_whose_fault_struck_is_judged() {
 }
 
 #[test]
-fn json_says_in_how_many_runs_each_fault_struck() {
+fn json_counts_the_runs_in_which_each_fault_fired() {
     let scenario = pause_at("\"9h\"");
     let results = results(&scenario);
     let text =
@@ -83,7 +83,7 @@ fn json_says_in_how_many_runs_each_fault_struck() {
 }
 
 #[test]
-fn a_workload_in_which_the_fault_cannot_strike_is_refused() {
+fn a_workload_in_which_the_fault_cannot_fire_is_rejected() {
     let scenario = builtin::find("slow-downstream").unwrap().scenario().unwrap();
     let wanted = Wanted { workloads: vec!["ledger".to_owned()], ..Wanted::default() };
     let error = Selection::of(&scenario, &wanted).unwrap_err();
@@ -92,7 +92,7 @@ fn a_workload_in_which_the_fault_cannot_strike_is_refused() {
 }
 
 #[test]
-fn a_file_with_rows_in_which_no_fault_can_strike_is_refused() {
+fn a_file_with_rows_in_which_no_fault_can_fire_is_rejected() {
     let parse = |workloads: &str, locks: &str, fault: &str| {
         let text = format!(
             "{}workloads = {workloads}\n[[faults]]\n{fault}at = \"2s\"\n",
@@ -100,19 +100,19 @@ fn a_file_with_rows_in_which_no_fault_can_strike_is_refused() {
         );
         Scenario::parse("x", "x.toml", &text)
     };
-    let refusal = |workloads, locks, fault| parse(workloads, locks, fault).unwrap_err().to_string();
-    let downstream = "what = \"pause\"\ntarget = \"downstream\"\nlasts = \"9s\"\n";
+    let error = |workloads, locks, fault| parse(workloads, locks, fault).unwrap_err().to_string();
+    let downstream = "kind = \"pause\"\ntarget = \"downstream\"\nduration = \"9s\"\n";
     let both = "[\"ledger\", \"invoice\"]";
-    assert!(refusal(both, "[\"redis\"]", downstream).contains("never calls `downstream`"));
+    assert!(error(both, "[\"redis\"]", downstream).contains("never calls `downstream`"));
     assert!(parse("[\"invoice\"]", "[\"redis\"]", downstream).is_ok());
-    let redis = "what = \"kill\"\ntarget = \"redis\"\n";
+    let redis = "kind = \"kill\"\ntarget = \"redis\"\n";
     let with_baseline = parse(both, "[\"redis\", \"none\"]", redis).unwrap();
     let applies = |row| can_strike(&with_baseline.faults[0], row).is_ok();
     for row in with_baseline.rows() {
         assert_eq!(applies(row), row.lock.name == "redis", "without a lock there is no server");
     }
     let second = format!("{downstream}at = \"1s\"\n[[faults]]\n{redis}");
-    assert!(parse(both, "[\"redis\"]", &second).is_ok(), "one of the two strikes in each row");
+    assert!(parse(both, "[\"redis\"]", &second).is_ok(), "one of the two fires in each row");
 }
 
 #[test]
@@ -122,20 +122,20 @@ fn a_link_that_carries_nothing_cannot_be_cut() {
         ("holder", "waiter", "clients send nothing to each other"),
         ("client-1", "client-2", "clients send nothing to each other"),
     ] {
-        let fault = format!("[[faults]]\nwhat = \"cut\"\ntarget = \"{from}\"\nto = \"{to}\"\nat = \"2s\"\n");
+        let fault = format!("[[faults]]\nkind = \"cut\"\ntarget = \"{from}\"\nto = \"{to}\"\nat = \"2s\"\n");
         let error = Scenario::parse("x", "x.toml", &format!("{HEAD}{fault}")).unwrap_err().to_string();
         assert!(error.contains(why), "{error}");
     }
 }
 
 #[test]
-fn what_struck_is_in_the_history() {
+fn fired_faults_appear_in_the_history() {
     for at in ["\"2s\"", "\"9h\"", "{ event = \"grant\", occurrence = 30 }", "\"25s\""] {
         let scenario = pause_at(at);
         for seed in 0..10 {
             let output = run(&scenario.run_config(scenario.rows()[0], seed));
-            let is_told = output.entries.iter().any(|entry| matches!(entry.event, Event::Nemesis(_)));
-            assert_eq!(output.struck, [is_told], "{at}, seed {seed}");
+            let is_recorded = output.entries.iter().any(|entry| matches!(entry.event, Event::Nemesis(_)));
+            assert_eq!(output.struck, [is_recorded], "{at}, seed {seed}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! A swarm of scenario files that nobody wrote: whatever goes wrong in them, a run ends, is the same a second
-//! time, and leaves a history that is true and that some rule explains.
+//! Swarm testing with generated scenario files. Every run must terminate, be deterministic, and produce a
+//! consistent history in which every finding is explained.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use fencepost_scenarios::{Exit, Scenario, fence_name, judge};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 
-/// How many files: ten thousand now and then, with `FENCEPOST_CASES=10000`.
+/// Sets the number of files. Use `FENCEPOST_CASES=10000` for an occasional long run.
 fn cases() -> ProptestConfig {
     let cases = std::env::var("FENCEPOST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig {
@@ -22,7 +22,7 @@ fn cases() -> ProptestConfig {
     }
 }
 
-/// What a file says.
+/// A generated scenario file.
 #[derive(Clone, Debug)]
 struct File {
     clients: u32,
@@ -34,25 +34,24 @@ struct File {
     drift_ppm: i64,
     restart: &'static str,
     retry_writes: &'static str,
-    /// Beside those that have no bug.
+    /// A flawed fence to run in addition to the sound ones.
     flawed_fence: &'static str,
     faults: Vec<Fault>,
-    /// Its locks.
     locks: Vec<&'static str>,
-    /// Which row of its table is run twice.
+    /// The index of the row that is run twice.
     repeated_row: usize,
 }
 
 /// One `[[faults]]`.
 #[derive(Clone, Debug)]
 struct Fault {
-    what: &'static str,
-    /// The keys that only its kind has, as they stand in a file.
+    kind: &'static str,
+    /// The kind-specific keys, as TOML lines.
     own: String,
     target: &'static str,
     at: String,
-    /// For ever if absent.
-    lasts_ms: Option<u64>,
+    /// `None` for a permanent fault.
+    duration_ms: Option<u64>,
 }
 
 impl Fault {
@@ -64,15 +63,15 @@ impl Fault {
 impl fmt::Display for File {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let locks: Vec<String> = self.locks.iter().map(|lock| format!("\"{lock}\"")).collect();
-        writeln!(out, "format = 1\ntitle = \"One of a swarm\"\nstory = \"Anything may go wrong.\"")?;
+        writeln!(out, "format = 1\ntitle = \"One of a swarm\"\ndescription = \"Anything may go wrong.\"")?;
         writeln!(out, "locks = [{}]", locks.join(", "))?;
         let fences = FENCES.iter().filter(|fence| !fence.is_flawed || fence.name == self.flawed_fence);
         let fences: Vec<String> = fences.map(|fence| format!("\"{}\"", fence.name)).collect();
-        // Those that compare tokens need a lock that has them.
+        // Fences that check tokens need a lock that issues them.
         if LOCKS.iter().any(|lock| lock.tokens && self.locks.contains(&lock.name)) {
             writeln!(out, "fences = [{}]", fences.join(", "))?;
         }
-        // A row in which nothing can go wrong is refused.
+        // The parser rejects a workload in which no fault can fire.
         if self.faults.iter().all(|fault| fault.concerns("downstream")) {
             writeln!(out, "workloads = [\"invoice\"]")?;
         }
@@ -89,23 +88,23 @@ impl fmt::Display for File {
 
 impl fmt::Display for Fault {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Fault { what, own, target, at, lasts_ms } = self;
-        writeln!(out, "\n[[faults]]\nwhat = \"{what}\"\n{own}target = \"{target}\"\nat = {at}")?;
-        lasts_ms.map_or(Ok(()), |lasts_ms| writeln!(out, "lasts = \"{lasts_ms}ms\""))
+        let Fault { kind, own, target, at, duration_ms } = self;
+        writeln!(out, "\n[[faults]]\nkind = \"{kind}\"\n{own}target = \"{target}\"\nat = {at}")?;
+        duration_ms.map_or(Ok(()), |duration_ms| writeln!(out, "duration = \"{duration_ms}ms\""))
     }
 }
 
-/// How many seeds each row of a file is run with.
+/// The number of seeds per row.
 const SEEDS: u64 = 2;
 
-/// How many locks a file has, with eleven guarded workloads each if they have tokens.
+/// The number of locks per file. A lock with tokens has eleven rows.
 const LOCKS_OF_FILE: usize = 5;
 
 const SERVERS: [&str; 3] = ["redis", "ledger", "downstream"];
 const CLIENTS: [&str; 3] = ["holder", "waiter", "client-1"];
-/// Who passes the points of a client.
+/// The targets that reach the client-side points.
 const HOLDERS: [&str; 2] = ["holder", "client-1"];
-/// Some of a role.
+/// Subsets of roles.
 const PARTS: [&str; 3] = ["minority of clients", "all clients", "majority of nodes"];
 
 fn targets() -> impl Strategy<Value = &'static str> {
@@ -116,8 +115,8 @@ fn times(to_ms: u64) -> impl Strategy<Value = u64> {
     prop_oneof![0..to_ms, select(vec![0, 1, 1_000, to_ms])]
 }
 
-/// What of whom, with the keys of its own.
-fn whats() -> impl Strategy<Value = (&'static str, String, &'static str)> {
+/// Generates a fault kind, its specific keys and a target.
+fn kinds_and_targets() -> impl Strategy<Value = (&'static str, String, &'static str)> {
     let cause = select(vec!["gc", "sigstop", "page-fault", "vm-steal"]);
     let by = select(vec![-31_000, -2_000, -1, 1, 500, 2_000, 31_000]);
     let ppm = select(vec![-500_000, -20_000, 0, 200, 20_000, 500_000]);
@@ -127,7 +126,7 @@ fn whats() -> impl Strategy<Value = (&'static str, String, &'static str)> {
             if there { (client, server) } else { (server, client) }
         },
     );
-    let none = |what| targets().prop_map(move |target| (what, String::new(), target));
+    let none = |kind| targets().prop_map(move |target| (kind, String::new(), target));
     prop_oneof![
         (cause, targets()).prop_map(|(cause, target)| ("pause", format!("cause = \"{cause}\"\n"), target)),
         none("terminate"),
@@ -139,10 +138,10 @@ fn whats() -> impl Strategy<Value = (&'static str, String, &'static str)> {
             ("clock-rate", format!("wall_ppm = {wall}\nmonotonic_ppm = {monotonic}\n"), target)
         }),
         ends.clone().prop_map(|(from, to)| ("hold-message", format!("to = \"{to}\"\n"), from)),
-        (ends, any::<bool>()).prop_map(|((from, to), both_ways)| {
-            ("cut", format!("to = \"{to}\"\nboth_ways = {both_ways}\n"), from)
+        (ends, any::<bool>()).prop_map(|((from, to), bidirectional)| {
+            ("cut", format!("to = \"{to}\"\nbidirectional = {bidirectional}\n"), from)
         }),
-        (shaky(), targets()).prop_map(|((what, own), target)| (what, own.to_owned(), target)),
+        (clock_and_link_faults(), targets()).prop_map(|((kind, own), target)| (kind, own.to_owned(), target)),
         select(vec!["one", "halves", "bridge", "ring"]).prop_map(|shape| (
             "partition",
             format!("shape = \"{shape}\"\n"),
@@ -154,12 +153,11 @@ fn whats() -> impl Strategy<Value = (&'static str, String, &'static str)> {
             ("lying-fsync", ""),
             ("failing-fsync", "")
         ])
-        .prop_map(|(what, own)| (what, own.to_owned(), "ledger")),
+        .prop_map(|(kind, own)| (kind, own.to_owned(), "ledger")),
     ]
 }
 
-/// Clocks and links that are not as they should be.
-fn shaky() -> impl Strategy<Value = (&'static str, &'static str)> {
+fn clock_and_link_faults() -> impl Strategy<Value = (&'static str, &'static str)> {
     select(vec![
         ("clock-ramp", "to_ppm = 300000\nover = \"20s\"\n"),
         ("clock-ramp", "to_ppm = -300000\nover = \"1s\"\n"),
@@ -173,8 +171,8 @@ fn shaky() -> impl Strategy<Value = (&'static str, &'static str)> {
     ])
 }
 
-/// When it begins: at a time, after an event, or at a point that its target passes.
-fn begins(target: &'static str) -> impl Strategy<Value = String> {
+/// Generates a time, an event, or a point that the target reaches.
+fn triggers(target: &'static str) -> impl Strategy<Value = String> {
     let event =
         (select(vec!["grant", "release"]), 1..6_u32, times(12_000)).prop_map(|(event, nth, after_ms)| {
             format!("{{ event = \"{event}\", occurrence = {nth}, after = \"{after_ms}ms\" }}")
@@ -186,19 +184,19 @@ fn begins(target: &'static str) -> impl Strategy<Value = String> {
         _ => return prop_oneof![at, event].boxed(),
     };
     let point = (select(points), 1..8_u32)
-        .prop_map(|(point, passing)| format!("{{ point = \"{point}\", passing = {passing} }}"));
+        .prop_map(|(point, occurrence)| format!("{{ point = \"{point}\", occurrence = {occurrence} }}"));
     prop_oneof![at, event, point].boxed()
 }
 
 fn faults() -> impl Strategy<Value = Fault> {
-    let lasts = prop_oneof![4 => times(30_000).prop_map(Some), 1 => Just(None)];
-    (whats(), lasts).prop_flat_map(|((what, own, target), lasts_ms)| {
-        let lasts_ms = match kinds::named(what).expect("there is such a kind").end {
-            End::IfWanted(_) => lasts_ms,
-            End::Always(_) => lasts_ms.or(Some(5_000)),
+    let duration = prop_oneof![4 => times(30_000).prop_map(Some), 1 => Just(None)];
+    (kinds_and_targets(), duration).prop_flat_map(|((kind, own, target), duration_ms)| {
+        let duration_ms = match kinds::named(kind).expect("there is such a kind").end {
+            End::IfWanted(_) => duration_ms,
+            End::Always(_) => duration_ms.or(Some(5_000)),
             End::ByItself(_) => None,
         };
-        begins(target).prop_map(move |at| Fault { what, own: own.clone(), target, at, lasts_ms })
+        triggers(target).prop_map(move |at| Fault { kind, own: own.clone(), target, at, duration_ms })
     })
 }
 
@@ -208,12 +206,12 @@ fn files() -> impl Strategy<Value = File> {
         (select(vec![100, 300, 20_000]), select(vec![1_000, 100, 3_000]), select(vec![0, 200, 50_000]));
     let retry_writes = select(RETRIES.iter().map(|it| it.0).collect::<Vec<_>>());
     let flawed = FENCES.iter().filter(|fence| fence.is_flawed).map(|fence| fence.name);
-    let habits = (select(vec!["forget", "ask", "redo"]), retry_writes, select(flawed.collect::<Vec<_>>()));
+    let policies = (select(vec!["forget", "ask", "redo"]), retry_writes, select(flawed.collect::<Vec<_>>()));
     let redis = LOCKS.iter().filter(|lock| lock.family.name == "redis").map(|lock| lock.name);
     let locks = subsequence(redis.collect::<Vec<_>>(), LOCKS_OF_FILE);
-    (numbers, network, habits, prop::collection::vec(faults(), 1..4), (locks, 0..55_usize)).prop_map(
-        |(numbers, (latency_us, timeout_ms, drift_ppm), habits, faults, (locks, repeated_row))| {
-            let (restart, retry_writes, flawed_fence) = habits;
+    (numbers, network, policies, prop::collection::vec(faults(), 1..4), (locks, 0..55_usize)).prop_map(
+        |(numbers, (latency_us, timeout_ms, drift_ppm), policies, faults, (locks, repeated_row))| {
+            let (restart, retry_writes, flawed_fence) = policies;
             let (clients, lease_ms, (work_ms, more_ms), fsync_ms) = numbers;
             let work_ms = (work_ms, work_ms + more_ms);
             File {
@@ -256,7 +254,7 @@ fn survives(file: &File) -> Result<(), String> {
     }
     let unexplained = results.rows.iter().find_map(|row| Some((row.row, row.first_unexplained?.seed)));
     match (judge::exit(&results, &[]), unexplained) {
-        (Exit::OurFault, None) => Err("it is our fault".to_owned()),
+        (Exit::OurFault, None) => Err("internal error".to_owned()),
         (_, Some((row, seed))) => {
             let (lock, fence, workload) = (row.lock.name, fence_name(row.fence), row.workload.name);
             Err(format!("no rule explains seed {seed} of {lock}, {fence}, {workload}"))
@@ -269,9 +267,9 @@ proptest! {
     #![proptest_config(cases())]
 
     #[test]
-    fn nothing_is_our_fault(file in files()) {
-        if let Err(what) = survives(&file) {
-            return Err(TestCaseError::fail(format!("{what}\n{file}")));
+    fn no_file_causes_an_internal_error(file in files()) {
+        if let Err(error) = survives(&file) {
+            return Err(TestCaseError::fail(format!("{error}\n{file}")));
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The decision matrix: typical locks under every family of faults, and what follows for whoever has to choose one.
+//! The decision matrix: typical locks under every fault family, and the resulting recommendations.
 //!
-//! A family is something that people take for granted, and one scenario or several that break it: servers of different kinds
-//! lose power in different ways.
+//! A family is an assumption together with the scenarios that violate it. It can need several, because different
+//! kinds of server fail differently.
 
 pub mod advice;
 mod cost;
@@ -23,43 +23,43 @@ pub use cost::Cost;
 pub use document::{Document, SCHEMA};
 pub use fit::{Cell, Fit};
 
-/// With how many seeds each cell is run unless somebody says otherwise.
+/// The default number of seeds per cell.
 pub const SEEDS: u64 = 100;
 
-/// How many jobs of 10,000 may be begun twice because of one fault, if a lock is only there to save work.
+/// The default budget of an efficiency lock: duplicate runs per fault in 10,000 jobs.
 pub const DUPLICATES: u64 = 10;
 
-/// Something that people take for granted.
+/// A family of faults that violate one assumption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Family {
-    /// The column of the table.
+    /// The column heading.
     pub name: &'static str,
-    /// What is taken for granted.
+    /// The violated assumption.
     pub assumption: &'static str,
-    /// The scenarios that break it, each for some of the locks.
+    /// The scenarios that violate it. Each covers some of the locks.
     scenarios: &'static [&'static str],
-    /// Whether a lock must stand it to be fit for anything.
+    /// Whether the family affects a lock's ratings.
     pub counts: bool,
 }
 
-/// The columns, in their order.
+/// The fault families, in column order.
 pub const FAMILIES: &[Family] = &[
     Family {
         name: "pause",
-        assumption: "no process is stopped for longer than a lease",
+        assumption: "no process is paused for longer than a lease",
         scenarios: &["matrix-pause", "matrix-long-pause"],
         counts: true,
     },
     Family {
         name: "delay",
-        assumption: "no message is on its way for longer than a lease",
+        assumption: "no message is delayed for longer than a lease",
         scenarios: &["matrix-delay", "matrix-long-delay", "matrix-delay-in-database"],
         counts: true,
     },
     Family { name: "clock", assumption: "no clock jumps", scenarios: &["matrix-clock"], counts: true },
     Family {
         name: "crash",
-        assumption: "no server forgets what it has granted",
+        assumption: "no server loses a grant",
         scenarios: &[
             "matrix-crash",
             "matrix-crash-of-the-leader",
@@ -70,13 +70,13 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "cut",
-        assumption: "who reaches the data reaches the lock",
+        assumption: "a client that can reach the data can reach the lock service",
         scenarios: &["matrix-cut"],
         counts: true,
     },
     Family {
         name: "disk",
-        assumption: "a disk keeps what it has confirmed",
+        assumption: "a disk keeps the writes that it has acknowledged",
         scenarios: &["matrix-disk"],
         counts: false,
     },
@@ -85,48 +85,48 @@ pub const FAMILIES: &[Family] = &[
 const DEATH: &str = "matrix-death";
 const CALM: &str = "matrix-calm";
 
-/// A scenario of the matrix, and the rows of it that are wanted.
+/// One scenario of the matrix and its selected rows.
 #[derive(Clone, Debug)]
 pub struct Part {
-    /// What it breaks; nothing if it is about costs.
+    /// The fault family, or `None` if the part measures costs.
     pub family: Option<&'static Family>,
     /// The scenario.
     pub scenario: Scenario,
     selection: Selection,
 }
 
-/// What became of a part.
+/// A completed part.
 #[derive(Clone, Debug)]
 pub struct Finished {
-    /// Which.
+    /// The part that was run.
     pub part: Part,
-    /// What its rows add up to.
+    /// Its results.
     pub results: Results,
 }
 
-/// All that the matrix knows.
+/// The results of a matrix run.
 #[derive(Clone, Debug)]
 pub struct Matrix {
-    /// The locks, in the order of its rows.
+    /// The locks, in row order.
     pub locks: Vec<&'static LockInfo>,
-    /// The parts, in their order.
+    /// The completed parts, in run order.
     pub parts: Vec<Finished>,
-    /// What each lock costs.
+    /// The cost of each lock, in row order.
     pub costs: Vec<Cost>,
-    /// With how many seeds each cell was run.
+    /// The number of seeds per cell.
     pub seeds: u64,
-    /// Whether it was stopped before everything was run: only whole parts are here.
+    /// Whether the run was interrupted. Incomplete parts are omitted.
     pub interrupted: bool,
 }
 
-/// Somebody has named a lock that does not exist.
+/// An unknown lock name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("there is no lock `{name}`: {}\n{}", lock_names::suggestion(name), lock_names::LIST_HINT)]
 pub struct NoSuchLock {
     name: String,
 }
 
-/// What there is to run: for the typical locks, or for those that somebody names.
+/// Plans the parts for the named locks, or for the typical locks if `names` is empty.
 ///
 /// # Errors
 /// [`NoSuchLock`].
@@ -141,7 +141,8 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
     let mut parts = Vec::new();
     for (family, name) in with_family.chain([(None, DEATH), (None, CALM)]) {
         let mut scenario = scenario(name);
-        let is_for = |lock: &&LockInfo| like(lock, &typical).is_some_and(|it| scenario.locks.contains(&it));
+        let is_for =
+            |lock: &&LockInfo| representative(lock, &typical).is_some_and(|it| scenario.locks.contains(&it));
         scenario.locks = wanted.iter().copied().filter(is_for).collect();
         let rows = scenario.rows().into_iter().filter(|row| is_cell(*row, family.is_some()));
         let selection = Selection { rows: rows.map(|row| (row, seeds)).collect(), first_seed: 0 };
@@ -152,20 +153,20 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
     Ok(parts)
 }
 
-/// The locks that are run unless somebody names others, in the order of the table.
+/// Returns the default locks, in row order.
 fn typical() -> Vec<&'static LockInfo> {
     let mut locks = scenario("matrix-cut").locks;
-    // Without a lock there is nothing to be cut off from.
+    // `matrix-cut` omits the unlocked baseline, which has no service to be partitioned from.
     let others = scenario("matrix-pause").locks.into_iter().filter(|lock| !locks.contains(lock));
     locks.extend(others.collect::<Vec<_>>());
     locks
 }
 
 fn scenario(name: &str) -> Scenario {
-    builtin::load(name).expect("it is compiled in")
+    builtin::load(name).expect("the scenario is built in")
 }
 
-/// Any lock by its own name, or the typical ones of a family by its name with a `*`.
+/// Resolves a lock name, or `family*` to the typical locks of that family.
 fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockInfo>, NoSuchLock> {
     let of_family =
         |lock: &&&LockInfo| name.strip_suffix('*').map(catalogue::canonical_name) == Some(lock.family.name);
@@ -179,20 +180,20 @@ fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockI
     Ok(found)
 }
 
-/// The typical lock that meets the same faults: itself, or one of the same service whose data are in the same place.
-fn like(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'static LockInfo> {
+/// Returns the typical lock whose faults `lock` gets: itself, or one with the same service and data placement.
+fn representative(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'static LockInfo> {
     let is_elsewhere = |lock: &LockInfo| lock.data == Data::Elsewhere;
     let of_family = || typical.iter().copied().filter(|it| it.family == lock.family);
     let itself = of_family().find(|it| *it == lock);
-    let same_place = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));
+    let same_placement = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));
     // A family without a typical lock gets the faults of a consensus cluster or of a single server.
     let has_leader = lock.family.aims.roles.iter().any(|role| role.name == "leader");
     let same_shape = || catalogue::lock(if has_leader { "etcd" } else { "redis" });
-    itself.or_else(same_place).or_else(|| of_family().next()).or_else(same_shape)
+    itself.or_else(same_placement).or_else(|| of_family().next()).or_else(same_shape)
 }
 
-/// Of each lock the ledger without a fence, with one that compares tokens if it has them, and with one that compares versions;
-/// and invoices that know what was charged: who comes twice harms nobody there, and only his work is lost.
+/// Returns `true` for the rows that the matrix needs: the ledger without a fence, with tokens (if the lock has
+/// them) and with `cas`, and idempotent invoices, where a duplicate run only wastes work.
 fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
     match (workload.name, fence) {
         ("ledger", FenceMode::Off) => true,
@@ -201,19 +202,19 @@ fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
     }
 }
 
-/// One that compares the lock's tokens; versions if it has none.
+/// Returns `read-write` if the lock has tokens, and `cas` otherwise.
 fn best_fence(lock: &LockInfo) -> FenceMode {
     if applies(lock, FenceMode::ReadWrite) { FenceMode::ReadWrite } else { FenceMode::Cas }
 }
 
 impl Part {
-    /// How many runs it takes.
+    /// Returns the number of runs in this part.
     pub fn runs(&self) -> u64 {
         self.selection.runs()
     }
 }
 
-/// Runs all parts; `progress` is told of each finished run.
+/// Runs all parts, calling `progress` after each run.
 ///
 /// # Errors
 /// [`RunError`].
@@ -225,7 +226,7 @@ pub fn run(
 ) -> Result<Matrix, RunError> {
     let mut matrix =
         Matrix { locks: Vec::new(), parts: Vec::new(), costs: Vec::new(), seeds, interrupted: false };
-    // The last part has all that are a lock; what is none comes after them.
+    // The last part lists every real lock, so the unlocked baseline comes last.
     for lock in parts.iter().rev().flat_map(|part| &part.scenario.locks) {
         if !matrix.locks.contains(lock) {
             matrix.locks.push(lock);

@@ -1,4 +1,4 @@
-//! All scenarios against their expectations, and each run twice: what a team runs in CI.
+//! Runs a set of scenarios for CI, checking their expectations and their determinism.
 
 mod document;
 
@@ -19,111 +19,112 @@ use crate::output::command_line::{Program, STDIN};
 
 pub use document::{Document, SCHEMA};
 
-/// How many seeds of each row are run a second time.
+/// The number of seeds per row that the determinism check repeats.
 pub const REPEATED_SEEDS: u64 = 50;
 
-/// What there is to run.
+/// One scenario of a suite.
 #[derive(Debug)]
 pub struct Entry {
-    /// What to type to get it again.
+    /// The name or path that loads the scenario.
     pub file: String,
-    /// The scenario, or why it is none.
+    /// The scenario, or the error from loading it.
     pub scenario: Result<Scenario, LoadError>,
 }
 
-/// What became of all scenarios.
+/// The results of a suite.
 #[derive(Debug)]
 pub struct Report {
-    /// How this program was started.
+    /// The command prefix for reproduction commands.
     pub program: Program,
-    /// How many seeds of each row were asked for, if not the scenarios' own numbers.
+    /// The requested seeds per row, or `None` for each scenario's own number.
     pub seeds: Option<u64>,
-    /// Each of them, in order.
+    /// The outcome of each scenario, in run order.
     pub outcomes: Vec<Outcome>,
 }
 
-/// What became of one file.
+/// The outcome of one file.
 #[derive(Debug)]
 pub struct Outcome {
-    /// What to type to get it again.
+    /// The name or path that loads the scenario.
     pub file: String,
-    /// The verdict, or why there is none.
+    /// The verdict, or the error that prevented one.
     pub verdict: Result<Verdict, Trouble>,
-    /// How long that took.
+    /// The elapsed wall time.
+    #[doc(alias = "elapsed")]
     pub took: Duration,
 }
 
-/// Why there is no verdict.
+/// The reason why a scenario has no verdict.
 #[derive(Debug, Error)]
 pub enum Trouble {
     /// The scenario cannot be loaded.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// It cannot be run to its end.
+    /// The run failed.
     #[error(transparent)]
     Run(#[from] RunError),
-    /// Somebody stopped the suite before.
-    #[error("interrupted before it was finished")]
+    /// The suite was interrupted before the scenario finished.
+    #[error("interrupted before it finished")]
     Interrupted,
 }
 
-/// What became of one scenario.
+/// The verdict on one scenario.
 #[derive(Debug)]
 pub struct Verdict {
     /// The scenario, as it was run.
     pub scenario: Scenario,
-    /// What its rows add up to.
+    /// Its results.
     pub results: Results,
-    /// Why its expectations were not judged, if there were too few seeds for that.
+    /// The reason for skipping the expectations, if too few seeds were run.
     pub not_judged: Option<String>,
-    /// What was expected and did not hold.
+    /// The expectations that failed.
     pub failures: Vec<Failure>,
     /// Whether the second run of its first seeds gave the same digests.
     pub deterministic: bool,
-    /// What it means for the caller.
+    /// The exit status for this scenario.
     pub exit: Exit,
 }
 
-/// How a file counts: each counts once.
+/// The status of one file in a suite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// Everything is as expected.
+    /// Every expectation held.
     Passed,
-    /// Something is not as expected.
+    /// An expectation failed.
     Failed,
-    /// Nothing speaks against it, but of some row nothing can be concluded.
+    /// No expectation failed, but a row is inconclusive.
     Inconclusive,
-    /// Nothing was held against what is expected.
+    /// No expectation was evaluated.
     NotJudged,
-    /// It cannot be read, or there is a fault of ours.
+    /// The file could not be loaded or run, or an internal error occurred.
     Error,
-    /// The suite was interrupted before.
+    /// The suite was interrupted before the file finished.
     Unfinished,
 }
 
-/// A fault of ours.
+/// An internal error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnFault {
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// The run that shows it, if one run can.
+    /// A run that reproduces the error, if a single run can.
     pub example: Option<(Row, Example)>,
 }
 
 impl Report {
-    /// How many files count like this.
+    /// Returns the number of files with this status.
     pub fn count(&self, status: Status) -> usize {
         self.outcomes.iter().filter(|it| it.status() == status).count()
     }
 
-    /// What it means for the caller: that a scenario was not judged is inconclusive.
+    /// Returns the exit status of the suite. A scenario that was not judged counts as inconclusive.
     pub fn exit(&self) -> Exit {
         self.outcomes.iter().fold(Exit::AsExpected, |exit, it| exit.and(it.exit()))
     }
 }
 
 impl Outcome {
-    /// Its file without the ending, which tells files of one name in several folders apart.
+    /// Returns the path without its extension, which distinguishes files of the same name in different directories.
     pub fn name(&self) -> &str {
         let path = self.file.strip_prefix("./").unwrap_or(&self.file);
         match path {
@@ -133,7 +134,7 @@ impl Outcome {
         }
     }
 
-    /// How it counts.
+    /// Classifies the outcome.
     pub fn status(&self) -> Status {
         match &self.verdict {
             Err(Trouble::Interrupted) => Status::Unfinished,
@@ -157,91 +158,92 @@ impl Outcome {
         }
     }
 
-    /// Why it is an error, if it is one.
+    /// Returns the messages of load, run and internal errors.
     pub fn errors(&self) -> Vec<String> {
         match &self.verdict {
             Ok(verdict) => verdict.own_faults().into_iter().map(|fault| fault.message).collect(),
-            Err(trouble) => vec![trouble.to_string()],
+            Err(error) => vec![error.to_string()],
         }
     }
 }
 
 impl Verdict {
-    /// What is a fault of ours in it.
+    /// Returns the internal errors: nondeterminism and unexplained findings.
+    #[doc(alias = "internal_errors")]
     pub fn own_faults(&self) -> Vec<OwnFault> {
         let message = format!(
-            "the first {REPEATED_SEEDS} seeds have other histories on another number of threads: \
-             this is a fault of ours, please report it"
+            "the first {REPEATED_SEEDS} seeds produce different histories with a different thread \
+                count: this is an internal error, please report it"
         );
         let repetition = (!self.deterministic).then_some(OwnFault { message, example: None });
         let unexplained = self.results.rows.iter().filter_map(|row| {
             let example = row.first_unexplained?;
             let (lock, seed) = (row.row.lock.name, example.seed);
             let message = format!(
-                "{lock}, seed {seed}: no rule explains a finding: this is a fault of ours, please report it"
+                "{lock}, seed {seed}: no rule explains a finding: this is an internal error, please report it"
             );
             Some(OwnFault { message, example: Some((row.row, example)) })
         });
         repetition.into_iter().chain(unexplained).collect()
     }
 
-    /// Why nothing was held against what is expected.
+    /// Returns why no expectation was evaluated, or `None` if they were.
     pub fn why_not_judged(&self) -> Option<String> {
         let expects_nothing = self.scenario.expectations.is_empty();
         let nothing = || "nothing is expected: there is no [[expect]] in the file".to_owned();
         self.not_judged.clone().or_else(|| expects_nothing.then(nothing))
     }
 
-    /// Whether nothing is expected of a row.
+    /// Returns `true` if no expectation selects the row.
     pub fn expects_nothing_of(&self, row: &RowResult) -> bool {
         self.scenario.expectations_of(row.row).next().is_none()
     }
 
-    /// Why nothing can be concluded from a row, if nothing can.
+    /// Returns why a row is inconclusive, or `None` if it is not.
     pub fn why_inconclusive(&self, row: &RowResult) -> Option<String> {
         row.inconclusive_reason(&self.scenario).map(|reason| format!("inconclusive: {reason}"))
     }
 }
 
-/// Why there is no suite.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error from collecting the scenarios of a suite.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Debug, Error)]
 pub enum SuiteError {
-    /// A file that was named is not there.
+    /// A named file or scenario does not exist.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// A folder cannot be read.
+    /// A directory cannot be read.
     #[error(transparent)]
     Folder(#[from] Unreadable),
-    /// A folder has no scenario.
-    #[error("{path}: no scenario (*.toml) in this folder, nor in a folder in it", path = path.display())]
+    /// A directory contains no scenario.
+    #[error("{path}: no scenario (*.toml) in this directory or below it", path = path.display())]
     Empty { path: PathBuf },
 }
 
-/// The scenarios of some folders and the folders in them, by name of file; without folders the ones that are compiled
-/// in. A file that cannot be read or understood is one of them: the others can be run all the same.
+/// Loads the scenarios at or below each path, sorted by file name, or the built-in scenarios if there are no paths.
+/// An unreadable or invalid file still gets an entry, so that the others can run.
 ///
 /// # Errors
-/// [`SuiteError`]: a folder or a file that is not there.
-pub fn load(folders: &[PathBuf]) -> Result<Vec<Entry>, SuiteError> {
+/// [`SuiteError`] if a path does not exist, or a directory is unreadable or has no scenario.
+pub fn load(paths: &[PathBuf]) -> Result<Vec<Entry>, SuiteError> {
     let entry = |file: String| Entry { scenario: builtin::load(&file), file };
-    if folders.is_empty() {
+    if paths.is_empty() {
         return Ok(builtin::all().iter().map(|it| entry(it.name.to_owned())).collect());
     }
     let mut entries = Vec::new();
-    for folder in folders {
-        let is_folder = folder.is_dir();
-        let files = if is_folder { files(folder)? } else { vec![folder.clone()] };
+    for folder in paths {
+        let is_directory = folder.is_dir();
+        let files = if is_directory { files(folder)? } else { vec![folder.clone()] };
         for file in files {
             let path = file.to_string_lossy();
-            // A file without a separator in its path is still a file here, and else it is the name of a scenario.
+            // A bare name is a file if one exists, and a built-in scenario otherwise.
             let is_typed = path == STDIN || is_path(&path) || !file.exists();
             let path = if is_typed { path.into_owned() } else { format!("./{path}") };
             match entry(path) {
                 Entry {
                     scenario: Err(error @ (LoadError::NotFound { .. } | LoadError::Unknown { .. })),
                     ..
-                } if !is_folder => return Err(error.into()),
+                } if !is_directory => return Err(error.into()),
                 entry => entries.push(entry),
             }
         }
@@ -262,9 +264,8 @@ fn files(folder: &Path) -> Result<Vec<PathBuf>, SuiteError> {
     Ok(files)
 }
 
-/// Runs a scenario with its own parameters, judges it, and runs its first seeds again on another number of threads
-/// and in another order. With fewer seeds than its own it is not judged. If it is interrupted, nothing is known
-/// of it.
+/// Runs a scenario and evaluates its expectations, unless `seeds` is below its own number. Then repeats its first
+/// seeds with a different thread count and order. An interrupted run proves nothing.
 ///
 /// # Errors
 /// [`RunError`].
@@ -278,7 +279,7 @@ pub fn run(
     let results = run_scenario(&scenario, &selection, options, progress)?;
     let not_judged = not_judged(&scenario, &selection);
     let failures = if not_judged.is_none() { judge::expectations(&scenario, &results) } else { Vec::new() };
-    let deterministic = repeats(&scenario, &selection, options, progress)?;
+    let deterministic = check_determinism(&scenario, &selection, options, progress)?;
     let of_repetition = match deterministic {
         None => Exit::Interrupted,
         Some(true) => Exit::AsExpected,
@@ -289,7 +290,7 @@ pub fn run(
     Ok(Verdict { scenario, results, not_judged, failures, deterministic, exit })
 }
 
-/// How many runs [`run`] makes.
+/// Returns the number of simulations that [`run`] performs.
 pub fn runs(scenario: &Scenario, seeds: Option<u64>) -> u64 {
     let selection = selection(scenario, seeds);
     selection.runs() + 2 * selection.at_most(REPEATED_SEEDS).runs()
@@ -309,12 +310,12 @@ fn not_judged(scenario: &Scenario, selection: &Selection) -> Option<String> {
     }
     let own = |(row, seeds): &(Row, u64)| (*row, *seeds, scenario.seeds.of(row.lock));
     let (row, seeds, own) = selection.rows.iter().map(own).find(|(_, seeds, own)| seeds < own)?;
-    Some(format!("{seeds} seeds of {} were run, and what is expected is for {own}", row.lock.name))
+    Some(format!("{seeds} seeds of {} were run, but the expectations need {own}", row.lock.name))
 }
 
-/// Whether the first seeds have the same histories on one thread as on several in another order; unknown if it
-/// was interrupted.
-fn repeats(
+/// Checks that the first seeds produce the same histories on one thread as on several in shuffled order. Returns
+/// `None` if interrupted.
+fn check_determinism(
     scenario: &Scenario,
     selection: &Selection,
     options: &Options,
@@ -325,6 +326,6 @@ fn repeats(
     let several = Options { threads: options.threads.max(2), shuffle: Some(REPEATED_SEEDS), ..*options };
     let one = run_scenario(scenario, &first, &one, progress)?;
     let several = run_scenario(scenario, &first, &several, progress)?;
-    let is_whole = !one.interrupted && !several.interrupted;
-    Ok(is_whole.then(|| one.digest() == several.digest()))
+    let is_complete = !one.interrupted && !several.interrupted;
+    Ok(is_complete.then(|| one.digest() == several.digest()))
 }

@@ -16,11 +16,11 @@ use crate::definition::parameters::{Drawn, KNOWN, Parameters};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
 
-/// The stream of the parameters lies beside those of the nodes.
+/// The index of the parameters' random stream, chosen not to collide with a node's.
 const PARAMETERS: u32 = u32::MAX;
 
 impl Scenario {
-    /// Everything that the run of a row with a seed depends on.
+    /// Builds the complete configuration of one row and seed.
     pub fn run_config(&self, row: Row, seed: u64) -> RunConfig {
         let parameters = self.parameters_of(row.lock);
         let drawn = drawn_parameters(parameters, row.lock.family.settings, seed);
@@ -70,7 +70,7 @@ fn drawn_parameters(parameters: &Parameters, settings: &[Setting], seed: u64) ->
     drawn
 }
 
-/// The fault schedule. A parameter has one value in one run: two numbers that name it agree.
+/// Draws the fault schedule. All references to a parameter get the same value within a run.
 fn schedule(
     faults: &[Template],
     seed: u64,
@@ -88,17 +88,17 @@ fn draw(stream: &mut Stream, span: Span) -> i64 {
     stream.between_signed(span.low, span.high)
 }
 
-/// A value of one of the spans; where there is only one, nothing is drawn to choose it.
+/// Draws a value from one of the spans. With a single span, the choice consumes no randomness.
 fn draw_one(stream: &mut Stream, spans: &[Span]) -> i64 {
-    let place = match spans.len() {
+    let index = match spans.len() {
         1 => 0,
         many => draw(stream, Span { low: 0, high: many as i64 - 1 }) as usize,
     };
-    draw(stream, spans[place])
+    draw(stream, spans[index])
 }
 
 fn duration(ns: i64) -> Duration {
-    Duration::from_nanos(u64::try_from(ns).expect("the schema lets no negative duration through here"))
+    Duration::from_nanos(u64::try_from(ns).expect("the parser rejects negative durations here"))
 }
 
 fn durations(span: Span) -> RangeInclusive<Duration> {

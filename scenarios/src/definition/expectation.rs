@@ -1,4 +1,4 @@
-//! What a scenario file expects of a table's rows.
+//! Assertions that a scenario file makes about its rows.
 
 use std::fmt;
 
@@ -6,25 +6,25 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 
-/// One `[[expect]]` of a scenario file: which rows, and what must hold for each of them.
+/// One `[[expect]]` table: a row selector and the checks for each selected row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expectation {
-    /// Of which rows it speaks.
+    /// The rows to check.
     pub selector: Selector,
-    /// What must hold; never empty.
+    /// The assertions. Never empty.
     pub checks: Vec<Check>,
-    /// Its line in the file, from 1.
+    /// The 1-based line in the file.
     pub line: usize,
 }
 
 impl Expectation {
-    /// Whether it speaks of this row.
+    /// Returns `true` if the expectation applies to this row.
     pub fn matches(&self, lock: &LockInfo, fence: FenceMode, workload: &WorkloadInfo) -> bool {
         self.selector.matches(lock, fence, workload)
     }
 }
 
-/// Which rows an expectation speaks of. An empty list means all.
+/// The row filter of an expectation. An empty list matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selector {
     /// Only rows of these locks.
@@ -36,7 +36,7 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Whether the row is one of them.
+    /// Returns `true` if the row is selected.
     pub fn matches(&self, lock: &LockInfo, fence: FenceMode, workload: &WorkloadInfo) -> bool {
         let lock_fits = self.locks.is_empty() || self.locks.iter().any(|it| it.name == lock.name);
         let fence_fits = self.fences.is_empty() || self.fences.contains(&fence);
@@ -46,19 +46,19 @@ impl Selector {
     }
 }
 
-/// One line of an expectation.
+/// One assertion of an expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Check {
-    /// The sum over all seeds compares like this.
+    /// The total over all seeds satisfies the comparison.
     Count(Count, Comparison),
-    /// All who are blamed are among these; see [`blame_holds`].
+    /// Only these parties are blamed. See [`blame_holds`].
     Blame(Vec<Party>),
-    /// The contract, over all seeds.
+    /// The contract has this outcome over all seeds.
     Contract(Contract),
 }
 
 impl Check {
-    /// The key under which the file has it.
+    /// Returns the key of the check in a scenario file.
     pub fn key(&self) -> &'static str {
         match self {
             Check::Count(count, _) => count.name(),
@@ -67,7 +67,7 @@ impl Check {
         }
     }
 
-    /// What breaks if it does not hold.
+    /// Returns the class of property that the check tests.
     pub fn property(&self) -> Property {
         match self {
             Check::Count(count, _) => count.property(),
@@ -75,7 +75,7 @@ impl Check {
         }
     }
 
-    /// What is expected, in the words of the file: `>0`, `holder`, `kept`.
+    /// Formats the expected value: `>0`, `holder`, `kept`.
     pub fn expected(&self) -> String {
         match self {
             Check::Count(_, comparison) => comparison.to_string(),
@@ -86,12 +86,12 @@ impl Check {
     }
 }
 
-/// Whether something bad must not happen, or something good must happen in the end.
+/// A class of correctness property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
     /// Something bad never happens.
     Safety,
-    /// Something good happens in the end.
+    /// Something good eventually happens.
     Liveness,
 }
 
@@ -104,20 +104,20 @@ macro_rules! names {
         }
 
         impl $type {
-            /// All of them, in order.
+            /// Every variant, in declaration order.
             pub const ALL: &[$type] = &[$($type::$variant,)+];
 
-            /// Its name in files.
+            /// Returns the name used in scenario files.
             pub const fn name(self) -> &'static str {
                 match self { $($type::$variant => $name,)+ }
             }
 
-            /// What it means, in one line.
+            /// Returns a one-line description.
             pub const fn meaning(self) -> &'static str {
                 match self { $($type::$variant => $meaning,)+ }
             }
 
-            /// The one of this name.
+            /// Looks up a variant by name.
             pub fn named(name: &str) -> Option<$type> {
                 $type::ALL.iter().copied().find(|it| it.name() == name)
             }
@@ -132,35 +132,35 @@ macro_rules! names {
 }
 
 names! {
-    /// What is counted over all seeds of a row.
+    /// A quantity summed over all seeds of a row.
     Count {
-        DoubleHolders "double_holders" "grants told to a worker while another one believes it holds the lock",
-        DoubleHoldersActing "double_holders_acting" "those in which the old holder acted before it looked again",
-        DoubleGrants "double_grants" "grants while the service itself had another owner",
-        DuplicateRuns "duplicate_runs" "jobs that were begun twice",
-        StaleAccepted "stale_accepted" "writes under an old grant that the resource took",
-        StaleRejected "stale_rejected" "writes under an old grant that the resource refused",
-        Conflicts "conflicts" "refusals of the latest grant",
-        LostDebits "lost_debits" "debits that were certain once and are missing in the end",
-        DestroyedUpdates "destroyed_updates" "versions that a write from an older read overwrote",
-        DestroyedConfirmed "destroyed_confirmed" "those whose debit was confirmed to a worker, or read",
-        DoubleDebits "double_debits" "invoices charged more than once",
-        PhantomDebits "phantom_debits" "debits that nobody made or that were refused",
-        TokenFaults "token_faults" "grants with an equal or smaller token than an earlier one",
-        Unfinished "unfinished" "workers that still wait for the lock at the end of the run",
-        JobsFinished "jobs_finished" "jobs that are done for certain",
-        JobsGivenUp "jobs_given_up" "jobs that nobody finished and somebody gave up",
-        JobsUnknown "jobs_unknown" "of those, the ones that may be done: a write has no known outcome",
-        JobsUnfinished "jobs_unfinished" "all other jobs that the clients had to do",
-        JobsMissed "jobs_missed" "jobs that nobody even began: of the workload tick, the ticks that were missed",
-        AcquireAttempts "acquire_attempts" "how often clients asked for the lock, or looked whether it is theirs, until they had it",
-        StuckMs "stuck_ms" "time in which somebody waits for a lock that nobody uses, above the tolerance, in milliseconds",
-        BlockedMs "blocked_ms" "time in which somebody waits for a holder that is stopped, above the tolerance, in milliseconds",
+        DoubleHolders "double_holders" "grants that reach a client while another client believes that it holds the lock",
+        DoubleHoldersActing "double_holders_acting" "double holders where the older holder acted before checking its lease",
+        DoubleGrants "double_grants" "grants issued while the service had another owner (split brain)",
+        DuplicateRuns "duplicate_runs" "starts of a job after its first",
+        StaleAccepted "stale_accepted" "stale writes that the resource accepted",
+        StaleRejected "stale_rejected" "stale writes that the resource rejected",
+        Conflicts "conflicts" "rejected requests that were not stale",
+        LostDebits "lost_debits" "debits that were acknowledged or read but are missing from the final ledger",
+        DestroyedUpdates "destroyed_updates" "versions overwritten by a write computed from an older read",
+        DestroyedConfirmed "destroyed_confirmed" "destroyed updates whose debit was acknowledged or read",
+        DoubleDebits "double_debits" "debits after the first for the same invoice",
+        PhantomDebits "phantom_debits" "debits in the ledger that were never requested or were rejected",
+        TokenFaults "token_faults" "grants whose token does not exceed all earlier tokens",
+        Unfinished "unfinished" "clients still waiting for the lock at the end of the run",
+        JobsFinished "jobs_finished" "jobs that are known to be done",
+        JobsGivenUp "jobs_given_up" "jobs that a client abandoned and no client finished",
+        JobsUnknown "jobs_unknown" "abandoned jobs that may be done, because a write is indeterminate",
+        JobsUnfinished "jobs_unfinished" "jobs that were neither finished nor abandoned",
+        JobsMissed "jobs_missed" "jobs that no client started, such as missed ticks",
+        AcquireAttempts "acquire_attempts" "requests and polls that clients made until they obtained the lock",
+        StuckMs "stuck_ms" "milliseconds spent waiting for a lock that no client is using, above the tolerance",
+        BlockedMs "blocked_ms" "milliseconds spent waiting for a paused holder, above the tolerance",
     }
 }
 
 impl Count {
-    /// Whether it counts harm done or time and work lost.
+    /// Returns whether the count measures safety or liveness.
     pub const fn property(self) -> Property {
         match self {
             Count::Unfinished
@@ -178,54 +178,54 @@ impl Count {
 }
 
 names! {
-    /// Whose fault a finding is.
+    /// A party that a finding can be blamed on.
     Party {
-        Service "service" "the lock service broke its contract",
-        Token "token" "the fencing tokens are equal or fall",
-        Resource "resource" "the resource broke what its fence mode promises",
+        Service "service" "the lock service violated its guarantees",
+        Token "token" "the fencing tokens repeat or decrease",
+        Resource "resource" "the resource violated the guarantee of its fence mode",
         Client "client" "the client's code has a bug",
-        Holder "holder" "no code is wrong: the holder was stopped, its clock was wrong, or a message was late",
+        Holder "holder" "no bug: the holder was paused, its clock was wrong, or a message was delayed",
     }
 }
 
 names! {
-    /// What became of the contract.
+    /// The outcome of the contract.
     Contract {
-        Kept "kept" "every line of the contract was kept, or does not apply",
-        Broken "broken" "at least one line of the contract was broken",
+        Kept "kept" "every applicable guarantee held",
+        Broken "broken" "at least one guarantee was violated",
     }
 }
 
-/// Whether those who are blamed are as expected.
+/// Returns `true` if the blamed parties match the expectation.
 ///
-/// Everybody who is blamed must be among the expected. If somebody is expected and there are findings, at
-/// least one of them must be blamed: findings that blame nobody are not as expected.
+/// Every blamed party must be expected. If `expected` is not empty and there are findings, at least one party must
+/// be blamed.
 pub fn blame_holds(expected: &[Party], blamed: &[Party], findings: u64) -> bool {
-    let nobody_else = blamed.iter().all(|party| expected.contains(party));
-    nobody_else && (expected.is_empty() || findings == 0 || !blamed.is_empty())
+    let only_expected = blamed.iter().all(|party| expected.contains(party));
+    only_expected && (expected.is_empty() || findings == 0 || !blamed.is_empty())
 }
 
-/// How a count must compare with a number.
+/// A condition on a count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Comparison {
-    /// How the count must stand to the number.
+    /// The operator.
     pub relation: Relation,
-    /// What the count is compared with.
+    /// The right-hand operand.
     pub number: u64,
 }
 
 impl Comparison {
-    /// Reads `0`, `>0`, `>=3`, `<10`.
+    /// Parses `0`, `>0`, `>=3` or `<10`.
     ///
     /// # Errors
-    /// What is wrong, and what to write instead if that is known.
+    /// Returns a message and, if possible, a suggested correction.
     pub fn parse(text: &str) -> Result<Comparison, (String, Option<String>)> {
         let text = text.trim();
         let digits_at = text.find(|c: char| c.is_ascii_digit()).unwrap_or(text.len());
         let (sign, digits) = text.split_at(digits_at);
         let number = match digits.parse::<u64>() {
             Ok(number) if digits.bytes().all(|b| b.is_ascii_digit()) => number,
-            _ => return Err((format!("`{text}` is not understood"), None)),
+            _ => return Err((format!("cannot parse `{text}`"), None)),
         };
         let relation = match sign.trim() {
             "" | "=" => Relation::Equal,
@@ -233,11 +233,11 @@ impl Comparison {
             ">=" => Relation::AtLeast,
             "<" => Relation::Below,
             "<=" => Relation::AtMost,
-            "==" => return Err((format!("`{text}` is not understood"), Some(format!("write `{digits}`")))),
+            "==" => return Err((format!("cannot parse `{text}`"), Some(format!("write `{digits}`")))),
             "!=" | "<>" if number == 0 => {
-                return Err((format!("`{text}` is not understood"), Some("write `>0`".to_owned())));
+                return Err((format!("cannot parse `{text}`"), Some("write `>0`".to_owned())));
             }
-            _ => return Err((format!("`{text}` is not understood"), None)),
+            _ => return Err((format!("cannot parse `{text}`"), None)),
         };
         match (relation, number) {
             (Relation::Below, 0) => Err(("no count is below 0".to_owned(), None)),
@@ -248,7 +248,7 @@ impl Comparison {
         }
     }
 
-    /// Whether the count is as expected.
+    /// Returns `true` if the count satisfies the condition.
     pub const fn holds(self, count: u64) -> bool {
         match self.relation {
             Relation::Equal => count == self.number,
@@ -273,7 +273,7 @@ impl fmt::Display for Comparison {
     }
 }
 
-/// A relation of two numbers.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Relation {
     /// `=`

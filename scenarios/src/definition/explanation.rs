@@ -1,4 +1,4 @@
-//! Why a lock shows no anomaly in a scenario.
+//! Explanations for locks that show no anomaly in a scenario.
 
 /// One `[[explain]]` table. It is the claim of the scenario's author, not a result.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,8 @@
-//! The faults of a scenario file: what × target × when × how long.
+//! The faults of a scenario file: kind, target, trigger and duration.
 //!
-//! A fault of a file is a [`Fault`] of the simulator whose numbers are still to be drawn, and so is each kind
-//! of fault in the [table of them](kinds::all), with keys of a file in the place of its numbers. The table
-//! serves all who speak of faults: the reader of scenario files, `fencepost list faults`, the documentation,
-//! the schema for editors, and the check of saved runs, whose faults are written as a file has them and read.
+//! A [`Template`] is a simulator [`Fault`] whose numbers have not been drawn yet. The [table of kinds](kinds::all)
+//! uses the same structure with a file key in place of each number. It drives the parser, `fencepost list faults`,
+//! the reference, the editor schema and the validation of saved runs.
 
 pub mod fit;
 pub mod keys;
@@ -20,33 +19,34 @@ use crate::syntax::quantity::{Kind, Span};
 /// A fault as a scenario file describes it: its numbers are drawn for each run.
 pub type Template = Fault<Number>;
 
-/// A number of a fault, still to be drawn.
+/// The distribution of one numeric value of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Number {
-    /// What to draw from: first one of the spans, each with the same probability, then a value of it.
+    /// The ranges to draw from. One is chosen uniformly, then a value within it.
     pub spans: Vec<Span>,
-    /// The parameter that the span belongs to. Within one run a parameter has one value: all numbers that
-    /// name it must be given the same one.
+    /// The referenced parameter, or `None` for a literal. All references to a parameter must get the same value
+    /// within a run.
     pub parameter: Option<String>,
 }
 
 impl Number {
-    /// A number that is drawn from one span.
+    /// Creates a number that is drawn from one span.
     pub fn within(span: Span) -> Number {
         Number { spans: vec![span], parameter: None }
     }
 
-    /// Whether it may be drawn.
+    /// Returns `true` if `value` can be drawn.
     pub fn contains(&self, value: i64) -> bool {
         self.spans.iter().any(|span| span.contains(value))
     }
 
-    /// The largest value that may be drawn.
+    /// Returns the largest value that can be drawn.
+    #[doc(alias = "max")]
     pub fn most(&self) -> i64 {
         self.spans.iter().map(|span| span.high).max().expect("a number has a span")
     }
 
-    /// As one writes it; from a long list only the ends.
+    /// Formats the number. More than two spans are abbreviated to their overall range.
     fn written(&self, kind: Kind) -> String {
         let least = self.spans.iter().map(|span| span.low).min().expect("a number has a span");
         match self.spans.as_slice() {
@@ -56,17 +56,17 @@ impl Number {
     }
 }
 
-/// Whether it is the same fault at another time.
+/// Returns `true` if two time-triggered faults differ only in their time.
 pub fn is_again(fault: &Template, other: &Template) -> bool {
     let is_timed = |it: &Template| matches!(it.when, When::Time { .. });
     let is_same = Template { when: other.when.clone(), ..fault.clone() } == *other;
     is_same && fault.when != other.when && is_timed(fault) && is_timed(other)
 }
 
-/// The fault of one run, with every number as `draw` has it.
+/// Instantiates a template, calling `draw` for each number.
 ///
-/// `draw` is asked in a fixed order: what, when, how long. It must answer within the number's spans, and the
-/// same for all numbers that name the same parameter.
+/// The order of calls is fixed: kind, trigger, duration. `draw` must return a value within the number's spans, and
+/// the same value for all references to one parameter.
 pub fn drawn(template: &Template, draw: &mut dyn FnMut(&Number) -> i64) -> Fault {
     template.map(|number| {
         let value = draw(number);

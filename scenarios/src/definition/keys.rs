@@ -1,10 +1,11 @@
-//! The keys of a scenario file, section by section: what the reader takes, what the reference tells, what
-//! the schema for editors allows. Those of faults are in [`crate::fault`].
+//! The key tables of a scenario file, which drive the parser, the reference and the editor schema. The keys of
+//! faults are in [`crate::fault`].
 
 mod expect;
 mod head;
 pub mod per_lock;
 
+use crate::definition::fault;
 use crate::syntax::bound::Bound;
 
 pub use expect::{BLAME, CONTRACT, EXPECT_FENCE, EXPECT_LOCK, EXPECT_WORKLOAD, JUDGED, SELECTING, count};
@@ -13,28 +14,55 @@ pub use head::{
     SEEDS_OF_OTHERS, STORY, TITLE, WORKLOADS,
 };
 
-/// A key of a section, and all that is known of it.
+/// Keys that also accept an older spelling.
+const ALIASES: &[(Key, &str)] = &[
+    (STORY, "story"),
+    (ALSO_WITH, "also_with"),
+    (fault::keys::WHAT, "what"),
+    (fault::keys::LASTS, "lasts"),
+    (fault::keys::PASSING, "passing"),
+    (fault::kinds::BIDIRECTIONAL, "both_ways"),
+];
+
+/// Returns the documented spelling of a key name, which may be an alias.
+pub(crate) fn canonical_name(name: &str) -> &str {
+    ALIASES.iter().find(|(_, alias)| *alias == name).map_or(name, |(key, _)| key.name)
+}
+
+/// The definition of one key.
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
-    /// How a file spells it.
+    /// The documented spelling. See also [`Key::alias`].
     pub name: &'static str,
-    /// What may stand there.
+    /// The type of the value.
     pub value: Value,
-    /// What it means if it is not there.
+    /// The behaviour when the key is omitted.
     pub absent: Absent,
-    /// What it means, in one line.
+    /// A one-line description.
     pub meaning: &'static str,
-    /// A value, as one writes it there.
+    /// An example value in TOML syntax.
     pub example: &'static str,
 }
 
 impl Key {
-    /// A line of a file that has it.
+    /// Returns the older spelling that files may use instead of the name, if there is one.
+    pub fn alias(&self) -> Option<&'static str> {
+        // The name alone does not identify a key: points and events both have an `occurrence`.
+        let found = ALIASES.iter().find(|(key, _)| (key.name, key.meaning) == (self.name, self.meaning));
+        found.map(|(_, alias)| *alias)
+    }
+
+    /// Returns the name, followed by the alias if there is one.
+    pub fn spellings(&self) -> impl Iterator<Item = &'static str> + use<> {
+        std::iter::once(self.name).chain(self.alias())
+    }
+
+    /// Returns the example as a `key = value` line.
     pub fn line(&self) -> String {
         format!("{} = {}", self.name, self.example)
     }
 
-    /// The value, as a file writes it, that it has if it is not there.
+    /// Returns the default in TOML syntax, or `None` if there is no literal default.
     pub fn default_text(&self) -> Option<&'static str> {
         match self.absent {
             Absent::Default(text) => Some(text),
@@ -43,25 +71,26 @@ impl Key {
     }
 }
 
-/// What it means that a key is not there.
+/// The behaviour when a key is omitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Absent {
-    /// That is an error.
+    /// The key is required.
+    #[doc(alias = "Required")]
     Refused,
-    /// The same as this value, written as in a file.
+    /// The key defaults to this TOML value.
     Default(&'static str),
-    /// What these words say.
+    /// The key is optional, and this text describes the effect of omitting it.
     Means(&'static str),
 }
 
-/// What may stand under a key.
+/// The type of a key's value.
 #[derive(Clone, Copy, Debug)]
 pub enum Value {
-    /// This number and no other.
+    /// Exactly this integer.
     Exactly(i64),
-    /// A text of one line.
+    /// One line of text.
     Line,
-    /// A text of one line or more.
+    /// One or more lines of text.
     Text,
     /// One of these names, or a list of them.
     Names(Names),
@@ -77,13 +106,14 @@ pub enum Value {
     Flag,
     /// A role or a node.
     Target,
-    /// When a fault begins: a time, an event or a point.
+    /// A trigger: a time, an event or a point.
+    #[doc(alias = "Trigger")]
     Moment,
     /// A count to compare with.
     Comparison,
-    /// A list of names that may be empty.
+    /// A possibly empty list of parties.
     Parties,
-    /// Values of parameters, as `--set` takes them; those that go together have spaces between them.
+    /// Parameter overrides in `--set` syntax. Overrides that apply together are separated by spaces.
     Settings,
     /// The table of parameters.
     Parameters,
@@ -93,7 +123,7 @@ pub enum Value {
     Expectations,
 }
 
-/// Where names come from.
+/// A set of valid names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Names {
     /// The locks.
@@ -130,7 +160,7 @@ pub(crate) const fn key(
     Key { name, value, absent, meaning, example }
 }
 
-/// A key for a number.
+/// Defines a numeric key.
 pub(crate) const fn number(
     bound: Bound,
     absent: Absent,
@@ -140,7 +170,7 @@ pub(crate) const fn number(
     key(bound.key, Value::Number(bound), absent, meaning, example)
 }
 
-/// The names of some keys.
+/// Returns the documented names of `keys`.
 pub fn names(keys: &[Key]) -> impl Iterator<Item = &'static str> + Clone {
     keys.iter().map(|key| key.name)
 }

@@ -12,37 +12,37 @@ use crate::definition::parameters::Parameters;
 use crate::definition::setup::Setup;
 use crate::definition::template;
 
-/// The format of scenario files that is read here: `format = 1`.
+/// The supported version of the file format.
 pub const FORMAT: i64 = 1;
 
 /// The number of seeds if a file gives none.
 pub const SEEDS_DEFAULT: u64 = 300;
 
-/// The largest number of seeds: a seed must survive a reader of JSON that knows only floats.
+/// The maximum number of seeds. Every seed must be exact in a JSON parser that uses floats.
 pub const SEEDS_MAX: u64 = 1 << 53;
 
-/// A scenario, as its file has it and as it was changed since.
+/// A parsed scenario file, with any overrides applied.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// Its name: that of a built-in one, or of the file without folder and ending.
+    /// The built-in name, or the file stem.
     pub name: String,
-    /// What to type to get it again: the name of a built-in one, or the path of the file.
+    /// The command-line argument that loads the scenario: a built-in name or a path.
     pub argument: String,
-    /// One line about it, with names of parameters in braces.
+    /// The title, with parameter names in braces.
     pub(crate) title: String,
-    /// What happens, for somebody who has never heard of it, with names of parameters in braces.
-    pub(crate) story: String,
-    /// What was published of the same experiment, and where.
+    /// The description, with parameter names in braces.
+    pub(crate) description: String,
+    /// A published result of the same experiment, with its source.
     pub published: Option<String>,
-    /// With which other numbers it is run besides: those of a text go together.
-    pub(crate) also_with: Vec<String>,
+    /// Alternative parameter values. Each string holds overrides that apply together.
+    pub(crate) variants: Vec<String>,
     /// The locks, in the order of the file.
     pub locks: Vec<&'static LockInfo>,
     /// The workloads, in the order of the file.
     pub workloads: Vec<&'static WorkloadInfo>,
-    /// The fence modes; every one that applies if absent.
+    /// The fence modes, or `None` for every applicable one without a known flaw.
     pub fences: Option<Vec<FenceMode>>,
-    /// How many seeds each row is run with, counted from 0.
+    /// The number of seeds per row, starting at seed 0.
     pub seeds: Seeds,
     /// The parameters of locks without a setup: see [`Scenario::parameters_of`].
     pub parameters: Parameters,
@@ -54,38 +54,38 @@ pub struct Scenario {
     pub(crate) setups: Vec<Setup>,
     pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
     pub(crate) controls: Vec<&'static LockInfo>,
-    /// What is expected, in the order of the file.
+    /// The expectations, in file order.
     pub expectations: Vec<Expectation>,
-    /// The text of the file, untouched.
+    /// The original text of the file.
     pub source: String,
-    /// What to call the file in messages.
+    /// The file name shown in messages.
     pub(crate) label: String,
-    /// The text of the file with all changes of parameters worked in; it reads as this scenario.
+    /// The text with all overrides applied. Parsing it yields this scenario.
     pub(crate) text: String,
-    /// The parameters as the file has them.
+    /// The parameters before overrides.
     pub(crate) original: Parameters,
-    /// The setups as the file has them.
+    /// The setups before overrides.
     pub(crate) original_setups: Vec<Setup>,
-    /// The parameters that were set since, each once.
+    /// The distinct names of the overridden parameters.
     pub(crate) overridden: Vec<String>,
 }
 
-/// How many seeds a row is run with: a scenario must end in time, so some locks may get fewer.
+/// The number of seeds per row. Locks that are slow to simulate can get fewer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seeds {
-    /// For locks that are not listed.
+    /// The number for unlisted locks.
     pub default: u64,
-    /// For some locks another number.
+    /// The numbers for particular locks.
     pub per_lock: Vec<(&'static LockInfo, u64)>,
 }
 
 impl Seeds {
-    /// The same number for all locks.
+    /// Gives every lock the same number of seeds.
     pub fn all(default: u64) -> Seeds {
         Seeds { default, per_lock: Vec::new() }
     }
 
-    /// For the rows of a lock.
+    /// Returns the number of seeds for a lock.
     pub fn of(&self, lock: &LockInfo) -> u64 {
         let listed = self.per_lock.iter().find(|(it, _)| it.name == lock.name);
         listed.map_or(self.default, |(_, seeds)| *seeds)
@@ -95,23 +95,24 @@ impl Seeds {
 /// One row of a scenario's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Which lock, and with which client.
+    /// The lock service and its client.
     pub lock: &'static LockInfo,
-    /// What the resource checks.
+    /// The fence mode of the resource.
     pub fence: FenceMode,
-    /// What the clients do under the lock.
+    /// The work done under the lock.
     pub workload: &'static WorkloadInfo,
 }
 
 impl Scenario {
-    /// One line about it, with the parameters as they are set.
+    /// Returns the title, with the current parameter values filled in.
     pub fn title(&self) -> String {
         template::filled(&self.title, &self.parameters)
     }
 
-    /// What happens, for somebody who has never heard of it, with the parameters as they are set.
+    /// Returns the description, with the current parameter values filled in.
+    #[doc(alias = "description")]
     pub fn story(&self) -> String {
-        template::filled(&self.story, &self.parameters)
+        template::filled(&self.description, &self.parameters)
     }
 
     fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
@@ -168,18 +169,17 @@ impl Scenario {
         self.rows().into_iter().any(|row| row.lock == lock && self.expects_any(row, &anomalies))
     }
 
-    /// The rows of its table in their order: for each lock, for each workload, each of the workload's fence
-    /// modes that applies.
+    /// Returns the rows, ordered by lock, then workload, then applicable fence mode.
     pub fn rows(&self) -> Vec<Row> {
         rows(&self.locks, &self.workloads, self.fences.as_deref())
     }
 
-    /// The expectations that speak of a row.
+    /// Returns the expectations that select a row.
     pub fn expectations_of(&self, row: Row) -> impl Iterator<Item = &Expectation> {
         self.expectations.iter().filter(move |it| it.matches(row.lock, row.fence, row.workload))
     }
 
-    /// Whether it expects of a row that work is left undone.
+    /// Returns `true` if the file expects unfinished work in a row.
     pub(crate) fn expects_undone(&self, row: Row) -> bool {
         self.expects_any(row, &[Count::Unfinished, Count::JobsUnfinished])
     }
@@ -193,16 +193,16 @@ impl Scenario {
         self.expectations_of(row).flat_map(|it| &it.checks).any(is_one)
     }
 
-    /// Whether another scenario says the same. Texts, their layout and the order in which parameters are
-    /// listed do not count.
+    /// Returns `true` if two scenarios are equivalent, ignoring comments, layout, key spellings and parameter
+    /// order.
     pub fn says_the_same_as(&self, other: &Scenario) -> bool {
         let expectations = |it: &Scenario| -> Vec<Expectation> {
             it.expectations.iter().map(|one| Expectation { line: 0, ..one.clone() }).collect()
         };
         self.title == other.title
-            && self.story == other.story
+            && self.description == other.description
             && self.published == other.published
-            && self.also_with == other.also_with
+            && self.variants == other.variants
             && self.locks == other.locks
             && self.workloads == other.workloads
             && self.fences == other.fences
@@ -237,12 +237,12 @@ pub(crate) fn rows(
     rows
 }
 
-/// Whether a fence mode can be used with a lock: one that compares tokens needs a lock that has them.
+/// Returns `true` if a lock supports a fence mode. A fence that checks tokens needs a lock that issues them.
 pub fn applies(lock: &LockInfo, fence: FenceMode) -> bool {
     lock.tokens || !fence.promise().has_bar()
 }
 
-/// The name of a fence mode.
+/// Returns the name of a fence mode.
 pub fn fence_name(fence: FenceMode) -> &'static str {
     fence::info(fence).name
 }

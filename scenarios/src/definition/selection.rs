@@ -1,4 +1,4 @@
-//! Which rows of a scenario to run, and over which seeds.
+//! Selects the rows and seeds to run.
 
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
@@ -12,7 +12,7 @@ use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name, rows};
 use crate::syntax::lock_names;
 use crate::syntax::nearest::did_you_mean;
 
-/// What somebody asked for on the command line. Empty lists mean what the scenario has.
+/// The row and seed filters from the command line. An empty list means the scenario's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
     /// Names of locks, or of families with a `*` (`redis*`).
@@ -23,82 +23,81 @@ pub struct Wanted {
     pub workloads: Vec<String>,
     /// Seeds `0..seeds` instead of the scenario's number.
     pub seeds: Option<u64>,
-    /// Only this seed, instead of the first so many.
+    /// A single seed to run instead of a range.
     pub seed: Option<u64>,
 }
 
-/// What is to be run.
+/// The rows and seeds to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
-    /// The rows, in table order, each with how many seeds it is run with.
+    /// The rows in table order, each with its number of seeds.
     pub rows: Vec<(Row, u64)>,
-    /// The seed that each row begins with.
+    /// The first seed of every row.
     pub first_seed: u64,
 }
 
-/// A wish that cannot be met.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An invalid selection.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SelectionError {
-    /// There is nothing of this name.
+    /// A name is unknown.
     #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default(), alternatives(what, all))]
     Unknown {
         /// Lock, fence or workload.
         what: &'static str,
         name: String,
-        /// A near name, as a question.
+        /// A "did you mean" suggestion.
         nearest: Option<String>,
         all: String,
     },
-    /// No fence that was asked for can be used with a lock and workload that were asked for.
+    /// No selected fence applies to the selected locks and workloads.
     #[error("no row is left: {0}")]
     Nothing(String),
-    /// Nothing would go wrong in a row that was asked for.
+    /// No fault can fire in a selected row.
     #[error(
-        "in lock {lock} with workload {workload} nothing would go wrong: {why}\n\
-         the scenario is about that fault, so a run without it would show nothing"
+        "no fault can fire for lock {lock} with workload {workload}: {why}\na run without the \
+            scenario's fault would prove nothing"
     )]
     NoFault {
         lock: &'static str,
         workload: &'static str,
-        /// Why the fault cannot strike.
+        /// The reason why the fault cannot fire.
         why: String,
     },
-    /// Something was asked for by its name, and no row has it.
-    #[error("{what} {name} is in no row that was asked for ({FENCES_NEED})\nleave it out, or ask for more")]
+    /// A named lock, fence or workload is in no row.
+    #[error("{what} {name} is in no row of the selection ({FENCES_NEED})\nomit it, or widen the selection")]
     InNoRow {
         /// Lock, fence or workload.
         what: &'static str,
         name: String,
     },
-    /// A seed that JSON readers would not keep exactly.
+    /// A seed is too large for JSON parsers to represent exactly.
     #[error("--{flag} {seed}: seeds are below 2^53 = {SEEDS_MAX}")]
     SeedTooLarge { flag: &'static str, seed: u64 },
-    /// Nothing to run.
+    /// The number of seeds is zero.
     #[error("--seeds 0: at least one seed is needed")]
     NoSeeds,
 }
 
 /// Lists the valid names, except for locks, of which there are too many.
 fn alternatives(what: &str, all: &str) -> String {
-    if what == "lock" { lock_names::LIST_HINT.to_owned() } else { format!("there are: {all}") }
+    if what == "lock" { lock_names::LIST_HINT.to_owned() } else { format!("available: {all}") }
 }
 
 const FENCES_NEED: &str =
     "`write` and `read-write` need a lock with tokens, `idempotency` belongs to `invoice`";
 
 impl Selection {
-    /// What the scenario itself asks for.
+    /// Selects the scenario's own rows and seeds.
     pub fn all(scenario: &Scenario) -> Selection {
         let seeds = |row: Row| (row, scenario.seeds.of(row.lock));
         Selection { rows: scenario.rows().into_iter().map(seeds).collect(), first_seed: 0 }
     }
 
-    /// What somebody asked for, completed by what the scenario has. A lock that the scenario does not list
-    /// can be asked for as well.
+    /// Applies the filters to a scenario. They may name locks that the scenario does not list.
     ///
     /// # Errors
-    /// [`SelectionError`] for unknown names and for wishes that leave nothing.
+    /// [`SelectionError`] if a name is unknown or the filters leave nothing to run.
     pub fn of(scenario: &Scenario, wanted: &Wanted) -> Result<Selection, SelectionError> {
         let locks = locks(scenario, &wanted.locks)?;
         let workloads = workloads(scenario, &wanted.workloads)?;
@@ -133,8 +132,8 @@ impl Selection {
         Ok(Selection { rows: rows.into_iter().map(seeds).collect(), first_seed })
     }
 
-    /// Whether the scenario's expectations can be judged by it: the file's own rows and parameters, and at
-    /// least its own seeds.
+    /// Returns `true` if the scenario's expectations apply: the rows and parameters are the file's own, with at
+    /// least its number of seeds.
     pub fn is_judged(&self, scenario: &Scenario) -> bool {
         let enough = |(row, seeds): &(Row, u64)| *seeds >= scenario.seeds.of(row.lock);
         let own_rows = scenario.rows();
@@ -142,20 +141,20 @@ impl Selection {
         !scenario.is_modified() && self.first_seed == 0 && self.rows.iter().all(|it| own(it) && enough(it))
     }
 
-    /// The same rows with at most `seeds` seeds each.
+    /// Returns a copy with at most `seeds` seeds per row.
     #[must_use]
     pub fn at_most(&self, seeds: u64) -> Selection {
         let rows = self.rows.iter().map(|(row, all)| (*row, seeds.min(*all))).collect();
         Selection { rows, first_seed: self.first_seed }
     }
 
-    /// How many runs that makes.
+    /// Returns the total number of runs.
     pub fn runs(&self) -> u64 {
         self.rows.iter().map(|(_, seeds)| seeds).sum()
     }
 }
 
-/// What was asked for by its name must not be left out without a word.
+/// Rejects a requested name that would otherwise be silently ignored.
 fn each_has_a_row(scenario: &Scenario, wanted: &Wanted, rows: &[Row]) -> Result<(), SelectionError> {
     let absent = |what, names: &[String], is_in: &dyn Fn(&str, &Row) -> bool| {
         let name = names.iter().find(|name| !rows.iter().any(|row| is_in(name, row)));
@@ -186,8 +185,8 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
     Ok(found)
 }
 
-/// The lock of this name or, if there is none or the name ends in `*`, those of the family: the ones that the
-/// scenario lists, or all.
+/// Resolves a lock or family name. A family means its locks in the scenario or, if there are none, all of its
+/// locks.
 fn locks_named(scenario: &Scenario, name: &str) -> Vec<&'static LockInfo> {
     let all = lock_names::locks_named(name);
     let listed: Vec<_> = all.iter().copied().filter(|it| scenario.locks.contains(it)).collect();

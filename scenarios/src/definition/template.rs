@@ -1,11 +1,10 @@
-//! Texts of a scenario that name its parameters: `stopped for {pause}`. They tell what runs, also when a
-//! parameter was set to something else.
+//! Parameter placeholders such as `paused for {pause}`, which keep a text accurate when a parameter is overridden.
 
 use std::ops::Range;
 
 use crate::definition::parameters::Parameters;
 
-/// The names in braces, with their places, braces included. Braces around anything but a name are text.
+/// Returns each placeholder's byte range, including the braces, and its name. Other braces are literal text.
 pub(crate) fn names(text: &str) -> Vec<(Range<usize>, &str)> {
     let mut names = Vec::new();
     for (open, _) in text.match_indices('{') {
@@ -19,17 +18,17 @@ pub(crate) fn names(text: &str) -> Vec<(Range<usize>, &str)> {
     names
 }
 
-/// The text, with the value of each parameter in the place of its name.
+/// Replaces each placeholder with the value of its parameter.
 pub(crate) fn filled(text: &str, parameters: &Parameters) -> String {
-    let mut told = String::with_capacity(text.len());
+    let mut output = String::with_capacity(text.len());
     let mut from = 0;
-    for (place, name) in names(text) {
+    for (range, name) in names(text) {
         let Some(parameter) = parameters.get(name) else { continue };
-        told += &text[from..place.start];
-        told += &parameter.span.in_prose(parameter.kind);
-        from = place.end;
+        output += &text[from..range.start];
+        output += &parameter.span.in_prose(parameter.kind);
+        from = range.end;
     }
-    told + &text[from..]
+    output + &text[from..]
 }
 
 #[cfg(test)]
@@ -39,7 +38,7 @@ mod tests {
     #[test]
     fn only_names_in_braces_are_names() {
         let found =
-            |text| names(text).into_iter().map(|(place, name)| (place.start, name)).collect::<Vec<_>>();
+            |text| names(text).into_iter().map(|(range, name)| (range.start, name)).collect::<Vec<_>>();
         assert_eq!(found("for {pause} and {lease}"), [(4, "pause"), (16, "lease")]);
         assert_eq!(found("for {long-pause}"), [(4, "long-pause")]);
         assert_eq!(found("{ } {} {a b} {a {b}"), [(16, "b")]);

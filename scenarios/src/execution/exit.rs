@@ -1,28 +1,28 @@
-//! What a command tells its caller.
+//! Process exit codes.
 
-/// Exit codes, documented in README. If several apply: 130, 70, 2, 1, 3, 5.
+/// An exit code, as documented in `docs/cli.md`. The order of precedence is 130, 70, 2, 1, 3, 5.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
     /// 0: everything is as expected.
     AsExpected = 0,
-    /// 1: a safety expectation or a requirement is broken.
+    /// 1: a safety expectation or requirement failed.
     Safety = 1,
-    /// 2: what was asked for cannot be understood.
+    /// 2: the input is invalid.
     BadInput = 2,
-    /// 3: only liveness expectations are broken.
+    /// 3: only liveness expectations or requirements failed.
     Liveness = 3,
-    /// 5: nothing can be concluded.
+    /// 5: the result is inconclusive.
     Inconclusive = 5,
-    /// 70: our own fault: two runs of one seed differ, a finding that no rule explains, or a simulated
-    /// history that contradicts itself.
+    /// 70: an internal error, such as nondeterminism, an unexplained finding or a contradictory simulated history.
+    #[doc(alias = "InternalError")]
     OurFault = 70,
-    /// 130: somebody stopped it before its end.
+    /// 130: the user interrupted the run.
     Interrupted = 130,
 }
 
 impl Exit {
-    /// The one that counts if both apply.
+    /// Returns the code with the higher precedence.
     #[must_use]
     pub fn and(self, other: Exit) -> Exit {
         let rank = |exit: Exit| match exit {
@@ -37,7 +37,7 @@ impl Exit {
         if rank(self) <= rank(other) { self } else { other }
     }
 
-    /// What the shell sees.
+    /// Returns the numeric code.
     pub fn code(self) -> u8 {
         self as u8
     }
@@ -48,10 +48,10 @@ mod tests {
     use super::Exit::*;
 
     #[test]
-    fn the_worst_counts() {
+    fn the_more_severe_code_wins() {
         let all = [Interrupted, OurFault, BadInput, Safety, Liveness, Inconclusive, AsExpected];
-        for (place, worse) in all.iter().enumerate() {
-            for better in &all[place..] {
+        for (index, worse) in all.iter().enumerate() {
+            for better in &all[index..] {
                 assert_eq!(worse.and(*better), *worse);
                 assert_eq!(better.and(*worse), *worse);
             }

@@ -1,4 +1,4 @@
-//! Rates with their uncertainty.
+//! Confidence intervals for rates.
 
 use serde::Serialize;
 
@@ -18,7 +18,7 @@ pub struct Interval {
 }
 
 impl Interval {
-    /// The interval of `hits` among `trials`. Without trials nothing is known.
+    /// Computes the interval for `hits` out of `trials`. With no trials it is [0, 1].
     pub fn wilson(hits: u64, trials: u64) -> Interval {
         assert!(hits <= trials, "{hits} hits in {trials} trials");
         if trials == 0 {
@@ -29,7 +29,7 @@ impl Interval {
         let denominator = 1.0 + Z * Z / n;
         let centre = (rate + Z * Z / (2.0 * n)) / denominator;
         let half = Z / denominator * (rate * (1.0 - rate) / n + Z * Z / (4.0 * n * n)).sqrt();
-        // At the ends the formula gives 0 and 1 but for rounding.
+        // Avoid rounding errors at the extremes, where the exact bounds are 0 and 1.
         let low = if hits == 0 { 0.0 } else { centre - half };
         let high = if hits == trials { 1.0 } else { centre + half };
         Interval { low, high }
@@ -37,7 +37,7 @@ impl Interval {
 }
 
 impl From<Interval> for [f64; 2] {
-    /// Six decimals: what is printed must not depend on the last bit of a processor's arithmetic.
+    /// Rounds to six decimals, so that output does not depend on platform-specific floating-point error.
     fn from(interval: Interval) -> Self {
         let round = |value: f64| (value * 1e6).round() / 1e6;
         [round(interval.low), round(interval.high)]

@@ -1,4 +1,4 @@
-//! Holds results against what was expected of them.
+//! Evaluates expectations and requirements against results.
 
 use crate::definition::expectation::{Check, Contract, Property, blame_holds};
 use crate::definition::scenario::{Row, Scenario, fence_name};
@@ -9,28 +9,28 @@ use crate::execution::runner::Results;
 
 pub use crate::execution::requirement::{Requirement, RequirementError};
 
-/// Something that was expected and did not hold, or of which nobody can tell whether it does.
+/// An expectation or requirement that failed or is undecided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// Where it was found.
+    /// The affected row.
     pub row: Row,
     /// The key of the expectation.
     pub key: String,
-    /// What was expected, as the file or the flag writes it.
+    /// The expected value, in the syntax of the file or flag.
     pub expected: String,
-    /// What was found instead, as a count or a rate.
+    /// The observed value.
     pub found: String,
-    /// The first run that shows it, if one run can.
+    /// The first run that shows the failure, if a single run can.
     pub example: Option<Example>,
-    /// Whether harm was done, or work left undone.
+    /// Safety or liveness.
     pub property: Property,
-    /// Whether the scenario's file expected it, or `--require`.
+    /// The source of the expectation.
     pub by: Expecter,
-    /// Whether it is broken, or nobody can tell with so few seeds.
+    /// `true` if it failed, `false` if there are too few seeds to decide.
     pub is_broken: bool,
 }
 
-/// Who expected something.
+/// The source of an expectation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expecter {
     /// The scenario's file.
@@ -39,7 +39,7 @@ pub enum Expecter {
     Requirement,
 }
 
-/// Everything in the scenario's file that did not hold.
+/// Returns the file's expectations that failed.
 pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
     let mut failures = Vec::new();
     for row in &results.rows {
@@ -52,7 +52,7 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
     failures
 }
 
-/// Every requirement that did not hold, or of which nobody can tell.
+/// Returns the requirements that failed or are undecided.
 pub fn requirements(required: &[Requirement], results: &Results) -> Vec<Failure> {
     let each = results.rows.iter().flat_map(|row| required.iter().map(move |requirement| (row, requirement)));
     each.filter_map(|(row, requirement)| unmet(row, requirement)).collect()
@@ -80,7 +80,7 @@ fn unmet(row: &RowResult, requirement: &Requirement) -> Option<Failure> {
     })
 }
 
-/// What a program that ends with these results tells its caller.
+/// Returns the exit status for these results.
 pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     let broken = |property| failures.iter().any(|failure| failure.is_broken && failure.property == property);
     if results.interrupted {
@@ -134,7 +134,7 @@ fn contract(row: &RowResult) -> Contract {
 }
 
 impl Failure {
-    /// `redis, fence off, ledger`.
+    /// Formats the row: `redis, fence off, ledger`.
     pub fn row_name(&self) -> String {
         let Row { lock, fence, workload } = self.row;
         format!("{}, fence {}, {}", lock.name, fence_name(fence), workload.name)

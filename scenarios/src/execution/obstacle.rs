@@ -1,4 +1,4 @@
-//! Why jobs of a run were not finished, as far as its parameters and its history tell.
+//! Diagnoses unfinished jobs from the parameters and history of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,41 +11,45 @@ use fencepost_sim::RunEnd;
 
 use crate::syntax::quantity::Kind;
 
-/// Something that stood in the way.
+/// A possible cause of unfinished jobs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Obstacle {
-    /// The work takes longer than the lease, nothing renews it, and whoever looks at its clock gives up.
+    /// The work outlasts a lease that is not renewed, so the holder's lease check fails.
     WorkOutlivesLease {
-        /// How long the work takes, as one writes it.
+        /// The formatted duration of the work.
         work: String,
-        /// How long the lease lasts, as one writes it.
+        /// The formatted duration of the lease.
         lease: String,
     },
-    /// A node died, and did not come back.
+    /// A node died and did not restart.
     Dead(String),
-    /// A node was stopped, and did not run again.
+    /// A node was paused and never resumed.
+    #[doc(alias = "Paused")]
     Stopped(String),
-    /// A node computed to the end, and did nothing else.
+    /// A node stayed blocked by a computation.
     Busy(String),
-    /// No message got to or from a node any more.
+    /// A node stayed partitioned.
+    #[doc(alias = "Partitioned")]
     CutOff(String),
-    /// No message got from the one to the other any more.
+    /// The link from the first node to the second never healed.
     Link(String, String),
-    /// A client tried a job this often, and then no more.
+    /// A client abandoned a job after this many attempts.
     Attempts(u32),
-    /// A service did not answer for as long as a client waits, and it gave its job up.
+    /// A client abandoned a job because a service did not respond.
+    #[doc(alias = "NoResponse")]
     NoAnswer,
-    /// A service refused what a client asked for, and the client gave its job up.
+    /// A client abandoned a job because a service rejected its request.
+    #[doc(alias = "Rejected")]
     Refused,
-    /// The run was cut off at the limit of its simulated time, as one writes it.
+    /// The run hit this time limit.
     Limit(String),
 }
 
 impl Obstacle {
-    /// What stood in the way of a run.
+    /// Collects the obstacles of a run.
     pub fn all(config: &RunConfig, output: &RunOutput) -> BTreeSet<Obstacle> {
         let mut obstacles: BTreeSet<Obstacle> = work_outlives_lease(config, output).into_iter().collect();
-        obstacles.extend(gone(output));
+        obstacles.extend(unhealed(output));
         obstacles.extend(output.entries.iter().filter_map(|entry| match &entry.event {
             Event::GiveUp(GiveUp { reason: GiveUpReason::Attempts, .. }) => {
                 Some(Obstacle::Attempts(config.attempts))
@@ -61,7 +65,7 @@ impl Obstacle {
     }
 }
 
-/// `3 s`, with a space that no line breaks at: this is prose.
+/// Formats a duration for prose, with a non-breaking space: `3 s`.
 fn written(duration: Duration) -> String {
     let text = Kind::Duration.written(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX));
     let unit = text.find(|c: char| c.is_ascii_alphabetic()).unwrap_or(text.len());
@@ -71,9 +75,13 @@ fn written(duration: Duration) -> String {
 fn work_outlives_lease(config: &RunConfig, output: &RunOutput) -> Option<Obstacle> {
     let gives_up =
         |event: &Event| matches!(event, Event::Cease(it) if it.reason == CeaseReason::DeadlinePassed);
-    let looks = config.lock.check != CheckDepth::None;
+    let checks_lease = config.lock.check != CheckDepth::None;
     let is_longer = *config.work.end() >= config.lease;
-    if config.lock.renews || !looks || !is_longer || !output.entries.iter().any(|it| gives_up(&it.event)) {
+    if config.lock.renews
+        || !checks_lease
+        || !is_longer
+        || !output.entries.iter().any(|it| gives_up(&it.event))
+    {
         return None;
     }
     let (least, most) = (*config.work.start(), *config.work.end());
@@ -84,8 +92,8 @@ fn work_outlives_lease(config: &RunConfig, output: &RunOutput) -> Option<Obstacl
     Some(Obstacle::WorkOutlivesLease { work, lease: written(config.lease) })
 }
 
-/// What was still dead, stopped or cut off at the end.
-fn gone(output: &RunOutput) -> Vec<Obstacle> {
+/// Returns the node and link faults that were still active at the end of the run.
+fn unhealed(output: &RunOutput) -> Vec<Obstacle> {
     let mut nodes: BTreeMap<NodeId, fn(String) -> Obstacle> = BTreeMap::new();
     let mut links: BTreeMap<(NodeId, NodeId), i64> = BTreeMap::new();
     for entry in &output.entries {
@@ -112,7 +120,7 @@ fn gone(output: &RunOutput) -> Vec<Obstacle> {
     let mut obstacles: Vec<Obstacle> = nodes.into_iter().map(|(node, what)| what(name(node))).collect();
     let links: Vec<(NodeId, NodeId)> =
         links.into_iter().filter(|(_, open)| *open > 0).map(|(link, _)| link).collect();
-    // All links of one node: it is that node that is cut off.
+    // If every cut link touches one node, report that node as partitioned.
     let is_end = |node: NodeId| links.iter().all(|&(from, to)| from == node || to == node);
     let alone = links.first().and_then(|&(from, to)| [from, to].into_iter().find(|&node| is_end(node)));
     match alone.filter(|_| links.len() > 2) {
@@ -128,15 +136,19 @@ impl fmt::Display for Obstacle {
             Obstacle::WorkOutlivesLease { work, lease } => {
                 write!(f, "the work takes {work}, the lease is {lease}, and nothing renews it")
             }
-            Obstacle::Dead(node) => write!(f, "{node} died and did not start again"),
-            Obstacle::Stopped(node) => write!(f, "{node} was stopped and did not run again"),
-            Obstacle::Busy(node) => write!(f, "{node} was busy with one computation to the end"),
-            Obstacle::CutOff(node) => write!(f, "{node} was cut off to the end"),
-            Obstacle::Link(from, to) => write!(f, "nothing got from {from} to {to} to the end"),
-            Obstacle::Attempts(number) => write!(f, "a client gave its job up after {number}\u{a0}attempts"),
-            Obstacle::NoAnswer => write!(f, "a client gave its job up, since it got no answer for so long"),
-            Obstacle::Refused => write!(f, "a client gave its job up, since a service refused to serve it"),
-            Obstacle::Limit(limit) => write!(f, "the run was cut off at its limit of {limit}"),
+            Obstacle::Dead(node) => write!(f, "{node} died and did not restart"),
+            Obstacle::Stopped(node) => write!(f, "{node} was paused and never resumed"),
+            Obstacle::Busy(node) => write!(f, "{node} stayed blocked by a computation"),
+            Obstacle::CutOff(node) => write!(f, "{node} stayed partitioned"),
+            Obstacle::Link(from, to) => write!(f, "the link from {from} to {to} never healed"),
+            Obstacle::Attempts(number) => {
+                write!(f, "a client abandoned its job after {number}\u{a0}attempts")
+            }
+            Obstacle::NoAnswer => write!(f, "a client abandoned its job because a service did not respond"),
+            Obstacle::Refused => {
+                write!(f, "a client abandoned its job because a service rejected its request")
+            }
+            Obstacle::Limit(limit) => write!(f, "the run hit the time limit of {limit}"),
         }
     }
 }
@@ -156,13 +168,13 @@ mod tests {
         RunConfig::new(0, lock, workload, FenceMode::Off)
     }
 
-    fn said(config: &RunConfig) -> Vec<String> {
+    fn messages(config: &RunConfig) -> Vec<String> {
         Obstacle::all(config, &run(config)).iter().map(|it| it.to_string().replace('\u{a0}', " ")).collect()
     }
 
     #[test]
-    fn nothing_stands_in_the_way_of_a_calm_run() {
-        assert_eq!(said(&config("redis")), [""; 0]);
+    fn a_run_without_faults_has_no_obstacles() {
+        assert_eq!(messages(&config("redis")), [""; 0]);
     }
 
     #[test]
@@ -170,27 +182,27 @@ mod tests {
         let second = Duration::from_secs(1);
         let short = RunConfig { lease: second, work: 3 * second..=3 * second, ..config("redis-no-renewal") };
         let lease = "the work takes 3 s, the lease is 1 s, and nothing renews it";
-        let tried = "a client gave its job up after 100 attempts";
-        assert_eq!(said(&short), [lease, tried, "the run was cut off at its limit of 10 min"]);
+        let tried = "a client abandoned its job after 100 attempts";
+        assert_eq!(messages(&short), [lease, tried, "the run hit the time limit of 10 min"]);
         let renewed = RunConfig { lock: config("redis").lock, ..short };
-        assert_eq!(said(&renewed), [""; 0]);
+        assert_eq!(messages(&renewed), [""; 0]);
     }
 
     #[test]
-    fn nodes_that_are_gone_for_good() {
+    fn permanent_faults_are_obstacles() {
         let with = |what: What, lasts_ns: Option<i64>| {
             let target = Target::Node("client-2".to_owned());
             let fault = Fault { what, target, when: When::Time { ns: 1_000_000_000 }, lasts_ns };
-            said(&RunConfig { faults: vec![fault], ..config("redis") })
+            messages(&RunConfig { faults: vec![fault], ..config("redis") })
         };
         let has = |what: What, expected: &str| {
-            let said = with(what, None);
-            assert!(said.iter().any(|it| it == expected), "{said:?}");
+            let messages = with(what, None);
+            assert!(messages.iter().any(|it| it == expected), "{messages:?}");
         };
-        has(What::Kill, "client-2 died and did not start again");
-        has(What::Isolate, "client-2 was cut off to the end");
+        has(What::Kill, "client-2 died and did not restart");
+        has(What::Isolate, "client-2 stayed partitioned");
         let to = Target::Node("redis".to_owned());
-        has(What::Cut { to, both_ways: false }, "nothing got from client-2 to redis to the end");
+        has(What::Cut { to, both_ways: false }, "the link from client-2 to redis never healed");
         assert_eq!(with(What::Kill, Some(1_000_000_000)), [""; 0]);
     }
 }

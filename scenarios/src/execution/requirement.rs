@@ -1,4 +1,4 @@
-//! What somebody requires on the command line: `lost_debits=0`, `double_holders<5%`.
+//! Requirements given with `--require`: `lost_debits=0`, `double_holders<5%`.
 
 use std::fmt;
 
@@ -9,63 +9,60 @@ use crate::execution::interval::Interval;
 use crate::execution::row::RowResult;
 use crate::syntax::nearest::did_you_mean;
 
-/// Something that must hold of every row.
+/// A condition that every row must satisfy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirement {
     pub(crate) count: Count,
     pub(crate) limit: Limit,
 }
 
-/// What a count, or its rate, is held against.
+/// A condition on a count or on its rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Limit {
-    /// The sum over all seeds compares like this.
+    /// A condition on the total over all seeds.
     Total(Comparison),
-    /// The rate of seeds with any compares like this.
+    /// A condition on the fraction of seeds with a nonzero count.
     Rate(RateLimit),
 }
 
-/// A limit of a rate. What is known of a rate is its interval: all of it must lie on one side.
+/// A threshold for a rate. The whole confidence interval must lie on one side of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RateLimit {
-    /// Whether the rate must lie below it, or above.
+    /// `true` for an upper bound, `false` for a lower bound.
     below: bool,
-    /// In millionths.
     millionths: u32,
 }
 
-/// How a requirement turned out.
+/// The result of evaluating a requirement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It holds.
     Held,
-    /// It is broken.
     Broken,
-    /// The interval of the rate lies on both sides of the limit: more seeds would tell.
-    CannotTell,
+    /// The confidence interval contains the threshold, so more seeds are needed.
+    Undecided,
 }
 
-/// A requirement that cannot be understood.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error from parsing a requirement.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RequirementError {
-    /// It has nothing to compare with.
+    /// The comparison is missing.
     #[error(
-        "--require {0}: expected a count and what it must be, such as `--require lost_debits=0`, \
+        "--require {0}: expected a count and a condition, such as `--require lost_debits=0`, \
          `'double_holders>0'` or `'double_holders<5%'`"
     )]
     NoValue(String),
-    /// Nothing of that name is counted.
-    #[error("--require {text}: `{key}` is not counted{}\ncounted are: {all}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    /// The count is unknown.
+    #[error("--require {text}: `{key}` is not counted{}\nknown counts: {all}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
     UnknownCount {
         text: String,
-        /// The name in it.
+        /// The unknown name.
         key: String,
-        /// A near name, as a question.
+        /// A "did you mean" suggestion.
         nearest: Option<String>,
         all: String,
     },
-    /// The number is none.
+    /// The comparison is invalid.
     #[error(
         "--require {text}: {message}{help}\n\
          expected a number such as 0, a comparison such as >0, >=3, <10, or the limit of a rate such as <5%"
@@ -73,13 +70,13 @@ pub enum RequirementError {
     BadValue {
         text: String,
         message: String,
-        /// What to write instead.
+        /// A suggested correction.
         help: String,
     },
 }
 
 impl Requirement {
-    /// Reads `count=number`, `count>number`, `count<percentage%`.
+    /// Parses `count=number`, `count>number` or `count<percentage%`.
     ///
     /// # Errors
     /// [`RequirementError`].
@@ -107,7 +104,7 @@ impl Requirement {
         Ok(Requirement { count, limit })
     }
 
-    /// How it turned out in a row.
+    /// Evaluates the requirement for a row.
     pub(crate) fn outcome(&self, row: &RowResult) -> Outcome {
         match self.limit {
             Limit::Total(comparison) if comparison.holds(row.tally(self.count).total) => Outcome::Held,
@@ -143,7 +140,7 @@ impl RateLimit {
             "<" | "<=" => true,
             ">" | ">=" => false,
             _ => {
-                let message = "a rate is known as an interval, so it can only be below or above a limit";
+                let message = "a rate is a confidence interval, so it can only be below or above a limit";
                 return Err((
                     message.to_owned(),
                     Some(format!("write `{}<{}%`", count.name(), digits.trim())),
@@ -152,7 +149,7 @@ impl RateLimit {
         };
         let percent = digits.trim().parse::<f64>().ok().filter(|percent| (0.0..=100.0).contains(percent));
         let percent =
-            percent.ok_or_else(|| (format!("`{}%` is no rate from 0% to 100%", digits.trim()), None))?;
+            percent.ok_or_else(|| (format!("`{}%` is not a rate from 0% to 100%", digits.trim()), None))?;
         let is_empty = if below { percent == 0.0 } else { percent == 100.0 };
         if is_empty {
             return Err((format!("no rate can be known to be {text}%"), None));
@@ -166,7 +163,7 @@ impl RateLimit {
         match (is_below, is_above, self.below) {
             (true, _, true) | (_, true, false) => Outcome::Held,
             (true, _, false) | (_, true, true) => Outcome::Broken,
-            (false, false, _) => Outcome::CannotTell,
+            (false, false, _) => Outcome::Undecided,
         }
     }
 }
@@ -176,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn is_written_as_it_is_read() {
+    fn parses_and_formats() {
         for (text, written) in [
             ("lost_debits=0", "lost_debits=0"),
             ("double_holders=>0", "double_holders>0"),
@@ -190,19 +187,19 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused() {
-        for (text, said) in [
-            ("lost_debits", "expected a count and what it must be"),
+    fn rejects_invalid_requirements() {
+        for (text, message) in [
+            ("lost_debits", "expected a count and a condition"),
             ("lost=0", "did you mean `lost_debits`?"),
             ("lost_debits=5%", "write `lost_debits<5%`"),
-            ("lost_debits<120%", "no rate from 0% to 100%"),
+            ("lost_debits<120%", "not a rate from 0% to 100%"),
             ("lost_debits<0%", "no rate can be known"),
             ("lost_debits>100%", "no rate can be known"),
-            ("lost_debits<x%", "no rate"),
+            ("lost_debits<x%", "not a rate"),
             ("lost_debits=few", "few"),
         ] {
             let error = Requirement::parse(text).unwrap_err().to_string();
-            assert!(error.contains(said), "{error}");
+            assert!(error.contains(message), "{error}");
         }
     }
 
@@ -216,11 +213,11 @@ mod tests {
         };
         // 0 of 300 is below 1.3 %, 10 of 300 between 1.8 and 6 %.
         assert_eq!(outcome("lost_debits<1.3%", 0, 300), Outcome::Held);
-        assert_eq!(outcome("lost_debits<1.2%", 0, 300), Outcome::CannotTell);
-        assert_eq!(outcome("lost_debits<5%", 10, 300), Outcome::CannotTell);
+        assert_eq!(outcome("lost_debits<1.2%", 0, 300), Outcome::Undecided);
+        assert_eq!(outcome("lost_debits<5%", 10, 300), Outcome::Undecided);
         assert_eq!(outcome("lost_debits<1%", 10, 300), Outcome::Broken);
         assert_eq!(outcome("lost_debits>1%", 10, 300), Outcome::Held);
         assert_eq!(outcome("lost_debits>7%", 10, 300), Outcome::Broken);
-        assert_eq!(outcome("lost_debits>5%", 0, 0), Outcome::CannotTell);
+        assert_eq!(outcome("lost_debits>5%", 0, 0), Outcome::Undecided);
     }
 }

@@ -1,4 +1,4 @@
-//! What the runs of one row add up to.
+//! Aggregates the runs of one row.
 
 mod linearizability;
 mod seed;
@@ -27,22 +27,22 @@ pub use share::Share;
 pub use tally::{Example, Tally};
 pub use verdict::Verdict;
 
-/// What the runs of one row add up to, in seed order.
+/// The results of one row, aggregated in seed order.
 #[derive(Clone, Debug)]
 pub struct RowResult {
     /// The lock, fence and workload that the runs have in common.
     pub row: Row,
-    /// How often each fault fired, in the order of [`Scenario::faults_of`].
+    /// The firing statistics of each fault, in the order of [`Scenario::faults_of`].
     pub faults: Vec<Strikes>,
     /// Whether a verdict requires a fault to fire: `false` for a control and in a scenario without faults.
     needs_fault: bool,
     /// The verdicts of the linearizability checker.
     pub linearizability: LinearizabilityTally,
-    /// How many seeds were run.
+    /// The number of seeds run.
     pub seeds: u64,
-    /// How many of them broke something.
+    /// The number of seeds with a safety or liveness violation.
     pub violating_seeds: u64,
-    /// The first of those.
+    /// The first seed with a violation.
     pub first_violating_seed: Option<u64>,
     /// Grants over all seeds.
     pub grants: u64,
@@ -54,35 +54,37 @@ pub struct RowResult {
     pub double_holder_ns: u64,
     /// Time in which the service had several owners, in nanoseconds.
     pub double_grant_ns: u64,
-    /// Time that workers waited for answers to acquires and to releases, in nanoseconds.
+    /// Time spent waiting for acquire and release responses respectively, in nanoseconds.
     pub lock_ns: [u64; 2],
-    /// Time that all workers had, in nanoseconds.
+    /// Total time of all workers, in nanoseconds.
     pub all_workers_ns: u64,
-    /// The largest number of workers that believed at once.
+    /// The maximum number of simultaneous holders.
     pub max_holders: u32,
     /// Latency of acquires, in nanoseconds.
     acquire_ns: Histogram<u64>,
     /// The contract over all seeds.
     pub contract: Contract,
-    /// For each line of it, the seeds in which it was broken.
+    /// The number of seeds that violated each guarantee.
     breaches: [u64; Promise::ALL.len()],
-    /// Runs that could show harm: those that a fault struck, all if there is none.
-    telling_runs: u64,
-    /// Of them, those that were not cut off at the time limit.
-    whole_runs: u64,
+    /// Runs in which a fault fired, or all runs if the row needs no fault.
+    relevant_runs: u64,
+    /// Relevant runs that did not hit the time limit.
+    complete_runs: u64,
     /// Seeds in which not all work was finished: see [`SeedResult::is_stuck`].
     pub liveness_failures: u64,
-    /// Whether the scenario's file expects that work is left undone.
+    /// Whether the file expects unfinished work.
     expects_undone: bool,
-    /// Runs that were cut off at the time limit.
+    /// Runs that hit the time limit.
+    #[doc(alias = "timed_out")]
     pub cut_off: u64,
-    /// Of them, those in which the lock was stuck for too long.
+    /// Runs in which the lock stalled: see [`SeedResult::is_lock_stuck`].
     pub stuck_seeds: u64,
-    /// What stood in the way in those seeds, and in how many of them.
+    /// The number of liveness failures in which each obstacle occurred.
     pub obstacles: BTreeMap<Obstacle, u64>,
-    /// Jobs that there were to do, over all seeds.
+    /// Planned jobs over all seeds.
     pub planned_jobs: u64,
-    /// How many of the finished jobs were harmed.
+    /// Lost or double debits as a share of the finished jobs.
+    #[doc(alias = "anomalies")]
     pub harmed: Share,
     /// Accepted writes and charges, over all seeds.
     pub writes_applied: u64,
@@ -90,17 +92,17 @@ pub struct RowResult {
     pub data_known: bool,
     /// For each party of [`Party::ALL`], the seeds in which it is blamed.
     blame: [u64; Party::ALL.len()],
-    /// For each of them, the first finding that blames it.
+    /// The first finding that blames each party.
     first_blamed: [Option<Example>; Party::ALL.len()],
-    /// What the blamed did, in a few words each.
+    /// Short descriptions of the root causes.
     pub reasons: BTreeSet<&'static str>,
-    /// Different jobs that were begun, over all seeds.
+    /// Distinct jobs started, over all seeds.
     pub jobs: u64,
     /// Findings over all seeds.
     pub findings: u64,
     /// The first finding that no rule explains.
     pub first_unexplained: Option<Example>,
-    /// What was assumed and did not hold.
+    /// The violated assumptions.
     pub assumptions: Assumptions,
     /// Simulated time over all seeds, in nanoseconds.
     pub simulated_ns: u64,
@@ -144,14 +146,14 @@ impl RowResult {
             lock_ns: [0; 2],
             all_workers_ns: 0,
             max_holders: 0,
-            acquire_ns: Histogram::new(3).expect("three digits are within what a histogram can do"),
+            acquire_ns: Histogram::new(3).expect("three significant digits are supported"),
             contract: Contract::NONE,
             breaches: [0; Promise::ALL.len()],
             liveness_failures: 0,
             expects_undone: false,
             cut_off: 0,
-            telling_runs: 0,
-            whole_runs: 0,
+            relevant_runs: 0,
+            complete_runs: 0,
             stuck_seeds: 0,
             obstacles: BTreeMap::new(),
             planned_jobs: 0,
@@ -192,7 +194,7 @@ impl RowResult {
         self.all_workers_ns += analysis.times.all_workers_ns;
         self.max_holders = self.max_holders.max(analysis.times.max_holders);
         for latency in &analysis.acquire_ns {
-            self.acquire_ns.record(*latency).expect("a histogram grows with what it records");
+            self.acquire_ns.record(*latency).expect("the histogram resizes automatically");
         }
         self.contract = self.contract.and(analysis.contract);
         analysis.contract.broken().into_iter().for_each(|promise| self.breaches[promise as usize] += 1);
@@ -216,14 +218,14 @@ impl RowResult {
         }
     }
 
-    /// Whether all was done, and whether there was time enough to see it.
+    /// Records stalls, and whether the run hit the time limit.
     fn add_liveness(&mut self, run: &SeedResult) {
         let stuck = run.is_stuck();
         self.liveness_failures += u64::from(stuck);
         self.cut_off += u64::from(run.is_cut_off());
-        let is_hit = run.struck.contains(&true) || !self.needs_fault;
-        self.telling_runs += u64::from(is_hit);
-        self.whole_runs += u64::from(is_hit && !run.is_cut_off());
+        let is_relevant = run.struck.contains(&true) || !self.needs_fault;
+        self.relevant_runs += u64::from(is_relevant);
+        self.complete_runs += u64::from(is_relevant && !run.is_cut_off());
         self.stuck_seeds += u64::from(run.is_lock_stuck());
         if stuck {
             for obstacle in &run.obstacles {
@@ -232,14 +234,14 @@ impl RowResult {
         }
     }
 
-    /// Who is at fault, for what, and what did not hold.
+    /// Records the blamed parties and root causes.
     fn add_blame(&mut self, run: &SeedResult) {
         let analysis = &run.analysis;
-        for (place, &party) in Party::ALL.iter().enumerate() {
+        for (index, &party) in Party::ALL.iter().enumerate() {
             if is_blamed(party, analysis) {
-                self.blame[place] += 1;
+                self.blame[index] += 1;
                 let blames = |finding: &Finding| finding.blame.party() == party_of(party);
-                self.first_blamed[place].get_or_insert_with(|| Example::find(run.seed, analysis, blames));
+                self.first_blamed[index].get_or_insert_with(|| Example::find(run.seed, analysis, blames));
             }
         }
         let explained = analysis.findings.iter().filter(|finding| finding.blame != Blame::Unexplained);
@@ -250,54 +252,52 @@ impl RowResult {
         }
     }
 
-    /// A count over all seeds.
+    /// Returns a count over all seeds.
     pub fn tally(&self, count: Count) -> Tally {
         self.tallies[count as usize]
     }
 
-    /// The rate of seeds with any of it, with its 95 % interval.
+    /// Returns the 95 % interval for the fraction of seeds with a nonzero count.
     pub fn interval(&self, count: Count) -> Interval {
         Interval::wilson(self.tally(count).seeds, self.seeds)
     }
 
-    /// In how many seeds a line of the contract was broken.
+    /// Returns the number of seeds that violated a guarantee.
     pub fn breaches(&self, promise: Promise) -> u64 {
         self.breaches[promise as usize]
     }
 
-    /// In how many seeds a party is blamed.
+    /// Returns the number of seeds in which a party is blamed.
     pub fn blamed_seeds(&self, party: Party) -> u64 {
         self.blame[party as usize]
     }
 
-    /// The first finding that blames a party.
+    /// Returns the first finding that blames a party.
     pub fn first_blamed(&self, party: Party) -> Option<Example> {
         self.first_blamed[party as usize]
     }
 
-    /// The parties that are blamed in any seed.
+    /// Returns the parties that are blamed in any seed.
     pub fn blamed(&self) -> Vec<Party> {
         Party::ALL.iter().copied().filter(|party| self.blamed_seeds(*party) > 0).collect()
     }
 
-    /// A quantile of the latency of acquires, in nanoseconds; nothing if none was acknowledged.
+    /// Returns a quantile of acquire latency in nanoseconds, or `None` if no acquire succeeded.
     pub fn acquire_quantile_ns(&self, quantile: f64) -> Option<u64> {
         (!self.acquire_ns.is_empty()).then(|| self.acquire_ns.value_at_quantile(quantile))
     }
 
-    /// A digest over the digests of all seeds, in seed order.
+    /// Returns the combined digest of all runs, in seed order.
     pub fn digest(&self) -> Digest {
         Digest::of(&self.digests)
     }
 }
 
-/// What the blamed did; of a holder that did nothing wrong, what befell it.
+/// Describes the root cause of a finding. For a holder, that is the violated timing assumption.
 fn reason(finding: &Finding) -> &'static str {
     match (finding.blame, finding.assumption) {
-        (Blame::Holder, Some(Assumption::BoundedPause)) => "it was stopped, and lost the lock meanwhile",
-        (Blame::Holder, Some(Assumption::BoundedDelay)) => {
-            "a message was on its way for too long, and the lock was lost meanwhile"
-        }
+        (Blame::Holder, Some(Assumption::BoundedPause)) => "it lost the lock while it was paused",
+        (Blame::Holder, Some(Assumption::BoundedDelay)) => "it lost the lock while a message was delayed",
         (Blame::Holder, Some(Assumption::ClockDoesNotJump)) => "its clock was wrong",
         (blame, _) => blame.phrase(),
     }
@@ -307,7 +307,7 @@ fn is_blamed(party: Party, analysis: &Analysis) -> bool {
     analysis.blame.iter().any(|it| it == party_of(party))
 }
 
-/// The party as the checker calls it.
+/// Converts a party to the checker's type.
 fn party_of(party: Party) -> Blamed {
     match party {
         Party::Service => Blamed::Service,

@@ -1,9 +1,8 @@
 //! Runs a scenario over its seeds, on all cores.
 //!
-//! Threads exist only here, outside of the simulations: each run is a world of its own on one thread, and
-//! results are put together in seed order. So the thread count and the order of the work change nothing.
-//! Seeds are worked through side by side in all rows, so that a run that is interrupted leaves a table whose
-//! rows can be compared.
+//! Each simulation runs on one thread, and results are merged in seed order, so neither the thread count nor the
+//! execution order affects them. All rows advance through the seeds together, so an interrupted run still has
+//! comparable rows.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -21,19 +20,18 @@ use crate::execution::exit::Exit;
 use crate::execution::obstacle::Obstacle;
 use crate::execution::row::{RowResult, SeedResult};
 
-/// How the runs are worked through. Which they are, the scenario and the selection say.
+/// Execution options for [`run_scenario`].
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Threads; as many as there are processors if 0, and never more than there are runs.
+    /// The number of threads, or 0 for one per CPU. Capped at the number of runs.
     pub threads: usize,
-    /// Work through the runs in an order drawn from this seed, instead of one after the other: it must
-    /// change nothing, and tests prove that.
+    /// A seed for shuffling the execution order, to check that results do not depend on it.
     pub shuffle: Option<u64>,
-    /// What runs the worlds.
+    /// The simulation engine.
     pub engine: EngineKind,
-    /// What makes the fences; tests plant broken ones here.
+    /// The fence constructor. Tests substitute faulty fences.
     pub make_fence: fn(FenceMode) -> Box<dyn Fence>,
-    /// Begin no further run once this is set; what was finished is put together.
+    /// A cancellation flag. Once it is set, no new run starts and the completed seeds are returned.
     pub stop: Option<&'static AtomicBool>,
 }
 
@@ -50,7 +48,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// How many threads so many runs get.
+    /// Returns the number of threads to use for `runs` runs.
     pub fn threads_for(&self, runs: u64) -> usize {
         let wanted = match self.threads {
             0 => std::thread::available_parallelism().map_or(1, usize::from),
@@ -60,14 +58,14 @@ impl Options {
     }
 }
 
-/// What a scenario's runs add up to.
+/// The aggregated results of a scenario.
 #[derive(Clone, Debug)]
 pub struct Results {
     /// The rows, in table order.
     pub rows: Vec<RowResult>,
-    /// The seed that each row began with.
+    /// The first seed of every row.
     pub first_seed: u64,
-    /// Whether it was stopped before all seeds were run: what is here are the seeds that all rows had finished.
+    /// Whether the run was interrupted. Only seeds that all rows completed are included.
     pub interrupted: bool,
 }
 
@@ -79,25 +77,24 @@ pub struct ThreadsError {
     source: rayon::ThreadPoolBuildError,
 }
 
-/// Why a scenario was not run to its end.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error that aborts a scenario.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The threads cannot be started.
     #[error(transparent)]
     Threads(#[from] ThreadsError),
-    /// The history of a run contradicts itself, which is a fault of the models: the first one in the order of
-    /// seeds and rows.
+    /// A history contradicts itself, which is a bug in a model. Reports the first such run by seed, then row.
     #[error(
         "the history of seed {seed} (lock {}, fence {}, workload {}) contradicts itself: {contradiction}\n\
-         this is a fault of ours, please report it",
+         this is an internal error, please report it",
         row.lock.name, fence_name(row.fence), row.workload.name
     )]
     Contradiction { row: Row, seed: u64, contradiction: Contradiction },
 }
 
 impl RunError {
-    /// What it means for the caller.
+    /// Returns the exit status for this error.
     pub fn exit(&self) -> Exit {
         match self {
             RunError::Threads(_) => Exit::BadInput,
@@ -106,10 +103,10 @@ impl RunError {
     }
 }
 
-/// About how many runs are under way before their results are put together: bounds the memory.
+/// The approximate number of runs between merges, which bounds memory use.
 const BATCH: usize = 16_384;
 
-/// Runs all rows of a selection over its seeds; `progress` is told of each finished run.
+/// Runs every selected row and seed, calling `progress` after each run.
 ///
 /// # Errors
 /// [`RunError`].
@@ -130,8 +127,8 @@ pub fn run_scenario(
         if let Some(seed) = options.shuffle {
             Stream::new(seed, Concern::Schedule, 0).shuffle(&mut order);
         }
-        let run_one = |place: usize| {
-            let (row, seed) = batch[place];
+        let run_one = |index: usize| {
+            let (row, seed) = batch[index];
             let mut config = scenario.run_config(selection.rows[row].0, seed);
             config.make_fence = options.make_fence;
             config.engine = options.engine;
@@ -139,27 +136,27 @@ pub fn run_scenario(
             let result = judge(&config, &output)
                 .map(|it| (it, linearizability::check(&output.header, &output.entries)));
             progress();
-            (place, result)
+            (index, result)
         };
-        // Each thread takes the next run, so that little is lost of what was begun when somebody stops it.
+        // Threads take one run at a time from a shared queue, so that an interruption discards little work.
         let next = AtomicUsize::new(0);
         let is_stopped = || options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
-        let next_place = || order.get(next.fetch_add(1, Ordering::Relaxed)).copied();
+        let next_index = || order.get(next.fetch_add(1, Ordering::Relaxed)).copied();
         let work = || -> Vec<_> {
-            std::iter::from_fn(|| if is_stopped() { None } else { next_place() }).map(run_one).collect()
+            std::iter::from_fn(|| if is_stopped() { None } else { next_index() }).map(run_one).collect()
         };
         let mut results: Vec<_> = pool.broadcast(|_| work()).into_iter().flatten().collect();
-        results.sort_by_key(|(place, _)| *place);
-        let whole = whole_seeds(&batch, results.iter().map(|(place, _)| *place));
-        for (place, result) in results.into_iter().take(whole) {
-            let (row, seed) = batch[place];
+        results.sort_by_key(|(index, _)| *index);
+        let complete = complete_prefix(&batch, results.iter().map(|(index, _)| *index));
+        for (index, result) in results.into_iter().take(complete) {
+            let (row, seed) = batch[index];
             let (result, linearizability) = result.map_err(|contradiction| {
                 let row = selection.rows[row].0;
                 RunError::Contradiction { row, seed, contradiction }
             })?;
             rows[row].add(&result, linearizability);
         }
-        if whole < batch.len() {
+        if complete < batch.len() {
             interrupted = true;
             break;
         }
@@ -167,11 +164,11 @@ pub fn run_scenario(
     Ok(Results { rows, first_seed: selection.first_seed, interrupted })
 }
 
-/// A row and one of its seeds.
-type Place = (usize, u64);
+/// A row index and a seed.
+type RunId = (usize, u64);
 
-/// The first seed of all rows, then the second seed of all rows that have one, and so on; cut between seeds.
-fn batches(selection: &Selection) -> impl Iterator<Item = Vec<Place>> {
+/// Yields the runs in seed-major order, in batches that never split a seed.
+fn batches(selection: &Selection) -> impl Iterator<Item = Vec<RunId>> {
     let longest = selection.rows.iter().map(|(_, seeds)| *seeds).max().unwrap_or(0);
     let mut numbers = 0..longest;
     std::iter::from_fn(move || {
@@ -185,9 +182,9 @@ fn batches(selection: &Selection) -> impl Iterator<Item = Vec<Place>> {
     })
 }
 
-/// How many runs at the beginning of a batch are finished and make up whole seeds; `finished` is in order.
-fn whole_seeds(batch: &[Place], finished: impl Iterator<Item = usize>) -> usize {
-    let in_order = finished.enumerate().take_while(|(place, it)| place == it).count();
+/// Returns the length of the batch's finished prefix, rounded down to whole seeds. `finished` must be sorted.
+fn complete_prefix(batch: &[RunId], finished: impl Iterator<Item = usize>) -> usize {
+    let in_order = finished.enumerate().take_while(|(index, it)| index == it).count();
     match batch.get(in_order) {
         None => in_order,
         Some((_, unfinished)) => batch.partition_point(|(_, seed)| seed < unfinished),
@@ -197,7 +194,7 @@ fn whole_seeds(batch: &[Place], finished: impl Iterator<Item = usize>) -> usize 
 /// Runs once and checks the history.
 ///
 /// # Errors
-/// If the history contradicts itself, which is a fault of the models.
+/// Fails if the history contradicts itself, which is a bug in a model.
 pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
     let output = run::run(config);
     judge(config, &output)
@@ -206,16 +203,16 @@ pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
 /// Checks the history of a run.
 ///
 /// # Errors
-/// If the history contradicts itself, which is a fault of the models.
+/// Fails if the history contradicts itself, which is a bug in a model.
 pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contradiction> {
     let mut analysis = analyse(&output.header, &output.entries)?;
-    // A history does not know of the jobs that nobody even asked for.
+    // Jobs that no client attempted do not appear in the history.
     let counts = &mut analysis.counts;
     let known = counts.jobs_finished + counts.jobs_given_up + counts.jobs_unfinished;
-    let unheard_of = config.planned_jobs().saturating_sub(known);
-    counts.jobs_unfinished += unheard_of;
-    counts.jobs_missed += unheard_of;
-    // A dead holder's lease, and the request that notices its end.
+    let unrecorded = config.planned_jobs().saturating_sub(known);
+    counts.jobs_unfinished += unrecorded;
+    counts.jobs_missed += unrecorded;
+    // Allow for a dead holder's lease, plus the request that discovers its expiry.
     let stuck_allowed: Duration = config.lease + config.timeout + *config.retry.end();
     Ok(SeedResult {
         seed: config.seed,
@@ -231,23 +228,23 @@ pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contr
 }
 
 impl Results {
-    /// A digest over the digests of all rows, in table order.
+    /// Returns the combined digest of all rows, in table order.
     pub fn digest(&self) -> Digest {
         let bytes: Vec<u8> = self.rows.iter().flat_map(|row| *row.digest().as_bytes()).collect();
         Digest::of(&bytes)
     }
 
-    /// Simulated time over all runs, in nanoseconds.
+    /// Returns the simulated time of all runs, in nanoseconds.
     pub fn simulated_ns(&self) -> u64 {
         self.rows.iter().map(|row| row.simulated_ns).sum()
     }
 
-    /// The largest number of seeds of any row.
+    /// Returns the largest number of seeds of any row.
     pub fn seeds(&self) -> u64 {
         self.rows.iter().map(|row| row.seeds).max().unwrap_or(0)
     }
 
-    /// How many runs there were.
+    /// Returns the total number of runs.
     pub fn runs(&self) -> u64 {
         self.rows.iter().map(|row| row.seeds).sum()
     }
@@ -280,33 +277,33 @@ mod tests {
     #[test]
     fn the_first_seed_of_all_rows_comes_before_the_second_of_any() {
         let (_, selection) = three_rows();
-        let batches: Vec<Vec<Place>> = batches(&selection).collect();
+        let batches: Vec<Vec<RunId>> = batches(&selection).collect();
         let expected =
             [(0, 0), (1, 0), (2, 0), (0, 1), (1, 1), (2, 1), (0, 2), (2, 2), (0, 3), (2, 3), (0, 4), (2, 4)];
         assert_eq!(batches, [expected]);
     }
 
     #[test]
-    fn batches_end_between_seeds_and_are_made_one_by_one() {
+    fn batches_are_lazy_and_end_between_seeds() {
         let (_, mut selection) = three_rows();
         selection.rows.iter_mut().for_each(|(_, seeds)| *seeds = 1 << 53);
-        let first: Vec<Vec<Place>> = batches(&selection).take(2).collect();
+        let first: Vec<Vec<RunId>> = batches(&selection).take(2).collect();
         assert_eq!(first[0].last(), Some(&(2, 5461)));
         assert_eq!(first[1].first(), Some(&(0, 5462)));
     }
 
     #[test]
-    fn what_lies_beyond_the_last_whole_seed_does_not_count() {
+    fn runs_after_the_last_complete_seed_are_discarded() {
         let (_, selection) = three_rows();
         let batch = batches(&selection).next().unwrap();
-        let whole = |finished: &[usize]| whole_seeds(&batch, finished.iter().copied());
-        assert_eq!(whole(&[]), 0);
-        assert_eq!(whole(&[0, 1]), 0);
-        assert_eq!(whole(&[0, 1, 2]), 3);
-        assert_eq!(whole(&[0, 1, 2, 3, 4, 5, 6, 8, 9]), 6);
-        assert_eq!(whole(&[0, 1, 2, 3, 4, 5, 6, 7, 9]), 8);
-        assert_eq!(whole(&[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]), 0);
-        assert_eq!(whole(&(0..12).collect::<Vec<_>>()), 12);
+        let complete = |finished: &[usize]| complete_prefix(&batch, finished.iter().copied());
+        assert_eq!(complete(&[]), 0);
+        assert_eq!(complete(&[0, 1]), 0);
+        assert_eq!(complete(&[0, 1, 2]), 3);
+        assert_eq!(complete(&[0, 1, 2, 3, 4, 5, 6, 8, 9]), 6);
+        assert_eq!(complete(&[0, 1, 2, 3, 4, 5, 6, 7, 9]), 8);
+        assert_eq!(complete(&[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]), 0);
+        assert_eq!(complete(&(0..12).collect::<Vec<_>>()), 12);
     }
 
     #[test]
@@ -328,11 +325,11 @@ mod tests {
         fewer.rows.iter_mut().for_each(|(_, seeds)| *seeds = 4.min(*seeds));
         let again = run_scenario(&scenario, &fewer, &Options::default(), &|| {}).unwrap();
         assert!(!again.interrupted);
-        assert_eq!(results.digest(), again.digest(), "as if nobody had asked for more");
+        assert_eq!(results.digest(), again.digest(), "equals a complete run with fewer seeds");
     }
 
     #[test]
-    fn a_run_that_contradicts_itself_is_our_fault() {
+    fn a_contradictory_history_is_an_internal_error() {
         let scenario = builtin::find("calm").unwrap().scenario().unwrap();
         let (row, seed) = (scenario.rows()[0], 3);
         let config = scenario.run_config(row, seed);
@@ -343,8 +340,8 @@ mod tests {
         let error =
             RunError::Contradiction { row, seed, contradiction: judge(&config, &output).unwrap_err() };
         assert_eq!(error.exit(), Exit::OurFault);
-        let said = error.to_string();
-        assert!(said.contains("seed 3 (lock redis, fence off, workload ledger)"), "{said}");
-        assert!(said.contains("entry 0 follows entry"), "{said}");
+        let message = error.to_string();
+        assert!(message.contains("seed 3 (lock redis, fence off, workload ledger)"), "{message}");
+        assert!(message.contains("entry 0 follows entry"), "{message}");
     }
 }

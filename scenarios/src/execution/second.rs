@@ -1,28 +1,28 @@
-//! A second opinion: does a verdict depend on the event loop that ran the worlds?
+//! Cross-checks verdicts on a second simulation engine.
 //!
-//! The same scenario runs on another one, with fewer seeds. Per row and count it is compared whether something happened at all, where
-//! it happens in no run here, or in so many that it must be seen there, too. All else is not compared.
+//! The scenario runs again with fewer seeds. For each row and count, the engines must agree on whether the count is
+//! nonzero. Only counts that are always zero or frequently nonzero on the first engine are compared.
 
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::runner::Results;
 
-/// So many seeds the other engine runs with. With fewer, it is left to chance what is seen at all.
+/// The number of seeds on the second engine. With fewer, even frequent events could be missed.
 pub const SEEDS: u64 = 30;
-/// What happens in fewer runs, in percent, can be missing in so few by chance.
-const OFTEN: u64 = 25;
+/// An event in a smaller percentage of runs could be missed by chance.
+const FREQUENT_PERCENT: u64 = 25;
 
-/// What the comparison came to.
+/// The result of comparing two engines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opinion {
-    /// How many verdicts were compared.
+    /// The number of verdicts compared.
     pub compared: u64,
-    /// How many are too rare to be compared, or seen in too few seeds.
+    /// The number skipped because the event is rare or too few seeds were run.
     pub rare: u64,
-    /// Whether both ran the same seeds, and all histories are the same to the byte: so it is where everything happens one after the
-    /// other, and nothing is left to the order of tasks.
+    /// Whether both engines ran the same seeds and produced identical histories, as they do when task order does
+    /// not matter.
     pub same_histories: bool,
-    /// Where the two differ, a line each.
+    /// One line per disagreement.
     pub different: Vec<String>,
 }
 
@@ -30,17 +30,17 @@ impl Opinion {
     /// Compares the results of one engine with those of another, which ran the same rows.
     pub fn of(own: &Results, other: &Results) -> Opinion {
         let same_histories = own.runs() == other.runs() && own.digest() == other.digest();
-        let mut opinion = Opinion { same_histories, ..Opinion::default() };
+        let mut comparison = Opinion { same_histories, ..Opinion::default() };
         for (own, other) in own.rows.iter().zip(&other.rows) {
             for count in Count::ALL {
                 let (here, there) = (own.tally(*count).seeds, other.tally(*count).seeds);
-                if own.seeds < SEEDS || here > 0 && here * 100 < own.seeds * OFTEN {
-                    opinion.rare += 1;
+                if own.seeds < SEEDS || here > 0 && here * 100 < own.seeds * FREQUENT_PERCENT {
+                    comparison.rare += 1;
                     continue;
                 }
-                opinion.compared += 1;
+                comparison.compared += 1;
                 if (here > 0) != (there > 0) {
-                    opinion.different.push(format!(
+                    comparison.different.push(format!(
                         "{}, fence {}, {}: {count} in {here} of {} seeds here, in {there} of {} there",
                         own.row.lock.name,
                         fence_name(own.row.fence),
@@ -51,10 +51,10 @@ impl Opinion {
                 }
             }
         }
-        opinion
+        comparison
     }
 
-    /// How many of the compared verdicts agree.
+    /// Returns the number of compared verdicts that agree.
     pub fn agreeing(&self) -> u64 {
         self.compared - self.different.len() as u64
     }

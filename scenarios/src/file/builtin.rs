@@ -1,4 +1,4 @@
-//! The scenarios that are compiled in, and how a scenario is found by what somebody typed.
+//! The built-in scenarios, and loading by name or path.
 
 use std::fs;
 use std::io::{self, Read};
@@ -16,10 +16,10 @@ use crate::syntax::shell::STDIN;
 #[allow(deprecated)]
 pub use crate::compat::is_path;
 
-/// A scenario that is compiled in.
+/// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Builtin {
-    /// What `fencepost scenario` finds it by.
+    /// The name that `fencepost scenario` accepts.
     pub name: &'static str,
     /// The text of its file.
     pub source: &'static str,
@@ -31,7 +31,7 @@ macro_rules! builtin {
     };
 }
 
-/// In the order in which they are listed: each leads to the next.
+/// The listed scenarios, in suggested reading order.
 const ALL: &[Builtin] = builtin![
     "files":
     "gc-pause",
@@ -95,8 +95,8 @@ const ALL: &[Builtin] = builtin![
     "calm",
 ];
 
-/// Those of which the decision matrix is made. They expect nothing, and no list has them.
-const OF_MATRIX: &[Builtin] = builtin![
+/// The scenarios of the decision matrix. They have no expectations and are not listed.
+const MATRIX: &[Builtin] = builtin![
     "matrix":
     "matrix-pause",
     "matrix-long-pause",
@@ -114,14 +114,14 @@ const OF_MATRIX: &[Builtin] = builtin![
     "matrix-calm",
 ];
 
-/// Other names of some of them.
+/// Pairs of alias and scenario name.
 const ALIASES: &[(&str, &str)] = &[("lost-aof-fsync", "lost-fsync")];
 
-/// A scenario is a page or two of text; a file that is much larger is something else.
+/// The size limit of a scenario file. Real ones are a page or two long.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 impl Builtin {
-    /// Reads its text.
+    /// Parses the scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
         let scenario = Scenario::parse(self.name, &format!("{}.toml", self.name), self.source)?;
         Ok(Scenario { argument: self.name.to_owned(), ..scenario })
@@ -132,64 +132,65 @@ impl Scenario {
     /// Returns `true` if the text is that of a built-in scenario, whose descriptions and explanations are tested. An
     /// edited copy may still carry the sentences of its original.
     pub fn is_builtin(&self) -> bool {
-        ALL.iter().chain(OF_MATRIX).any(|builtin| builtin.source == self.source)
+        ALL.iter().chain(MATRIX).any(|builtin| builtin.source == self.source)
     }
 }
 
-/// All of them, in order.
+/// Returns the built-in scenarios, in display order.
 pub fn all() -> &'static [Builtin] {
     ALL
 }
 
-/// The one of this name, or with this alias.
+/// Looks up a built-in scenario by name or alias.
 pub fn find(name: &str) -> Option<&'static Builtin> {
     let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, name)| name);
-    ALL.iter().chain(OF_MATRIX).find(|builtin| builtin.name == name)
+    ALL.iter().chain(MATRIX).find(|builtin| builtin.name == name)
 }
 
-/// Why there is no scenario to run.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error from loading a scenario.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Debug, Error)]
 pub enum LoadError {
-    /// None of this name is compiled in.
-    #[error("there is no scenario `{name}`{}\n{ways_on}", question(.nearest))]
+    /// No built-in scenario has this name.
+    #[error("there is no scenario `{name}`{}\n{ways_on}", suggestion(.nearest))]
     Unknown {
         name: String,
-        /// A near name, as a question.
+        /// A "did you mean" suggestion.
         nearest: Option<String>,
-        /// How to find one.
+        /// A hint on how to find a scenario.
+        #[doc(alias = "hint")]
         ways_on: String,
     },
     /// There is no such file.
     #[error("{path}: there is no such file")]
     NotFound { path: String },
-    /// It is a folder.
-    #[error("{path}: this is a folder, and a scenario is a file\n{found}")]
+    /// The path is a directory.
+    #[error("{path}: this is a directory, not a scenario file\n{found}")]
     Directory {
         path: String,
-        /// What is in it.
+        /// The contents of the directory.
         found: Box<Contents>,
     },
-    /// It is too large.
-    #[error("{path}: this file is larger than {} KiB, which no scenario is", FILE_BYTES_MAX / 1024)]
+    /// The file exceeds the size limit.
+    #[error("{path}: this file is larger than {} KiB, the limit for a scenario", FILE_BYTES_MAX / 1024)]
     TooBig { path: String },
-    /// It is not text.
-    #[error("{path}: this is not a text in UTF-8 (byte {at})")]
+    /// The file is not UTF-8.
+    #[error("{path}: this is not UTF-8 text (byte {at})")]
     NotText {
         path: String,
-        /// The first byte that is wrong, from 0.
+        /// The offset of the first invalid byte.
         at: usize,
     },
-    /// It could not be read.
+    /// The file cannot be read.
     #[error("{path}: {error}")]
     Unreadable { path: String, error: io::Error },
-    /// It is no scenario.
+    /// The file is not a valid scenario.
     #[error(transparent)]
     Invalid(#[from] ScenarioError),
 }
 
-fn question(nearest: &Option<String>) -> String {
-    nearest.as_ref().map(|question| format!(": {question}")).unwrap_or_default()
+fn suggestion(nearest: &Option<String>) -> String {
+    nearest.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default()
 }
 
 fn ways_on(name: &str) -> String {
@@ -201,18 +202,18 @@ fn directory(path: &str) -> LoadError {
     LoadError::Directory { path: path.to_owned(), found: Box::new(Contents::of(Path::new(path))) }
 }
 
-/// The scenario that somebody means who types this: a file if it has a path separator or ends in `.toml`, what
-/// stdin holds if it is `-`, else one that is compiled in.
+/// Loads a scenario from stdin for `-`, from a file if the argument has a path separator or ends in `.toml`, and
+/// from the built-in scenarios otherwise.
 pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
     if name_or_path == STDIN {
-        let text = text_of("stdin", io::stdin().lock())?;
+        let text = read_text("stdin", io::stdin().lock())?;
         return Ok(Scenario { argument: STDIN.to_owned(), ..Scenario::parse("stdin", "stdin", &text)? });
     }
     if folder::is_path(name_or_path) {
-        let (text, is_plain_file) = text_of_file(name_or_path)?;
+        let (text, is_plain_file) = read_file(name_or_path)?;
         let stem = Path::new(name_or_path).file_stem().and_then(|stem| stem.to_str());
         let mut scenario = Scenario::parse(stem.unwrap_or(name_or_path), name_or_path, &text)?;
-        // A pipe that has a name, such as /dev/stdin, cannot be read a second time either.
+        // Like stdin, a pipe with a path cannot be read twice.
         if !is_plain_file {
             STDIN.clone_into(&mut scenario.argument);
         }
@@ -229,8 +230,8 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
     }
 }
 
-/// The text of a file, and whether it can be read again.
-fn text_of_file(path: &str) -> Result<(String, bool), LoadError> {
+/// Returns the text of a file, and whether it can be read again.
+fn read_file(path: &str) -> Result<(String, bool), LoadError> {
     let unreadable = |error: io::Error| match error.kind() {
         io::ErrorKind::NotFound => LoadError::NotFound { path: path.to_owned() },
         _ => LoadError::Unreadable { path: path.to_owned(), error },
@@ -240,13 +241,13 @@ fn text_of_file(path: &str) -> Result<(String, bool), LoadError> {
     if metadata.is_dir() {
         return Err(directory(path));
     }
-    Ok((text_of(path, file)?, metadata.is_file()))
+    Ok((read_text(path, file)?, metadata.is_file()))
 }
 
-fn text_of(path: &str, stream: impl Read) -> Result<String, LoadError> {
+fn read_text(path: &str, stream: impl Read) -> Result<String, LoadError> {
     let unreadable = |error| LoadError::Unreadable { path: path.to_owned(), error };
     let mut bytes = Vec::new();
-    // One byte more than allowed tells whether there is more: a pipe does not know its size.
+    // A pipe has no known size, so read one extra byte to detect oversized input.
     stream.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(LoadError::TooBig { path: path.to_owned() });

@@ -1,26 +1,26 @@
-//! What is wrong with a scenario file, shown where it is wrong.
+//! Diagnostics for scenario files, with source locations.
 
 use std::fmt;
 use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
-/// How many problems one message shows: with more, the first ones are usually the cause of the others.
+/// The maximum number of problems shown. Later ones usually follow from the first.
 const SHOWN_MAX: usize = 10;
 
-/// Width that a message may take; longer lines of the file are cut around the caret.
+/// The maximum width of a message. Longer source lines are trimmed around the caret.
 const WIDTH: usize = 110;
 
-/// One thing that is wrong.
+/// One error in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Which bytes of the file are wrong.
+    /// The offending byte range.
     pub at: Range<usize>,
-    /// What is wrong, in one line.
+    /// A one-line message.
     pub message: String,
-    /// What is said under the offending text.
+    /// The annotation shown under the offending text.
     pub label: Option<String>,
-    /// What to write instead.
+    /// A suggested correction.
     pub help: Option<String>,
 }
 
@@ -45,9 +45,9 @@ impl Problem {
     }
 }
 
-/// Why a text is no scenario: every problem that was found, in the order of the file.
+/// All errors found in a scenario file, in file order.
 ///
-/// Displayed, it shows each problem with file, line, column and a caret under the offending text.
+/// `Display` shows each with its file, line and column, and a caret under the offending text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioError {
     label: String,
@@ -65,17 +65,17 @@ impl ScenarioError {
         ScenarioError { label: label.to_owned(), source: source.to_owned(), problems }
     }
 
-    /// What is wrong, in the order of the file; never empty.
+    /// Returns the problems in file order. Never empty.
     pub fn problems(&self) -> &[Problem] {
         &self.problems
     }
 
-    /// Line of the first problem, from 1.
+    /// Returns the 1-based line of the first problem.
     pub fn line(&self) -> usize {
         line_of(&self.source, self.problems[0].at.start)
     }
 
-    /// Each problem in a line or two, with the text of its line: for somebody who did not write the file.
+    /// Formats each problem briefly with its source line, for a user who did not write the file.
     pub(crate) fn in_short(&self) -> String {
         let part = |problem: &Problem| {
             let label = problem.label.as_ref().map(|label| format!(" ({label})")).unwrap_or_default();
@@ -86,7 +86,7 @@ impl ScenarioError {
         self.problems.iter().take(SHOWN_MAX).map(part).collect::<Vec<_>>().join("\n")
     }
 
-    /// The message, with colours if they are asked for.
+    /// Renders the diagnostics, optionally with ANSI colours.
     pub fn render(&self, colour: bool) -> String {
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() }.term_width(WIDTH);
         let mut parts: Vec<String> =
@@ -116,12 +116,12 @@ impl fmt::Display for ScenarioError {
 
 impl std::error::Error for ScenarioError {}
 
-/// Line of a byte, from 1.
+/// Returns the 1-based line of a byte offset.
 pub(crate) fn line_of(text: &str, at: usize) -> usize {
     1 + text.as_bytes().iter().take(at).filter(|byte| **byte == b'\n').count()
 }
 
-/// The bytes of a line, counted from 1, without its end.
+/// Returns the byte range of a 1-based line, without trailing whitespace.
 pub(crate) fn range_of_line(text: &str, line: usize) -> Range<usize> {
     let mut start = 0;
     for (number, content) in text.split('\n').enumerate() {
@@ -133,7 +133,7 @@ pub(crate) fn range_of_line(text: &str, line: usize) -> Range<usize> {
     text.len()..text.len()
 }
 
-/// The range, cut to what the text has, at the borders of letters.
+/// Clamps a range to the text and widens it to character boundaries.
 fn within(text: &str, at: Range<usize>) -> Range<usize> {
     let mut start = at.start.min(text.len());
     while !text.is_char_boundary(start) {

@@ -1,4 +1,4 @@
-//! What is in a folder, for somebody who took it for a scenario.
+//! Lists directories, and describes one that was passed instead of a scenario file.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -10,42 +10,42 @@ use toml::de::DeTable;
 use crate::definition::scenario::Scenario;
 use crate::syntax::shell::quoted;
 
-/// No list of names gets longer.
+/// The maximum number of scenarios or subdirectories listed.
 const SHOWN_MAX: usize = 20;
-/// Of what is no scenario, a few names tell which folder it is.
+/// The maximum number of unrelated files listed, enough to recognize the directory.
 const OTHERS_MAX: usize = 5;
-/// A larger file is none; see [`builtin::load`](crate::builtin::load).
+/// The size limit of a scenario file: see [`builtin::load`](crate::builtin::load).
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// What is in a folder.
+/// A summary of a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Contents {
-    folder: PathBuf,
-    /// The files that are scenarios, each with its title or with what is wrong with it.
+    directory: PathBuf,
+    /// The scenario files, each with its title or error.
     scenarios: Vec<(PathBuf, String)>,
-    /// It holds a saved run.
+    /// Whether the directory holds a saved run.
     has_run: bool,
-    /// Folders in it that hold scenario files or saved runs.
-    folders: Vec<PathBuf>,
-    /// The names of the rest.
+    /// The subdirectories that hold scenario files or saved runs.
+    directories: Vec<PathBuf>,
+    /// The names of all other entries.
     others: Vec<String>,
 }
 
 impl Contents {
-    /// Looks into a folder and into the folders in it. What cannot be read counts as not there.
-    pub fn of(folder: &Path) -> Contents {
-        let mut contents = Contents { folder: folder.to_owned(), ..Contents::default() };
-        for path in entries(folder) {
+    /// Scans a directory and its immediate subdirectories, ignoring unreadable entries.
+    pub fn of(directory: &Path) -> Contents {
+        let mut contents = Contents { directory: directory.to_owned(), ..Contents::default() };
+        for path in entries(directory) {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             if path.is_dir() {
-                let holds_some = entries(&path).iter().any(|it| is_run(it) || about(it).is_some());
+                let holds_some = entries(&path).iter().any(|it| is_run(it) || summary(it).is_some());
                 if holds_some {
-                    contents.folders.push(path);
+                    contents.directories.push(path);
                 } else {
                     contents.others.push(name + "/");
                 }
-            } else if let Some(about) = about(&path) {
-                contents.scenarios.push((path, about));
+            } else if let Some(summary) = summary(&path) {
+                contents.scenarios.push((path, summary));
             } else {
                 contents.has_run |= is_run(&path);
                 contents.others.push(name);
@@ -55,7 +55,7 @@ impl Contents {
     }
 }
 
-/// A folder that cannot be read.
+/// An error from reading a directory.
 #[derive(Debug, Error)]
 #[error("{path}: {error}", path = path.display())]
 pub struct Unreadable {
@@ -63,19 +63,19 @@ pub struct Unreadable {
     error: io::Error,
 }
 
-/// All files in a folder and in the folders in it, by path. Hidden folders and links to folders are left out.
+/// Returns all files below a directory, sorted by path. Does not descend into hidden directories or symlinks.
 ///
 /// # Errors
-/// [`Unreadable`] names the folder.
-pub fn files_below(folder: &Path) -> Result<Vec<PathBuf>, Unreadable> {
-    let (mut files, mut folders) = (Vec::new(), vec![folder.to_owned()]);
-    while let Some(path) = folders.pop() {
+/// [`Unreadable`] names the directory that cannot be read.
+pub fn files_below(directory: &Path) -> Result<Vec<PathBuf>, Unreadable> {
+    let (mut files, mut directories) = (Vec::new(), vec![directory.to_owned()]);
+    while let Some(path) = directories.pop() {
         let entries = path.read_dir().and_then(Iterator::collect::<io::Result<Vec<_>>>);
         for entry in entries.map_err(|error| Unreadable { path, error })? {
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             match entry.file_type() {
                 Ok(kind) if kind.is_dir() && is_hidden => {}
-                Ok(kind) if kind.is_dir() => folders.push(entry.path()),
+                Ok(kind) if kind.is_dir() => directories.push(entry.path()),
                 _ => files.push(entry.path()),
             }
         }
@@ -84,9 +84,9 @@ pub fn files_below(folder: &Path) -> Result<Vec<PathBuf>, Unreadable> {
     Ok(files)
 }
 
-/// What a folder holds, by name.
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    let found = fs::read_dir(folder).into_iter().flatten();
+/// Returns the entries of a directory, sorted by name.
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    let found = fs::read_dir(directory).into_iter().flatten();
     let mut paths: Vec<PathBuf> = found.filter_map(|entry| Some(entry.ok()?.path())).collect();
     paths.sort();
     paths
@@ -96,51 +96,54 @@ fn is_run(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name == "run.json")
 }
 
-/// The title of a scenario file, or what is wrong with it; nothing of a file that is something else.
-fn about(path: &Path) -> Option<String> {
+/// Returns the title or error of a scenario file, or `None` for any other file.
+fn summary(path: &Path) -> Option<String> {
     let is_toml = path.extension().is_some_and(|extension| extension == "toml");
     let is_small = path.metadata().is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
     let text = if is_toml && is_small { fs::read_to_string(path).ok()? } else { return None };
     match Scenario::parse("", "", &text) {
         Ok(scenario) => Some(scenario.title()),
         Err(error) => {
-            // A manifest or a lock file has no format of ours.
+            // Other TOML files, such as manifests, have no `format` key.
             let is_ours = DeTable::parse(&text).map_or(true, |table| table.get_ref().contains_key("format"));
-            is_ours.then(|| format!("(has a mistake in line {})", error.line()))
+            is_ours.then(|| format!("(error on line {})", error.line()))
         }
     }
 }
 
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let folder = quoted(&self.folder.to_string_lossy());
+        let directory = quoted(&self.directory.to_string_lossy());
         if self.has_run {
-            return write!(f, "it holds a saved run: `fencepost replay {folder}` tells it");
+            return write!(f, "it holds a saved run: `fencepost replay {directory}` replays it");
         }
-        if self.scenarios.is_empty() && self.folders.is_empty() {
+        if self.scenarios.is_empty() && self.directories.is_empty() {
             return self.write_others(f);
         }
         if !self.scenarios.is_empty() {
-            writeln!(f, "it holds these scenarios; `fencepost suite {folder}` runs all of them:")?;
+            writeln!(f, "it holds these scenarios; `fencepost suite {directory}` runs all of them:")?;
             let shown: Vec<(String, &String)> = self
                 .scenarios
                 .iter()
                 .take(SHOWN_MAX)
-                .map(|(path, about)| (quoted(&typed(path)), about))
+                .map(|(path, summary)| (quoted(&as_argument(path)), summary))
                 .collect();
             let column = shown.iter().map(|(path, _)| path.chars().count()).max().unwrap_or(0);
-            let lines = shown.iter().map(|(path, about)| format!("  {path:column$}  {about}"));
+            let lines = shown.iter().map(|(path, summary)| format!("  {path:column$}  {summary}"));
             write!(f, "{}{}", lines.collect::<Vec<_>>().join("\n"), more(self.scenarios.len()))?;
         }
-        if !self.folders.is_empty() {
+        if !self.directories.is_empty() {
             let break_line = if self.scenarios.is_empty() { "" } else { "\n" };
-            let lines =
-                self.folders.iter().take(SHOWN_MAX).map(|path| format!("\n  {}", quoted(&typed(path))));
+            let lines = self
+                .directories
+                .iter()
+                .take(SHOWN_MAX)
+                .map(|path| format!("\n  {}", quoted(&as_argument(path))));
             let lines: String = lines.collect();
             write!(
                 f,
-                "{break_line}scenarios or saved runs are in these folders in it:{lines}{}",
-                more(self.folders.len())
+                "{break_line}these subdirectories hold scenarios or saved runs:{lines}{}",
+                more(self.directories.len())
             )?;
         }
         Ok(())
@@ -148,7 +151,7 @@ impl fmt::Display for Contents {
 }
 
 impl Contents {
-    /// No scenario is there: what is?
+    /// Describes a directory without scenarios.
     fn write_others(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.others.is_empty() {
             return f.write_str("it is empty, or cannot be read");
@@ -158,17 +161,17 @@ impl Contents {
             0 => String::new(),
             rest => format!(" and {rest} more"),
         };
-        write!(f, "no scenario file (*.toml) is in it, only: {}{rest}", shown.join(", "))
+        write!(f, "it holds no scenario file (*.toml), only: {}{rest}", shown.join(", "))
     }
 }
 
-/// A path that is taken for one: a name without a separator would be that of a built-in scenario.
-fn typed(path: &Path) -> String {
+/// Formats a path so that it cannot be mistaken for the name of a built-in scenario.
+fn as_argument(path: &Path) -> String {
     let text = path.to_string_lossy();
     if is_path(&text) { text.into_owned() } else { format!("./{text}") }
 }
 
-/// Whether this names a file rather than a scenario that is compiled in.
+/// Returns `true` if the argument names a file rather than a built-in scenario.
 pub fn is_path(name_or_path: &str) -> bool {
     name_or_path.contains(std::path::is_separator) || name_or_path.ends_with(".toml")
 }

@@ -1,7 +1,6 @@
-//! The text of a scenario, narrowed to some of its rows.
+//! Rewrites a scenario file to contain only some of its rows.
 //!
-//! The file is edited where its rows are named, and its comments stay. What it expects of rows that are gone
-//! goes with them: a name that is not run is an error in a file.
+//! Comments are preserved. Expectations for removed rows are removed too, because the parser would reject them.
 
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
@@ -16,26 +15,25 @@ use crate::file::diagnostic::ScenarioError;
 use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names::locks_named;
 
-/// Why there is no such text.
+/// An error from narrowing a scenario.
 #[derive(Debug, Error)]
 pub enum NarrowError {
-    /// There are no such rows.
+    /// The selection is invalid.
     #[error(transparent)]
     Selection(#[from] SelectionError),
-    /// A file cannot ask for one seed.
+    /// A file cannot select a single seed.
     #[error(
-        "--seed {0} cannot be printed: a scenario file runs its seeds from 0 on\n\
-         `--seeds N` prints one that runs N of them; `fencepost replay NAME --seed {0}` tells one run"
+        "--seed {0} cannot be printed: a scenario file always starts at seed 0\n\
+         `--seeds N` prints one that runs N of them; `fencepost replay NAME --seed {0}` replays one run"
     )]
     OneSeed(u64),
-    /// The rest of the file does not fit.
+    /// The narrowed file is invalid.
     #[error("the scenario cannot be printed with these rows only: {}", .0.in_short())]
     Unfit(Box<ScenarioError>),
 }
 
 impl Scenario {
-    /// The text of the file with the parameters that were set, and with the rows and seeds that somebody asked
-    /// for: it reads as a scenario that runs just these.
+    /// Returns the text of a scenario that runs only the selected rows and seeds, with overrides applied.
     ///
     /// # Errors
     /// [`NarrowError`].
@@ -47,10 +45,10 @@ impl Scenario {
             return Ok(self.text.clone());
         }
         let selection = Selection::of(self, wanted)?;
-        let mut file: DocumentMut = self.text.parse().expect("the text was read before");
+        let mut file: DocumentMut = self.text.parse().expect("the text has already been parsed");
         let rows: Vec<Row> = selection.rows.iter().map(|(row, _)| *row).collect();
-        name_rows(self, &mut file, wanted, &rows);
-        count_seeds(self, &mut file, &selection);
+        set_rows(self, &mut file, wanted, &rows);
+        set_seeds(self, &mut file, &selection);
         keep_expectations(self, &mut file, &rows);
 
         let text = file.to_string();
@@ -61,7 +59,7 @@ impl Scenario {
     }
 }
 
-fn name_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &Wanted, rows: &[Row]) {
+fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &Wanted, rows: &[Row]) {
     let locks: Vec<&LockInfo> = distinct(rows.iter().map(|row| row.lock));
     if locks != scenario.locks {
         set_names(file, "locks", locks.iter().map(|lock| lock.name));
@@ -81,7 +79,7 @@ fn set_names<'a>(file: &mut DocumentMut, key: &str, names: impl Iterator<Item = 
     set(file, key, Value::Array(names.collect::<Array>()));
 }
 
-/// What is written around the old value stays.
+/// Sets a key, preserving the comments and whitespace around its value.
 fn set(file: &mut DocumentMut, key: &str, mut value: Value) {
     if let Some(old) = file.get(key).and_then(Item::as_value) {
         *value.decor_mut() = old.decor().clone();
@@ -89,7 +87,7 @@ fn set(file: &mut DocumentMut, key: &str, mut value: Value) {
     file[key] = Item::Value(value);
 }
 
-fn count_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection) {
+fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection) {
     if selection.rows.iter().all(|(row, seeds)| *seeds == scenario.seeds.of(row.lock)) {
         let runs = |name: &str| selection.rows.iter().any(|(row, _)| row.lock.name == name);
         if scenario.seeds.per_lock.iter().all(|(lock, _)| runs(lock.name)) {
@@ -109,14 +107,13 @@ fn count_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selectio
     }
 }
 
-/// Drops each expectation that speaks of none of the file's own rows any more, and from the others the names
-/// that are not run.
+/// Removes the expectations that select none of the remaining original rows, and removes unselected names from the
+/// others.
 fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row]) {
     let own = scenario.rows();
     let left: Vec<Row> = rows.iter().copied().filter(|row| own.contains(row)).collect();
-    let speaks_of_some =
-        |it: &Expectation| left.iter().any(|row| it.matches(row.lock, row.fence, row.workload));
-    let mut kept = scenario.expectations.iter().map(speaks_of_some);
+    let selects_any = |it: &Expectation| left.iter().any(|row| it.matches(row.lock, row.fence, row.workload));
+    let mut kept = scenario.expectations.iter().map(selects_any);
     let mut is_kept = || kept.next().unwrap_or(false);
     let is_empty = match file.get_mut("expect") {
         Some(Item::ArrayOfTables(sections)) => {

@@ -1,7 +1,7 @@
-//! Parameters set from outside: `pause=6.3s`.
+//! Parameter overrides such as `--set pause=6.3s`.
 //!
-//! An override is worked into the text of the file, and the text is read again. So a scenario with overrides
-//! is checked as strictly as a file, and the text that is printed for it is the text that was run.
+//! An override edits the text of the file, which is then parsed again. Overrides are therefore validated as
+//! strictly as files, and the printed text is exactly what ran.
 
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
@@ -12,43 +12,43 @@ use crate::file::diagnostic::ScenarioError;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity;
 
-/// Why a parameter cannot be set.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error from overriding a parameter.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SetError {
     /// There is no `=`.
     #[error("--set {flag}: expected key=value, such as `--set lease=20s`")]
     NoValue { flag: String },
     /// The scenario has no such parameter.
-    #[error("--set {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", question(.help))]
+    #[error("--set {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", suggestion(.help))]
     UnknownKey {
         flag: String,
         /// The part before the `=`.
         key: String,
         scenario: String,
-        /// A near name, as a question.
+        /// A "did you mean" suggestion.
         help: Option<String>,
-        /// The parameters that there are.
+        /// The valid parameter names.
         keys: String,
     },
-    /// The value is none that the parameter can have.
+    /// The value is invalid for the parameter.
     #[error("--set {flag}: {message}{}", help_line(.help))]
     BadValue {
         flag: String,
         message: String,
-        /// What to write instead.
+        /// A suggested correction.
         help: Option<String>,
     },
-    /// The scenario does not fit the value.
+    /// The value makes another part of the scenario invalid.
     #[error("--set {flag}: {}", error.in_short())]
     Unfit {
         flag: String,
-        /// What is wrong with the scenario when it has that value.
+        /// The resulting parse error.
         error: Box<ScenarioError>,
     },
 }
 
-fn question(help: &Option<String>) -> String {
+fn suggestion(help: &Option<String>) -> String {
     help.as_ref().map(|help| format!(": {help}")).unwrap_or_default()
 }
 
@@ -57,21 +57,22 @@ fn help_line(help: &Option<String>) -> String {
 }
 
 impl Scenario {
-    /// The scenario with each of the other numbers that its file names, and what was set.
+    /// Returns each entry of `variants` with the scenario that it produces.
     ///
     /// # Errors
-    /// [`SetError`] if it cannot have one of them.
+    /// [`SetError`] if a variant is invalid.
+    #[doc(alias = "variants")]
     pub fn variations(&self) -> Result<Vec<(String, Scenario)>, SetError> {
         let with = |settings: &String| {
             let mut scenario = self.clone();
             settings.split_whitespace().try_for_each(|flag| scenario.set(flag))?;
             Ok((settings.clone(), scenario))
         };
-        self.also_with.iter().map(with).collect()
+        self.variants.iter().map(with).collect()
     }
 
-    /// Sets a parameter, known or the scenario's own: `key=value`, with the value as in a file but without
-    /// quotes. On an error the scenario is as it was.
+    /// Applies a `key=value` override. The value has file syntax, without quotes. On error the scenario is
+    /// unchanged.
     pub fn set(&mut self, flag: &str) -> Result<(), SetError> {
         let (key, value) = flag.split_once('=').ok_or_else(|| SetError::NoValue { flag: flag.to_owned() })?;
         let (key, value) = (key.trim(), value.trim());
@@ -106,24 +107,22 @@ impl Scenario {
         Ok(())
     }
 
-    /// Whether a parameter has another value than in the file.
+    /// Returns `true` if any parameter differs from its value in the file.
     pub fn is_modified(&self) -> bool {
         !self.parameters.same_values(&self.original) || self.setups != self.original_setups
     }
 
-    /// The text of the file with the values that were set in the place of those that it has. It reads as
-    /// this scenario.
+    /// Returns the text of the file with overrides applied. Parsing it yields this scenario.
     pub fn source_with_overrides(&self) -> &str {
         &self.text
     }
 }
 
-/// The value as one writes it in a file, if it is one that the parameter can have.
+/// Validates a value and formats it as TOML.
 fn literal_of(parameter: &Parameter, value: &str) -> Result<String, (String, Option<String>)> {
     let span = quantity::parse(parameter.kind, value).map_err(|error| {
         let bare = error.message.starts_with("expected ");
-        let message =
-            if bare { format!("`{value}` is not understood: {}", error.message) } else { error.message };
+        let message = if bare { format!("cannot parse `{value}`: {}", error.message) } else { error.message };
         (message, error.help)
     })?;
     if let Some(known) = parameter.known()
@@ -136,7 +135,7 @@ fn literal_of(parameter: &Parameter, value: &str) -> Result<String, (String, Opt
 
 /// Replaces the value of a parameter in every setup that sets it.
 fn with_setup_parameters(text: &str, key: &str, literal: &str) -> String {
-    let document = DeTable::parse(text).expect("the text was read before");
+    let document = DeTable::parse(text).expect("the text has already been parsed");
     let setups = document.get_ref().get("setups").and_then(|it| it.get_ref().as_array());
     let mut edited = text.to_owned();
     // Back to front, so that earlier spans stay valid.
@@ -148,27 +147,27 @@ fn with_setup_parameters(text: &str, key: &str, literal: &str) -> String {
     edited
 }
 
-/// The text with one parameter set. `text` is a scenario that was read without complaint.
+/// Returns `text`, which must be a valid scenario, with one parameter set.
 fn with_parameter(text: &str, key: &str, literal: &str) -> String {
-    let document = DeTable::parse(text).expect("the text was read before");
+    let document = DeTable::parse(text).expect("the text has already been parsed");
     let Some(section) = document.get_ref().get("parameters") else {
         let separator = if text.is_empty() || text.ends_with('\n') { "\n" } else { "\n\n" };
         return format!("{text}{separator}[parameters]\n{key} = {literal}\n");
     };
     let DeValue::Table(table) = section.get_ref() else {
-        unreachable!("the text was read before, with its parameters in a table");
+        unreachable!("the text has already been parsed, with its parameters in a table");
     };
     if let Some(value) = table.get(key) {
         let at = value.span();
         return format!("{}{literal}{}", &text[..at.start], &text[at.end..]);
     }
-    let (place, line) = match text[section.span().start..].chars().next() {
+    let (offset, line) = match text[section.span().start..].chars().next() {
         // parameters = { clients = 3 }
         Some('{') => {
             let comma = if table.is_empty() { "" } else { "," };
             (section.span().start + 1, format!(" {key} = {literal}{comma}"))
         }
-        // [parameters], each on its line: behind the last one.
+        // [parameters]: append a line after the last entry.
         Some('[') => {
             let last = table.values().map(|value| value.span().end).max().unwrap_or(section.span().end);
             match text[last..].find('\n') {
@@ -176,12 +175,12 @@ fn with_parameter(text: &str, key: &str, literal: &str) -> String {
                 None => (text.len(), format!("\n{key} = {literal}\n")),
             }
         }
-        // parameters.clients = 3: in front of the first one.
+        // parameters.clients = 3: insert a line before the first entry.
         _ => {
             let first = table.keys().map(|key| key.span().start).min().unwrap_or(0);
             let start = text[..first].rfind('\n').map_or(0, |newline| newline + 1);
             (start, format!("parameters.{key} = {literal}\n"))
         }
     };
-    format!("{}{line}{}", &text[..place], &text[place..])
+    format!("{}{line}{}", &text[..offset], &text[offset..])
 }

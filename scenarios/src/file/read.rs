@@ -1,7 +1,7 @@
-//! From text to [`Scenario`], or to every reason why not.
+//! The parser for scenario files.
 //!
-//! The text is read as TOML first, which keeps the place of each key and value; then each part is read by
-//! hand. So a message can point at the very letters that are wrong, and one reading reports all of them.
+//! It walks a TOML tree that keeps the span of every key and value, so that errors point at the offending text and
+//! one pass can report many of them.
 
 mod expectations;
 pub(crate) mod fault;
@@ -24,10 +24,10 @@ use per_lock::Inherited;
 use section::{Reader, Section};
 
 impl Scenario {
-    /// Reads a scenario.
+    /// Parses a scenario.
     ///
-    /// `label` is what messages call the text, usually its path. It is strict: what is not understood, or can have no
-    /// effect, is an error that shows the place.
+    /// `label` names the text in error messages, and is usually its path. Anything unknown or without possible
+    /// effect is an error.
     pub fn parse(name: &str, label: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let table = DeTable::parse(text).map_err(|error| {
             let at = error.span().unwrap_or(0..0);
@@ -51,15 +51,16 @@ fn document<'t>(
     name: &str,
     label: &str,
 ) -> Option<Scenario> {
-    let is_ours = table.is_empty() || keys::names(HEAD).any(|key| table.contains_key(key));
+    let is_ours =
+        table.is_empty() || HEAD.iter().flat_map(keys::Key::spellings).any(|key| table.contains_key(key));
     if !is_ours {
-        let message = "this is no scenario file: it has none of the keys of one";
+        let message = "this is not a scenario file: it has none of the expected keys";
         let help = "`fencepost scenario gc-pause --print` prints one to start from";
         reader.report(Problem::new(0..0, message).help(help));
         return None;
     }
     let mut file = Section::new("a scenario file", keys::names(HEAD), table, 0..0);
-    // First of all: a file of another format may have any other keys.
+    // Check the format first, because another version may have different keys.
     head::format(reader, &mut file)?;
 
     let head = head::read(reader, &mut file);
@@ -103,9 +104,9 @@ fn document<'t>(
         name: name.to_owned(),
         argument: label.to_owned(),
         title: head.title,
-        story: head.story,
+        description: head.description,
         published: head.published,
-        also_with: head.also_with,
+        variants: head.variants,
         locks: head.locks,
         workloads: head.workloads,
         fences: head.fences,

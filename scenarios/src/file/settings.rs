@@ -1,42 +1,43 @@
-//! Every value that a run uses, written as in a scenario file, and where it comes from.
+//! The effective configuration that `--print-config` shows: every value and its origin.
 
 use fencepost_models::client::lock::LockInfo;
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::definition::fault::{kinds, presets};
-use crate::definition::keys::{Absent, Key};
+use crate::definition::keys::{Absent, Key, canonical_name};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
 use crate::definition::selection::{Selection, SelectionError, Wanted};
 use crate::file::diagnostic::line_of;
 
-/// A value, and where it comes from.
+/// A value and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// The line of a scenario file that gives it: `lease = "10s"`; a comment if no file can.
+    /// The value as a TOML line such as `lease = "10s"`, or a comment if a file cannot express it.
     pub line: String,
     /// `default`, `line 22` or a flag.
     pub origin: String,
 }
 
-/// The values below one heading of a file.
+/// The values of one TOML table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
-    /// `[parameters]`; empty above all headings.
+    /// The header, such as `[parameters]`. Empty for the top level.
     pub heading: &'static str,
-    /// In the order in which they are shown.
+    /// The values, in display order.
     pub settings: Vec<Setting>,
 }
 
 impl Scenario {
-    /// What a run with these wishes would use.
+    /// Returns the effective configuration under these filters.
     ///
     /// # Errors
     /// Those of [`Selection::of`].
     pub fn settings(&self, wanted: &Wanted) -> Result<Vec<Section>, SelectionError> {
         let selection = Selection::of(self, wanted)?;
-        let file = DeTable::parse(&self.source).expect("the text was read before");
+        let file = DeTable::parse(&self.source).expect("the text has already been parsed");
         let file = File { text: &self.source, table: file.get_ref() };
         let parameters = self.parameters.iter().map(|it| parameter(&file, it)).collect();
         let mut sections = vec![
@@ -84,14 +85,14 @@ impl Setting {
     }
 }
 
-/// The file as it was written.
+/// The original source and one of its tables.
 struct File<'t> {
     text: &'t str,
     table: &'t DeTable<'t>,
 }
 
 impl File<'_> {
-    /// The line of a key, or else that it is not there.
+    /// Returns the line of a key, or `default` if it is absent.
     fn origin(&self, table: Option<&DeTable<'_>>, key: &str) -> String {
         let value = table.and_then(|table| table.get(key));
         value.map_or_else(|| "default".to_owned(), |it| at_line(self.text, it.span().start))
@@ -118,7 +119,7 @@ fn head(scenario: &Scenario, file: &File<'_>, wanted: &Wanted, selection: &Selec
         setting(key, format!("[{}]", names.join(", ")), (!wanted.is_empty()).then_some(flag))
     };
     let seeds = match wanted.seed {
-        // A file runs its seeds from 0 on.
+        // A file always starts at seed 0.
         Some(seed) => Setting::new(format!("# seed = {seed}"), "--seed"),
         None => setting("seeds", seeds(scenario, selection), wanted.seeds.map(|_| "--seeds")),
     };
@@ -131,7 +132,7 @@ fn head(scenario: &Scenario, file: &File<'_>, wanted: &Wanted, selection: &Selec
     ]
 }
 
-/// `300`, or `{ default = 60, redis = 300 }`.
+/// Formats the seeds as `300` or `{ default = 60, redis = 300 }`.
 fn seeds(scenario: &Scenario, selection: &Selection) -> String {
     let first = selection.rows.first().map_or(0, |(_, seeds)| *seeds);
     if selection.rows.iter().all(|(_, seeds)| *seeds == first) {
@@ -152,23 +153,28 @@ fn parameter(file: &File<'_>, parameter: &Parameter) -> Setting {
     Setting::new(format!("{} = {}", parameter.name, parameter.literal()), origin)
 }
 
+/// Looks up a key in either spelling.
+fn lookup<'a, 't>(table: &'a DeTable<'t>, key: &Key) -> Option<&'a Spanned<DeValue<'t>>> {
+    key.spellings().find_map(|name| table.get(name))
+}
+
 fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
     let mut settings: Vec<(usize, Setting)> = Vec::new();
     for (key, value) in table {
         let at = key.span().start;
         let (value, defaults) = literal(text, value.get_ref(), value.span());
         let defaults: String = defaults.iter().map(|key| format!(", {key}: default")).collect();
-        let line = format!("{} = {value}", key.get_ref());
+        let line = format!("{} = {value}", canonical_name(key.get_ref()));
         settings.push((at, Setting::new(line, at_line(text, at) + &defaults)));
     }
     settings.sort_by_key(|(at, _)| *at);
-    let name = |key: &Key| table.get(key.name).and_then(|it| it.get_ref().as_str());
+    let name = |key: &Key| lookup(table, key).and_then(|it| it.get_ref().as_str());
     let preset = name(&PRESET).and_then(presets::named);
     let kind = name(&WHAT).or_else(|| preset.map(|it| it.kind().name)).and_then(kinds::named);
     let keys = kind.map(|kind| kind.keys()).unwrap_or_default();
-    let absent = keys.iter().filter(|key| !table.contains_key(key.name)).filter_map(|key| {
+    let absent = keys.iter().filter(|key| lookup(table, key).is_none()).filter_map(|key| {
         if let Some(value) = preset.and_then(|it| it.text_of(key.name)) {
-            // A file has `what` or `preset`, not both.
+            // A file has `kind` or `preset`, not both.
             let comment = if key.name == WHAT.name { "# " } else { "" };
             return Some(Setting::new(format!("{comment}{} = {value}", key.name), "preset"));
         }
@@ -182,14 +188,14 @@ fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
     settings.into_iter().map(|(_, setting)| setting).chain(absent).collect()
 }
 
-/// A value as the file has it, with the names of the keys that were added to it with their defaults.
+/// Formats a value with defaults filled in, and returns the names of the defaulted keys.
 fn literal(text: &str, value: &DeValue<'_>, at: std::ops::Range<usize>) -> (String, Vec<&'static str>) {
-    let DeValue::Table(moment) = value else { return (text[at].to_owned(), Vec::new()) };
-    // The only table in a fault is `at`. Its keys may stand on lines of their own: `at.point = "before-write"`.
-    let keys = if moment.contains_key("point") { POINT_KEYS } else { EVENT_KEYS };
+    let DeValue::Table(trigger) = value else { return (text[at].to_owned(), Vec::new()) };
+    // The only table in a fault is `at`. It may use dotted keys: `at.point = "before-write"`.
+    let keys = if trigger.contains_key("point") { POINT_KEYS } else { EVENT_KEYS };
     let mut added = Vec::new();
     let parts = keys.iter().filter_map(|key: &Key| {
-        let value = match (moment.get(key.name), key.absent) {
+        let value = match (lookup(trigger, key), key.absent) {
             (Some(value), _) => &text[value.span()],
             (None, Absent::Default(value)) => {
                 added.push(key.name);

@@ -1,4 +1,4 @@
-//! One parameter over several values: `lease=5s..40s/5s`, or `lease=5s,10s,30s`.
+//! Parameter sweeps: `lease=5s..40s/5s`, or `lease=5s,10s,30s`.
 
 use thiserror::Error;
 
@@ -8,22 +8,22 @@ use crate::file::overrides::SetError;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{self, Kind};
 
-/// More values than these make no table that anybody reads.
+/// The maximum number of values in a sweep, which keeps its table readable.
 pub const VALUES_MAX: usize = 200;
 
-/// A parameter, and the values that it takes one after the other.
+/// A parameter and the values to sweep.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vary {
-    /// How the scenario spells it.
+    /// The parameter name.
     pub key: String,
-    /// The values, as one writes them.
+    /// The values, in `--set` syntax.
     pub values: Vec<String>,
-    /// Both as they were typed: `lease=5s..40s/5s`.
+    /// The original argument: `lease=5s..40s/5s`.
     pub flag: String,
 }
 
-/// Why a parameter cannot be varied.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An invalid `--vary` argument.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum VaryError {
     /// There is no `=`.
@@ -38,25 +38,25 @@ pub enum VaryError {
         /// The part before the `=`.
         key: String,
         scenario: String,
-        /// A near name, as a question.
+        /// A "did you mean" suggestion.
         help: Option<String>,
-        /// The parameters that there are.
+        /// The valid parameter names.
         keys: String,
     },
-    /// The values make no sense.
+    /// The values are invalid.
     #[error("--vary {flag}: {message}")]
     BadValues {
         flag: String,
-        /// What is wrong, and what to write instead.
+        /// The error and a suggested correction.
         message: String,
     },
-    /// The scenario cannot have one of the values.
+    /// One of the values makes the scenario invalid.
     #[error("--vary {flag}: {error}")]
     Unfit { flag: String, error: Box<SetError> },
 }
 
 impl Vary {
-    /// Reads `key=from..to/step` or `key=value,value,…`; the last value is `to` if the steps meet it.
+    /// Parses `key=from..to/step` or `key=value,value,…`. `to` is included if a step lands on it.
     ///
     /// # Errors
     /// [`VaryError`].
@@ -75,10 +75,10 @@ impl Vary {
         Ok(Vary { key: key.to_owned(), values, flag: flag.to_owned() })
     }
 
-    /// The scenario with each of the values, in their order.
+    /// Returns one scenario per value, in order.
     ///
     /// # Errors
-    /// [`VaryError::Unfit`] if the scenario cannot have one of them.
+    /// [`VaryError::Unfit`] if a value makes the scenario invalid.
     pub fn scenarios(&self, scenario: &Scenario) -> Result<Vec<Scenario>, VaryError> {
         let with = |value: &String| {
             let mut scenario = scenario.clone();
@@ -114,7 +114,7 @@ fn values(parameter: &Parameter, text: &str) -> Result<Vec<String>, String> {
         let count = usize::try_from((range.high - range.low) / step.low).unwrap_or(usize::MAX);
         if count >= VALUES_MAX {
             return Err(format!(
-                "these are {} values, and {VALUES_MAX} are the most: take a larger step",
+                "{} values exceed the maximum of {VALUES_MAX}: use a larger step",
                 count.saturating_add(1)
             ));
         }
@@ -126,10 +126,10 @@ fn values(parameter: &Parameter, text: &str) -> Result<Vec<String>, String> {
         }
         let is_range = listed.len() == 1 && text.contains("..") && !matches!(kind, Kind::Choice(_));
         if is_range {
-            return Err(format!("this is one range, drawn anew in each run: for steps, {}", example()));
+            return Err(format!("this is one range, sampled in each run: for steps, {}", example()));
         }
         if listed.len() > VALUES_MAX {
-            return Err(format!("these are {} values, and {VALUES_MAX} are the most", listed.len()));
+            return Err(format!("{} values exceed the maximum of {VALUES_MAX}", listed.len()));
         }
         listed.into_iter().map(str::to_owned).collect()
     };

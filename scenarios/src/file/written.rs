@@ -1,7 +1,7 @@
-//! A fault of a schedule, written as a scenario file has it.
+//! Formats a scheduled fault in scenario file syntax.
 //!
-//! A schedule may be edited by hand. Whether its faults can be is asked of those who know: the readers of
-//! scenario files, who are given the fault as a text.
+//! Users can edit saved schedules. Each fault is validated by formatting it and passing it to the scenario parser,
+//! so the same rules apply to both.
 
 use std::fmt::Write;
 
@@ -19,11 +19,11 @@ use crate::file::read::numbers::Scope;
 use crate::file::read::section::Reader;
 use crate::syntax::quantity::{Kind, Span};
 
-/// The lines of a fault under `[[faults]]`.
+/// Formats a fault as the body of a `[[faults]]` table.
 pub fn lines(fault: &Fault) -> String {
     let mut text = format!("{} = {}\n", WHAT.name, quoted(kinds::of(&fault.what).name));
     let mut line = |key: &Key, value: String| {
-        writeln!(text, "{} = {value}", key.name).expect("a string takes everything");
+        writeln!(text, "{} = {value}", key.name).expect("writing to a string cannot fail");
     };
     line(&TARGET, quoted(&scene::written(&fault.target)));
     for (key, value) in what(&fault.what) {
@@ -85,13 +85,13 @@ fn quoted(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }
 
-/// Whether a fault can be in a run.
+/// Checks that a fault is valid for a run.
 ///
 /// # Errors
-/// What is wrong.
+/// Returns the first error.
 pub(crate) fn check(fault: &Fault, config: &RunConfig) -> Result<(), String> {
     let text = format!("[[faults]]\n{}", lines(fault));
-    let table = toml::de::DeTable::parse(&text).expect("what is written here is TOML").into_inner();
+    let table = toml::de::DeTable::parse(&text).expect("the generated text is valid TOML").into_inner();
     let mut reader = Reader::new(&text);
     let parameters = Parameters::completed(Vec::new(), &[]);
     let clients = Span::exactly(i64::from(config.clients));
@@ -104,11 +104,11 @@ pub(crate) fn check(fault: &Fault, config: &RunConfig) -> Result<(), String> {
         let more: String = [label, help].into_iter().flatten().collect();
         return Err(problem.message.clone() + &more);
     }
-    let read = read.and_then(|faults| faults.into_iter().next()).expect("there is one, and it is right");
+    let read = read.and_then(|faults| faults.into_iter().next()).expect("one fault was parsed");
     match drawn(&read.template, &mut Number::most) == *fault {
         true => Ok(()),
-        // `{"node": "holder"}`
-        false => Err(format!("`{}` is meant in another way", scene::written(&fault.target))),
+        // For example `{"node": "holder"}`, which parses as a role.
+        false => Err(format!("`{}` has the wrong target type (node or role)", scene::written(&fault.target))),
     }
 }
 
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_of_each_kind_is_read_as_it_is_written() {
+    fn every_fault_kind_round_trips() {
         let ledger = || Target::Node("ledger".to_owned());
         for kind in kinds::all() {
             let what = match kind.what.map(&mut example) {
@@ -154,13 +154,16 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_no_role() {
+    fn a_role_name_is_rejected_as_a_node() {
         let fault = Fault {
             what: What::Kill,
             target: Target::Node("holder".to_owned()),
             when: When::Time { ns: 0 },
             lasts_ns: None,
         };
-        assert_eq!(check(&fault, &config()).unwrap_err(), "`holder` is meant in another way");
+        assert_eq!(
+            check(&fault, &config()).unwrap_err(),
+            "`holder` has the wrong target type (node or role)"
+        );
     }
 }

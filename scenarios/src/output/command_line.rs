@@ -14,19 +14,19 @@ use crate::syntax::shell::quoted;
 
 pub use crate::syntax::shell::STDIN;
 
-/// How the program was started, as a shell takes it: what each command begins with.
+/// The shell command that started the program, used as the prefix of suggested commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program(String);
 
 impl Program {
-    /// Started by its name or path.
+    /// Creates the prefix for a program started by name or path.
     pub fn named(name: &str) -> Program {
-        // What would break a line, or would name nothing, is no help to anybody.
+        // An empty name or a control character would make the command unusable.
         let is_name = !name.is_empty() && !name.contains(char::is_control);
         Program(if is_name { quoted(name) } else { "fencepost".to_owned() })
     }
 
-    /// Started by `cargo run`, in the folder of the package.
+    /// Creates the prefix for `cargo run` in the package directory.
     pub fn cargo_run() -> Program {
         Program("cargo run --".to_owned())
     }
@@ -38,13 +38,13 @@ impl fmt::Display for Program {
     }
 }
 
-/// What a command says of a scenario that came from stdin: it has to come from there again.
+/// Returns a note that explains the `FILE` placeholder, if the scenario came from stdin.
 pub fn note(scenario: &Scenario) -> Option<&'static str> {
     (scenario.argument == STDIN)
         .then_some("the scenario came from stdin: put the name of its file in place of FILE")
 }
 
-/// The command that runs a scenario as it was run.
+/// Returns the command that runs a scenario with its current overrides.
 pub fn scenario(program: &Program, scenario: &Scenario) -> String {
     format!(
         "{program} scenario {}{}{}",
@@ -54,7 +54,7 @@ pub fn scenario(program: &Program, scenario: &Scenario) -> String {
     )
 }
 
-/// The command that tells one run step by step, and of its findings the one that is meant.
+/// Returns the command that replays one run, and selects its finding if there is one.
 pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example) -> String {
     let Example { seed, finding } = example;
     let finding = finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
@@ -119,7 +119,7 @@ pub fn counterexample(
     format!("{program} scenario {}{flags}{input}", quoted(name))
 }
 
-/// The command that shows one row over the values of a parameter.
+/// Returns the command that sweeps a parameter for one row.
 pub fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> String {
     format!(
         "{program} scenario {} --vary {}{}{}",
@@ -134,14 +134,14 @@ fn from_stdin(scenario: &Scenario) -> &'static str {
     if scenario.argument == STDIN { " < FILE" } else { "" }
 }
 
-/// The flags that name a row, and those that change a parameter.
+/// Returns the flags that select a row and apply the overrides.
 fn one_row(scenario: &Scenario, row: Row) -> String {
     let Row { lock, fence, workload } = row;
     let (fence, overrides) = (fence_name(fence), overrides(scenario));
     format!(" --lock {} --fence {fence} --workload {}{overrides}", lock.name, workload.name)
 }
 
-/// Flags each of which makes a run of the scenario smaller, the most useful first.
+/// Suggests flags that shorten a run, the most effective first.
 pub fn smaller(scenario: &Scenario, selection: &Selection) -> Vec<String> {
     let mut flags = Vec::new();
     if selection.rows.iter().any(|(_, seeds)| *seeds > SEEDS_DEFAULT) {
@@ -163,7 +163,7 @@ pub fn smaller(scenario: &Scenario, selection: &Selection) -> Vec<String> {
     flags
 }
 
-/// ` --set key=value` for each parameter that was changed.
+/// Returns ` --set key=value` for each override.
 fn overrides(scenario: &Scenario) -> String {
     let changed = scenario.parameters.iter().filter(|it| it.origin == Origin::Override);
     changed.map(|it| format!(" --set {}", quoted(&format!("{}={}", it.name, it.written)))).collect()
@@ -175,7 +175,7 @@ mod tests {
     use crate::file::builtin;
 
     #[test]
-    fn what_is_larger_than_usual_can_be_made_smaller() {
+    fn suggests_flags_for_values_above_their_defaults() {
         let mut scenario = builtin::find("gc-pause").unwrap().scenario().unwrap();
         let flags = |scenario: &Scenario| smaller(scenario, &Selection::all(scenario));
         assert_eq!(flags(&scenario), ["--lock redis"]);
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_from_stdin_has_to_come_from_there_again() {
+    fn a_scenario_from_stdin_is_replayed_from_stdin() {
         let mut scenario = builtin::find("gc-pause").unwrap().scenario().unwrap();
         assert_eq!(note(&scenario), None);
         scenario.argument = STDIN.to_owned();
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn words_survive_a_shell() {
+    fn quotes_words_for_the_shell() {
         assert_eq!(quoted("gc-pause"), "gc-pause");
         assert_eq!(quoted("my scenarios/a.toml"), "'my scenarios/a.toml'");
         assert_eq!(quoted("it's"), r"'it'\''s'");

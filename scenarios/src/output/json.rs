@@ -1,7 +1,8 @@
 //! Results as JSON, schema 1.
 //!
-//! Fields are added, never renamed or reused. No wall time and nothing of the machine is in it: the same
-//! scenario and seeds give equal bytes, whatever the thread count; `reproduce` names the program as it was started. `docs/scenario.schema.json` describes it.
+//! Fields are added, never renamed or reused. The output contains no wall time or machine details: the same
+//! scenario and seeds give identical bytes at any thread count, except that `reproduce` names the program as it was
+//! started. `docs/scenario.schema.json` describes the format.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +36,7 @@ pub struct Document<'a> {
     schema: &'static str,
     version: &'static str,
     engine: &'static str,
-    scenario: Described<'a>,
+    scenario: ScenarioDocument<'a>,
     seeds: SeedRange,
     interrupted: bool,
     rows: Vec<RowDocument>,
@@ -44,7 +45,7 @@ pub struct Document<'a> {
 }
 
 #[derive(Debug, Serialize)]
-struct Described<'a> {
+struct ScenarioDocument<'a> {
     name: &'a str,
     digest: Digest,
     parameters: &'a Parameters,
@@ -140,7 +141,7 @@ struct FailedDocument {
     required: bool,
 }
 
-/// The document of a scenario's results; `judged` says whether the file's expectations were judged.
+/// Builds the document for a scenario's results. `judged` is `true` if its expectations were evaluated.
 pub fn document<'a>(
     scenario: &'a Scenario,
     results: &Results,
@@ -153,7 +154,7 @@ pub fn document<'a>(
         schema: SCHEMA,
         version: env!("CARGO_PKG_VERSION"),
         engine: EngineKind::default().name(),
-        scenario: Described {
+        scenario: ScenarioDocument {
             name: &scenario.name,
             digest: Digest::of(scenario.source_with_overrides().as_bytes()),
             parameters: &scenario.parameters,
@@ -171,13 +172,13 @@ pub fn document<'a>(
 }
 
 impl Document<'_> {
-    /// The text of the document, with a final line break.
+    /// Serializes the document, with a trailing newline.
     pub fn text(&self) -> String {
         serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
     }
 }
 
-/// What the clients do after a write without an answer.
+/// Returns the retry policy for unanswered writes.
 fn retry(parameters: &Parameters) -> RetryPolicy {
     let written = parameters.get("retry_writes").expect("every known parameter has a value");
     RETRIES[written.span.low as usize].1

@@ -1,8 +1,7 @@
-//! Saved runs: a folder with `run.json` and `history.jsonl`.
+//! Saved runs: a directory with `run.json` and `history.jsonl`.
 //!
-//! `run.json` holds all that the run depends on – the scenario's text, the row, the seed, the fault
-//! schedule – and the digest of its history. A schedule that was edited by hand runs as it stands; its
-//! `digest` must be taken out then, since the history will be another one.
+//! `run.json` holds every input of the run (scenario text, row, seed and fault schedule) and the digest of its
+//! history. To run an edited schedule, remove `digest`, because the history will differ.
 
 mod history;
 mod stored;
@@ -39,21 +38,21 @@ pub const SCHEMA: &str = "fencepost.run/1";
 /// produce the same history. `tests/revision.rs` fails if a history changes while this number does not.
 pub const MODEL_REVISION: u32 = 1;
 
-/// What `run.json` holds: all that the run depends on.
-#[expect(missing_docs, reason = "a field that is named after its type needs no words")]
+/// The contents of `run.json`.
+#[expect(missing_docs, reason = "the field names are self-explanatory")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "RunFile")]
 pub struct SavedRun {
     /// [`SCHEMA`].
     pub schema: String,
-    /// The version of this program that made it.
+    /// The Fencepost version that saved the run.
     pub version: String,
     pub scenario: SavedScenario,
     pub lock: String,
     pub fence: String,
     pub workload: String,
     pub seed: u64,
-    /// What goes wrong in it.
+    /// The fault schedule.
     pub faults: Vec<Fault>,
     /// The digest of its history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -98,13 +97,13 @@ impl From<SavedRun> for RunFile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SavedScenario {
-    /// How the scenario was named when it was run.
+    /// The name of the scenario when it was run.
     pub name: String,
-    /// The text of its file, with all parameters as they were set.
+    /// The text of the file, with overrides applied.
     pub text: String,
 }
 
-/// What all versions say of a run.
+/// The fields of `run.json` that every version writes.
 #[expect(missing_docs, reason = "they are those of [`SavedRun`]")]
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Labels {
@@ -116,13 +115,13 @@ pub struct Labels {
 }
 
 impl Labels {
-    /// Whether another version has saved it.
+    /// Returns `true` if a different Fencepost version saved the run.
     pub fn is_of_another_version(&self) -> bool {
         self.version != env!("CARGO_PKG_VERSION")
     }
 }
 
-/// Why a run cannot be saved.
+/// An error from saving a run.
 #[derive(Debug, Error)]
 #[error("{path}: {error}", path = path.display())]
 pub struct SaveError {
@@ -130,26 +129,26 @@ pub struct SaveError {
     error: io::Error,
 }
 
-/// Why a saved run cannot be replayed.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error from loading a saved run.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Debug, Error)]
 pub enum SavedError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("{path}: {error}")]
     Unreadable { path: String, error: io::Error },
-    /// It is no run file.
+    /// The file is not a valid `run.json`.
     #[error(
-        "{path}:{line}:{column}: this is no run file: {message}\nexpected a `run.json` that `fencepost scenario NAME --save DIR` wrote"
+        "{path}:{line}:{column}: this is not a run file: {message}\nexpected a `run.json` that `fencepost scenario NAME --save DIR` wrote"
     )]
     NotARun {
         path: String,
-        /// The line, from 1.
+        /// The 1-based line.
         line: usize,
-        /// The column, from 1.
+        /// The 1-based column.
         column: usize,
         message: String,
     },
-    /// It is of another format.
+    /// The schema is unsupported.
     #[error("{path}: the schema is {found:?}, expected {SCHEMA:?}")]
     Schema { path: String, found: String },
     /// Another version wrote it, in a form that this one cannot read.
@@ -158,22 +157,22 @@ pub enum SavedError {
     )]
     Version {
         path: String,
-        /// Which version made it.
+        /// The version that saved the run.
         found: String,
-        /// Which version this is.
+        /// The current version.
         ours: &'static str,
     },
-    /// Its scenario cannot be understood.
-    #[error("{path}: the scenario in this run file is broken\n{error}")]
+    /// The embedded scenario is invalid.
+    #[error("{path}: the scenario in this run file is invalid\n{error}")]
     Scenario { path: String, error: Box<ScenarioError> },
-    /// Its seed is none.
+    /// The seed is out of range.
     #[error("{path}: seed {seed} is too large: seeds are below 2^53")]
     Seed { path: String, seed: u64 },
-    /// One of its faults cannot be.
+    /// A fault is invalid.
     #[error("{path}: fault {number}: {message}")]
     Fault {
         path: String,
-        /// Which one, from 1.
+        /// The 1-based index of the fault.
         number: usize,
         message: String,
     },
@@ -191,7 +190,7 @@ pub enum SavedError {
 }
 
 impl SavedRun {
-    /// What to save of a run.
+    /// Captures the inputs and digest of a run.
     pub fn new(scenario: &Scenario, row: Row, config: &RunConfig, digest: Digest) -> SavedRun {
         SavedRun {
             schema: SCHEMA.to_owned(),
@@ -209,39 +208,39 @@ impl SavedRun {
         }
     }
 
-    /// A name for its folder.
+    /// Returns the name of the run's directory.
     pub fn folder_name(&self) -> String {
         format!("{}-{}-{}-{}-{}", self.scenario.name, self.lock, self.fence, self.workload, self.seed)
     }
 
-    /// Writes `run.json` and `history.jsonl` into a folder below `parent`; says which. Both files appear
-    /// under their names only when they are complete.
+    /// Writes `run.json` and `history.jsonl` to a subdirectory of `parent`, and returns its path. Each file is
+    /// written atomically.
     ///
     /// # Errors
     /// [`SaveError`] names the file.
     pub fn write(&self, parent: &Path, output: &RunOutput) -> Result<PathBuf, SaveError> {
-        let folder = parent.join(self.folder_name());
-        fs::create_dir_all(&folder).map_err(|error| SaveError { path: folder.clone(), error })?;
-        write_whole(&folder.join("history.jsonl"), |file| {
+        let directory = parent.join(self.folder_name());
+        fs::create_dir_all(&directory).map_err(|error| SaveError { path: directory.clone(), error })?;
+        write_atomically(&directory.join("history.jsonl"), |file| {
             jsonl::write(&output.header, &output.entries, file)
         })?;
-        write_whole(&folder.join("run.json"), |file| {
+        write_atomically(&directory.join("run.json"), |file| {
             serde_json::to_writer_pretty(&mut *file, &RunFile::from(self.clone()))?;
             file.write_all(b"\n")
         })?;
-        Ok(folder)
+        Ok(directory)
     }
 
-    /// What a `run.json` of any version, or that of a folder, says of its run: enough to tell its history.
+    /// Reads the labels of a run saved by any version. `path` is a `run.json` or its directory.
     ///
     /// # Errors
     /// [`SavedError`].
     pub fn labels(path: &Path) -> Result<Labels, SavedError> {
-        let (path, text) = text_of(path)?;
+        let (path, text) = read_run_file(path)?;
         parsed(&path, &text)
     }
 
-    /// Reads a `run.json`, or that of a folder.
+    /// Reads a run. `path` is a `run.json` or its directory.
     ///
     /// # Errors
     /// [`SavedError`].
@@ -254,32 +253,34 @@ impl SavedRun {
     /// # Errors
     /// [`SavedError`].
     pub fn read_with_revision(path: &Path) -> Result<(SavedRun, Option<u32>), SavedError> {
-        let (path, text) = text_of(path)?;
+        let (path, text) = read_run_file(path)?;
         // Schema and version first: a file of another version may have other fields.
         #[derive(Deserialize)]
-        struct Made {
+        struct Header {
             schema: String,
             version: String,
         }
-        let made: Made = parsed(&path, &text)?;
-        if made.schema != SCHEMA {
-            return Err(SavedError::Schema { path, found: made.schema });
+        let header: Header = parsed(&path, &text)?;
+        if header.schema != SCHEMA {
+            return Err(SavedError::Schema { path, found: header.schema });
         }
         let ours = env!("CARGO_PKG_VERSION");
         match parsed(&path, &text) {
             Ok(file @ RunFile { model_revision, .. }) => Ok((file.into(), model_revision)),
-            Err(_) if made.version != ours => Err(SavedError::Version { path, found: made.version, ours }),
+            Err(_) if header.version != ours => {
+                Err(SavedError::Version { path, found: header.version, ours })
+            }
             Err(error) => Err(error),
         }
     }
 
-    /// The scenario, the row and the run that it describes; `path` is where it comes from.
+    /// Rebuilds the scenario, row and configuration of a run that was read from `path`.
     ///
     /// # Errors
-    /// [`SavedError`] if what it names does not exist.
+    /// [`SavedError`] if the scenario, seed, row or a fault is invalid.
     pub fn restore(&self, path: &Path) -> Result<(Scenario, Row, RunConfig), SavedError> {
         let path = path.display().to_string();
-        // Its lines are those of the text in the file, not those of the file.
+        // Line numbers refer to the embedded text, not to `run.json`.
         let label = format!("scenario text in {path}");
         let scenario = Scenario::parse(&self.scenario.name, &label, &self.scenario.text);
         let scenario =
@@ -313,8 +314,8 @@ impl SavedRun {
     }
 }
 
-/// The text of a `run.json`, or of that in a folder, and its name for messages.
-fn text_of(path: &Path) -> Result<(String, Vec<u8>), SavedError> {
+/// Returns the display path and contents of a `run.json`, given the file or its directory.
+fn read_run_file(path: &Path) -> Result<(String, Vec<u8>), SavedError> {
     let file = if path.is_dir() { path.join("run.json") } else { path.to_owned() };
     let path = file.display().to_string();
     match fs::read(&file) {
@@ -326,9 +327,9 @@ fn text_of(path: &Path) -> Result<(String, Vec<u8>), SavedError> {
 fn parsed<T: DeserializeOwned>(path: &str, text: &[u8]) -> Result<T, SavedError> {
     serde_json::from_slice(text).map_err(|error| {
         let is_list = text.trim_ascii_start().starts_with(b"[");
-        let told = error.to_string();
-        // The place is told already.
-        let what = told.rsplit_once(" at line ").map_or(&*told, |(what, _)| what);
+        let message = error.to_string();
+        // The location is reported separately.
+        let what = message.rsplit_once(" at line ").map_or(&*message, |(what, _)| what);
         SavedError::NotARun {
             path: path.to_owned(),
             line: error.line(),
@@ -338,7 +339,7 @@ fn parsed<T: DeserializeOwned>(path: &str, text: &[u8]) -> Result<T, SavedError>
     })
 }
 
-fn write_whole(
+fn write_atomically(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<&fs::File>) -> io::Result<()>,
 ) -> Result<(), SaveError> {

@@ -1,4 +1,4 @@
-//! Writing a file so that under its name it is there whole, or as it was before.
+//! Atomic file replacement.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -6,28 +6,27 @@ use std::path::Path;
 
 use tempfile::NamedTempFile;
 
-/// Writes beside `path` and renames: a plain file, or nothing, is expected there.
+/// Writes a temporary file and renames it to `path`, which must be a regular file or not exist.
 ///
-/// A file that is there keeps its owner and its permissions. Whatever else is there – a link, a pipe, a device, a folder – is
-/// left alone.
+/// An existing file keeps its owner and permissions. A symlink, pipe, device or directory is never replaced.
 ///
 /// # Errors
-/// Those of the file system; nothing is left behind then, and what was there before stays.
+/// Returns any I/O error. The temporary file is then removed, and the existing file is kept.
 pub fn write(path: &Path, content: impl FnOnce(&mut BufWriter<&File>) -> io::Result<()>) -> io::Result<()> {
-    let old = plain(path)?;
-    let part = part_of(path)?;
-    let mut file = BufWriter::new(part.as_file());
+    let old = regular_file(path)?;
+    let temporary = temporary_for(path)?;
+    let mut file = BufWriter::new(temporary.as_file());
     content(&mut file)?;
     file.flush()?;
     drop(file);
     if let Some(old) = &old {
-        keep_owner(part.path(), old);
-        fs::set_permissions(part.path(), old.permissions())?;
+        keep_owner(temporary.path(), old);
+        fs::set_permissions(temporary.path(), old.permissions())?;
     }
-    part.as_file().sync_all()?;
-    match part.persist(path) {
+    temporary.as_file().sync_all()?;
+    match temporary.persist(path) {
         Ok(_) => Ok(()),
-        // Where a single file is mounted, as into a container, nothing can take its place.
+        // A bind-mounted file, as in a container, cannot be replaced by renaming.
         Err(error) if error.error.kind() == ErrorKind::ResourceBusy => {
             fs::copy(error.file.path(), path).map(drop)
         }
@@ -35,65 +34,66 @@ pub fn write(path: &Path, content: impl FnOnce(&mut BufWriter<&File>) -> io::Res
     }
 }
 
-/// Whether [`write`](fn@write) may be expected to work, tried without writing anything.
+/// Checks that [`write`](fn@write) is likely to succeed, without modifying `path`.
 ///
 /// # Errors
-/// Why it cannot.
+/// Fails if the file or its directory is not writable.
 pub fn check(path: &Path) -> io::Result<()> {
-    if plain(path)?.is_some() {
-        // A file that may not be changed must not be exchanged for another one either.
+    if regular_file(path)?.is_some() {
+        // Renaming must not bypass the permissions of a read-only file.
         File::options().write(true).open(path)?;
     }
-    part_of(path)?.close()
+    temporary_for(path)?.close()
 }
 
-/// Whether new files can be written into a folder.
+/// Checks that files can be created in a directory.
 ///
 /// # Errors
-/// Why not.
-pub fn check_folder(folder: &Path) -> io::Result<()> {
-    part_of(&folder.join("new"))?.close()
+/// Returns the error from creating a temporary file.
+pub fn check_folder(directory: &Path) -> io::Result<()> {
+    temporary_for(&directory.join("new"))?.close()
 }
 
-/// The plain file that is there, if one is.
-fn plain(path: &Path) -> io::Result<Option<Metadata>> {
+/// Returns the metadata of a regular file, or `None` if nothing exists at `path`.
+fn regular_file(path: &Path) -> io::Result<Option<Metadata>> {
     match fs::symlink_metadata(path) {
         Ok(found) if found.is_file() => Ok(Some(found)),
-        Ok(_) => Err(io::Error::new(ErrorKind::AlreadyExists, "something that is no plain file is there")),
+        Ok(_) => Err(io::Error::new(ErrorKind::AlreadyExists, "the path exists and is not a regular file")),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-/// A new file in the same folder, removed unless it is renamed.
-fn part_of(path: &Path) -> io::Result<NamedTempFile> {
-    let folder = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let name =
-        path.file_name().ok_or_else(|| io::Error::new(ErrorKind::InvalidInput, "this names no file"))?;
-    // A name of 255 bytes is as long as a name can be.
+/// Creates a temporary file in the directory of `path`.
+fn temporary_for(path: &Path) -> io::Result<NamedTempFile> {
+    let directory = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let name = path
+        .file_name()
+        .ok_or_else(|| io::Error::new(ErrorKind::InvalidInput, "the path has no file name"))?;
+    // Stay within the 255-byte limit on file names.
     let short: String = name.to_string_lossy().chars().take(40).collect();
     let mut new = tempfile::Builder::new();
     let prefix = format!(".{short}.");
     new.prefix(&prefix).suffix(".part");
-    readable(&mut new);
-    new.tempfile_in(folder)
+    use_default_permissions(&mut new);
+    new.tempfile_in(directory)
 }
 
-/// Like any new file: readable for those for whom the process makes its files so.
+/// Lets the umask determine the permissions, as for any new file.
 #[cfg(unix)]
-fn readable(new: &mut tempfile::Builder<'_, '_>) {
+fn use_default_permissions(new: &mut tempfile::Builder<'_, '_>) {
     use std::os::unix::fs::PermissionsExt;
     new.permissions(std::fs::Permissions::from_mode(0o666));
 }
 
 #[cfg(not(unix))]
-fn readable(_: &mut tempfile::Builder<'_, '_>) {}
+fn use_default_permissions(_: &mut tempfile::Builder<'_, '_>) {}
 
-/// Only the superuser may give files away, and only it replaces those of others.
+/// Restores the owner if permitted. Only root can, and normally only root replaces another user's file.
 #[cfg(unix)]
-fn keep_owner(part: &Path, old: &Metadata) {
+fn keep_owner(temporary: &Path, old: &Metadata) {
     use std::os::unix::fs::MetadataExt;
-    let _ = std::os::unix::fs::chown(part, Some(old.uid()), Some(old.gid()));
+    let _ = std::os::unix::fs::chown(temporary, Some(old.uid()), Some(old.gid()));
 }
 
 #[cfg(not(unix))]

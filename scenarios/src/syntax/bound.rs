@@ -1,23 +1,23 @@
-//! What a number may be that stands under a key of a scenario file.
+//! Range checks for the numeric keys of a scenario file.
 
 use crate::syntax::quantity::{Kind, Span};
 
-/// What a number may be that stands under a key.
+/// The type and allowed range of a numeric key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bound {
-    /// The key, as files write it.
+    /// The key name.
     pub key: &'static str,
-    /// What the number counts.
+    /// The type of the value.
     pub kind: Kind,
-    /// All that it may be.
+    /// The allowed range.
     pub allowed: Span,
 }
 
 impl Bound {
-    /// Whether every number of a span may stand there.
+    /// Checks that all of `span` is within the allowed range.
     ///
     /// # Errors
-    /// Why not.
+    /// Returns a message that names the violated bound.
     pub fn check(self, span: Span) -> Result<(), String> {
         let Bound { key, kind, allowed } = self;
         if span.low < allowed.low {

@@ -1,9 +1,9 @@
-//! Suggestions: which of the names that exist is near to the one that somebody typed?
+//! "Did you mean" suggestions.
 
-/// The candidate nearest to `name`, if one is near enough to be what was meant.
+/// Returns the candidate nearest to `name`, or `None` if none is close.
 ///
-/// Case and the kind of dash do not count; otherwise about every third letter may be wrong. Of equally near
-/// candidates the first wins.
+/// Case and separators are ignored, and about one edit per three characters is allowed. Ties go to the first
+/// candidate.
 pub fn nearest<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str>) -> Option<&'c str> {
     let typed = folded(name);
     let allowed = (typed.chars().count() / 3).max(1);
@@ -12,17 +12,17 @@ pub fn nearest<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str>) ->
         .filter_map(|candidate| {
             let wanted = folded(candidate);
             let distance = strsim::damerau_levenshtein(&typed, &wanted);
-            // Somebody who typed only the beginning meant that name, however long the rest is.
-            let begun = typed.chars().count() >= 3 && wanted.starts_with(&typed);
+            // A prefix matches regardless of the edit distance.
+            let is_prefix = typed.chars().count() >= 3 && wanted.starts_with(&typed);
             // A name of one or two letters is within one letter of nearly everything.
             let short = wanted.chars().count() <= distance;
-            (begun || (distance <= allowed && !short)).then_some((distance, candidate))
+            (is_prefix || (distance <= allowed && !short)).then_some((distance, candidate))
         })
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
 }
 
-/// ``did you mean `candidate`?``, if one of them is near enough.
+/// Formats the [`nearest`] candidate as a suggestion.
 pub fn did_you_mean<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str>) -> Option<String> {
     nearest(name, candidates).map(|candidate| format!("did you mean `{candidate}`?"))
 }
@@ -50,7 +50,7 @@ mod tests {
     const NAMES: [&str; 4] = ["gc-pause", "calm", "slow-downstream", "delayed-packet"];
 
     #[test]
-    fn finds_what_was_meant() {
+    fn corrects_typos_and_prefixes() {
         for (typed, meant) in [
             ("gcpause", "gc-pause"),
             ("GC_PAUSE", "gc-pause"),
@@ -64,14 +64,14 @@ mod tests {
     }
 
     #[test]
-    fn says_nothing_rather_than_something_far_off() {
+    fn ignores_distant_candidates() {
         for typed in ["", "x", "redlock", "pause-before-everything"] {
             assert_eq!(nearest(typed, NAMES), None, "{typed}");
         }
     }
 
     #[test]
-    fn the_first_of_equals_wins() {
+    fn ties_go_to_the_first_candidate() {
         assert_eq!(nearest("abd", ["abc", "abe"]), Some("abc"));
     }
 }

@@ -1,7 +1,7 @@
-//! Numbers as people write them: `10s`, `8s..20s`, `3`, `1..3`.
+//! Parses and formats quantities: `10s`, `8s..20s`, `3`, `1..3`.
 //!
-//! Every number is a whole one, durations are in nanoseconds: a run must not depend on how a processor
-//! rounds. A single value is the range that holds nothing else.
+//! All values are integers, with durations in nanoseconds, so that runs do not depend on floating-point rounding. A
+//! single value is a range of one element.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use crate::syntax::nearest::did_you_mean;
 
-/// Everything from `low` to `high`, both included. Durations are in nanoseconds.
+/// An inclusive range. Durations are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Span {
     /// The smallest value.
@@ -19,22 +19,22 @@ pub struct Span {
 }
 
 impl Span {
-    /// The span that holds one value.
+    /// Creates a span of one value.
     pub const fn exactly(value: i64) -> Span {
         Span { low: value, high: value }
     }
 
-    /// Whether there is nothing to draw.
+    /// Returns `true` if the span has exactly one value.
     pub const fn is_single(self) -> bool {
         self.low == self.high
     }
 
-    /// Whether the value lies within.
+    /// Returns `true` if the span contains `value`.
     pub const fn contains(self, value: i64) -> bool {
         self.low <= value && value <= self.high
     }
 
-    /// The span as one says it: `8 to 20 s`, `500 ms to 4 s`, `3`.
+    /// Formats the span for prose: `8 to 20 s`, `500 ms to 4 s`, `3`.
     pub fn in_prose(self, kind: Kind) -> String {
         let spaced = |value| {
             let text = kind.written(value);
@@ -58,7 +58,7 @@ impl Span {
         }
     }
 
-    /// The span as one writes it in a scenario file.
+    /// Formats the span in scenario file syntax.
     pub fn written(self, kind: Kind) -> String {
         if self.is_single() {
             kind.written(self.low)
@@ -68,21 +68,21 @@ impl Span {
     }
 }
 
-/// What a number counts.
+/// The type of a quantity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
-    /// How many; never negative.
+    /// A non-negative integer.
     Count,
-    /// A whole number, negative or not.
+    /// A signed integer.
     Integer,
     /// A length of time in nanoseconds.
     Duration,
-    /// One of these words, by its position.
+    /// One of these words, stored as its index.
     Choice(&'static [&'static str]),
 }
 
 impl Kind {
-    /// One value as one writes it in a scenario file.
+    /// Formats a value in scenario file syntax.
     pub fn written(self, value: i64) -> String {
         match self {
             Kind::Count | Kind::Integer => value.to_string(),
@@ -93,14 +93,14 @@ impl Kind {
         }
     }
 
-    /// Its name, and what it may be: `duration from 1ms to 10 years`.
+    /// Describes the type and a range: `duration from 1ms to 10 years`.
     pub fn within(self, allowed: Span) -> String {
         match self {
             Kind::Choice(words) => one_of(words),
             Kind::Count | Kind::Integer if allowed.high == INTEGER_MAX => {
                 format!("{self} from {}", self.written(allowed.low))
             }
-            Kind::Duration if allowed.low == -DURATION_MAX => format!("{self} up to 10 years, both ways"),
+            Kind::Duration if allowed.low == -DURATION_MAX => format!("{self} up to 10 years, either sign"),
             Kind::Duration if allowed.high == DURATION_MAX => {
                 format!("{self} from {} to 10 years", self.written(allowed.low))
             }
@@ -108,11 +108,11 @@ impl Kind {
         }
     }
 
-    /// What is expected where such a number stands, with an example.
+    /// Describes the accepted syntax, with an example.
     pub fn expected(self) -> Cow<'static, str> {
         match self {
             Kind::Count => "a count such as 3, or a range such as \"1..3\"".into(),
-            Kind::Integer => "a whole number such as -20, or a range such as \"-20..20\"".into(),
+            Kind::Integer => "an integer such as -20, or a range such as \"-20..20\"".into(),
             Kind::Duration => "a duration such as \"10s\", or a range such as \"8s..20s\"".into(),
             Kind::Choice(words) => one_of(words).into(),
         }
@@ -130,7 +130,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// The units of time and their nanoseconds, from small to large.
+/// The time units and their lengths in nanoseconds, in ascending order.
 pub const UNITS: [(&str, i64); 6] = [
     ("ns", 1),
     ("us", 1_000),
@@ -140,14 +140,14 @@ pub const UNITS: [(&str, i64); 6] = [
     ("h", 3_600_000_000_000),
 ];
 
-/// The longest duration, ten years: it leaves room to add a few of them up in 64 bits.
+/// The maximum duration, ten years. The sum of several still fits in 64 bits.
 pub const DURATION_MAX: i64 = 10 * 365 * 24 * 3_600_000_000_000;
 
-/// The largest whole number, the last one that JSON readers keep exactly.
+/// The maximum integer, up to which JSON parsers are exact.
 pub const INTEGER_MAX: i64 = 1 << 53;
 
-/// Units that people write and what they mean by them.
-const FOREIGN_UNITS: [(&str, &str); 22] = [
+/// Common unsupported unit names, each with the unit to suggest.
+const UNIT_SUGGESTIONS: [(&str, &str); 22] = [
     ("sec", "s"),
     ("secs", "s"),
     ("second", "s"),
@@ -172,14 +172,14 @@ const FOREIGN_UNITS: [(&str, &str); 22] = [
     ("nanos", "ns"),
 ];
 
-/// Why a text is no number of the kind that was asked for.
+/// An error from parsing a quantity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuantityError {
-    /// Which bytes of the text are wrong.
+    /// The offending byte range.
     pub at: Range<usize>,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// What to write instead, if that is known.
+    /// A suggested correction.
     pub help: Option<String>,
 }
 
@@ -193,13 +193,13 @@ impl QuantityError {
         self
     }
 
-    fn moved(mut self, by: usize) -> QuantityError {
+    fn shifted(mut self, by: usize) -> QuantityError {
         self.at = self.at.start + by..self.at.end + by;
         self
     }
 }
 
-/// Reads a value or a range `a..b`. Spaces around an end are allowed.
+/// Parses a value or a range `a..b`. Spaces around either end are allowed.
 pub fn parse(kind: Kind, text: &str) -> Result<Span, QuantityError> {
     let dots = text.find("..").filter(|_| !matches!(kind, Kind::Choice(_)));
     let Some(dots) = dots else {
@@ -211,18 +211,18 @@ pub fn parse(kind: Kind, text: &str) -> Result<Span, QuantityError> {
         return Err(QuantityError::new(dots..high_start + 1, "a range is written with two dots")
             .help(format!("both ends are included: write `{plain}`")));
     }
-    let low = value(kind, text, 0..dots).map_err(|error| unit_of_the_other_end(error, kind, text, dots))?;
+    let low = value(kind, text, 0..dots).map_err(|error| suggest_missing_unit(error, kind, text, dots))?;
     let high = value(kind, text, high_start..text.len())?;
     if low > high {
-        let turned = Span { low: high, high: low }.written(kind);
+        let swapped = Span { low: high, high: low }.written(kind);
         return Err(QuantityError::new(0..text.len(), "the range ends before it begins")
-            .help(format!("the smaller end comes first: `{turned}`")));
+            .help(format!("the smaller end comes first: `{swapped}`")));
     }
     Ok(Span { low, high })
 }
 
-/// `8..20s` lacks a unit at its first end: offers that of the second, if a range comes of it.
-fn unit_of_the_other_end(error: QuantityError, kind: Kind, text: &str, dots: usize) -> QuantityError {
+/// For input such as `8..20s`, suggests repeating the second unit if that gives a valid range.
+fn suggest_missing_unit(error: QuantityError, kind: Kind, text: &str, dots: usize) -> QuantityError {
     let (low, high) = (text[..dots].trim(), text[dots + 2..].trim());
     let unit = high.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.' || c == '-');
     let plain = |number: &str| !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit() || b == b'.');
@@ -231,8 +231,8 @@ fn unit_of_the_other_end(error: QuantityError, kind: Kind, text: &str, dots: usi
     }
     let meant = format!("{low}{unit}..{high}");
     match parse(kind, &meant) {
-        Ok(_) => error.help(format!("each end takes its unit: `{meant}`")),
-        Err(_) => error.help(format!("each end takes its unit; the units are {}", all_units())),
+        Ok(_) => error.help(format!("each end needs a unit: `{meant}`")),
+        Err(_) => error.help(format!("each end needs a unit; the units are {}", all_units())),
     }
 }
 
@@ -241,7 +241,7 @@ fn value(kind: Kind, text: &str, part: Range<usize>) -> Result<i64, QuantityErro
     let start = part.start + (raw.len() - raw.trim_start_matches(' ').len());
     let word = raw.trim_matches(' ');
     if word.is_empty() {
-        // Points at the whole text: an empty place has no letters to point at.
+        // For an empty part, point at the whole text.
         return Err(QuantityError::new(0..text.len(), format!("expected {}", kind.expected())));
     }
     let number = match kind {
@@ -249,7 +249,7 @@ fn value(kind: Kind, text: &str, part: Range<usize>) -> Result<i64, QuantityErro
         Kind::Duration => duration(word),
         Kind::Choice(words) => choice(words, word),
     };
-    number.map_err(|error| error.moved(start))
+    number.map_err(|error| error.shifted(start))
 }
 
 fn integer(kind: Kind, word: &str) -> Result<i64, QuantityError> {
@@ -300,7 +300,7 @@ fn duration(word: &str) -> Result<i64, QuantityError> {
         QuantityError::new(number_at.clone(), format!("`{word}` is finer than a nanosecond"))
             .help("time is counted in whole nanoseconds")
     };
-    // An hour has 12 zeros and two fives in nanoseconds; more places than that never come out even.
+    // Even in hours, more than 15 decimal places never give a whole number of nanoseconds.
     if fraction.len() > 15 {
         return Err(too_fine());
     }
@@ -327,26 +327,25 @@ fn unit_ns(number: &str, unit: &str, end: usize, number_at: Range<usize>) -> Res
         return Err(QuantityError::new(number_at, format!("`{number}` has no unit"))
             .help(format!("write `{number}s` for seconds; the units are {all}")));
     }
-    let meant = FOREIGN_UNITS.iter().find(|(foreign, _)| *foreign == unit).map(|(_, own)| *own);
+    let meant = UNIT_SUGGESTIONS.iter().find(|(foreign, _)| *foreign == unit).map(|(_, own)| *own);
     let help = match meant {
         Some(own) => format!("write `{number}{own}`; the units are {all}"),
         None => match did_you_mean(unit, UNITS.map(|(name, _)| name)) {
-            Some(question) => format!("{question} the units are {all}"),
+            Some(suggestion) => format!("{suggestion} the units are {all}"),
             None => format!("the units are {all}"),
         },
     };
-    Err(QuantityError::new(number_at.end..end, format!("`{unit}` is no unit of time")).help(help))
+    Err(QuantityError::new(number_at.end..end, format!("`{unit}` is not a unit of time")).help(help))
 }
 
-/// A duration in the largest unit that leaves at least one before the point: `6.3s`, `500ms`, `30min`.
-/// Reading it gives the same number of nanoseconds.
+/// Formats a duration losslessly in the largest unit with a nonzero integer part: `6.3s`, `500ms`, `30min`.
 pub fn written_duration(ns: i64) -> String {
     let sign = if ns < 0 { "-" } else { "" };
     let magnitude = ns.unsigned_abs();
     if magnitude == 0 {
         return "0s".to_owned();
     }
-    // Minutes and hours only where they come out even: nobody reads `0.1083h`.
+    // Use minutes and hours only for exact multiples, to avoid output such as `0.1083h`.
     for (unit, unit_ns) in UNITS.iter().rev() {
         let unit_ns = unit_ns.unsigned_abs();
         let even = magnitude.is_multiple_of(unit_ns);

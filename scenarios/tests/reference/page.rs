@@ -1,5 +1,6 @@
-//! The parts of the page that come from tables.
+//! Generates the tables of `docs/scenario-files.md`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use fencepost_models::base::aims::{CLIENTS, Named};
@@ -15,16 +16,17 @@ use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::keys::{Absent, HEAD, JUDGED, Key, Names, SELECTING, Value};
 use fencepost_scenarios::parameters::KNOWN;
 
-/// Every part, by the name that stands at its place in the page.
+/// Returns every table with the name of its marker in the page.
 pub fn parts() -> Vec<(&'static str, String)> {
     vec![
         ("head", keys(HEAD)),
+        ("aliases", aliases()),
         ("locks", locks()),
         ("workloads", workloads()),
         (
             "fences",
             table(
-                &["fence", "what the resource does"],
+                &["fence", "behaviour of the resource"],
                 FENCES.iter().map(|it| [code(it.name), it.summary.into()]),
             ),
         ),
@@ -46,7 +48,7 @@ pub fn parts() -> Vec<(&'static str, String)> {
         ("explain", keys(EXPLANATION)),
         ("selecting", keys(SELECTING)),
         ("counts", counts()),
-        ("judging", keys(JUDGED).lines().filter(|line| is_no_count(line)).fold(String::new(), with_line)),
+        ("judging", keys(JUDGED).lines().filter(|line| is_not_a_count(line)).fold(String::new(), with_line)),
         (
             "parties",
             table(&["party", "meaning"], Party::ALL.iter().map(|it| [code(it.name()), it.meaning().into()])),
@@ -61,11 +63,18 @@ pub fn parts() -> Vec<(&'static str, String)> {
     ]
 }
 
+fn aliases() -> String {
+    let keys =
+        [HEAD, POINT_KEYS, EVENT_KEYS].concat().into_iter().chain(kinds::all().flat_map(|it| it.keys()));
+    let rows: BTreeSet<_> = keys.filter_map(|key| Some([code(key.name), code(key.alias()?)])).collect();
+    table(&["key", "alias"], rows)
+}
+
 fn with_line(text: String, line: &str) -> String {
     text + line + "\n"
 }
 
-fn is_no_count(line: &str) -> bool {
+fn is_not_a_count(line: &str) -> bool {
     Count::ALL.iter().all(|count| !line.starts_with(&format!("| `{}` ", count.name())))
 }
 
@@ -77,7 +86,7 @@ fn table<const N: usize>(heading: &[&str; N], rows: impl IntoIterator<Item = [St
     let mut text = format!("| {} |\n|{}\n", heading.join(" | "), "---|".repeat(N));
     for row in rows {
         let cells = row.map(|cell| cell.replace('|', "\\|"));
-        writeln!(text, "| {} |", cells.join(" | ")).expect("a string takes everything");
+        writeln!(text, "| {} |", cells.join(" | ")).expect("writing to a string cannot fail");
     }
     text
 }
@@ -90,12 +99,12 @@ fn keys(keys: &[Key]) -> String {
     let row = |key: &Key| {
         [code(key.name), value(key.value), absent(key.absent), key.meaning.to_owned(), code(key.example)]
     };
-    table(&["key", "value", "if it is not there", "meaning", "example"], keys.iter().map(row))
+    table(&["key", "value", "default", "meaning", "example"], keys.iter().map(row))
 }
 
 fn absent(absent: Absent) -> String {
     match absent {
-        Absent::Refused => "an error".to_owned(),
+        Absent::Refused => "required".to_owned(),
         Absent::Default(value) => code(value),
         Absent::Means(meaning) => meaning.to_owned(),
     }
@@ -104,16 +113,16 @@ fn absent(absent: Absent) -> String {
 fn value(value: Value) -> String {
     match value {
         Value::Exactly(number) => code(&number.to_string()),
-        Value::Line => "text of one line".to_owned(),
+        Value::Line => "one line of text".to_owned(),
         Value::Text => "text".to_owned(),
-        Value::Settings => "`key=value`, or a list of such texts".to_owned(),
+        Value::Settings => "`key=value`, or a list of them".to_owned(),
         Value::Names(names) => format!("{}, or a list of them", name(names)),
         Value::Name(names) => name(names).to_owned(),
-        Value::Seeds => "a number from 1, or a table".to_owned(),
-        Value::SeedCount => "a number from 1".to_owned(),
+        Value::Seeds => "a positive integer, or a table".to_owned(),
+        Value::SeedCount => "a positive integer".to_owned(),
         Value::Number(bound) => bound.kind.within(bound.allowed),
         Value::Flag => "`true` or `false`".to_owned(),
-        Value::Target => "a node, a role, or some of a role".to_owned(),
+        Value::Target => "a node, a role, or a subset of a role".to_owned(),
         Value::Moment => "a time, an event or a point".to_owned(),
         Value::Comparison => "a count, or a comparison".to_owned(),
         Value::Parties => "a list of parties".to_owned(),
@@ -143,7 +152,7 @@ fn locks() -> String {
     let row = |lock: &'static LockInfo| {
         [code(lock.name), lock.summary.to_owned(), yes_no(lock.renews), yes_no(lock.tokens)]
     };
-    table(&["lock", "what its client does", "renews", "fencing tokens"], LOCKS.iter().map(row))
+    table(&["lock", "description", "renews", "fencing tokens"], LOCKS.iter().map(row))
 }
 
 fn workloads() -> String {
@@ -151,7 +160,7 @@ fn workloads() -> String {
         let fences: Vec<String> = workload.fences().map(|fence| code(fence_name(fence))).collect();
         [code(workload.name), workload.summary.to_owned(), fences.join(", ")]
     });
-    table(&["workload", "what it does", "its fences"], rows)
+    table(&["workload", "description", "fences"], rows)
 }
 
 fn parameters() -> String {
@@ -177,15 +186,15 @@ fn kinds() -> String {
         let keys: Vec<String> = kind.own_keys().iter().map(|key| code(key.name)).collect();
         let end = match kind.end {
             End::IfWanted(meaning) => meaning.to_owned(),
-            End::Always(meaning) => format!("{meaning}; `lasts` must be there"),
-            End::ByItself(meaning) => format!("it ends {meaning}, and takes no `lasts`"),
+            End::Always(meaning) => format!("{meaning}; `duration` is required"),
+            End::ByItself(meaning) => format!("it ends {meaning}, and takes no `duration`"),
         };
         [code(kind.name), kind.meaning.to_owned(), end, keys.join(", ")]
     });
-    table(&["`what`", "what it does", "when it has lasted", "own keys"], rows)
+    table(&["`kind`", "effect", "after `duration`", "extra keys"], rows)
 }
 
-/// Kinds that mean the same by a key share its row.
+/// Lists the kind-specific keys. Kinds that define a key identically share a row.
 fn keys_of_kinds() -> String {
     let mut all: Vec<(Key, Vec<String>)> = Vec::new();
     for kind in kinds::all() {
@@ -207,13 +216,13 @@ fn keys_of_kinds() -> String {
             code(key.example),
         ]
     };
-    let heading = ["key", "of", "value", "if it is not there", "meaning", "example"];
+    let heading = ["key", "kinds", "value", "default", "meaning", "example"];
     table(&heading, all.iter().map(row))
 }
 
 fn presets() -> String {
     let rows = presets::all().map(|it| [code(it.name), it.meaning.to_owned(), code(&it.written())]);
-    table(&["preset", "what it is", "its values"], rows)
+    table(&["preset", "description", "values"], rows)
 }
 
 fn roles() -> String {
@@ -231,12 +240,12 @@ fn roles() -> String {
         let who = if has_all { "every lock".to_owned() } else { families.join(", ") };
         [code(it.name), it.plural.to_owned(), it.meaning.to_owned(), who]
     });
-    table(&["role", "several", "who plays it", "with which locks"], rows)
+    table(&["role", "plural", "meaning", "lock families"], rows)
 }
 
 fn parts_of_roles() -> String {
     let client = CLIENTS.all.expect("all clients play a role");
-    table(&["some", "how many"], PARTS.iter().map(|part| [code(&part.of(&client)), part.meaning.to_owned()]))
+    table(&["subset", "size"], PARTS.iter().map(|part| [code(&part.of(&client)), part.meaning.to_owned()]))
 }
 
 fn nodes() -> String {
@@ -245,7 +254,7 @@ fn nodes() -> String {
         .nodes()
         .into_iter()
         .map(|node| [code(&shown(&node)), node.meaning.to_owned(), disk(node.has_disk)]);
-    table(&["node", "meaning", "keeps its data on a disk"], rows)
+    table(&["node", "meaning", "has a disk"], rows)
 }
 
 fn points() -> String {
@@ -253,7 +262,7 @@ fn points() -> String {
         .points()
         .into_iter()
         .map(|point| [code(point.name), point.meaning.to_owned(), format!("each `{}`", point.by)]);
-    table(&["point", "where it is", "who passes it"], rows)
+    table(&["point", "location", "reached by"], rows)
 }
 
 fn counts() -> String {
@@ -262,8 +271,5 @@ fn counts() -> String {
         Property::Liveness => "liveness",
     };
     let row = |count: &Count| [code(count.name()), count.meaning().to_owned(), property(count).to_owned()];
-    table(
-        &["count", "what is counted, over all seeds", "if it is not as expected"],
-        Count::ALL.iter().map(row),
-    )
+    table(&["count", "meaning (summed over all seeds)", "property"], Count::ALL.iter().map(row))
 }

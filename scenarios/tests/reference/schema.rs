@@ -1,7 +1,6 @@
-//! The schema of scenario files for editors.
+//! Generates the editor schema for scenario files.
 //!
-//! It keeps to what JSON Schema draft 4 and all later drafts understand in the same way: editors for TOML know
-//! no more.
+//! It uses only features common to JSON Schema draft 4 and later drafts, because TOML editors support no more.
 
 use fencepost_models::base::aims::NodeCount;
 use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS};
@@ -9,25 +8,24 @@ use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::bound::Bound;
 use fencepost_scenarios::expectation::{Contract, Party};
 use fencepost_scenarios::fault::keys::{
-    AFTER, AT, EVENT_KEYS, LASTS, POINT_KEYS, PRESET, TARGET, TIME, WHAT, names_of_all,
+    AFTER, AT, EVENT_KEYS, LASTS, POINT_KEYS, PRESET, TARGET, TIME, WHAT,
 };
 use fencepost_scenarios::fault::kinds::{self, CAUSES, FaultKind, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::Scene;
 use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::keys::{
-    Absent, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as Kept,
+    Absent, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as ValueType,
 };
 use fencepost_scenarios::parameters::{KNOWN, KnownParameter};
 use fencepost_scenarios::quantity::{INTEGER_MAX, Kind, Span, UNITS};
 use serde_json::{Map, Value, json};
 
-/// The whole schema.
 pub fn schema() -> Value {
     let mut schema = section(HEAD);
     let own = json!({
         "$schema": "http://json-schema.org/draft-04/schema#",
-        "title": "A scenario file of Fencepost",
+        "title": "Fencepost scenario file",
         "description": "See docs/scenario-files.md.",
         "definitions": { "target": target(), "moment": moment(), "parameters": parameters(), "fault": fault(), "locks": one_or_more(&names(Names::LocksAndFamilies)) },
     });
@@ -44,21 +42,37 @@ fn fields(value: Value) -> Map<String, Value> {
     }
 }
 
-/// A table with these keys and no others.
+/// Returns the schema of a table that accepts only these keys, each in one spelling.
 fn section(keys: &[Key]) -> Map<String, Value> {
-    let properties: Map<String, Value> =
-        keys.iter().map(|key| (key.name.to_owned(), property(key))).collect();
-    let required: Vec<&str> =
-        keys.iter().filter(|key| key.absent == Absent::Refused).map(|key| key.name).collect();
+    let (mut properties, mut required, mut rules) = (Map::new(), Vec::new(), Vec::new());
+    for key in keys {
+        let mut property = fields(property(key));
+        properties.insert(key.name.to_owned(), json!(property));
+        let is_required = key.absent == Absent::Refused;
+        let Some(alias) = key.alias() else {
+            required.extend(is_required.then_some(key.name));
+            continue;
+        };
+        property.remove("default");
+        property.insert("description".to_owned(), json!(format!("older spelling of `{}`", key.name)));
+        properties.insert(alias.to_owned(), json!(property));
+        rules.push(match is_required {
+            true => json!({ "oneOf": [{ "required": [key.name] }, { "required": [alias] }] }),
+            false => json!({ "not": { "required": [key.name, alias] } }),
+        });
+    }
     let mut section =
         fields(json!({ "type": "object", "properties": properties, "additionalProperties": false }));
     if !required.is_empty() {
         section.insert("required".to_owned(), json!(required));
     }
+    if !rules.is_empty() {
+        section.insert("allOf".to_owned(), json!(rules));
+    }
     section
 }
 
-/// What may stand under a key, and what it means.
+/// Returns the schema and description of a key's value.
 fn property(key: &Key) -> Value {
     let mut property = fields(match key.name {
         "setups" => json!({ "type": "array", "items": section(SETUP) }),
@@ -68,7 +82,7 @@ fn property(key: &Key) -> Value {
     let mut description = key.meaning.to_owned();
     match key.absent {
         Absent::Refused => {}
-        Absent::Means(meaning) => description += &format!(" (if it is not there: {meaning})"),
+        Absent::Means(meaning) => description += &format!(" (default: {meaning})"),
         Absent::Default(text) => {
             let read: Map<String, Value> =
                 toml::from_str(&format!("value = {text}")).expect("a default is TOML");
@@ -79,32 +93,34 @@ fn property(key: &Key) -> Value {
     Value::Object(property)
 }
 
-fn value(value: Kept) -> Value {
+fn value(value: ValueType) -> Value {
     match value {
-        Kept::Exactly(number) => json!({ "enum": [number] }),
-        Kept::Line => json!({ "type": "string", "pattern": "^\\s*\\S[^\\n]*\\s*$" }),
-        Kept::Text => json!({ "type": "string", "pattern": "\\S" }),
-        Kept::Settings => {
+        ValueType::Exactly(number) => json!({ "enum": [number] }),
+        ValueType::Line => json!({ "type": "string", "pattern": "^\\s*\\S[^\\n]*\\s*$" }),
+        ValueType::Text => json!({ "type": "string", "pattern": "\\S" }),
+        ValueType::Settings => {
             let one = json!({ "type": "string", "pattern": "=" });
             json!({ "anyOf": [one, { "type": "array", "items": one, "uniqueItems": true }] })
         }
-        Kept::Names(Names::LocksAndFamilies) => defined("locks"),
-        Kept::Names(known) => one_or_more(&names(known)),
-        Kept::Name(known) => one_of(&names(known)),
-        Kept::Seeds => seeds(),
-        Kept::SeedCount => seed_count(),
-        Kept::Number(bound) => number(bound),
-        Kept::Flag => json!({ "type": "boolean" }),
-        Kept::Target => defined("target"),
-        Kept::Moment => defined("moment"),
-        Kept::Comparison => json!({ "anyOf": [
+        ValueType::Names(Names::LocksAndFamilies) => defined("locks"),
+        ValueType::Names(known) => one_or_more(&names(known)),
+        ValueType::Name(known) => one_of(&names(known)),
+        ValueType::Seeds => seeds(),
+        ValueType::SeedCount => seed_count(),
+        ValueType::Number(bound) => number(bound),
+        ValueType::Flag => json!({ "type": "boolean" }),
+        ValueType::Target => defined("target"),
+        ValueType::Moment => defined("moment"),
+        ValueType::Comparison => json!({ "anyOf": [
             { "type": "integer", "minimum": 0 },
             { "type": "string", "pattern": "^\\s*(=|>=?|<=?)?\\s*[0-9]+\\s*$" },
         ]}),
-        Kept::Parties => one_or_none(&Party::ALL.iter().map(|it| it.name().to_owned()).collect::<Vec<_>>()),
-        Kept::Parameters => defined("parameters"),
-        Kept::Faults => json!({ "type": "array", "items": defined("fault") }),
-        Kept::Expectations => json!({ "type": "array", "items": expectation() }),
+        ValueType::Parties => {
+            one_or_none(&Party::ALL.iter().map(|it| it.name().to_owned()).collect::<Vec<_>>())
+        }
+        ValueType::Parameters => defined("parameters"),
+        ValueType::Faults => json!({ "type": "array", "items": defined("fault") }),
+        ValueType::Expectations => json!({ "type": "array", "items": expectation() }),
     }
 }
 
@@ -162,7 +178,7 @@ fn seeds() -> Value {
     json!({ "anyOf": [seed_count(), table] })
 }
 
-/// The pattern of one value.
+/// Returns the regular expression for one value.
 fn pattern(kind: Kind, allowed: Span) -> String {
     let sign = if allowed.low < 0 { "-?" } else { "" };
     match kind {
@@ -175,7 +191,7 @@ fn pattern(kind: Kind, allowed: Span) -> String {
     }
 }
 
-/// The pattern of a value or a range.
+/// Returns the regular expression for a value or a range.
 fn span_pattern(kind: Kind, allowed: Span) -> String {
     let one = pattern(kind, allowed);
     match kind {
@@ -198,7 +214,7 @@ fn numbers(kind: Kind, allowed: Span, more: &str) -> Value {
 
 const REFERENCE: &str = " *\\$[a-z][a-z0-9_-]* *";
 
-/// A number of a fault: it may refer to a parameter, or be one of several.
+/// Returns the schema of a fault's number, which may also be a reference or a list.
 fn number(bound: Bound) -> Value {
     let one = numbers(bound.kind, bound.allowed, "");
     let referring = numbers(bound.kind, bound.allowed, &format!("|{REFERENCE}"));
@@ -220,23 +236,26 @@ fn parameters() -> Value {
     json!({
         "type": "object",
         "properties": KNOWN.iter().map(property).collect::<Map<String, Value>>(),
-        // What is none of the known ones is the scenario's own.
+        // Any other name is a custom parameter.
         "additionalProperties": { "anyOf": [{ "type": "integer" }, { "type": "string", "pattern": own }] },
     })
 }
 
-/// What many places share. Beside a `$ref` of its own, no description would count.
+/// Refers to a shared definition. Draft 4 ignores a description beside a bare `$ref`, hence the `allOf`.
 fn defined(name: &str) -> Value {
     json!({ "allOf": [{ "$ref": format!("#/definitions/{name}") }] })
 }
 
-/// Each kind of fault has its own keys.
+/// Returns the schema of a fault, with one alternative per kind.
 fn fault() -> Value {
     let kind = |kind: &FaultKind| {
         let mut section = section(&kind.keys());
-        section["properties"]["what"] = json!({ "enum": [kind.name], "description": kind.meaning });
+        for name in WHAT.spellings() {
+            section["properties"][name]["enum"] = json!([kind.name]);
+        }
+        section["properties"][WHAT.name]["description"] = json!(kind.meaning);
         if kind.needs_one {
-            section.insert("anyOf".to_owned(), one_is_there(&kind.own_keys()));
+            section.insert("anyOf".to_owned(), require_any(&kind.own_keys()));
         }
         section
     };
@@ -244,11 +263,11 @@ fn fault() -> Value {
     json!({ "type": "object", "anyOf": all })
 }
 
-/// A fault by the name of a preset. Which other keys it takes depends on the preset.
+/// Returns the schema of a preset fault. It allows every kind-specific key, since the kind depends on the preset.
 fn preset() -> Map<String, Value> {
     let optional = |key: &Key| Key { absent: Absent::Means("as in the preset"), ..*key };
     let mut section = section(&[PRESET, AT, optional(&TARGET), optional(&LASTS)]);
-    for name in names_of_all().into_iter().filter(|name| *name != WHAT.name) {
+    for name in kinds::all().flat_map(FaultKind::own_keys).flat_map(|key| key.spellings()) {
         if let Some(properties) = section["properties"].as_object_mut() {
             properties.entry(name).or_insert(json!({}));
         }
@@ -260,11 +279,11 @@ fn preset() -> Map<String, Value> {
 fn expectation() -> Value {
     let all: Vec<Key> = SELECTING.iter().chain(JUDGED).copied().collect();
     let mut section = section(&all);
-    section.insert("anyOf".to_owned(), one_is_there(JUDGED));
+    section.insert("anyOf".to_owned(), require_any(JUDGED));
     Value::Object(section)
 }
 
-fn one_is_there(keys: &[Key]) -> Value {
+fn require_any(keys: &[Key]) -> Value {
     keys.iter().map(|key| json!({ "required": [key.name] })).collect()
 }
 
@@ -282,7 +301,7 @@ fn target() -> Value {
 }
 
 fn moment() -> Value {
-    let Kept::Number(after) = AFTER.value else { unreachable!("it is a number") };
+    let ValueType::Number(after) = AFTER.value else { unreachable!("it is a number") };
     let after = span_pattern(after.kind, after.allowed);
     let events: Vec<String> = names(Names::Events);
     let event = format!("^\\s*first-({})\\s*(\\+({after}|{REFERENCE}))?$", events.join("|"));

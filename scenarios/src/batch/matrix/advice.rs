@@ -1,79 +1,82 @@
-//! What to take, after a few answers. Whether it is fit is read off the matrix, whatever is written here.
+//! Lock recommendations by use case. The matrix results confirm or refute each one.
 
 use super::{Fit, Matrix};
 
-/// An answer of somebody who needs a lock, and what follows from it.
+/// A use case and its recommendation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Advice {
-    /// What is so.
+    /// The use case.
+    #[doc(alias = "use_case")]
     pub answer: &'static str,
-    /// What to take then.
+    /// The recommendation.
+    #[doc(alias = "recommendation")]
     pub takes: &'static str,
-    /// The locks that show it.
+    /// The locks whose results test the recommendation.
     pub locks: &'static [&'static str],
-    /// What they must be fit for.
+    /// The rating that those locks need.
     pub purpose: Purpose,
 }
 
-/// What a lock is for.
+/// The purpose of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// It saves work. Who comes in beside somebody else costs money, and nothing else.
+    /// Avoiding duplicate work. A double holder costs only resources.
     Efficiency,
-    /// It keeps data right.
+    /// Protecting data.
     Correctness,
-    /// What no lock can do.
+    /// A requirement that no lock can meet.
     NoLock,
 }
 
-/// The answers, from the simplest on.
+/// The recommendations, simplest first.
 pub const ADVICE: &[Advice] = &[
     Advice {
-        answer: "If two do the same job, only work is lost",
+        answer: "Running a job twice only wastes work",
         takes: "one Redis server",
         locks: &["redis"],
         purpose: Purpose::Efficiency,
     },
     Advice {
         answer: "The data are in one database",
-        takes: "its own lock, in the transaction that writes. A standby must be synchronous, or a failover forgets \
-                what was written",
+        takes: "its own lock, in the writing transaction. A standby must be synchronous, or a failover \
+            loses writes",
         locks: &["postgres-for-update"],
         purpose: Purpose::Correctness,
     },
     Advice {
-        answer: "The data can be written on condition that nobody has changed them",
-        takes: "no lock at all, and conditional writes",
+        answer: "The storage supports compare-and-set",
+        takes: "conditional writes, without a lock",
         locks: &["none"],
         purpose: Purpose::Correctness,
     },
     Advice {
-        answer: "Several services change data that can compare tokens",
-        takes: "a lock on consensus, and its token with each read and write",
+        answer: "Several services write to storage that can check fencing tokens",
+        takes: "a consensus-based lock, with its token on every read and write",
         locks: &["etcd", "zookeeper", "consul"],
         purpose: Purpose::Correctness,
     },
     Advice {
-        answer: "Something is charged or sent, and must not be so twice",
-        takes: "an idempotency key that is stored with it, whatever the lock",
+        answer: "A charge or message must not be repeated",
+        takes: "an idempotency key stored with the effect, whatever the lock",
         locks: &[],
         purpose: Purpose::NoLock,
     },
     Advice {
-        answer: "The data can check nothing, and two must never change them at once",
-        takes: "no lock: none can promise that",
+        answer: "The storage can check nothing, and writers must never overlap",
+        takes: "no lock can guarantee that",
         locks: &[],
         purpose: Purpose::NoLock,
     },
 ];
 
 impl Advice {
-    /// The locks of the matrix that show it.
+    /// Returns the ratings of the recommended locks that the matrix ran.
     pub fn evidence(&self, matrix: &Matrix) -> Vec<Fit> {
         matrix.fits().into_iter().filter(|fit| self.locks.contains(&fit.lock.name)).collect()
     }
 
-    /// Whether a lock is fit for it.
+    /// Returns `true` if a lock's rating confirms the recommendation.
+    #[doc(alias = "is_confirmed_by")]
     pub fn is_borne_out_by(&self, fit: &Fit, duplicates_max: u64) -> bool {
         match self.purpose {
             Purpose::Efficiency => fit.is_for_efficiency(duplicates_max),

@@ -1,4 +1,4 @@
-//! What a lock costs: how long it takes to get one that is free, and how long nobody gets it when its holder has died.
+//! The cost of a lock: uncontended acquire latency, and recovery time after its holder crashes.
 
 use fencepost_models::client::lock::LockInfo;
 
@@ -6,22 +6,22 @@ use super::{CALM, DEATH, Matrix};
 use crate::definition::selection::{Selection, Wanted};
 use crate::execution::runner::{Options, RunError, run_scenario};
 
-/// The costs of a lock. Times are in nanoseconds.
+/// The costs of a lock. Times are in nanoseconds, and `None` means not measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cost {
-    /// How long half of all acquires take at most.
+    /// The p50 acquire latency.
     pub acquire_p50_ns: Option<u64>,
-    /// How long 99 of 100 take at most.
+    /// The p99 acquire latency.
     pub acquire_p99_ns: Option<u64>,
-    /// For how many round trips an acquire waits, one after the other.
+    /// The number of sequential round trips per acquire.
     pub round_trips: Option<u64>,
-    /// For how many `fsync`s.
+    /// The number of sequential `fsync`s per acquire.
     pub fsyncs: Option<u64>,
-    /// The longest time that somebody waited for a lock whose holder had died.
+    /// The longest wait for a lock whose holder had crashed.
     pub after_death_ns: Option<u64>,
 }
 
-/// With these numbers, the time that an acquire takes tells for what it waits.
+/// Fixed latencies, from which the numbers of round trips and `fsync`s are derived.
 const LATENCY_NS: u64 = 1_000_000;
 const FSYNC_NS: u64 = 20_000_000;
 
@@ -31,9 +31,9 @@ impl Matrix {
             let part = self.parts.iter().find(|it| it.part.scenario.name == scenario)?;
             part.results.rows.iter().find(|row| row.row.lock == lock)?.acquire_quantile_ns(quantile)
         };
-        let is_there = !lock.family.aims.nodes.is_empty();
-        let without = if is_there { acquire_ns(lock, "0s", options)? } else { None };
-        let with = if is_there { acquire_ns(lock, "20ms", options)? } else { None };
+        let has_servers = !lock.family.aims.nodes.is_empty();
+        let without = if has_servers { acquire_ns(lock, "0s", options)? } else { None };
+        let with = if has_servers { acquire_ns(lock, "20ms", options)? } else { None };
         let nearest = |ns: u64, unit_ns: u64| (ns + unit_ns / 2) / unit_ns;
         Ok(Cost {
             acquire_p50_ns: quantile(CALM, 0.5),
@@ -45,8 +45,8 @@ impl Matrix {
     }
 }
 
-/// How long it takes to get a free lock, if each message takes a millisecond and each `fsync` so long. The first time does not
-/// count: connections and sessions are opened then.
+/// Measures uncontended acquire latency with 1 ms per message and the given `fsync` latency. Taking the median
+/// excludes the first acquire, which opens connections and sessions.
 fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result<Option<u64>, RunError> {
     let mut scenario = super::scenario(CALM);
     let disk =

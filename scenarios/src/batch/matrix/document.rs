@@ -11,7 +11,7 @@ use crate::output::json::{RowDocument, row_document};
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.matrix/1";
 
-/// All cells, and what follows from them.
+/// The JSON form of a matrix.
 #[derive(Debug, Serialize)]
 pub struct Document {
     schema: &'static str,
@@ -42,7 +42,7 @@ struct LockDocument {
 struct CellDocument {
     fault: &'static str,
     result: &'static str,
-    /// The fence that was enough; nothing if none was needed, or none helped.
+    /// The sufficient fence, or `None` if no fence was needed or none helped.
     fence: Option<&'static str>,
 }
 
@@ -65,7 +65,7 @@ struct AdviceDocument {
     answer: &'static str,
     takes: &'static str,
     locks: &'static [&'static str],
-    /// Nothing if none of its locks was run.
+    /// `None` if none of its locks was run.
     borne_out: Option<bool>,
 }
 
@@ -78,7 +78,7 @@ struct FaultRow {
 }
 
 impl Document {
-    /// The document of a matrix.
+    /// Builds the document for a matrix.
     pub fn of(matrix: &Matrix, duplicates_max: u64, program: &Program) -> Self {
         let fits = matrix.fits();
         let lock = |(fit, cost): (&Fit, &Cost)| lock_document(fit, cost, duplicates_max);
@@ -110,7 +110,7 @@ impl Document {
         }
     }
 
-    /// Its text, with a final line break.
+    /// Serializes the document, with a trailing newline.
     pub fn text(&self) -> String {
         serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
     }

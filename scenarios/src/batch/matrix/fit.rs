@@ -1,4 +1,4 @@
-//! What a lock is fit for, after what became of the data.
+//! Rates locks for correctness and efficiency.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{Data, LockInfo};
@@ -7,26 +7,27 @@ use super::{FAMILIES, Family, Matrix};
 use crate::definition::expectation::Party;
 use crate::execution::row::{RowResult, Verdict};
 
-/// How a lock stands one family of faults.
+/// The result of one lock under one fault family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cell {
-    /// The fault cannot happen to it.
+    /// The fault does not apply to the lock.
+    #[doc(alias = "NotApplicable")]
     NotThere,
-    /// The data was right without any fence.
+    /// The data was correct without a fence.
     Held,
-    /// The data was right with this fence: one that compares tokens or, if that was not enough, versions. Without, it was
-    /// wrong, or right by luck.
+    /// The data was correct with this fence: tokens or, if those were not enough, versions. Without it the data was
+    /// wrong, or correct only by chance.
     Fenced(FenceMode),
-    /// The same, but the service had given the lock to two, or tokens did not rise: the fence has saved it.
+    /// This fence kept the data correct although the service, its tokens or the resource violated a guarantee.
     Saved(FenceMode),
-    /// Something was lost, whatever the data checked.
+    /// The data was wrong with every fence.
     Failed,
-    /// Nobody can tell: the fault never struck, or nothing was written.
+    /// Inconclusive: the fault never fired, or nothing was written.
     Unknown,
 }
 
 impl Cell {
-    /// The fence that it takes.
+    /// Returns the fence that was needed and sufficient, if any.
     pub fn fence(self) -> Option<FenceMode> {
         match self {
             Cell::Fenced(fence) | Cell::Saved(fence) => Some(fence),
@@ -35,24 +36,24 @@ impl Cell {
     }
 }
 
-/// What a lock is fit for.
+/// The ratings of one lock.
 #[derive(Clone, Debug)]
 pub struct Fit {
-    /// Which.
+    /// The rated lock.
     pub lock: &'static LockInfo,
-    /// How it stands each family of [`FAMILIES`].
+    /// The result for each of the [`FAMILIES`].
     pub cells: Vec<Cell>,
-    /// In one fault of the worst family, how many jobs are begun twice; nothing if that is not known.
+    /// Duplicate runs per fault in the worst family, or `None` if unknown.
     pub duplicates: Option<f64>,
 }
 
 impl Fit {
-    /// Whether it keeps data right: nothing was lost, and nobody but a holder or a client was at fault.
+    /// Returns `true` if the data stayed correct and only holders or clients were blamed.
     pub fn is_for_correctness(&self) -> bool {
         self.counted().all(|cell| matches!(cell, Cell::NotThere | Cell::Held | Cell::Fenced(_)))
     }
 
-    /// The fence that it needs for that.
+    /// Returns the strongest fence that any rated family needed.
     pub fn fence(&self) -> Option<FenceMode> {
         self.counted().filter_map(Cell::fence).max()
     }
@@ -61,14 +62,14 @@ impl Fit {
         self.cells.iter().zip(FAMILIES).filter(|(_, family)| family.counts).map(|(cell, _)| *cell)
     }
 
-    /// Whether it saves work: of 10,000 jobs, no more than so many are begun twice if one fault strikes.
+    /// Returns `true` if one fault causes at most `duplicates_max` duplicate runs.
     pub fn is_for_efficiency(&self, duplicates_max: u64) -> bool {
         self.duplicates.is_some_and(|duplicates| duplicates <= duplicates_max as f64)
     }
 }
 
 impl Matrix {
-    /// What each lock is fit for.
+    /// Rates every lock, in row order.
     pub fn fits(&self) -> Vec<Fit> {
         self.locks.iter().map(|lock| self.fit(lock)).collect()
     }
@@ -80,7 +81,7 @@ impl Matrix {
         Fit { lock, cells, duplicates }
     }
 
-    /// The rows of a lock under a family of faults.
+    /// Returns the rows of a lock under a fault family.
     pub fn rows(&self, lock: &'static LockInfo, family: &Family) -> impl Iterator<Item = &RowResult> {
         let of_family =
             self.parts.iter().filter(|it| it.part.family.is_some_and(|its| its.name == family.name));
@@ -90,17 +91,17 @@ impl Matrix {
     fn cell(&self, lock: &'static LockInfo, family: &Family) -> Cell {
         let rows = self.rows(lock, family).filter(|row| row.row.workload.name == "ledger");
         let rows: Vec<&RowResult> = rows.collect();
-        let any = |is_so: &dyn Fn(&RowResult) -> bool| rows.iter().any(|row| is_so(row));
-        // From no fence to the strongest.
-        let Some((open, fenced)) = rows.split_first() else { return Cell::NotThere };
+        let any = |predicate: &dyn Fn(&RowResult) -> bool| rows.iter().any(|row| predicate(row));
+        // Rows are ordered from no fence to the strongest.
+        let Some((unfenced, fenced)) = rows.split_first() else { return Cell::NotThere };
         if any(&|row| row.faults.iter().any(|fault| !fault.applies)) {
             return Cell::NotThere;
         }
         if any(&|row| row.data() == Verdict::Unknown) {
             return Cell::Unknown;
         }
-        let is_promised = lock.data == Data::WithLock || open.exclusion() != Verdict::Fail;
-        if is_promised && !any(&|row| row.data() == Verdict::Fail || is_broken(row)) {
+        let is_guaranteed = lock.data == Data::WithLock || unfenced.exclusion() != Verdict::Fail;
+        if is_guaranteed && !any(&|row| row.data() == Verdict::Fail || is_broken(row)) {
             return Cell::Held;
         }
         let enough = fenced.iter().find(|row| row.data() == Verdict::Pass).map(|row| row.row.fence);
@@ -111,14 +112,14 @@ impl Matrix {
         }
     }
 
-    /// How many jobs one fault lets begin twice, where that harms nothing but the work.
+    /// Returns the duplicate runs per fault under the `idempotency` fence, where they only waste work.
     fn duplicates(&self, lock: &'static LockInfo, family: &Family) -> Option<f64> {
         self.rows(lock, family).find(|row| row.row.fence == FenceMode::Idempotency)?.duplicates_per_fault()
     }
 }
 
-/// Whether the service, its tokens or the resource broke a promise. Where lock and data are in one place, it is the data that
-/// counts: nobody relies on the lock alone.
+/// Returns `true` if the service, its tokens or the resource violated a guarantee. If lock and data share a store,
+/// only the resource counts, because no client relies on the lock alone.
 fn is_broken(row: &RowResult) -> bool {
     let parties: &[Party] = match row.row.lock.data {
         Data::WithLock => &[Party::Resource],

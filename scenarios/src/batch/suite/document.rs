@@ -35,7 +35,7 @@ struct ErrorDocument<'a> {
 }
 
 impl<'a> Document<'a> {
-    /// Of a suite.
+    /// Builds the document for a suite.
     pub fn of(report: &'a Report) -> Document<'a> {
         let scenario = |outcome: &'a Outcome| {
             let verdict = outcome.verdict.as_ref().ok()?;
@@ -46,7 +46,7 @@ impl<'a> Document<'a> {
         let errors = |outcome: &'a Outcome| {
             outcome.errors().into_iter().map(|message| ErrorDocument { file: &outcome.file, message })
         };
-        // They counted as failed before they had a number of their own, and what a field means never changes.
+        // `failed` has always included inconclusive scenarios, and a field never changes its meaning.
         let inconclusive = report.count(Status::Inconclusive);
         Document {
             schema: SCHEMA,
@@ -64,7 +64,7 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// The text of the document, with a final line break.
+    /// Serializes the document, with a trailing newline.
     pub fn text(&self) -> String {
         serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
     }

@@ -1,4 +1,4 @@
-//! Whether the parts of a fault fit together: a fault that would change nothing is a mistake.
+//! Consistency checks that reject a fault which could have no effect.
 
 use fencepost_models::base::aims::{Aims, CLIENTS, EVERYBODY, NodeCount, NodeInfo, Point};
 use fencepost_sim::fault::{Fault, Share, Target, When};
@@ -6,72 +6,72 @@ use fencepost_sim::fault::{Fault, Share, Target, When};
 use super::kinds::{self, Needs};
 use super::scene::{Scene, written};
 
-/// A part of a fault that does not fit the others.
+/// A key of a fault that conflicts with its other keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Misfit {
-    /// The key of this part.
+    /// The offending key.
     pub key: &'static str,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// Which other part of the fault rules it out.
+    /// The reason for the conflict.
     pub why: String,
-    /// What would fit.
+    /// A suggested correction.
     pub help: Option<String>,
 }
 
-/// Whether each part of a fault fits the others, if all that it names is there.
+/// Checks that the parts of a fault are consistent, assuming that every name in it exists.
 ///
 /// # Errors
-/// The first part that does not.
+/// Returns the first conflict.
 pub fn fits<N>(fault: &Fault<N>, scene: &Scene) -> Result<(), Misfit> {
     let target = &fault.target;
     if let Some(to) = fault.what.other() {
-        is_link(target, to, scene)?;
+        check_link(target, to, scene)?;
     }
     if let When::Point { name, .. } = &fault.when
         && let Some(point) = scene.points().iter().find(|point| point.name == name)
     {
-        can_pass(target, point, scene)?;
+        check_point(target, point, scene)?;
     }
     let kind = kinds::of(&fault.what);
     match kind.needs {
         Needs::ANode => Ok(()),
         Needs::ADisk => has_disk(target, scene),
-        Needs::AGroup => talk_to_each_other(target, scene),
+        Needs::AGroup => check_group(target, scene),
     }
     .map_err(|(why, help)| {
-        let message = format!("a fault `{}` cannot hit `{}`", kind.name, written(target));
+        let message = format!("a `{}` fault cannot target `{}`", kind.name, written(target));
         Misfit { key: "target", message, why, help }
     })
 }
 
-/// Whether anything is ever sent between two nodes.
-fn is_link(one: &Target, other: &Target, scene: &Scene) -> Result<(), Misfit> {
-    let refusal = |message: &str, why: String, help: Option<&str>| {
+/// Checks that two targets can exchange messages.
+fn check_link(one: &Target, other: &Target, scene: &Scene) -> Result<(), Misfit> {
+    let reject = |message: &str, why: String, help: Option<&str>| {
         Err(Misfit { key: "to", message: message.to_owned(), why, help: help.map(str::to_owned) })
     };
     if one == other {
-        return refusal(
+        return reject(
             "`to` is the target itself",
             "expected the other end of the connection".to_owned(),
             None,
         );
     }
     let (Some(from), Some(to)) = (scene.group(one), scene.group(other)) else { return Ok(()) };
-    let help = Some("one end is a client or a role, the other one a server");
+    let help = Some("name a client and a server, or two servers of one cluster");
     let message = "there is no such connection";
     if *from == CLIENTS && *to == CLIENTS {
-        return refusal(message, "clients send nothing to each other".to_owned(), help);
+        return reject(message, "clients send nothing to each other".to_owned(), help);
     }
-    if *from != CLIENTS && *to != CLIENTS && (from != to || number(from.nodes) < 2) {
+    if *from != CLIENTS && *to != CLIENTS && (from != to || node_count(from.nodes) < 2) {
         let why = format!("nothing is ever sent between `{}` and `{}`", written(one), written(other));
-        return refusal(message, why, help);
+        return reject(message, why, help);
     }
     Ok(())
 }
 
-/// Whether a target can pass a point. A lock may have points in the code of its clients, too.
-fn can_pass(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misfit> {
+/// Checks that a target can reach a point. A lock may also define points in its client code.
+fn check_point(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misfit> {
     let pass = |group: &&&Aims| group.every_role().any(|role| role.name == point.by);
     let passing: Vec<&Aims> = scene.groups.iter().filter(pass).copied().collect();
     let Some(first) = passing.first() else { return Ok(()) };
@@ -108,26 +108,23 @@ fn has_disk(target: &Target, scene: &Scene) -> Result<(), Reason> {
     }
     let with: Vec<String> =
         scene.nodes().iter().filter(|it| it.has_disk).map(|it| format!("`{}`", it.name)).collect();
-    Err((
-        "keeps nothing on a disk".to_owned(),
-        Some(format!("on a disk are the data of: {}", with.join(", "))),
-    ))
+    Err(("stores nothing on disk".to_owned(), Some(format!("nodes with a disk: {}", with.join(", ")))))
 }
 
-fn talk_to_each_other(target: &Target, scene: &Scene) -> Result<(), Reason> {
+fn check_group(target: &Target, scene: &Scene) -> Result<(), Reason> {
     let why = match (target, scene.group(target)) {
         (Target::Some { share: Share::One, .. } | Target::Node(_) | Target::Role(_), _) => {
-            "that is one node, and nobody to cut it off from"
+            "this is one node, and a partition needs several"
         }
         (_, None) => return Ok(()),
         (_, Some(group)) if *group == CLIENTS => "clients send nothing to each other",
-        (_, Some(group)) if number(group.nodes) < 2 => "there is only one, and nobody to cut it off from",
+        (_, Some(group)) if node_count(group.nodes) < 2 => "there is only one, and a partition needs several",
         _ => return Ok(()),
     };
-    Err((why.to_owned(), Some("`all nodes` are the clients and all servers".to_owned())))
+    Err((why.to_owned(), Some("`all nodes` selects every client and server".to_owned())))
 }
 
-fn number(nodes: &[NodeInfo]) -> u32 {
+fn node_count(nodes: &[NodeInfo]) -> u32 {
     let count = |node: &NodeInfo| match node.count {
         NodeCount::One => 1,
         NodeCount::These(count) => count,
@@ -137,7 +134,7 @@ fn number(nodes: &[NodeInfo]) -> u32 {
 }
 
 impl Scene {
-    /// Whether all that a target names is there.
+    /// Returns `true` if the target's node or role exists.
     pub fn has(&self, target: &Target) -> bool {
         match target {
             Target::Node(name) => self.node(name).is_some(),
@@ -147,7 +144,7 @@ impl Scene {
         }
     }
 
-    /// The group that a target is of; none if it can be of any.
+    /// Returns the node group of a target, or `None` if it is not confined to one.
     fn group(&self, target: &Target) -> Option<&'static Aims> {
         match target {
             Target::Node(name) => self.node(name).map(|(group, _)| group),

@@ -1,4 +1,4 @@
-//! The table of all kinds of faults. A kind is one row of it.
+//! The table of fault kinds.
 
 mod clock;
 mod disk;
@@ -12,59 +12,66 @@ use fencepost_sim::fault::{PauseCause, Shape, Target, What};
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
 use crate::definition::keys::{Key, Value};
 
+pub(crate) use network::BIDIRECTIONAL;
+
 /// A kind of fault.
 #[derive(Debug)]
 pub struct FaultKind {
-    /// Its name, under `what`.
+    /// The value of the `kind` key.
     pub name: &'static str,
-    /// The fault itself, with the key that a file writes in the place of each number.
+    /// The fault, with a file key in place of each number.
+    #[doc(alias = "kind")]
     pub what: What<Key>,
-    /// Its keys for what is no number: other nodes, flags, names.
+    /// The non-numeric keys: other nodes, flags and names.
     pub words: &'static [Key],
-    /// Whether one of its keys at least must be there.
+    /// Whether at least one kind-specific key is required.
     pub needs_one: bool,
-    /// What it needs of whoever it hits.
+    /// The requirement on the target.
     pub needs: Needs,
-    /// What it does, in one line.
+    /// A one-line description.
     pub meaning: &'static str,
-    /// What its `lasts` means, or why it has none.
+    /// The effect of `duration`, or the reason why there is none.
     pub end: End,
-    /// How one says it; a name in braces is the target or the value of a key.
+    /// The display template. A name in braces stands for the target or the value of a key.
+    #[doc(alias = "template")]
     pub said: &'static str,
 }
 
-/// What a fault needs of whoever it hits, or it would change nothing.
+/// The requirement that a target must meet for a fault to have an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needs {
-    /// Nothing: every node will do.
+    /// Any node.
     ANode,
-    /// Something that is kept on a disk.
+    /// A node that stores data on disk.
     ADisk,
-    /// Several who send each other messages.
+    /// Several nodes that exchange messages.
     AGroup,
 }
 
-/// How a fault ends.
+/// The way a fault ends. Each variant holds a description of the ending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// When it has lasted, and never if the file does not say how long; this happens then.
+    /// `duration` is optional. Without it the fault is permanent.
+    #[doc(alias = "Optional")]
     IfWanted(&'static str),
-    /// When it has lasted, which the file must say, since the world would never come to rest; this happens
-    /// then.
+    /// `duration` is required, typically because the simulation would otherwise never become idle.
+    #[doc(alias = "Required")]
     Always(&'static str),
-    /// By itself, and in this way.
+    /// The fault ends automatically and takes no `duration`.
+    #[doc(alias = "Automatic")]
     ByItself(&'static str),
 }
 
 impl End {
-    /// What happens then.
+    /// Returns the description of the ending.
     pub fn meaning(self) -> &'static str {
         match self {
             End::IfWanted(meaning) | End::Always(meaning) | End::ByItself(meaning) => meaning,
         }
     }
 
-    /// The key `lasts`, if such a fault takes it.
+    /// Returns the `duration` key, or `None` if the fault takes none.
+    #[doc(alias = "duration")]
     pub fn lasts(self) -> Option<Key> {
         match self {
             End::IfWanted(_) => Some(LASTS),
@@ -74,33 +81,33 @@ impl End {
     }
 }
 
-/// All kinds of faults, in the order in which they are shown.
+/// Returns all fault kinds, in display order.
 pub fn all() -> impl Iterator<Item = &'static FaultKind> + Clone {
     [process::KINDS, clock::KINDS, network::KINDS, disk::KINDS].into_iter().flatten()
 }
 
-/// The kind of this name.
+/// Looks up a kind by name.
 pub fn named(name: &str) -> Option<&'static FaultKind> {
     all().find(|kind| kind.name == name)
 }
 
-/// The kind of a fault.
+/// Returns the table entry for a fault.
 pub fn of<N>(what: &What<N>) -> &'static FaultKind {
     let variant = |what: What<()>| discriminant(&what);
     let wanted = variant(what.map(&mut |_| ()));
     let found = all().find(|kind| variant(kind.what.map(&mut |_| ())) == wanted);
-    found.expect("every kind of fault has its row: a test names them all")
+    found.expect("every fault kind is in the table")
 }
 
 impl FaultKind {
-    /// The keys of its numbers, in the order in which [`What::map`] asks for them.
+    /// Returns the numeric keys, in the order in which [`What::map`] visits them.
     pub fn numbers(&self) -> Vec<Key> {
         let mut keys = Vec::new();
         self.what.map(&mut |key| keys.push(*key));
         keys
     }
 
-    /// All keys that it takes, with examples that fit it.
+    /// Returns all keys of this kind, with examples that are valid for it.
     pub fn keys(&self) -> Vec<Key> {
         let mut keys = FAULT.to_vec();
         keys.extend(self.end.lasts());
@@ -120,7 +127,7 @@ impl FaultKind {
         keys
     }
 
-    /// The keys that it takes beside those of every fault.
+    /// Returns the keys specific to this kind.
     pub fn own_keys(&self) -> Vec<Key> {
         let mut keys = self.words.to_vec();
         keys.extend(self.numbers());
@@ -131,21 +138,21 @@ impl FaultKind {
 /// The causes of a pause, by name.
 pub const CAUSES: &[(&str, PauseCause, &str)] = &[
     ("gc", PauseCause::Gc, "a stop-the-world garbage collection"),
-    ("sigstop", PauseCause::Sigstop, "a SIGSTOP, as from a debugger or a container that is frozen"),
+    ("sigstop", PauseCause::Sigstop, "a SIGSTOP, as from a debugger or a frozen container"),
     ("page-fault", PauseCause::PageFault, "memory that was swapped out"),
-    ("vm-steal", PauseCause::VmSteal, "the hypervisor gives the processor to another machine"),
+    ("vm-steal", PauseCause::VmSteal, "the hypervisor gives the CPU to another virtual machine"),
 ];
 
 /// The shapes of a partition, by name.
 pub const SHAPES: &[(&str, Shape, &str)] = &[
-    ("one", Shape::One, "one of them reaches nobody"),
-    ("halves", Shape::Halves, "a majority and a minority, and nothing gets from the one to the other"),
-    ("bridge", Shape::Bridge, "the same, but for one that reaches both"),
-    ("ring", Shape::Ring, "each reaches a majority, and no two of them reach the same one"),
+    ("one", Shape::One, "one node is isolated from the rest"),
+    ("halves", Shape::Halves, "a majority and a minority cannot reach each other"),
+    ("bridge", Shape::Bridge, "two halves cannot reach each other, but one node reaches both"),
+    ("ring", Shape::Ring, "each node reaches a different majority"),
 ];
 
-/// Stands in the table where a file names somebody.
-const SOMEBODY: Target = Target::Role(String::new());
+/// Stands for a target that the file supplies.
+const PLACEHOLDER: Target = Target::Role(String::new());
 
 const fn word(
     name: &'static str,

@@ -1,4 +1,4 @@
-//! Presets: faults with a name of their own, and values for most of their keys.
+//! Predefined faults with values for most of their keys.
 
 use std::sync::LazyLock;
 
@@ -6,67 +6,68 @@ use toml::de::{DeTable, DeValue};
 
 use super::keys::WHAT;
 use super::kinds::{self, FaultKind};
+use crate::definition::keys::canonical_name;
 
-/// A fault with a name of its own.
+/// A predefined fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Preset {
-    /// What a file writes after `preset =`.
+    /// The value of the `preset` key.
     pub name: &'static str,
-    /// What it is, in one line.
+    /// A one-line description.
     pub meaning: &'static str,
     keys: &'static DeTable<'static>,
 }
 
 static SOURCE: &str = include_str!("presets.toml");
 
-/// As they stand in the file.
+/// The presets, in file order.
 static PRESETS: LazyLock<Vec<Preset>> = LazyLock::new(|| {
     static FILE: LazyLock<DeTable<'static>> =
-        LazyLock::new(|| DeTable::parse(SOURCE).expect("our own file is right").into_inner());
+        LazyLock::new(|| DeTable::parse(SOURCE).expect("presets.toml is valid").into_inner());
     let mut presets: Vec<(usize, Preset)> = Vec::new();
     for (name, value) in FILE.iter() {
         let DeValue::Table(keys) = value.get_ref() else { unreachable!("each preset is a table") };
         let meaning = keys.get("meaning").and_then(|it| it.get_ref().as_str()).expect("each has a meaning");
         presets.push((name.span().start, Preset { name: name.get_ref(), meaning, keys }));
     }
-    presets.sort_by_key(|(place, _)| *place);
+    presets.sort_by_key(|(offset, _)| *offset);
     presets.into_iter().map(|(_, preset)| preset).collect()
 });
 
-/// All presets, in the order in which they are shown.
+/// Returns all presets, in display order.
 pub fn all() -> impl Iterator<Item = &'static Preset> {
     PRESETS.iter()
 }
 
-/// The preset of this name.
+/// Looks up a preset by name.
 pub fn named(name: &str) -> Option<&'static Preset> {
     all().find(|preset| preset.name == name)
 }
 
 impl Preset {
-    /// The kind of the fault.
+    /// Returns the kind of fault.
     pub fn kind(&self) -> &'static FaultKind {
-        let (_, what) = self.values().find(|(key, _)| *key == WHAT.name).expect("a preset says what it does");
+        let (_, what) = self.values().find(|(key, _)| *key == WHAT.name).expect("every preset has a kind");
         what.as_str().and_then(kinds::named).expect("there is such a kind")
     }
 
-    /// Its keys and their values.
+    /// Returns the keys that the preset sets, with their values.
     pub(crate) fn values(&self) -> impl Iterator<Item = (&'static str, &'static DeValue<'static>)> + use<> {
         let values = self.keys.iter().map(|(key, value)| (&**key.get_ref(), value.get_ref()));
         values.filter(|(key, _)| *key != "meaning")
     }
 
-    /// Whether it has a value for a key.
+    /// Returns `true` if the preset sets a key, given in either spelling.
     pub fn has(&self, key: &str) -> bool {
-        self.keys.contains_key(key)
+        self.keys.contains_key(canonical_name(key))
     }
 
-    /// The value of a key, as a file writes it.
+    /// Returns the TOML source of a key's value.
     pub(crate) fn text_of(&self, key: &str) -> Option<&'static str> {
         self.keys.get(key).map(|value| &SOURCE[value.span()])
     }
 
-    /// What it is made of, as a file would write it: `what = "kill", target = "one server"`.
+    /// Formats the keys and values on one line: `kind = "kill" target = "one server"`.
     pub fn written(&self) -> String {
         let lines = SOURCE.lines().skip_while(|line| *line != format!("[{}]", self.name)).skip(2);
         let lines = lines.take_while(|line| !line.is_empty()).map(str::trim);

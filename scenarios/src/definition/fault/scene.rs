@@ -1,4 +1,4 @@
-//! Whom and what a fault can name: asked of the locks and workloads that run, each of which declares its own.
+//! The nodes, roles, points and events that a fault can name. Each lock and workload declares its own.
 
 use fencepost_models::base::aims::{Aims, EVERYBODY, Named, NodeCount, NodeInfo, Point, Role};
 use fencepost_models::catalogue::{self, WORKLOADS};
@@ -12,61 +12,66 @@ use crate::syntax::distinct::distinct;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::Span;
 
-/// A part of those who play a role, as a file names it.
+/// The syntax for a subset of a role.
 #[derive(Clone, Copy, Debug)]
 pub struct Part {
-    /// How many they are.
+    /// The size of the subset.
     pub share: Share,
-    /// What stands before the name of the role.
-    before: &'static str,
-    /// Whether that is the name for several.
+    /// The words before the role name.
+    prefix: &'static str,
+    /// Whether the role name is plural.
     is_plural: bool,
-    /// How many that is.
+    /// A description of the size.
     pub meaning: &'static str,
 }
 
 impl Part {
-    /// This part of a role: `minority of clients`.
+    /// Formats this subset of a role: `minority of clients`.
     pub fn of(&self, role: &Role) -> String {
-        format!("{} {}", self.before, if self.is_plural { role.plural } else { role.name })
+        format!("{} {}", self.prefix, if self.is_plural { role.plural } else { role.name })
     }
 }
 
-const fn part(share: Share, before: &'static str, is_plural: bool, meaning: &'static str) -> Part {
-    Part { share, before, is_plural, meaning }
+const fn part(share: Share, prefix: &'static str, is_plural: bool, meaning: &'static str) -> Part {
+    Part { share, prefix, is_plural, meaning }
 }
 
-/// All parts of a role that can be named.
+/// The subsets that a target can name.
 pub const PARTS: &[Part] = &[
-    part(Share::One, "one", false, "one of them, picked by chance"),
-    part(Share::Minority, "minority of", true, "as many as can be missing while more than half are left"),
-    part(Share::MinorityThird, "minority-third of", true, "the same, while more than two thirds are left"),
-    part(Share::Majority, "majority of", true, "just more than half"),
+    part(Share::One, "one", false, "one, chosen at random"),
+    part(Share::Minority, "minority of", true, "the most that leaves more than half unaffected"),
+    part(
+        Share::MinorityThird,
+        "minority-third of",
+        true,
+        "the most that leaves more than two thirds unaffected",
+    ),
+    part(Share::Majority, "majority of", true, "the smallest majority"),
     part(Share::All, "all", true, "all of them"),
 ];
 
-/// What runs, as far as faults can name it.
+/// The topology against which the names in a fault are resolved.
 #[derive(Clone, Debug)]
 pub struct Scene {
     /// The groups of nodes.
     pub groups: Vec<&'static Aims>,
-    /// How many clients there are.
+    /// The number of clients.
     pub clients: Span,
 }
 
-/// Why a name means nobody.
+/// The error for a target name that does not resolve.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Nobody {
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// What is said of the name itself.
+    /// The annotation shown under the name.
     pub label: Option<String>,
-    /// What there is instead.
+    /// The valid alternatives.
     pub help: Option<String>,
 }
 
 impl Scene {
-    /// What runs with one of these locks and one of these workloads.
+    /// Returns the combined topology of these locks and workloads.
     pub fn of(
         locks: impl IntoIterator<Item = &'static LockInfo>,
         workloads: impl IntoIterator<Item = &'static WorkloadInfo>,
@@ -83,38 +88,38 @@ impl Scene {
         Scene { groups, clients }
     }
 
-    /// What runs in a row, with any number of clients.
+    /// Returns the topology of a row, with an unlimited number of clients.
     pub fn of_row(row: Row) -> Scene {
-        // Whoever reads a file sees to it that the numbers of its clients exist.
+        // The parser has already validated the client numbers.
         Scene::of([row.lock], [row.workload], Span::exactly(i64::MAX))
     }
 
-    /// All that any scenario can name.
+    /// Returns the combined topology of all locks and workloads.
     pub fn everything() -> Scene {
         Scene::of(catalogue::locks(), WORKLOADS, Span::exactly(3))
     }
 
-    /// The roles that a target can name.
+    /// Returns the roles that a target can name.
     pub fn roles(&self) -> Vec<Role> {
         distinct(self.groups.iter().flat_map(|group| group.every_role()).copied().chain([EVERYBODY]))
     }
 
-    /// All nodes, the numbered ones without their numbers.
+    /// Returns all nodes, with one entry for each numbered series.
     pub fn nodes(&self) -> Vec<NodeInfo> {
         distinct(self.groups.iter().flat_map(|group| group.nodes).copied())
     }
 
-    /// The points of the code at which a fault can begin.
+    /// Returns the code points that can trigger a fault.
     pub fn points(&self) -> Vec<Point> {
         distinct(self.groups.iter().flat_map(|group| group.points).copied())
     }
 
-    /// The events after which a fault can begin.
+    /// Returns the events that can trigger a fault.
     pub fn events(&self) -> Vec<Named> {
         distinct(self.groups.iter().flat_map(|group| group.events).copied())
     }
 
-    /// The group of a node, and what it is.
+    /// Looks up a node and its group by name.
     pub fn node(&self, name: &str) -> Option<(&'static Aims, NodeInfo)> {
         let is_one = |node: &NodeInfo| match (node.count, number_of(node, name)) {
             (NodeCount::One, _) => node.name == name,
@@ -125,10 +130,10 @@ impl Scene {
         self.groups.iter().find_map(|group| Some((*group, *group.nodes.iter().find(|node| is_one(node))?)))
     }
 
-    /// Whom a name means.
+    /// Resolves a target name.
     ///
     /// # Errors
-    /// Why nobody.
+    /// Fails if the name is not a role, a node or a subset of a role.
     pub fn target(&self, name: &str) -> Result<Target, Nobody> {
         if self.roles().iter().any(|role| role.name == name) {
             return Ok(Target::Role(name.to_owned()));
@@ -140,7 +145,7 @@ impl Scene {
         if let Some((_, target)) = parts.iter().find(|(written, _)| written == name) {
             return Ok(target.clone());
         }
-        Err(self.too_many(name).or_else(|| elsewhere(name)).unwrap_or_else(|| {
+        Err(self.out_of_range(name).or_else(|| in_other_locks(name)).unwrap_or_else(|| {
             let known = self.names();
             let all = known.iter().map(String::as_str).chain(parts.iter().map(|(name, _)| name.as_str()));
             let known = known.join(", ");
@@ -148,13 +153,13 @@ impl Scene {
                 message: format!("unknown role or node `{name}`"),
                 label: did_you_mean(name, all),
                 help: Some(format!(
-                    "known names: {known}; and some of a role, such as `minority of clients`"
+                    "known names: {known}; or a subset of a role, such as `minority of clients`"
                 )),
             }
         }))
     }
 
-    /// Every part of each role, as a file writes it.
+    /// Returns every subset of every role, with its spelling.
     pub fn parts(&self) -> Vec<(String, Target)> {
         let roles = self.roles();
         let parts = roles.iter().flat_map(|role| PARTS.iter().map(move |part| (role, part)));
@@ -162,7 +167,7 @@ impl Scene {
         parts.map(|(role, part)| (part.of(role), target(role, part.share))).collect()
     }
 
-    /// All roles and nodes; of many nodes with one name the first few.
+    /// Returns the names of all roles and nodes, with at most three of each numbered series.
     pub fn names(&self) -> Vec<String> {
         let nodes = self.nodes().into_iter().flat_map(|node| {
             let count = match node.count {
@@ -175,8 +180,8 @@ impl Scene {
         distinct(self.roles().iter().map(|role| role.name.to_owned()).chain(nodes))
     }
 
-    /// `client-7` of three.
-    fn too_many(&self, name: &str) -> Option<Nobody> {
+    /// Diagnoses a node number that is too high, such as `client-7` with three clients.
+    fn out_of_range(&self, name: &str) -> Option<Nobody> {
         let node = self.nodes().into_iter().find(|node| number_of(node, name).is_some())?;
         let (count, is_parameter) = match node.count {
             NodeCount::One => return None,
@@ -191,13 +196,13 @@ impl Scene {
                 1 => format!("the only {kind} is `{kind}-1`"),
                 _ => format!("the {kind}s are `{kind}-1` to `{kind}-{count}`"),
             }),
-            help: is_parameter.then(|| "the parameter `clients` says how many there are".to_owned()),
+            help: is_parameter.then(|| "the parameter `clients` sets their number".to_owned()),
         })
     }
 }
 
-/// A name that only locks have which do not run here.
-fn elsewhere(name: &str) -> Option<Nobody> {
+/// Diagnoses a name that exists only with locks outside this scenario.
+fn in_other_locks(name: &str) -> Option<Nobody> {
     let has = |lock: &&LockInfo| {
         let scene = Scene { groups: vec![lock.family.aims], clients: Span::exactly(0) };
         let is_role = lock.family.aims.every_role().any(|role| role.name == name);
@@ -206,12 +211,12 @@ fn elsewhere(name: &str) -> Option<Nobody> {
     let locks: Vec<&str> = catalogue::locks().into_iter().filter(has).map(|lock| lock.name).collect();
     (!locks.is_empty()).then(|| Nobody {
         message: format!("no lock of this scenario has `{name}`"),
-        label: Some(format!("only these have: {}", locks.join(", "))),
+        label: Some(format!("locks that have it: {}", locks.join(", "))),
         help: None,
     })
 }
 
-/// A target, as a file writes it.
+/// Formats a target in scenario file syntax.
 pub fn written(target: &Target) -> String {
     let (name, share) = match target {
         Target::Node(name) | Target::Role(name) => return name.clone(),
@@ -223,7 +228,7 @@ pub fn written(target: &Target) -> String {
     role.zip(part).map_or_else(|| format!("some `{name}`"), |(role, part)| part.of(role))
 }
 
-/// A node by its name, or several: `client-1, …`.
+/// Formats the name of a node or of a numbered series: `client-1, …`.
 pub fn shown(node: &NodeInfo) -> String {
     match node.count {
         NodeCount::One => node.name.to_owned(),
@@ -231,7 +236,7 @@ pub fn shown(node: &NodeInfo) -> String {
     }
 }
 
-/// The number of a numbered node, from 1.
+/// Parses the 1-based number in a node name.
 fn number_of(node: &NodeInfo, name: &str) -> Option<i64> {
     let number = name.strip_prefix(node.name)?.strip_prefix('-')?;
     let is_plain = number.bytes().all(|byte| byte.is_ascii_digit()) && !number.starts_with('0');

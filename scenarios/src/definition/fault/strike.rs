@@ -1,4 +1,4 @@
-//! Whether a fault can strike at all: a lock that lives through a fault which never came has shown nothing.
+//! Checks that a fault can fire. A clean run without its fault proves nothing.
 
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_sim::fault::{Fault, Target, When};
@@ -8,23 +8,24 @@ use super::fit::fits;
 use super::scene::{Scene, written};
 use crate::definition::scenario::Row;
 
-/// How one fault of a scenario fared in the runs of a row.
+/// The firing statistics of one fault in one row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strikes {
-    /// Whether there is anything in this row for it to strike.
+    /// Whether the fault can fire in this row.
     pub applies: bool,
-    /// In how many runs it struck.
+    /// The number of runs in which it fired.
     pub runs: u64,
 }
 
-/// Whether a fault can strike in the runs of a row.
+/// Checks that a fault can fire in a row.
 ///
 /// # Errors
-/// Why not.
+/// Returns the reason why it cannot.
+#[doc(alias = "can_fire")]
 pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
     let scene = Scene::of_row(row);
     targets(fault).try_for_each(|target| {
-        is_called(target, row)?;
+        check_called(target, row)?;
         match scene.has(target) {
             true => Ok(()),
             false => Err(format!("with the lock `{}` there is no `{}`", row.lock.name, written(target))),
@@ -33,7 +34,7 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
     if let When::Point { name, .. } = &fault.when
         && !scene.points().iter().any(|point| point.name == name)
     {
-        return Err(format!("with the lock `{}` nobody passes the point `{name}`", row.lock.name));
+        return Err(format!("with the lock `{}` no node passes the point `{name}`", row.lock.name));
     }
     fits(fault, &scene).map_err(|misfit| misfit.why)
 }
@@ -42,22 +43,22 @@ fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {
     [Some(&fault.target), fault.what.other()].into_iter().flatten()
 }
 
-/// Whether the workload of a row lets at least one of a scenario's faults strike. Without a lock there is no
-/// server to strike: that row is what the others are compared with.
+/// Checks that the row's workload lets at least one fault fire. The lock is ignored, because the unlocked baseline
+/// has no server to target and is still a valid row.
 ///
 /// # Errors
-/// The place of the first fault, and why it cannot strike.
+/// Returns the index of the first fault and the reason why it cannot fire.
 pub(crate) fn workload_fits(faults: &[Template], row: Row) -> Result<(), (usize, String)> {
-    let refusal = |fault: &Template| targets(fault).find_map(|target| is_called(target, row).err());
-    let refusals: Option<Vec<String>> = faults.iter().map(refusal).collect();
-    match refusals.and_then(|all| all.into_iter().next()) {
+    let rejection = |fault: &Template| targets(fault).find_map(|target| check_called(target, row).err());
+    let rejections: Option<Vec<String>> = faults.iter().map(rejection).collect();
+    match rejections.and_then(|all| all.into_iter().next()) {
         Some(why) => Err((0, why)),
         None => Ok(()),
     }
 }
 
-/// Whether a target is no service that only other workloads call.
-fn is_called(target: &Target, row: Row) -> Result<(), String> {
+/// Rejects a target that only other workloads call.
+fn check_called(target: &Target, row: Row) -> Result<(), String> {
     let Target::Node(name) = target else { return Ok(()) };
     let calls = |workload: &fencepost_models::workload::WorkloadInfo| {
         workload.aims().nodes.iter().any(|node| node.name == name)

@@ -1,4 +1,4 @@
-//! A fault in a few words: `pause of the holder at before-write, passing 2`.
+//! Short descriptions of faults: `pause of the holder at before-write, occurrence 2`.
 
 use fencepost_sim::fault::{Fault, Share, Target, What, When};
 
@@ -8,9 +8,10 @@ use super::{Number, keys};
 use crate::definition::keys::Value;
 use crate::syntax::quantity::{Kind, written_duration};
 
-/// A number that can be said.
+/// A number that can appear in a description.
 pub trait Figure {
-    /// As one reads it.
+    /// Formats the number for display.
+    #[doc(alias = "format")]
     fn said(&self, kind: Kind) -> String;
 }
 
@@ -21,7 +22,7 @@ impl Figure for Number {
 }
 
 impl Figure for i64 {
-    /// Nobody reads more than milliseconds of a drawn duration; the exact one is in the file.
+    /// Truncates durations of a second or more to milliseconds. A saved run keeps the exact value.
     fn said(&self, kind: Kind) -> String {
         match kind {
             Kind::Duration if self.abs() >= 1_000_000_000 => written_duration(self - self % 1_000_000),
@@ -30,28 +31,28 @@ impl Figure for i64 {
     }
 }
 
-/// What happens, to whom and when, in the words of the file.
+/// Describes the kind, target and trigger of a fault.
 pub fn in_words<N: Figure>(fault: &Fault<N>) -> String {
-    format!("{} {}", what_in_words(fault), when_in_words(&fault.when))
+    format!("{} {}", describe_kind(fault), describe_trigger(&fault.when))
 }
 
 /// Describes a fault and its duration.
 pub fn in_full<N: Figure>(fault: &Fault<N>) -> String {
     let lasts = match &fault.lasts_ns {
         Some(lasts_ns) => {
-            let how = if matches!(fault.what, What::RestoreBackup) { "put back after" } else { "for" };
+            let how = if matches!(fault.what, What::RestoreBackup) { "restored after" } else { "for" };
             format!(", {how} {}", lasts_ns.said(Kind::Duration))
         }
         None if kinds::of(&fault.what).end.lasts().is_none() => String::new(),
-        None => ", for ever".to_owned(),
+        None => ", forever".to_owned(),
     };
     in_words(fault) + &lasts
 }
 
-/// A schedule of more different faults than these is cut short.
+/// The maximum number of distinct faults listed for a schedule.
 const LINES_MAX: usize = 8;
 
-/// A schedule in words, a line for each fault; the same one several times over is one line.
+/// Describes a schedule with one line per distinct fault.
 pub fn schedule_in_words(faults: &[Fault]) -> Vec<String> {
     let mut different: Vec<(String, usize)> = Vec::new();
     for fault in faults {
@@ -73,7 +74,7 @@ pub fn schedule_in_words(faults: &[Fault]) -> Vec<String> {
     lines
 }
 
-fn what_in_words<N: Figure>(fault: &Fault<N>) -> String {
+fn describe_kind<N: Figure>(fault: &Fault<N>) -> String {
     let kind = kinds::of(&fault.what);
     let mut said = match fault.what {
         What::Cut { both_ways: false, .. } => "cut from {target} to {to}".to_owned(),
@@ -83,12 +84,12 @@ fn what_in_words<N: Figure>(fault: &Fault<N>) -> String {
         said = said.replace(&format!("{{{name}}}"), &value);
     }
     if let Some(to) = fault.what.other() {
-        said = said.replace("{to}", &whom(to));
+        said = said.replace("{to}", &describe_target(to));
     }
-    said.replace("{target}", &whom(&fault.target))
+    said.replace("{target}", &describe_target(&fault.target))
 }
 
-/// The numbers of a fault by the names of their keys.
+/// Returns the formatted numbers of a fault with their key names.
 fn values<N: Figure>(kind: &FaultKind, what: &What<N>) -> Vec<(&'static str, String)> {
     let mut keys = kind.numbers().into_iter();
     let mut values = Vec::new();
@@ -100,10 +101,10 @@ fn values<N: Figure>(kind: &FaultKind, what: &What<N>) -> Vec<(&'static str, Str
     values
 }
 
-fn when_in_words<N: Figure>(when: &When<N>) -> String {
+fn describe_trigger<N: Figure>(when: &When<N>) -> String {
     match when {
         When::Time { ns } => format!("at {}", ns.said(keys::TIME.kind)),
-        When::Point { name, passing } => format!("at {name}, passing {}", passing.said(Kind::Count)),
+        When::Point { name, passing } => format!("at {name}, occurrence {}", passing.said(Kind::Count)),
         When::Event { name, occurrence, after_ns } => {
             let event = match occurrence.said(Kind::Count) {
                 first if first == "1" => format!("first {name}"),
@@ -117,8 +118,8 @@ fn when_in_words<N: Figure>(when: &When<N>) -> String {
     }
 }
 
-/// `redis`, `the holder`, `a minority of the clients`.
-fn whom(target: &Target) -> String {
+/// Formats a target: `redis`, `the holder`, `a minority of the clients`.
+fn describe_target(target: &Target) -> String {
     let (role, share) = match target {
         Target::Node(name) => return name.clone(),
         Target::Role(role) => return format!("the {role}"),
@@ -141,27 +142,25 @@ mod tests {
     use crate::Scenario;
 
     fn said(fault: &str) -> String {
-        let head =
-            "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\n[parameters]\nd = \"1s..2s\"";
-        let text = format!("{head}\n[[faults]]\n{fault}lasts = \"$d\"\n");
+        let head = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n[parameters]\nd = \"1s..2s\"";
+        let text = format!("{head}\n[[faults]]\n{fault}duration = \"$d\"\n");
         in_words(&Scenario::parse("x", "x.toml", &text).unwrap().faults[0])
     }
 
     #[test]
-    fn words_of_the_file() {
-        let pause =
-            "what = \"pause\"\ntarget = \"holder\"\nat = { point = \"before-write\", passing = \"1..3\" }\n";
-        assert_eq!(said(pause), "pause of the holder at before-write, passing 1..3");
-        let cut = "what = \"cut\"\ntarget = \"waiter\"\nto = \"redis\"\nat = \"first-grant + 50ms\"\n";
+    fn descriptions_use_the_terms_of_the_file() {
+        let pause = "kind = \"pause\"\ntarget = \"holder\"\nat = { point = \"before-write\", occurrence = \"1..3\" }\n";
+        assert_eq!(said(pause), "pause of the holder at before-write, occurrence 1..3");
+        let cut = "kind = \"cut\"\ntarget = \"waiter\"\nto = \"redis\"\nat = \"first-grant + 50ms\"\n";
         assert_eq!(said(cut), "cut between the waiter and redis 50ms after the first grant");
-        let one_way = format!("{cut}both_ways = false\n");
+        let one_way = format!("{cut}bidirectional = false\n");
         assert_eq!(said(&one_way), "cut from the waiter to redis 50ms after the first grant");
-        let kill = "what = \"kill\"\ntarget = \"redis\"\nat = { event = \"release\", occurrence = 2 }\n";
+        let kill = "kind = \"kill\"\ntarget = \"redis\"\nat = { event = \"release\", occurrence = 2 }\n";
         assert_eq!(said(kill), "kill of redis at the release 2");
-        let step = "what = \"clock-step\"\nby = [\"-2s\", \"2s\"]\ntarget = \"redis\"\nat = \"9h\"\n";
+        let step = "kind = \"clock-step\"\nby = [\"-2s\", \"2s\"]\ntarget = \"redis\"\nat = \"9h\"\n";
         assert_eq!(said(step), "clock-step of redis by -2s or 2s at 9h");
         let loss =
-            "what = \"lose-packets\"\npercent = \"5..20\"\ntarget = \"minority of clients\"\nat = \"9h\"\n";
+            "kind = \"lose-packets\"\npercent = \"5..20\"\ntarget = \"minority of clients\"\nat = \"9h\"\n";
         assert_eq!(said(loss), "loss of 5..20 % of the packets of a minority of the clients at 9h");
     }
 }

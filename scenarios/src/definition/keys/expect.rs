@@ -1,6 +1,6 @@
 //! The keys of an expectation.
 
-#![expect(missing_docs, reason = "each key says itself what it is for")]
+#![expect(missing_docs, reason = "each key carries its own description")]
 
 use super::Absent::Means;
 use super::{Key, Names, Value, key};
@@ -10,21 +10,21 @@ pub const EXPECT_LOCK: Key = key(
     "lock",
     Value::Names(Names::LocksAndFamilies),
     Means("all locks of the scenario"),
-    "the rows of which locks; a family such as `redis*` means each of its locks",
+    "the locks to select; a family such as `redis*` selects all of its locks",
     "\"redis*\"",
 );
 pub const EXPECT_FENCE: Key = key(
     "fence",
     Value::Names(Names::Fences),
     Means("all fences"),
-    "the rows with which fences",
+    "the fences to select",
     "[\"off\", \"write\"]",
 );
 pub const EXPECT_WORKLOAD: Key = key(
     "workload",
     Value::Names(Names::Workloads),
     Means("all workloads of the scenario"),
-    "the rows with which workloads",
+    "the workloads to select",
     "\"ledger\"",
 );
 /// The keys that select rows.
@@ -33,33 +33,33 @@ pub const SELECTING: &[Key] = &[EXPECT_LOCK, EXPECT_FENCE, EXPECT_WORKLOAD];
 pub const BLAME: Key = key(
     "blame",
     Value::Parties,
-    Means("anybody may be blamed"),
-    "who may be at fault, and nobody else; `[]` is nobody",
+    Means("any party"),
+    "the only parties that may be blamed; `[]` allows none",
     "[\"holder\"]",
 );
 pub const CONTRACT: Key = key(
     "contract",
     Value::Name(Names::Contracts),
-    Means("it may be kept or broken"),
-    "what became of the contract between lock, clients and resource",
+    Means("not checked"),
+    "the outcome of the contract between lock, clients and resource",
     "\"kept\"",
 );
 
 const COUNTS: usize = Count::ALL.len();
 
-/// The keys that judge rows.
+/// The keys that make assertions about rows.
 pub const JUDGED: &[Key] = &{
     let mut keys = [BLAME; COUNTS + 2];
-    let mut place = 0;
-    while place < COUNTS {
-        keys[place] = count(Count::ALL[place]);
-        place += 1;
+    let mut index = 0;
+    while index < COUNTS {
+        keys[index] = count(Count::ALL[index]);
+        index += 1;
     }
     keys[COUNTS + 1] = CONTRACT;
     keys
 };
 
-/// The key of a count.
+/// Returns the key for a count.
 pub const fn count(count: Count) -> Key {
-    key(count.name(), Value::Comparison, Means("it may be any number"), count.meaning(), "\">0\"")
+    key(count.name(), Value::Comparison, Means("not checked"), count.meaning(), "\">0\"")
 }

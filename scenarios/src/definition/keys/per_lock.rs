@@ -53,7 +53,7 @@ pub const SETUP_FAULTS: Key = key(
     Value::Faults,
     Means("the scenario's faults"),
     "faults that replace the scenario's `[[faults]]`",
-    "[{ what = \"kill\", target = \"server\", at = \"first-grant\" }]",
+    "[{ kind = \"kill\", target = \"server\", at = \"first-grant\" }]",
 );
 /// The keys of a `[[setups]]` table.
 pub const SETUP: &[Key] = &[FOR_LOCK, INJECTS, SETUP_PARAMETERS, SETUP_FAULTS];

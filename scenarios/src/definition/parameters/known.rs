@@ -1,5 +1,4 @@
-//! The known parameters: those that every scenario has, or that its locks bring along, whether its file mentions them or
-//! not.
+//! The predefined parameters: those of every scenario, and the settings of each lock family.
 
 use std::sync::{LazyLock, Mutex, PoisonError};
 
@@ -10,61 +9,61 @@ use fencepost_models::client::lock::Family;
 use crate::syntax::bound::Bound;
 use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
-/// A parameter that a scenario has whether its file mentions it or not.
+/// The definition of a predefined parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownParameter {
-    /// How files and `--set` spell it.
+    /// The name in files and in `--set`.
     pub name: &'static str,
-    /// What it counts.
+    /// The type of the value.
     pub kind: Kind,
-    /// Its value if the file gives none, as one would write it there.
+    /// The default, in `--set` syntax.
     pub default: &'static str,
-    /// What it means, in one line.
+    /// A one-line description.
     pub meaning: &'static str,
-    /// What else one would ask; may be empty.
+    /// Further details. May be empty.
     pub detail: &'static str,
-    /// What it may be.
+    /// The allowed range.
     pub allowed: Span,
-    /// When a value is drawn from its range.
+    /// The frequency of sampling.
     pub drawn: Drawn,
-    /// Whose setting it is, other families may share it; every lock has it if it is nobody's.
+    /// The first lock family that declares the parameter, or `None` if it applies to every lock.
     pub family: Option<&'static Family>,
 }
 
 impl KnownParameter {
-    /// Whose it is, if not every lock has it: `redis locks only`.
+    /// Returns a note such as `redis locks only`, or `None` if the parameter applies to every lock.
     pub fn belongs_to(&self) -> Option<String> {
         let families: Vec<&str> =
             catalogue::families().filter(|family| self.is_set_by(family)).map(|family| family.name).collect();
         self.family.map(|_| format!("{} locks only", families.join(", ")))
     }
 
-    /// Whether the locks of a family have it.
+    /// Returns `true` if the parameter applies to this family.
     pub(super) fn is_set_by(&self, family: &Family) -> bool {
         self.family.is_none() || family.settings.iter().any(|setting| setting.name == self.name)
     }
 
-    /// Whether it can have this value; says why not.
+    /// Checks that `span` is within the allowed range.
     pub(crate) fn check(&self, span: Span) -> Result<(), String> {
         Bound { key: self.name, kind: self.kind, allowed: self.allowed }.check(span)
     }
 }
 
-/// When a value is drawn from a parameter's range.
+/// The frequency with which a parameter's range is sampled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drawn {
     /// Once in each run; a fault may refer to it.
     OncePerRun,
-    /// Anew at each use.
+    /// At each use.
     AtEachUse,
 }
 
 impl Drawn {
-    /// In words, after `drawn`.
+    /// Returns the phrase that follows "drawn".
     pub const fn in_words(self) -> &'static str {
         match self {
             Drawn::OncePerRun => "once per run",
-            Drawn::AtEachUse => "anew at each use",
+            Drawn::AtEachUse => "at each use",
         }
     }
 }
@@ -74,7 +73,7 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
     let of_families = catalogue::families()
         .filter(|family| is_builtin(family))
         .flat_map(|family| family.settings.iter().map(move |setting| of_family(family, setting)));
-    let mut known = OF_EVERY_RUN.to_vec();
+    let mut known = COMMON.to_vec();
     for parameter in of_families {
         if known.iter().all(|other| other.name != parameter.name) {
             known.push(parameter);
@@ -83,7 +82,7 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
     known
 });
 
-/// The known parameter of this name.
+/// Looks up a predefined parameter by name.
 pub fn known(name: &str) -> Option<&'static KnownParameter> {
     let builtin = KNOWN.iter().find(|known| known.name == name);
     builtin.or_else(|| all_known().into_iter().find(|known| known.name == name))
@@ -118,7 +117,7 @@ fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {
     KnownParameter {
         name: setting.name,
         kind,
-        // Once, for the list above, which lasts as long as the program.
+        // Leaked once per setting, for a list that lives as long as the process.
         default: span(setting.default).written(kind).leak(),
         meaning: setting.meaning,
         detail: setting.detail,
@@ -134,13 +133,13 @@ const fn from(low: i64, high: i64) -> Span {
 
 const MS: i64 = 1_000_000;
 
-const OF_EVERY_RUN: &[KnownParameter] = &[
+const COMMON: &[KnownParameter] = &[
     KnownParameter {
         name: "clients",
         kind: Kind::Count,
         default: "3",
-        meaning: "how many clients compete for the lock",
-        detail: "Each runs on a node of its own: client-1, client-2, and so on, with one worker.",
+        meaning: "number of clients that compete for the lock",
+        detail: "Each runs one worker on its own node: client-1, client-2, and so on.",
         allowed: from(1, 1_000),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -149,9 +148,9 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "jobs",
         kind: Kind::Count,
         default: "4",
-        meaning: "how many jobs each client does, one after the other",
-        detail: "In the workload invoice all clients have the same jobs, and whoever comes first does \
-                 one. In the workload tick they are the ticks.",
+        meaning: "number of jobs that each client runs in sequence",
+        detail: "In the invoice workload all clients share the same jobs, and the first to reach one runs \
+            it. In the tick workload the jobs are the ticks.",
         allowed: from(1, 100_000),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -160,8 +159,8 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "lease",
         kind: Kind::Duration,
         default: "10s",
-        meaning: "how long a grant or a renewal lasts",
-        detail: "The lock `none` has none.",
+        meaning: "time until a grant or renewal expires",
+        detail: "The lock `none` has no lease.",
         // Redis counts its TTL in milliseconds and refuses 0.
         allowed: from(MS, DURATION_MAX),
         drawn: Drawn::OncePerRun,
@@ -171,7 +170,7 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "renewals",
         kind: Kind::Count,
         default: "3",
-        meaning: "how often a client that renews does so in one lease",
+        meaning: "number of renewals per lease period",
         detail: "A renewal is sent every lease / renewals; clients that do not renew (`fencepost list locks`) \
                  send none.",
         allowed: from(1, 1_000),
@@ -182,8 +181,8 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "work",
         kind: Kind::Duration,
         default: "500ms..4s",
-        meaning: "how long the work under the lock takes",
-        detail: "In the workload invoice it is how long the downstream service takes.",
+        meaning: "duration of the work under the lock",
+        detail: "In the invoice workload this is the processing time of the downstream service.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::AtEachUse,
         family: None,
@@ -192,10 +191,10 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "retry",
         kind: Kind::Duration,
         default: "50ms..150ms",
-        meaning: "how long a client waits before it tries to acquire again",
-        detail: "Between two jobs it waits as long. After requests without an answer it waits longer \
-                 each time, up to 32 times.",
-        // Two attempts at the same instant, for ever, would be a run that never ends.
+        meaning: "delay between attempts to acquire",
+        detail: "Also the delay between jobs. After unanswered requests a client backs off to at most 32 \
+            times this delay.",
+        // With no delay, a client could retry forever without time advancing.
         allowed: from(1_000, DURATION_MAX),
         drawn: Drawn::AtEachUse,
         family: None,
@@ -204,8 +203,8 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "latency",
         kind: Kind::Duration,
         default: "100us..300us",
-        meaning: "how long a message travels, one way",
-        detail: "Every link has it. Messages of one connection stay in order.",
+        meaning: "one-way network latency",
+        detail: "Applies to every link. Messages on one connection stay in order.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::AtEachUse,
         family: None,
@@ -214,10 +213,10 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "timeout",
         kind: Kind::Duration,
         default: "1s",
-        meaning: "how long a client waits for the answer to a request",
-        detail: "For Redis and the ledger, and for each attempt to connect; for downstream it is \
-                 timeout + the longest work. A write without an answer may have been done: `retry_writes` \
-                 says what becomes of its job.",
+        meaning: "time that a client waits for a response",
+        detail: "Applies to the lock service, the ledger and connection attempts; for downstream it is \
+            timeout + the longest work. A write that times out may have been applied: see \
+            `retry_writes`.",
         allowed: from(1_000, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -226,8 +225,8 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "fsync",
         kind: Kind::Duration,
         default: "200us..1ms",
-        meaning: "how long the ledger's disk takes to make a write durable",
-        detail: "The ledger answers a write only afterwards. For the disk of Redis there is redis_fsync.",
+        meaning: "fsync latency of the ledger's disk",
+        detail: "The ledger acknowledges a write only after the fsync. For Redis, see redis_fsync.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::AtEachUse,
         family: None,
@@ -236,11 +235,10 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "drift_ppm",
         kind: Kind::Integer,
         default: "0",
-        meaning: "by how much the clocks of each node gain, in parts per million",
-        detail: "This is what the clocks do, wall and monotonic alike, not a bound that anybody \
-                 promises. Each node has its own rate for the whole run. The clients trust their clocks and keep no margin. The contract lets the \
-                 lease of a redis lock end earlier than its TTL by 500 ppm and 1 ms; if a faster \
-                 clock ends it still earlier, the service broke its promise.",
+        meaning: "clock drift of each node, in parts per million",
+        detail: "The actual drift of wall and monotonic clocks, not a declared bound. Each node keeps one \
+            rate for the whole run, and clients do not know it. The contract allows a redis lease to \
+            expire early by 500 ppm plus 1 ms; an earlier expiry is blamed on the service.",
         allowed: from(-100_000, 100_000),
         drawn: Drawn::AtEachUse,
         family: None,
@@ -249,7 +247,7 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "amount",
         kind: Kind::Count,
         default: "120",
-        meaning: "what one job debits",
+        meaning: "amount that one job debits",
         detail: "",
         allowed: from(1, 1_000_000_000),
         drawn: Drawn::OncePerRun,
@@ -259,8 +257,8 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "balance",
         kind: Kind::Count,
         default: "100000",
-        meaning: "what the account holds at the start",
-        detail: "A balance may fall below 0: nothing checks it.",
+        meaning: "initial account balance",
+        detail: "The balance may become negative.",
         allowed: from(0, INTEGER_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -269,9 +267,9 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "limit",
         kind: Kind::Duration,
         default: "10min",
-        meaning: "simulated time after which a run is cut off",
-        detail: "Jobs that are not done by then count as unfinished. A fault that would begin later \
-                 never begins. A run that has nothing left to do ends sooner.",
+        meaning: "time limit of a run, in simulated time",
+        detail: "Remaining jobs count as unfinished, and later faults never fire. A run ends earlier if \
+            it has nothing left to do.",
         allowed: from(MS, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -280,10 +278,10 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "retry_writes",
         kind: Kind::Choice(&[RETRIES[0].0, RETRIES[1].0, RETRIES[2].0]),
         default: "never",
-        meaning: "what a client does after a write or charge without an answer: never send it again, send an \
-                  identical one, or read again and recompute it",
-        detail: "It does so only while its lock lasts. To recompute is a bug of the client, for both may be carried \
-                 out, unless the resource refuses the older one (fence read-write).",
+        meaning: "retry policy for an unanswered write or charge: never resend it, resend an identical \
+            one, or read again and recompute it",
+        detail: "A client retries only while it holds the lock. Recomputing is a client bug, because both \
+            writes may be applied unless the resource rejects the older one (fence read-write).",
         allowed: from(0, RETRIES.len() as i64 - 1),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -292,10 +290,10 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "restart",
         kind: Kind::Choice(&[RESTARTS[0].0, RESTARTS[1].0, RESTARTS[2].0]),
         default: "forget",
-        meaning: "what a restarted client does with the job whose write was in flight: forget it, ask first \
-                  whether it is done, or redo it without looking",
-        detail: "It matters after a `kill` or `power-off` with `lasts`. To redo is a bug of the \
-                 client: if it doubles a debit, the client is blamed (rule 7).",
+        meaning: "policy of a restarted client for a job whose write was in flight: forget it, ask whether \
+            it is done, or redo it without checking",
+        detail: "Applies after a `kill` or `power-off` with a `duration`. Redoing is a client bug: a \
+            resulting double debit is blamed on the client (rule 7).",
         allowed: from(0, RESTARTS.len() as i64 - 1),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -304,9 +302,9 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "attempts",
         kind: Kind::Count,
         default: "100",
-        meaning: "how often a client tries a job before it gives it up",
-        detail: "Each try is under a grant of its own; to wait for the lock is no try. A job that is given up counts as given up; the \
-                 client goes on with its next job.",
+        meaning: "number of attempts at a job before a client abandons it",
+        detail: "Each attempt has its own grant; waiting for the lock does not count. The job then counts \
+            as given up, and the client starts its next one.",
         allowed: from(1, 1_000_000),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -315,9 +313,9 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "give_up_after",
         kind: Kind::Duration,
         default: "90s",
-        meaning: "how long a client goes on with a job while a service does not answer, before it gives it up",
-        detail: "It counts from the first request that was not answered, and begins anew with each \
-                 answer. The client goes on with its next job.",
+        meaning: "time without a response from a service before a client abandons its job",
+        detail: "Measured from the first unanswered request, and reset by every response. The client then \
+            starts its next job.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -326,9 +324,9 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "tick_every",
         kind: Kind::Duration,
         default: "10s",
-        meaning: "how long it is from one tick to the next, in the workload tick",
-        detail: "Each client goes by its own wall clock: `clock_offset` and `drift_ppm` set them apart, and \
-                 so do faults. The parameter jobs says how many ticks there are.",
+        meaning: "interval between ticks in the tick workload",
+        detail: "Each client follows its own wall clock, which `clock_offset`, `drift_ppm` and faults \
+            skew. The parameter jobs sets the number of ticks.",
         allowed: from(MS, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -337,10 +335,10 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "lock_at_least",
         kind: Kind::Duration,
         default: "0s",
-        meaning: "how long the lock of a tick is held at least, however short its task is",
-        detail: "ShedLock calls it lockAtLeastFor, and the lease lockAtMostFor. If it is longer than \
-                 the clocks are apart, the client whose clock is late finds the lock taken. Only the workload \
-                 tick has it.",
+        meaning: "minimum time for which a tick holds its lock",
+        detail: "ShedLock calls this lockAtLeastFor, and the lease lockAtMostFor. If it exceeds the clock \
+            skew, a client whose clock is behind finds the lock taken. Applies to the tick workload \
+            only.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -349,9 +347,8 @@ const OF_EVERY_RUN: &[KnownParameter] = &[
         name: "clock_offset",
         kind: Kind::Duration,
         default: "0s",
-        meaning: "how far off the wall clock of each node is from the start",
-        detail: "Negative is late. Only differences between nodes matter: leases are measured, not \
-                 compared with the time of day.",
+        meaning: "initial wall clock offset of each node",
+        detail: "A negative offset puts the clock behind. Only differences between nodes matter.",
         allowed: from(-DURATION_MAX, DURATION_MAX),
         drawn: Drawn::AtEachUse,
         family: None,

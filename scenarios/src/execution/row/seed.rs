@@ -1,4 +1,4 @@
-//! One run, and whether all was done in it.
+//! The result of one run.
 
 use std::collections::BTreeSet;
 
@@ -7,41 +7,41 @@ use fencepost_sim::RunEnd;
 
 use crate::execution::obstacle::Obstacle;
 
-/// What is kept of one run.
+/// The summary of one run, without its history.
 #[derive(Clone, Debug)]
 pub struct SeedResult {
-    /// All randomness of the run comes from it.
+    /// The seed of all randomness in the run.
     pub seed: u64,
     /// The digest of its history.
     pub digest: Digest,
     /// The digest of its engine's events.
     pub engine_digest: u64,
-    /// Why it ended: nothing was left to do, or its time was over.
+    /// The reason why the run ended.
     pub end: RunEnd,
-    /// What the checker found in its history.
+    /// The checker's analysis of the history.
     pub analysis: Analysis,
-    /// The longest time that the lock may be stuck.
+    /// The longest tolerated stall of the lock, in nanoseconds.
     pub stuck_allowed_ns: u64,
-    /// How many different jobs there were to do.
+    /// The number of distinct jobs planned.
     pub planned_jobs: u64,
-    /// What stood in the way of them, if they were not all finished.
+    /// The possible causes of unfinished jobs.
     pub obstacles: BTreeSet<Obstacle>,
-    /// Of each of the scenario's faults, whether it struck.
+    /// Whether each of the scenario's faults fired.
+    #[doc(alias = "fired")]
     pub struck: Vec<bool>,
 }
 
 impl SeedResult {
-    /// Whether the run met its time limit while there was something left to do: nobody knows what would have
-    /// come of it. A lease that nobody needs any more may run out later.
+    /// Returns `true` if the run hit its time limit with work remaining, so its outcome is unknown. The pending
+    /// expiry of an unused lease does not count as work.
     pub fn is_cut_off(&self) -> bool {
         let is_all_done = self.analysis.counts.jobs_unfinished == 0 && self.analysis.waiting_at_end == 0;
         self.end == RunEnd::TimeLimit && !is_all_done
     }
 
-    /// Whether not all work was finished: the lock was stuck for too long, somebody tried no more or still waited
-    /// when the run ended, or jobs were left that a living client had to do. Who gave up because nobody could
-    /// know whether the job was done did the right thing, and what the dead had to do is not the lock's
-    /// matter.
+    /// Returns `true` if the run violated liveness: it hit the time limit, the lock stalled, a client gave up or
+    /// was still waiting at the end, or jobs remained although no client was dead. Abandoning a job whose write is
+    /// indeterminate is correct and does not count.
     pub fn is_stuck(&self) -> bool {
         let counts = &self.analysis.counts;
         let is_dead_client =
@@ -53,7 +53,7 @@ impl SeedResult {
             || self.is_lock_stuck()
     }
 
-    /// Whether the lock was stuck for longer than a lease and its detection take.
+    /// Returns `true` if the lock stalled for longer than it takes a lease to expire and a client to notice.
     pub fn is_lock_stuck(&self) -> bool {
         self.analysis.times.longest_stuck_ns > self.stuck_allowed_ns
     }

@@ -1,4 +1,4 @@
-//! What share of the finished jobs was harmed: a part of a whole of which both are counted in each run.
+//! Estimates the share of finished jobs with an anomaly.
 
 use fencepost_checker::Analysis;
 use fencepost_models::workload::{Harm, WorkloadInfo};
@@ -6,12 +6,12 @@ use fencepost_models::workload::{Harm, WorkloadInfo};
 use crate::definition::expectation::Count;
 use crate::execution::interval::{Interval, Z};
 
-/// A part of a whole, over several runs.
+/// A ratio whose numerator and denominator are both counted per run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Share {
-    /// The part in all runs together.
+    /// The numerator, summed over all runs.
     pub part: u64,
-    /// The whole in all runs together.
+    /// The denominator, summed over all runs.
     pub whole: u64,
     runs: u64,
     part_squared: u128,
@@ -20,7 +20,7 @@ pub struct Share {
 }
 
 impl Count {
-    /// What an overlap costs in a workload.
+    /// Returns the anomaly that a double holder causes in a workload.
     pub fn harm_of(workload: &WorkloadInfo) -> Count {
         match workload.harm {
             Harm::LostDebits => Count::LostDebits,
@@ -43,11 +43,11 @@ impl Share {
         self.product += u128::from(part) * u128::from(whole);
     }
 
-    /// Its 95 % interval, from how much the runs differ: what happens within one run hangs together, so that its jobs are no
-    /// trials of their own.
+    /// Returns the 95 % interval, estimated from the variance between runs. Jobs within a run are correlated, so
+    /// they are not independent trials.
     ///
-    /// Source: W. G. Cochran, "Sampling Techniques" (1977), section 2.11. If there is no part at all, the share is below that
-    /// of the runs that may have one.
+    /// Source: W. G. Cochran, "Sampling Techniques" (1977), section 2.11. If the numerator is zero, this falls back
+    /// to the Wilson interval over runs.
     pub fn interval(&self) -> Interval {
         if self.part == 0 || self.runs < 2 {
             return Interval::wilson(0, if self.part == 0 { self.runs } else { 0 });
@@ -72,17 +72,17 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_differ_leave_more_in_doubt_than_runs_that_are_alike() {
+    fn variance_between_runs_widens_the_interval() {
         let width = |share: Share| share.interval().high - share.interval().low;
         let (alike, different) = (of(&[(20, 100); 10]), of(&[[(40, 100); 5], [(0, 100); 5]].concat()));
         assert_eq!((alike.part, alike.whole), (different.part, different.whole));
         assert!(width(alike) < 1e-6);
-        // The standard deviation of 0.4 and 0.0 in ten runs, over the root of ten, there and back.
+        // Twice the margin of error for ten runs, half at 0.4 and half at 0.0.
         assert!((width(different) - 2.0 * 1.96 * (0.04 * 10.0 / 9.0 / 10.0_f64).sqrt()).abs() < 1e-3);
     }
 
     #[test]
-    fn nothing_in_300_runs_is_no_certainty() {
+    fn zero_events_or_one_run_leave_uncertainty() {
         assert_eq!(of(&[(0, 100); 300]).interval(), Interval::wilson(0, 300));
         assert_eq!(of(&[(3, 100)]).interval(), Interval { low: 0.0, high: 1.0 });
     }

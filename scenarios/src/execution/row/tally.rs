@@ -1,4 +1,4 @@
-//! What is counted in each run, added up over seeds, with a run to look at.
+//! Counts summed over seeds, each with an example run.
 
 use fencepost_checker::Analysis;
 use fencepost_checker::finding::{Finding, FindingKind};
@@ -8,32 +8,32 @@ use crate::definition::expectation::{Count, Property};
 /// A count over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// How often it happened in all seeds together.
+    /// The sum over all seeds.
     pub total: u64,
-    /// How many seeds have any.
+    /// The number of seeds with a nonzero count.
     pub seeds: u64,
-    /// The first of those, with its first finding of that kind if it is one that has findings.
+    /// The first such seed, with its first matching finding if there is one.
     pub first: Option<Example>,
 }
 
-/// A run to look at.
+/// A run to replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Example {
     /// The seed to replay.
     pub seed: u64,
-    /// Which of its findings, counted from 1 in the order of [`Analysis::findings`]; its worst if absent.
+    /// A 1-based index into [`Analysis::findings`], or `None` for the most severe finding.
     pub finding: Option<usize>,
 }
 
 impl Example {
-    /// A run as a whole.
+    /// Refers to a run without selecting a finding.
     pub const fn of(seed: u64) -> Example {
         Example { seed, finding: None }
     }
 
-    /// The first finding of a run that is one of these.
-    pub(super) fn find(seed: u64, analysis: &Analysis, is_one: impl Fn(&Finding) -> bool) -> Example {
-        Example { seed, finding: analysis.findings.iter().position(is_one).map(|position| position + 1) }
+    /// Refers to the first finding that satisfies `predicate`.
+    pub(super) fn find(seed: u64, analysis: &Analysis, predicate: impl Fn(&Finding) -> bool) -> Example {
+        Example { seed, finding: analysis.findings.iter().position(predicate).map(|position| position + 1) }
     }
 }
 
@@ -48,7 +48,7 @@ impl Tally {
 }
 
 impl Count {
-    /// The count in one history.
+    /// Returns the value of this count in one history.
     pub fn of(self, analysis: &Analysis) -> u64 {
         let (counts, times) = (&analysis.counts, &analysis.times);
         match self {
@@ -77,7 +77,7 @@ impl Count {
         }
     }
 
-    /// Whether a finding is what it counts.
+    /// Returns `true` if the finding contributes to this count.
     pub(super) fn counts(self, finding: &Finding) -> bool {
         match self {
             Count::DoubleHolders => finding.kind == FindingKind::Overlap,

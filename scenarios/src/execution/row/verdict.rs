@@ -1,4 +1,4 @@
-//! What a row shows: whether the lock kept workers apart, the data was right, and all work was done.
+//! The verdicts of a row on mutual exclusion, data and liveness.
 
 use super::RowResult;
 use crate::definition::expectation::Count;
@@ -6,23 +6,23 @@ use crate::definition::fault::strike::{Strikes, can_strike};
 use crate::definition::fault::telling::in_words;
 use crate::definition::scenario::Scenario;
 
-/// What makes a ledger wrong in the end.
-const HARM: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
+/// The anomalies that corrupt the final ledger.
+const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
 
-/// Pass, fail, or not enough to tell.
+/// The verdict on one property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// Nothing was broken.
+    /// The property held.
     Pass,
-    /// Something was broken.
+    /// The property was violated.
     Fail,
-    /// Nothing happened that could break it.
+    /// The runs did not test the property.
     Unknown,
 }
 
 impl Verdict {
-    /// Its name in files.
+    /// Returns the serialized name.
     pub const fn name(self) -> &'static str {
         match self {
             Verdict::Pass => "pass",
@@ -33,11 +33,10 @@ impl Verdict {
 }
 
 impl RowResult {
-    /// The faults that apply to this row and struck in none of its runs, by their place in the scenario. What
-    /// held without them shows nothing.
+    /// Returns the indices of the applicable faults that never fired. A clean result without them proves nothing.
     pub fn missing_faults(&self) -> impl Iterator<Item = usize> {
         let is_missing = |strikes: &Strikes| self.needs_fault && strikes.applies && strikes.runs == 0;
-        self.faults.iter().enumerate().filter(move |(_, it)| is_missing(it)).map(|(place, _)| place)
+        self.faults.iter().enumerate().filter(move |(_, it)| is_missing(it)).map(|(index, _)| index)
     }
 
     /// Returns `true` if the row needs a fault for a verdict, and none applies or an applicable one never fired.
@@ -68,37 +67,36 @@ impl RowResult {
         })
     }
 
-    /// Whether the faults struck only in runs that were cut off at the time limit: nobody knows what would have
-    /// come of them.
+    /// Returns `true` if every run in which a fault fired hit the time limit, so the fault's effect is unknown.
     pub fn is_cut_short(&self) -> bool {
-        !self.lacks_fault() && self.whole_runs == 0
+        !self.lacks_fault() && self.complete_runs == 0
     }
 
-    /// Whether one in ten or more of the runs that could show harm were cut off at the time limit.
+    /// Returns `true` if at least 10 % of the runs that could show an anomaly hit the time limit.
     pub fn is_often_cut_off(&self) -> bool {
-        let cut_off = self.telling_runs - self.whole_runs;
-        cut_off > 0 && cut_off * 10 >= self.telling_runs
+        let cut_off = self.relevant_runs - self.complete_runs;
+        cut_off > 0 && cut_off * 10 >= self.relevant_runs
     }
 
-    /// Whether nothing can be said of this row: one of its faults never struck, or had no time to do harm, or
-    /// nothing was done. Where the file expects just that, it has shown what it was to show.
+    /// Returns `true` if a fault never fired or had no time to take effect, or if nothing was written. A stall that
+    /// the file expects is conclusive.
     pub fn is_inconclusive(&self) -> bool {
         let is_as_expected = self.expects_undone && self.liveness() == Verdict::Fail;
         self.lacks_fault() || self.data() == Verdict::Unknown && !is_as_expected
     }
 
-    /// Whether the lock kept two workers apart.
+    /// Returns the verdict on mutual exclusion.
     pub fn exclusion(&self) -> Verdict {
         self.verdict(&[Count::DoubleHolders, Count::DoubleGrants], self.grants > 0)
     }
 
-    /// Whether the ledger is right in the end; nothing is known if nothing was written. A destroyed update
-    /// whose debit was never confirmed is none.
+    /// Returns the verdict on the final ledger, which is unknown if nothing was written. Destroying an update that
+    /// was never confirmed is not a failure.
     pub fn data(&self) -> Verdict {
-        self.verdict(&HARM, self.data_known && self.writes_applied > 0)
+        self.verdict(&DATA_ANOMALIES, self.data_known && self.writes_applied > 0)
     }
 
-    /// Whether all work was finished.
+    /// Returns the verdict on whether all work finished.
     pub fn liveness(&self) -> Verdict {
         match self.liveness_failures {
             0 if self.operations == 0 || self.lacks_fault() => Verdict::Unknown,
@@ -107,11 +105,12 @@ impl RowResult {
         }
     }
 
-    /// How many jobs one fault lets begin twice. Nothing if none struck, or without a lock: that takes no fault.
+    /// Returns the mean duplicate runs per fault. Returns `None` if no fault fired, and for the unlocked baseline,
+    /// which duplicates work without one.
     pub fn duplicates_per_fault(&self) -> Option<f64> {
         let is_lock = !self.row.lock.family.aims.nodes.is_empty();
-        let struck = self.faults.iter().map(|fault| fault.runs).max().filter(|runs| is_lock && *runs > 0)?;
-        Some(self.tally(Count::DuplicateRuns).total as f64 / struck as f64)
+        let fired = self.faults.iter().map(|fault| fault.runs).max().filter(|runs| is_lock && *runs > 0)?;
+        Some(self.tally(Count::DuplicateRuns).total as f64 / fired as f64)
     }
 
     fn verdict(&self, counts: &[Count], is_known: bool) -> Verdict {
@@ -124,12 +123,12 @@ impl RowResult {
         }
     }
 
-    /// The first seed whose data are wrong.
+    /// Returns the first seed with a data anomaly.
     pub fn first_harmed_seed(&self) -> Option<u64> {
-        HARM.iter().filter_map(|count| self.tally(*count).first).map(|first| first.seed).min()
+        DATA_ANOMALIES.iter().filter_map(|count| self.tally(*count).first).map(|first| first.seed).min()
     }
 
-    /// A seed to look at: the first whose data are wrong, else the first in which anything is.
+    /// Returns the first seed with a data anomaly or, failing that, with any violation.
     pub fn first_example_seed(&self) -> Option<u64> {
         self.first_harmed_seed().or(self.first_violating_seed)
     }

@@ -1,4 +1,4 @@
-//! The `[[expect]]`: which rows, and what must hold for each of them.
+//! Parses `[[expect]]` tables.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
@@ -59,12 +59,15 @@ fn expectation<'t>(
     if checks.is_empty() {
         reader.report(
             Problem::new(at, "this expectation expects nothing")
-                .label("add something to judge, such as `lost_debits = 0`")
-                .help(format!("what can be judged: {}", keys::names(JUDGED).collect::<Vec<_>>().join(", "))),
+                .label("add an assertion, such as `lost_debits = 0`")
+                .help(format!(
+                    "available assertions: {}",
+                    keys::names(JUDGED).collect::<Vec<_>>().join(", ")
+                )),
         );
         return None;
     }
-    // In the order of the file: that is how its author tells the story.
+    // Keep the author's order.
     checks.sort_by_key(|(entry, _)| entry.key_at.start);
     let checks = checks.into_iter().map(|(_, check)| check).collect();
     Some(Expectation { selector: selector?, checks, line: line_of(reader.text, at.start) })
@@ -164,7 +167,7 @@ fn selected_workloads<'t>(
     selected
 }
 
-/// The names under a key that selects; none if it is absent, for all.
+/// Reads the names under a selector key. An absent key yields an empty list, which selects everything.
 fn pieces<'t>(reader: &mut Reader<'t>, section: &mut Section<'t>, key: &Key) -> Vec<Piece<'t>> {
     let Some(entry) = section.take(key) else {
         return Vec::new();
@@ -176,7 +179,7 @@ fn pieces<'t>(reader: &mut Reader<'t>, section: &mut Section<'t>, key: &Key) -> 
     if pieces.is_empty() {
         reader.report(
             Problem::new(entry.at, format!("`{key}` is empty, so it selects nothing"))
-                .label(format!("leave `{key}` out to select all")),
+                .label(format!("omit `{key}` to select all")),
         );
     }
     pieces
@@ -189,7 +192,7 @@ fn not_run(reader: &mut Reader<'_>, piece: &Piece<'_>, key: &str, here: &[&str])
     );
 }
 
-/// The fences that would go with the selected locks and workloads.
+/// Lists the fences available for the selected locks and workloads.
 fn possible_fences(rows: &[Row], selector: &Selector) -> Option<String> {
     let any_fence = Selector { fences: Vec::new(), ..selector.clone() };
     let mut names: Vec<&str> = Vec::new();
@@ -198,10 +201,10 @@ fn possible_fences(rows: &[Row], selector: &Selector) -> Option<String> {
             names.push(fence_name(row.fence));
         }
     }
-    (!names.is_empty()).then(|| format!("there, the fences are: {}", names.join(", ")))
+    (!names.is_empty()).then(|| format!("fences for these locks and workloads: {}", names.join(", ")))
 }
 
-/// `0`, `">0"`, `">=3"`
+/// Parses `0`, `">0"` or `">=3"`.
 fn comparison<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Comparison> {
     const EXPECTED: &str = "a number such as 0, or a comparison such as \">0\", \">=3\", \"<10\"";
     let problem = match entry.value {
@@ -209,7 +212,7 @@ fn comparison<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Comparis
             let count = whole(number).and_then(|number| u64::try_from(number).ok());
             match count {
                 Some(number) => return Some(Comparison { relation: Relation::Equal, number }),
-                None => Problem::new(entry.at.clone(), format!("no count is ever `{number}`"))
+                None => Problem::new(entry.at.clone(), format!("`{number}` is not a valid count"))
                     .label(format!("expected {EXPECTED}")),
             }
         }

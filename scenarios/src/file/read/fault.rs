@@ -18,7 +18,7 @@ use crate::file::read::numbers::Scope;
 use crate::file::read::section::{Entry, Reader, Section, tables};
 use crate::syntax::quantity::{self, Span};
 
-/// A fault, and its line in the file, from 1.
+/// A parsed fault and its 1-based line.
 pub(crate) struct Read {
     pub template: Template,
     pub line: usize,
@@ -35,7 +35,7 @@ pub(crate) fn read<'t>(
     let mut faults = Vec::new();
     for section in sections {
         let line = line_of(reader.text, section.at.start);
-        let mut form = Form { reader, scope, scene, section, places: Vec::new() };
+        let mut form = FaultParser { reader, scope, scene, section, spans: Vec::new() };
         let fault = form.fault();
         let section = form.section;
         match fault {
@@ -49,17 +49,17 @@ pub(crate) fn read<'t>(
     (reader.problems.len() == before).then_some(faults)
 }
 
-/// One `[[faults]]` that is being read.
-struct Form<'r, 't, 'p> {
+/// The parser for one `[[faults]]` table.
+struct FaultParser<'r, 't, 'p> {
     reader: &'r mut Reader<'t>,
     scope: &'r mut Scope<'p>,
     scene: &'r Scene,
     section: Section<'t>,
-    /// Where the parts stand that may not fit each other.
-    places: Vec<(&'static str, Range<usize>)>,
+    /// The spans of the keys that a consistency error can point at.
+    spans: Vec<(&'static str, Range<usize>)>,
 }
 
-impl<'t> Form<'_, 't, '_> {
+impl<'t> FaultParser<'_, 't, '_> {
     fn fault(&mut self) -> Option<Template> {
         let kind = self.kind()?;
         let target = self.section.require(self.reader, &keys::TARGET);
@@ -67,20 +67,20 @@ impl<'t> Form<'_, 't, '_> {
         let what = self.what(kind);
         let at = self.section.require(self.reader, &keys::AT);
         let when = at.and_then(|entry| self.when(&entry));
-        let lasts_ns = self.lasts(kind);
+        let lasts_ns = self.duration(kind);
         self.keys_of_other_kinds(kind);
 
         let fault = Fault { what: what?, target: target?, when: when?, lasts_ns: lasts_ns? };
         if let Err(misfit) = fits(&fault, self.scene) {
-            let place = self.places.iter().find(|(key, _)| *key == misfit.key);
-            let at = place.map_or_else(|| self.section.at.clone(), |(_, at)| at.clone());
+            let span = self.spans.iter().find(|(key, _)| *key == misfit.key);
+            let at = span.map_or_else(|| self.section.at.clone(), |(_, at)| at.clone());
             self.reader.report(Problem::new(at, misfit.message).label(misfit.why).maybe_help(misfit.help));
             return None;
         }
         Some(fault)
     }
 
-    /// The kind that the file names, or that of its preset, whose values are taken up.
+    /// Reads `kind`, or `preset`, whose values become defaults for the other keys.
     fn kind(&mut self) -> Option<&'static FaultKind> {
         if let Some(entry) = self.section.take(&PRESET) {
             let piece = self.reader.string(&entry, "the name of a preset, such as \"clock-bump\"")?;
@@ -90,12 +90,12 @@ impl<'t> Form<'_, 't, '_> {
                 return None;
             };
             if let Some(what) = self.section.take(&WHAT) {
-                let message = format!("a fault with a preset takes no `{}`", WHAT.name);
+                let message = format!("a fault with a preset takes no `{}`", what.key);
                 let label = format!("`{}` is already a `{}`", preset.name, preset.kind().name);
                 self.reader.report(Problem::new(what.key_at, message).label(label));
                 return None;
             }
-            self.section.take_up(preset.values(), &piece.at);
+            self.section.add_defaults(preset.values(), &piece.at);
         }
         let entry = self.section.require(self.reader, &WHAT)?;
         let piece = self.reader.string(&entry, "the kind of the fault, such as \"pause\"")?;
@@ -113,18 +113,18 @@ impl<'t> Form<'_, 't, '_> {
         match self.scene.target(piece.text) {
             Ok(target) => {
                 let key = if entry.key == keys::TARGET.name { "target" } else { "to" };
-                self.places.push((key, entry.at.clone()));
+                self.spans.push((key, entry.at.clone()));
                 Some(target)
             }
-            Err(nobody) => {
-                let problem = Problem { label: nobody.label, ..Problem::new(piece.at, nobody.message) };
-                self.reader.report(problem.maybe_help(nobody.help));
+            Err(unknown) => {
+                let problem = Problem { label: unknown.label, ..Problem::new(piece.at, unknown.message) };
+                self.reader.report(problem.maybe_help(unknown.help));
                 None
             }
         }
     }
 
-    fn lasts(&mut self, kind: &FaultKind) -> Option<Option<Number>> {
+    fn duration(&mut self, kind: &FaultKind) -> Option<Option<Number>> {
         match kind.end {
             End::IfWanted(_) => match self.section.take(&LASTS) {
                 Some(entry) => self.number_of(&entry, &LASTS).map(Some),
@@ -133,14 +133,14 @@ impl<'t> Form<'_, 't, '_> {
             End::Always(_) => self.number(&keys::LASTS_NEEDED).map(Some),
             End::ByItself(meaning) => {
                 let Some(entry) = self.section.take(&LASTS) else { return Some(None) };
-                let message = format!("a fault `{}` takes no `{}`", kind.name, LASTS.name);
+                let message = format!("a `{}` fault takes no `{}`", kind.name, entry.key);
                 self.reader.report(Problem::new(entry.key_at, message).label(format!("it ends {meaning}")));
                 None
             }
         }
     }
 
-    /// A number, or what it is if it is not there.
+    /// Reads a number, falling back to the key's default.
     fn number(&mut self, key: &Key) -> Option<Number> {
         let Some(default) = key.default_text() else {
             let entry = self.section.require(self.reader, key)?;
@@ -157,14 +157,14 @@ impl<'t> Form<'_, 't, '_> {
         self.scope.number(self.reader, entry, bound)
     }
 
-    /// Reports keys that some other kind of fault takes: to call them unknown would send people astray.
+    /// Reports keys that belong to another fault kind. Calling them unknown would be misleading.
     fn keys_of_other_kinds(&mut self, kind: &FaultKind) {
         let own: Vec<&str> = kind.own_keys().iter().map(|key| key.name).collect();
         let mut foreign: Vec<Key> = Vec::new();
         for other in kinds::all() {
             for key in other.own_keys().into_iter().filter(|key| !own.contains(&key.name)) {
                 if let Some(entry) = self.section.take(&key) {
-                    let message = format!("a fault `{}` takes no `{}`", kind.name, key.name);
+                    let message = format!("a `{}` fault takes no `{}`", kind.name, entry.key);
                     let label = format!("this key is for `{}`", other.name);
                     self.reader.report(Problem::new(entry.key_at, message).label(label));
                 }
@@ -175,8 +175,8 @@ impl<'t> Form<'_, 't, '_> {
     }
 }
 
-/// What a number is if a file does not have it.
+/// Parses the default of a numeric key.
 fn default_of(key: &Key, text: &str) -> Span {
     let Value::Number(bound) = key.value else { unreachable!("`{}` is a number", key.name) };
-    quantity::parse(bound.kind, text.trim_matches('"')).expect("a default is right")
+    quantity::parse(bound.kind, text.trim_matches('"')).expect("the default is valid")
 }

@@ -1,4 +1,4 @@
-//! The keys above the tables: format, title, story, locks, workloads, fences, seeds.
+//! Parses the top-level keys: format, title, description, locks, workloads, fences and seeds.
 
 use std::ops::Range;
 
@@ -20,18 +20,18 @@ use crate::syntax::lock_names;
 
 pub(super) struct Head {
     pub title: String,
-    pub story: String,
+    pub description: String,
     pub published: Option<String>,
-    pub also_with: Vec<String>,
+    pub variants: Vec<String>,
     pub locks: Vec<&'static LockInfo>,
     pub workloads: Vec<&'static WorkloadInfo>,
     pub fences: Option<Vec<FenceMode>>,
     pub seeds: Seeds,
-    /// Where title and story stand.
+    /// The spans of the title and the description.
     pub texts: Vec<Range<usize>>,
 }
 
-/// Takes the format; `None` if it is another one.
+/// Reads `format`. Returns `None` if the version is unsupported.
 pub(super) fn format(reader: &mut Reader<'_>, file: &mut Section<'_>) -> Option<()> {
     let Some(entry) = file.take(&keys::FORMAT_KEY) else {
         reader.report(
@@ -39,7 +39,7 @@ pub(super) fn format(reader: &mut Reader<'_>, file: &mut Section<'_>) -> Option<
                 .label("`format` is missing")
                 .help(format!("begin the file with `format = {FORMAT}`")),
         );
-        // Most likely it was forgotten: what else is wrong can be said all the same.
+        // The key was probably forgotten, so keep looking for other errors.
         return Some(());
     };
     if let DeValue::Integer(number) = entry.value
@@ -48,7 +48,7 @@ pub(super) fn format(reader: &mut Reader<'_>, file: &mut Section<'_>) -> Option<
         return Some(());
     }
     reader.report(
-        Problem::new(entry.at, "this format is not known")
+        Problem::new(entry.at, "unsupported format")
             .label(format!("this version reads `format = {FORMAT}` only")),
     );
     None
@@ -58,15 +58,15 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
     let title = file.require(reader, &keys::TITLE);
     let mut texts: Vec<Range<usize>> = title.iter().map(|entry| entry.at.clone()).collect();
     let title = title.and_then(|entry| line(reader, &entry));
-    let story = file.require(reader, &keys::STORY);
-    texts.extend(story.iter().map(|entry| entry.at.clone()));
-    let story = story.and_then(|entry| prose(reader, &entry));
+    let description = file.require(reader, &keys::STORY);
+    texts.extend(description.iter().map(|entry| entry.at.clone()));
+    let description = description.and_then(|entry| prose(reader, &entry));
 
     let published = match file.take(&keys::PUBLISHED) {
         Some(entry) => prose(reader, &entry).map(Some),
         None => Some(None),
     };
-    let also_with = match file.take(&keys::ALSO_WITH) {
+    let variants = match file.take(&keys::ALSO_WITH) {
         Some(entry) => reader.pieces(&entry, "settings such as \"lease=5s\""),
         None => Some(Vec::new()),
     };
@@ -79,7 +79,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
     let locks = locks.and_then(|entry| list(reader, &entry, "lock", &lock_names, catalogue::lock));
     let workloads = match file.take(&keys::WORKLOADS) {
         Some(entry) => list(reader, &entry, "workload", &workload_names, catalogue::workload),
-        None => Some(usual_workloads().map(|workload| Named { value: workload, piece: None }).collect()),
+        None => Some(default_workloads().map(|workload| Named { value: workload, piece: None }).collect()),
     };
     let fences = match file.take(&keys::FENCES) {
         Some(entry) => list(reader, &entry, "fence", &fence_names, catalogue::fence).map(Some),
@@ -91,13 +91,13 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
     };
 
     let (locks, workloads, fences) = (locks?, workloads?, fences?);
-    let seeds = seeds.filter(|seeds| seeds_are_used(reader, seeds, &locks));
+    let seeds = seeds.filter(|seeds| check_seed_locks(reader, seeds, &locks));
     each_has_a_row(reader, &locks, &workloads, fences.as_deref())?;
     Some(Head {
         title: title?,
-        story: story?,
+        description: description?,
         published: published?,
-        also_with: also_with?.into_iter().map(|piece| piece.text.to_owned()).collect(),
+        variants: variants?.into_iter().map(|piece| piece.text.to_owned()).collect(),
         locks: values(&locks),
         workloads: values(&workloads),
         fences: fences.map(|fences| values(&fences)),
@@ -106,7 +106,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
     })
 }
 
-/// Something by its name, and where the file names it.
+/// A value resolved by name, with its source text unless it is a default.
 struct Named<'t, T> {
     value: T,
     piece: Option<Piece<'t>>,
@@ -128,7 +128,7 @@ fn list<'t, T: PartialEq>(
         reader.report(
             Problem::new(entry.at.clone(), format!("`{}` is empty", entry.key))
                 .label(format!("expected at least one {what}"))
-                .help(format!("there are: {}", names.join(", "))),
+                .help(format!("available: {}", names.join(", "))),
         );
         return None;
     }
@@ -137,7 +137,7 @@ fn list<'t, T: PartialEq>(
     for piece in pieces {
         match find(piece.text) {
             Some(value) if found.iter().any(|it| it.value == value) => reader.report(
-                Problem::new(piece.at, format!("`{}` is there twice", piece.text))
+                Problem::new(piece.at, format!("`{}` is listed twice", piece.text))
                     .label(format!("remove it: this {what} is already listed under another name")),
             ),
             Some(value) => found.push(Named { value, piece: Some(piece) }),
@@ -148,12 +148,12 @@ fn list<'t, T: PartialEq>(
     (found.len() == named).then_some(found)
 }
 
-/// The workloads of a file that names none: those whose clients wait for the lock.
-fn usual_workloads() -> impl Iterator<Item = &'static WorkloadInfo> {
+/// Returns the workloads whose clients wait for the lock.
+fn default_workloads() -> impl Iterator<Item = &'static WorkloadInfo> {
     WORKLOADS.iter().filter(|workload| workload.pace == Pace::OneAfterTheOther)
 }
 
-/// Every lock, workload and fence that is named must be in at least one row of the table.
+/// Checks that every listed lock, workload and fence is in at least one row.
 fn each_has_a_row(
     reader: &mut Reader<'_>,
     locks: &[Named<'_, &'static LockInfo>],
@@ -161,7 +161,7 @@ fn each_has_a_row(
     fences: Option<&[Named<'_, FenceMode>]>,
 ) -> Option<()> {
     let Some(fences) = fences else {
-        // Without fences every workload has the mode `off`, and every lock can do without a fence.
+        // The default fences include `off`, which every lock and workload supports.
         return Some(());
     };
     let before = reader.problems.len();
@@ -203,7 +203,7 @@ fn each_has_a_row(
     (reader.problems.len() == before).then_some(())
 }
 
-/// `300`, or `{ default = 300, none = 100 }`.
+/// Parses `300` or `{ default = 300, none = 100 }`.
 fn seeds<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Seeds> {
     let DeValue::Table(table) = entry.value else { return seed_count(reader, entry).map(Seeds::all) };
     let mut section = Section::new("`seeds`", [keys::SEEDS_OF_OTHERS.name], table, entry.at.clone());
@@ -235,13 +235,13 @@ fn seeds<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Seeds> {
     Some(Seeds { default: default?, per_lock })
 }
 
-/// A number of seeds for a lock that is not in the table would mean nothing.
-fn seeds_are_used(reader: &mut Reader<'_>, seeds: &Seeds, locks: &[Named<'_, &'static LockInfo>]) -> bool {
+/// Reports a lock that has a seed count but is not listed. Returns `true` if there is none.
+fn check_seed_locks(reader: &mut Reader<'_>, seeds: &Seeds, locks: &[Named<'_, &'static LockInfo>]) -> bool {
     let unused = seeds.per_lock.iter().find(|(lock, _)| locks.iter().all(|it| it.value.name != lock.name));
     if let Some((lock, _)) = unused {
         let at = reader.text.find("seeds").map_or(0..0, |start| start..start + "seeds".len());
         reader.report(
-            Problem::new(at, format!("`seeds` names `{}`, which is none of the locks", lock.name))
+            Problem::new(at, format!("`seeds` names `{}`, which is not in `locks`", lock.name))
                 .label("each lock that it names must be listed in `locks`"),
         );
     }
@@ -257,7 +257,7 @@ fn seed_count<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
     let seeds = seeds.filter(|seeds| (1..=SEEDS_MAX).contains(seeds));
     if seeds.is_none() {
         reader.report(
-            Problem::new(entry.at.clone(), format!("`{number}` is no number of seeds"))
+            Problem::new(entry.at.clone(), format!("`{number}` is not a valid number of seeds"))
                 .label(format!("expected 1 to {SEEDS_MAX}")),
         );
     }
@@ -269,14 +269,14 @@ pub(super) fn line<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Str
     if text.contains('\n') {
         reader.report(
             Problem::new(entry.at.clone(), format!("`{}` has several lines", entry.key))
-                .label("expected one line; more of them go into `story`"),
+                .label("expected one line; longer text belongs in `description`"),
         );
         return None;
     }
     Some(text)
 }
 
-/// Text that is going to be shown to people, on terminals: it may not be empty, nor steer the terminal.
+/// Reads text for display. It must not be empty or contain terminal control characters.
 fn prose<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
     let piece = reader.string(entry, "a string, in quotes")?;
     let text = piece.text.trim().replace("\r\n", "\n");
@@ -296,23 +296,23 @@ fn prose<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
     Some(text)
 }
 
-/// A row in which none of the faults can strike would show a lock that lives through nothing.
+/// Reports the workloads in which no fault can fire, because their rows would prove nothing.
 pub(super) fn each_row_has_a_fault(reader: &mut Reader<'_>, head: &Head, faults: &[FaultRead]) {
     let templates: Vec<Template> = faults.iter().map(|fault| fault.template.clone()).collect();
-    let mut told: Vec<String> = Vec::new();
+    let mut reported: Vec<String> = Vec::new();
     for row in rows(&head.locks, &head.workloads, head.fences.as_deref()) {
         let Err((fault, why)) = workload_fits(&templates, row) else { continue };
-        if told.contains(&why) {
+        if reported.contains(&why) {
             continue;
         }
         let at = range_of_line(reader.text, faults[fault].line);
         let message = match faults.len() {
-            1 => "the fault can never strike in some rows of the table",
-            _ => "no fault can ever strike in some rows of the table",
+            1 => "the fault can never fire in some rows of the table",
+            _ => "no fault can ever fire in some rows of the table",
         };
         let help =
-            format!("leave `{}` out of `workloads`, or add a fault that strikes there", row.workload.name);
+            format!("remove `{}` from `workloads`, or add a fault that applies to it", row.workload.name);
         reader.report(Problem::new(at, message).label(why.clone()).help(help));
-        told.push(why);
+        reported.push(why);
     }
 }

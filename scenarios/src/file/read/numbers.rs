@@ -1,4 +1,4 @@
-//! Numbers of the file: the `[parameters]`, and values of faults that may refer to them.
+//! Parses `[parameters]`, and the numeric values of faults, which may refer to them.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -15,15 +15,15 @@ use crate::syntax::bound::Bound;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{self, INTEGER_MAX, Kind, QuantityError, Span};
 
-/// What a file says under `[parameters]`.
+/// The contents of a `[parameters]` table.
 pub(crate) struct Written {
     pub entries: Vec<Parameter>,
-    /// The scenario's own parameters, and where they are named.
-    own: Vec<(String, Range<usize>)>,
+    /// The custom parameters, with the spans of their names.
+    custom: Vec<(String, Range<usize>)>,
 }
 
 pub(crate) fn parameters<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>) -> Option<Written> {
-    let mut written = Written { entries: Vec::new(), own: Vec::new() };
+    let mut written = Written { entries: Vec::new(), custom: Vec::new() };
     let Some(entry) = entry else {
         return Some(written);
     };
@@ -35,7 +35,7 @@ pub(crate) fn parameters<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>)
     for entry in entries(table) {
         if let Some(parameter) = parameter(reader, &entry) {
             if parameter.known().is_none() {
-                written.own.push((parameter.name.clone(), entry.key_at.clone()));
+                written.custom.push((parameter.name.clone(), entry.key_at.clone()));
             }
             written.entries.push(parameter);
         }
@@ -50,8 +50,8 @@ pub(super) fn overlay<'t>(
     base: &Parameters,
     locks: &[&'static LockInfo],
 ) -> Option<Parameters> {
-    let Written { mut entries, own } = parameters(reader, entry)?;
-    if let Some((name, at)) = own.into_iter().find(|(name, _)| base.get(name).is_none()) {
+    let Written { mut entries, custom } = parameters(reader, entry)?;
+    if let Some((name, at)) = custom.into_iter().find(|(name, _)| base.get(name).is_none()) {
         let problem = Problem::new(at, format!("there is no parameter `{name}`"))
             .label("declare a parameter of your own under `[parameters]` first");
         reader.report(problem.maybe_help(did_you_mean(&name, base.names())));
@@ -67,9 +67,9 @@ pub(super) fn overlay<'t>(
 
 /// Reports each name in braces, within the span `text`, that is not a parameter.
 pub(super) fn check_placeholders(reader: &mut Reader<'_>, text: &Range<usize>, parameters: &Parameters) {
-    for (place, name) in template::names(&reader.text[text.clone()]) {
+    for (span, name) in template::names(&reader.text[text.clone()]) {
         if parameters.get(name).is_none() {
-            let at = text.start + place.start..text.start + place.end;
+            let at = text.start + span.start..text.start + span.end;
             let problem = Problem::new(at, format!("there is no parameter `{name}`"))
                 .label("a name in braces is shown as the value of that parameter");
             reader.report(problem.maybe_help(did_you_mean(name, parameters.names())));
@@ -84,7 +84,7 @@ fn parameter<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Parameter
     if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(plain) {
         reader.report(
             Problem::new(entry.key_at.clone(), format!("`{name}` cannot be the name of a parameter"))
-                .label("expected small letters, digits, `-` and `_`, a letter first"),
+                .label("expected a lowercase letter, then lowercase letters, digits, `-` or `_`"),
         );
         return None;
     }
@@ -108,7 +108,7 @@ fn parameter<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Parameter
     Some(Parameter { name: name.to_owned(), kind, written, span, origin: Origin::File })
 }
 
-/// What a parameter of the scenario's own counts is seen from its value: a time has a unit.
+/// Infers the type of a custom parameter from its value.
 fn kind_of(value: &DeValue<'_>) -> Kind {
     match value {
         DeValue::Integer(_) => Kind::Integer,
@@ -117,27 +117,27 @@ fn kind_of(value: &DeValue<'_>) -> Kind {
     }
 }
 
-/// Reports each of the scenario's own parameters that no fault uses: most likely a known one, misspelt.
+/// Reports each custom parameter that no fault uses. It is probably a misspelt predefined one.
 pub(crate) fn unused(reader: &mut Reader<'_>, used: &BTreeSet<String>, written: &Written) {
-    for (name, at) in &written.own {
+    for (name, at) in &written.custom {
         if used.contains(name) {
             continue;
         }
         let names = parameters::all_known().into_iter().map(|known| known.name);
         let all = names.clone().collect::<Vec<_>>().join(", ");
         let help = match did_you_mean(name, names) {
-            Some(question) => question,
+            Some(suggestion) => suggestion,
             None => format!("refer to it by \"${name}\" in a fault. Known parameters: {all}"),
         };
         reader.report(
             Problem::new(at.clone(), format!("nothing uses the parameter `{name}`"))
-                .label("this is no known parameter, and no fault refers to it")
+                .label("this is not a known parameter, and no fault refers to it")
                 .help(help),
         );
     }
 }
 
-/// What faults can refer to, and what they have referred to so far.
+/// The parameters that faults can refer to, and those referenced so far.
 pub(crate) struct Scope<'p> {
     pub parameters: &'p Parameters,
     pub used: BTreeSet<String>,
@@ -148,11 +148,11 @@ impl<'p> Scope<'p> {
         Scope { parameters, used: BTreeSet::new() }
     }
 
-    /// A number of a fault: a value, a range, a list of them, or `$parameter`.
+    /// Parses a value, a range, a list of them, or `$parameter`.
     pub fn number<'t>(&mut self, reader: &mut Reader<'t>, entry: &Entry<'t>, bound: Bound) -> Option<Number> {
         if let DeValue::Array(list) = entry.value {
             if list.is_empty() {
-                let problem = Problem::new(entry.at.clone(), format!("`{}` holds nothing", entry.key));
+                let problem = Problem::new(entry.at.clone(), format!("`{}` is empty", entry.key));
                 reader.report(problem.label(format!("expected {}", bound.kind.expected())));
                 return None;
             }
@@ -173,7 +173,7 @@ impl<'p> Scope<'p> {
         Some(Number::within(span))
     }
 
-    /// A number of a fault that is a text.
+    /// Parses a value, a range or `$parameter` from a string.
     pub fn number_in(&mut self, reader: &mut Reader<'_>, piece: &Piece<'_>, bound: Bound) -> Option<Number> {
         let start = piece.text.len() - piece.text.trim_start().len();
         if piece.text[start..].starts_with('$') {
@@ -201,13 +201,13 @@ impl<'p> Scope<'p> {
         if parameter.known().is_some_and(|known| known.drawn == Drawn::AtEachUse) {
             reader.report(
                 Problem::new(piece.at.clone(), format!("a fault cannot refer to `{name}`"))
-                    .label("it is drawn anew at each use, so a run has no single value of it"),
+                    .label("it is drawn at each use, so it has no single value in a run"),
             );
             return None;
         }
         let is_word = matches!(parameter.kind, Kind::Choice(_));
         if is_word || (parameter.kind == Kind::Duration) != (bound.kind == Kind::Duration) {
-            let found = format!("`{name}` is `{}`, which is no {}", parameter.written, bound.kind);
+            let found = format!("`{name}` is `{}`, which is not a valid {}", parameter.written, bound.kind);
             let expected = format!("expected {}", bound.kind.expected());
             reader.report(Problem::new(piece.at.clone(), found).label(expected));
             return None;
@@ -230,7 +230,7 @@ fn allowed(
     None
 }
 
-/// A value as it was written, what it means, and where it stands.
+/// Parses a quantity into its source text, its value and its byte range.
 fn quantity<'t>(
     reader: &mut Reader<'t>,
     entry: &Entry<'t>,
@@ -272,16 +272,16 @@ fn quantity<'t>(
 }
 
 fn problem_of(error: QuantityError, piece: &Piece<'_>) -> Problem {
-    // An error about nothing in particular is about all of it.
-    let at = if error.at.is_empty() { piece.at.clone() } else { piece.place(error.at) };
+    // An empty range refers to the whole string.
+    let at = if error.at.is_empty() { piece.at.clone() } else { piece.span(error.at) };
     match error.message.strip_prefix("expected ") {
-        Some(_) => Problem::new(at, format!("`{}` is not understood", piece.text)).label(error.message),
+        Some(_) => Problem::new(at, format!("cannot parse `{}`", piece.text)).label(error.message),
         None => Problem::new(at, error.message),
     }
     .maybe_help(error.help)
 }
 
-/// The value of a TOML integer, if it fits.
+/// Converts a TOML integer, returning `None` on overflow.
 pub(crate) fn whole(number: &DeInteger<'_>) -> Option<i64> {
     i64::from_str_radix(number.as_str(), number.radix()).ok()
 }

@@ -1,21 +1,21 @@
-//! A table of a scenario file whose keys are taken one by one; what is left over is an error.
+//! Consumes the keys of a TOML table one by one, and reports any that remain.
 
 use std::ops::Range;
 
 use toml::de::{DeTable, DeValue};
 
-use crate::definition::keys::Key;
+use crate::definition::keys::{Key, canonical_name};
 use crate::file::diagnostic::Problem;
 use crate::syntax::lock_names;
 use crate::syntax::nearest::{did_you_mean, nearest};
 
-/// The text, and what was found to be wrong with it.
+/// The source text and the errors found so far.
 pub(crate) struct Reader<'t> {
     pub text: &'t str,
     pub problems: Vec<Problem>,
 }
 
-/// One key and its value, with their places.
+/// A key and its value, with their spans.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry<'t> {
     pub key: &'t str,
@@ -24,28 +24,28 @@ pub(crate) struct Entry<'t> {
     pub at: Range<usize>,
 }
 
-/// A text of the file, or a part of one, with its place.
+/// A string value, or a slice of one, with its span.
 #[derive(Clone, Debug)]
 pub(crate) struct Piece<'t> {
     pub text: &'t str,
     pub at: Range<usize>,
-    /// Whether each byte of `text` is a byte of the file (it has no escapes), so that parts have places too.
+    /// Whether `text` matches the source byte for byte (it has no escapes), so that slices have exact spans.
     exact: bool,
 }
 
 impl<'t> Piece<'t> {
-    /// The place of a part of it.
-    pub fn place(&self, part: Range<usize>) -> Range<usize> {
+    /// Maps a range of `text` to a span in the file.
+    pub fn span(&self, part: Range<usize>) -> Range<usize> {
         if self.exact { self.at.start + part.start..self.at.start + part.end } else { self.at.clone() }
     }
 
-    /// A part of it, without the spaces around it.
+    /// Returns a trimmed slice.
     pub fn part(&self, part: Range<usize>) -> Piece<'t> {
         let raw = &self.text[part.clone()];
         let start = part.start + (raw.len() - raw.trim_start().len());
         let text = raw.trim();
-        // An empty part has no letters to point at.
-        let at = if text.is_empty() { self.at.clone() } else { self.place(start..start + text.len()) };
+        // For an empty slice, point at the whole string.
+        let at = if text.is_empty() { self.at.clone() } else { self.span(start..start + text.len()) };
         Piece { text, at, exact: self.exact && !text.is_empty() }
     }
 }
@@ -84,7 +84,7 @@ impl<'t> Reader<'t> {
         None
     }
 
-    /// The text of a value, if it is a string.
+    /// Returns the text of a value, or `None` if it is not a string.
     pub fn piece(&self, value: &'t DeValue<'t>, at: Range<usize>) -> Option<Piece<'t>> {
         let DeValue::String(text) = value else {
             return None;
@@ -92,14 +92,14 @@ impl<'t> Reader<'t> {
         let quotes = if at.len() >= text.len() + 6 { 3 } else { 1 };
         let inner = at.start + quotes..at.end.saturating_sub(quotes);
         if self.text.get(inner.clone()) == Some(text.as_ref()) {
-            // An empty text has no letters to point at: its quotes do.
+            // For an empty string, point at the quotes.
             let at = if text.is_empty() { at } else { inner };
             return Some(Piece { text, at, exact: !text.is_empty() });
         }
         Some(Piece { text, at, exact: false })
     }
 
-    /// One name or a list of them, each different.
+    /// Reads one string or a list of distinct strings.
     pub fn pieces(&mut self, entry: &Entry<'t>, expected: &str) -> Option<Vec<Piece<'t>>> {
         let pieces = match entry.value {
             DeValue::String(_) => vec![self.string(entry, expected)?],
@@ -128,8 +128,8 @@ impl<'t> Reader<'t> {
         for (index, piece) in pieces.iter().enumerate() {
             if pieces[..index].iter().any(|earlier| earlier.text == piece.text) {
                 self.report(
-                    Problem::new(piece.at.clone(), format!("`{}` is there twice", piece.text))
-                        .label(format!("remove it: each of `{}` counts once", entry.key)),
+                    Problem::new(piece.at.clone(), format!("`{}` is listed twice", piece.text))
+                        .label(format!("remove the duplicate from `{}`", entry.key)),
                 );
                 return None;
             }
@@ -143,7 +143,7 @@ impl<'t> Reader<'t> {
         self.report(problem.label(lock_names::suggestion(piece.text)).help(lock_names::LIST_HINT));
     }
 
-    /// Reports a name that does not exist, with a near one or else all of them.
+    /// Reports an unknown name, with a suggestion or the list of valid names.
     pub fn unknown(&mut self, piece: &Piece<'_>, what: &str, names: &[&str]) {
         self.report(Problem::new(piece.at.clone(), format!("unknown {what} `{}`", piece.text)).suggesting(
             piece.text,
@@ -154,7 +154,7 @@ impl<'t> Reader<'t> {
 }
 
 impl Problem {
-    /// Says which of the names may be meant, or else what the names are.
+    /// Adds the nearest name, the list of valid names, or both.
     fn suggesting(mut self, typed: &str, names: &[&str], heading: &str) -> Problem {
         self.label = did_you_mean(typed, names.iter().copied());
         // A long list would hide a suggestion that is most likely right.
@@ -163,18 +163,20 @@ impl Problem {
     }
 }
 
-/// A table and the keys of it that nobody has taken yet.
+/// A table and its unconsumed entries.
 pub(crate) struct Section<'t> {
-    /// What it is, with its article: `a fault`.
+    /// The name of the table in messages, with its article: `a fault`.
     pub what: &'static str,
-    /// Its place: where a missing key is reported.
+    /// The span at which a missing key is reported.
     pub at: Range<usize>,
     keys: Vec<&'static str>,
-    left: Vec<Entry<'t>>,
+    remaining: Vec<Entry<'t>>,
+    /// Keys given in both spellings, which [`Section::finish`] reports.
+    duplicates: Vec<Problem>,
 }
 
 impl<'t> Section<'t> {
-    /// `keys` are all that there can be.
+    /// Creates a section that accepts `keys`.
     pub fn new(
         what: &'static str,
         keys: impl IntoIterator<Item = &'static str>,
@@ -182,45 +184,54 @@ impl<'t> Section<'t> {
         at: Range<usize>,
     ) -> Section<'t> {
         let keys = keys.into_iter().collect();
-        Section { what, at, keys, left: entries(table) }
+        Section { what, at, keys, remaining: entries(table), duplicates: Vec::new() }
     }
 
+    /// Removes and returns the entry for a key, in either spelling.
     pub fn take(&mut self, key: &Key) -> Option<Entry<'t>> {
-        self.take_named(key.name)
+        assert!(self.keys.contains(&key.name), "{} is not a key of {}", key.name, self.what);
+        let first = self.remaining.remove(self.position(key)?);
+        if let Some(index) = self.position(key) {
+            let second = self.remaining.remove(index);
+            let message = format!("`{}` and `{}` are two spellings of one key", first.key, second.key);
+            self.duplicates.push(
+                Problem::new(second.key_at, message)
+                    .label("duplicate key")
+                    .help(format!("keep only `{}`", key.name)),
+            );
+        }
+        Some(first)
     }
 
-    /// Takes a key that is the name of something.
-    pub fn take_named(&mut self, key: &str) -> Option<Entry<'t>> {
-        assert!(self.keys.contains(&key), "{key} is no key of {}", self.what);
-        let index = self.left.iter().position(|entry| entry.key == key)?;
-        Some(self.left.remove(index))
+    fn position(&self, key: &Key) -> Option<usize> {
+        self.remaining.iter().position(|entry| key.spellings().any(|name| name == entry.key))
     }
 
-    /// Whether a key is there that nobody has taken.
+    /// Returns `true` if the key is present and not yet consumed.
     pub fn has(&self, key: &Key) -> bool {
-        self.left.iter().any(|entry| entry.key == key.name)
+        self.position(key).is_some()
     }
 
-    /// Takes up values that somebody refers to, at the place where he does; what is there goes before them.
-    pub fn take_up(
+    /// Adds values for the keys that the table omits. Errors in them are reported at `span`.
+    pub fn add_defaults(
         &mut self,
         values: impl Iterator<Item = (&'static str, &'static DeValue<'static>)>,
-        place: &Range<usize>,
+        span: &Range<usize>,
     ) {
         for (key, value) in values {
-            if self.left.iter().all(|entry| entry.key != key) {
-                self.left.push(Entry { key, key_at: place.clone(), value, at: place.clone() });
+            if self.remaining.iter().all(|entry| canonical_name(entry.key) != key) {
+                self.remaining.push(Entry { key, key_at: span.clone(), value, at: span.clone() });
             }
         }
     }
 
-    /// Reports the keys that do not exist, and no others: the rest was not understood.
+    /// Finishes a table that failed to parse, ignoring valid keys that were not reached.
     pub fn finish_broken(mut self, reader: &mut Reader<'t>) {
-        self.left.retain(|entry| !self.keys.contains(&entry.key));
+        self.remaining.retain(|entry| !self.keys.contains(&canonical_name(entry.key)));
         self.finish(reader);
     }
 
-    /// Takes a key that must be there.
+    /// Takes a required key, and reports it if it is missing.
     pub fn require(&mut self, reader: &mut Reader<'t>, key: &Key) -> Option<Entry<'t>> {
         let entry = self.take(key);
         let name = key.name;
@@ -234,15 +245,16 @@ impl<'t> Section<'t> {
         entry
     }
 
-    /// Whether a key is there that means this one. Then [`Section::finish`] says so, which is enough.
+    /// Returns `true` if an unknown key looks like a misspelling of `key`. [`Section::finish`] will report that.
     fn is_misspelt(&self, key: &str) -> bool {
-        let unknown = self.left.iter().filter(|entry| !self.keys.contains(&entry.key));
+        let unknown = self.remaining.iter().filter(|entry| !self.keys.contains(&canonical_name(entry.key)));
         unknown.into_iter().any(|entry| nearest(entry.key, self.keys.iter().copied()) == Some(key))
     }
 
-    /// Reports what nobody has taken.
+    /// Reports duplicate and unconsumed keys.
     pub fn finish(self, reader: &mut Reader<'t>) {
-        for entry in &self.left {
+        reader.problems.extend(self.duplicates);
+        for entry in &self.remaining {
             reader.report(
                 Problem::new(entry.key_at.clone(), format!("{} has no key `{}`", self.what, entry.key))
                     .suggesting(entry.key, &self.keys, "known keys"),
@@ -250,13 +262,13 @@ impl<'t> Section<'t> {
         }
     }
 
-    /// Some of the keys can no longer be there.
+    /// Removes `keys` from the accepted set.
     pub fn exclude(&mut self, keys: &[Key]) {
         self.keys.retain(|name| keys.iter().all(|key| key.name != *name));
     }
 }
 
-/// The entries of a table, in the order of the file.
+/// Returns the entries of a table in file order.
 pub(crate) fn entries<'t>(table: &'t DeTable<'t>) -> Vec<Entry<'t>> {
     let mut entries: Vec<Entry<'t>> = table
         .iter()
@@ -271,7 +283,7 @@ pub(crate) fn entries<'t>(table: &'t DeTable<'t>) -> Vec<Entry<'t>> {
     entries
 }
 
-/// The tables of a `[[key]]`, or of an array of inline tables.
+/// Returns the tables of a `[[key]]`, or of an array of inline tables.
 pub(crate) fn tables<'t>(
     reader: &mut Reader<'t>,
     entry: Option<&Entry<'t>>,
@@ -287,7 +299,7 @@ pub(crate) fn tables<'t>(
         reader.report(
             Problem::new(entry.key_at.clone(), format!("`{}` is {found}", entry.key))
                 .label("expected a list of tables")
-                .help(format!("head each of them with `{header}`, in two pairs of brackets")),
+                .help(format!("start each table with `{header}`, in double brackets")),
         );
         return None;
     };
@@ -307,12 +319,12 @@ pub(crate) fn tables<'t>(
     Some(sections)
 }
 
-/// What a value is, for messages.
+/// Returns the type of a value, for messages.
 pub(crate) fn type_name(value: &DeValue<'_>) -> &'static str {
     match value {
         DeValue::String(_) => "a string",
-        DeValue::Integer(_) => "a whole number",
-        DeValue::Float(_) => "a number with a decimal point",
+        DeValue::Integer(_) => "an integer",
+        DeValue::Float(_) => "a float",
         DeValue::Boolean(_) => "a boolean",
         DeValue::Datetime(_) => "a date or a time",
         DeValue::Array(_) => "a list",

@@ -1,4 +1,4 @@
-//! Whether the history beside a `run.json` is that of its run.
+//! Verifies a saved `history.jsonl` against a new simulation of its run.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read};
@@ -9,23 +9,23 @@ use fencepost_checker::jsonl::{self, HistoryError};
 use fencepost_models::harness::run::RunOutput;
 use thiserror::Error;
 
-/// The history that belongs to a `run.json`, or to the folder with it.
+/// Returns the path of the history for a `run.json` or its directory.
 pub fn history_of(run: &Path) -> PathBuf {
     if run.is_dir() { run.join("history.jsonl") } else { run.with_file_name("history.jsonl") }
 }
 
-/// Why a history is not that of its run.
-#[expect(missing_docs, reason = "an error's message says what its fields are")]
+/// An error from verifying a saved history.
+#[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Debug, Error)]
 pub enum HistoryMismatch {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("{path}: this history cannot be read: {error}", path = path.display())]
     Unreadable { path: PathBuf, error: io::Error },
-    /// Something else is written in it.
+    /// The file differs from the simulated history.
     #[error(
         "{path}:{line}:{column}: this is not the history of the run: it was changed after it was saved\n\
          in the file: {found}\nin the run:  {expected}{}\n\
-         `fencepost scenario NAME --seed S --save DIR` saves it again; a folder without history.jsonl is replayed, too",
+         `fencepost scenario NAME --seed S --save DIR` saves it again; a run can also be replayed without history.jsonl",
         fault.as_ref().map(|fault| format!("\n{fault}")).unwrap_or_default(),
         path = path.display()
     )]
@@ -36,25 +36,25 @@ pub enum HistoryMismatch {
         /// The first byte in it that differs, from 1.
         column: usize,
         found: String,
-        /// What should be there.
+        /// An excerpt of the simulated history.
         expected: String,
-        /// Why it cannot be the history of any run.
+        /// The parse error or contradiction in the file, if any.
         fault: Option<String>,
     },
 }
 
-/// Whether the file holds exactly the history of this run; false if there is no such file.
+/// Returns `true` if the file holds exactly this run's history, and `false` if it does not exist.
 ///
 /// # Errors
-/// [`HistoryMismatch`] says where it differs.
+/// [`HistoryMismatch`] if the file is unreadable or differs.
 pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismatch> {
     let unreadable = |error| HistoryMismatch::Unreadable { path: path.to_owned(), error };
     match fs::metadata(path) {
         Ok(found) if found.is_file() => {}
         Ok(_) => {
-            return Err(unreadable(io::Error::new(ErrorKind::InvalidInput, "this is no plain file")));
+            return Err(unreadable(io::Error::new(ErrorKind::InvalidInput, "this is not a regular file")));
         }
-        // A link to nowhere is there, and cannot be read.
+        // A dangling symlink counts as unreadable, not as missing.
         Err(error) if error.kind() == ErrorKind::NotFound && fs::symlink_metadata(path).is_err() => {
             return Ok(false);
         }
@@ -63,7 +63,7 @@ pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismat
     let mut expected = Vec::new();
     jsonl::write(&run.header, &run.entries, &mut expected).map_err(unreadable)?;
     let mut found = Vec::new();
-    // One more byte tells that there is more, however much it is.
+    // Read slightly past the expected length, to detect and quote trailing data.
     let file = File::open(path).map_err(unreadable)?;
     file.take(expected.len() as u64 + WINDOW).read_to_end(&mut found).map_err(unreadable)?;
     if found == expected {
@@ -81,11 +81,11 @@ pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismat
     })
 }
 
-/// How much of a line is shown, before and after the first byte that differs.
+/// The number of bytes shown before the first difference, out of `WINDOW` in total.
 const BEFORE: usize = 40;
 const WINDOW: u64 = 100;
 
-/// The line that begins at `start`, around the byte `at`.
+/// Returns an excerpt around byte `at` of the line that begins at `start`.
 fn around(text: &[u8], start: usize, at: usize) -> String {
     if start >= text.len() {
         return "nothing, it ends before this line".to_owned();
@@ -96,11 +96,11 @@ fn around(text: &[u8], start: usize, at: usize) -> String {
     let shown = String::from_utf8_lossy(&text[from.min(to)..to]);
     let shown: String = shown.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect();
     let (left, right) = (if from > start { "…" } else { "" }, if to < end { "…" } else { "" });
-    let cut = if end == text.len() { " (here it ends)" } else { "" };
+    let cut = if end == text.len() { " (end of file)" } else { "" };
     format!("{left}{shown}{right}{cut}")
 }
 
-/// What is wrong with the history by itself, if something is.
+/// Returns the parse error or contradiction in a history file, if any.
 fn fault(path: &Path) -> io::Result<Option<String>> {
     let lines = |Contradiction { earlier, later, .. }: &Contradiction| {
         let places = [earlier, later].into_iter().flatten().filter_map(|place| place.line);
@@ -108,7 +108,7 @@ fn fault(path: &Path) -> io::Result<Option<String>> {
     };
     Ok(match jsonl::analyse(BufReader::new(File::open(path)?)) {
         Ok(_) => None,
-        Err(HistoryError::Read(error)) => Some(format!("no history can say this: {error}")),
+        Err(HistoryError::Read(error)) => Some(format!("invalid history: {error}")),
         Err(HistoryError::Contradiction(it)) => Some(format!("it contradicts itself: {it}{}", lines(&it)?)),
     })
 }

@@ -15,7 +15,7 @@ pub struct StoredHistory {
     pub header: Header,
     /// The remaining lines.
     pub entries: Vec<Entry>,
-    /// What the current checker finds in them.
+    /// The current checker's analysis of the history.
     pub analysis: Analysis,
 }
 

@@ -1,4 +1,4 @@
-//! What clocks do.
+//! Clock faults.
 
 use fencepost_sim::fault::What;
 
@@ -12,53 +12,48 @@ use crate::syntax::quantity::{DURATION_MAX, Kind, Span};
 const MS: i64 = 1_000_000;
 const HOUR: i64 = 3_600_000 * MS;
 
-/// A duration forward or back.
-const fn either_way(key: &'static str, most_ns: i64) -> Bound {
+const fn signed_duration(key: &'static str, most_ns: i64) -> Bound {
     Bound { key, kind: Kind::Duration, allowed: Span { low: -most_ns, high: most_ns } }
 }
 
-/// A clock cannot stand still, let alone run backwards.
+/// Returns the bounds of a drift rate. A clock can neither stop nor run backwards.
 const fn rate(key: &'static str) -> Bound {
     integer(key, -999_999, 1_000_000)
 }
 
 const STEP: Key =
-    number(either_way("by", DURATION_MAX), Refused, "how far the clock steps; back if negative", "\"-31s\"");
+    number(signed_duration("by", DURATION_MAX), Refused, "the step size; negative steps go back", "\"-31s\"");
 const WALL_PPM: Key = number(
     rate("wall_ppm"),
     Default("0"),
-    "how much the wall clock gains, in parts per million; give this, `monotonic_ppm` or both",
+    "wall clock drift, in parts per million; set this, `monotonic_ppm` or both",
     "20000",
 );
-const MONOTONIC_PPM: Key = number(
-    rate("monotonic_ppm"),
-    Default("0"),
-    "how much the monotonic clock gains, in parts per million",
-    "-20000",
-);
+const MONOTONIC_PPM: Key =
+    number(rate("monotonic_ppm"), Default("0"), "monotonic clock drift, in parts per million", "-20000");
 const TO_PPM: Key =
-    number(rate("to_ppm"), Refused, "how much both clocks gain in the end, in parts per million", "50000");
-const OVER: Key = number(duration("over", MS), Refused, "how long it takes to get there", "\"1min\"");
-// At the lowest rate an hour takes longer than anything in a run.
+    number(rate("to_ppm"), Refused, "the final drift of both clocks, in parts per million", "50000");
+const OVER: Key = number(duration("over", MS), Refused, "the time to reach the final drift", "\"1min\"");
+// At the lowest rate, slewing by an hour already outlasts any run.
 const SLEW: Key = number(
-    either_way("by", HOUR),
+    signed_duration("by", HOUR),
     Refused,
-    "by how much the clock is put right; back if negative",
+    "the total correction; a negative one slows the clock",
     "\"-300ms\"",
 );
 const AT_PPM: Key = number(
     integer("at_ppm", 1, 500_000),
     Default("500"),
-    "how fast that goes, in parts per million: 500 are half a millisecond in a second",
+    "the slew rate, in parts per million: 500 is 0.5 ms per second",
     "80000",
 );
 const FLICKER: Key = number(
-    either_way("by", DURATION_MAX),
+    signed_duration("by", DURATION_MAX),
     Refused,
-    "how far the clock steps each second time; the times between it steps back again",
+    "the step size; every second step reverts the previous one",
     "\"5s\"",
 );
-const EVERY: Key = number(duration("every", MS), Refused, "how long it stays on either side", "\"100ms\"");
+const EVERY: Key = number(duration("every", MS), Refused, "the interval between steps", "\"100ms\"");
 
 pub(super) static KINDS: &[FaultKind] = &[
     FaultKind {
@@ -68,7 +63,7 @@ pub(super) static KINDS: &[FaultKind] = &[
         needs_one: false,
         needs: Needs::ANode,
         meaning: "steps a wall clock by `by`, forward or back",
-        end: End::IfWanted("the step is taken back"),
+        end: End::IfWanted("the step is reverted"),
         said: "clock-step of {target} by {by}",
     },
     FaultKind {
@@ -77,8 +72,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: true,
         needs: Needs::ANode,
-        meaning: "lets the clocks of a node gain `wall_ppm` and `monotonic_ppm`",
-        end: End::IfWanted("the clocks run as before; what they have gained stays"),
+        meaning: "makes a node's clocks drift by `wall_ppm` and `monotonic_ppm`",
+        end: End::IfWanted("the rates are restored; the accumulated offset remains"),
         said: "clock-rate of {target} by {wall_ppm} ppm (wall) and {monotonic_ppm} ppm (monotonic)",
     },
     FaultKind {
@@ -87,8 +82,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "lets the clocks of a node gain more and more, in ten equal steps, up to `to_ppm`",
-        end: End::IfWanted("the clocks run as before; what they have gained stays"),
+        meaning: "raises a node's clock drift to `to_ppm` in ten equal steps",
+        end: End::IfWanted("the rates are restored; the accumulated offset remains"),
         said: "clock-ramp of {target} to {to_ppm} ppm over {over}",
     },
     FaultKind {
@@ -97,8 +92,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "puts a wall clock right without a step: it runs faster or slower until it has moved by `by`",
-        end: End::ByItself("by itself, as soon as the clock has moved that far"),
+        meaning: "corrects a wall clock gradually: it runs fast or slow until it has moved by `by`",
+        end: End::ByItself("automatically, once the correction is complete"),
         said: "clock-slew of {target} by {by}",
     },
     FaultKind {
@@ -107,8 +102,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "steps a wall clock by `by` and back again, over and over",
-        end: End::Always("the clock is where it was"),
+        meaning: "repeatedly steps a wall clock by `by` and back",
+        end: End::Always("the clock returns to its original offset"),
         said: "clock-strobe of {target} by {by} every {every}",
     },
 ];

@@ -1,4 +1,4 @@
-//! What disks do.
+//! Disk faults.
 
 use fencepost_sim::fault::What;
 
@@ -7,7 +7,7 @@ use crate::definition::fault::keys::duration;
 use crate::definition::keys::Absent::Refused;
 use crate::definition::keys::{Key, number};
 
-const SLOWER: Key = number(duration("by", 0), Refused, "by how much each `fsync` takes longer", "\"2s\"");
+const SLOWER: Key = number(duration("by", 0), Refused, "the latency added to each `fsync`", "\"2s\"");
 
 pub(super) static KINDS: &[FaultKind] = &[
     FaultKind {
@@ -16,8 +16,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
-        meaning: "lets each `fsync` of the host take longer",
-        end: End::IfWanted("the disk is as fast as before"),
+        meaning: "adds latency to every `fsync` on the host",
+        end: End::IfWanted("disk latency returns to normal"),
         said: "slow-disk of {target} by {by}",
     },
     FaultKind {
@@ -26,8 +26,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
-        meaning: "lets every write that needs room fail",
-        end: End::IfWanted("there is room again"),
+        meaning: "fails every write that needs more space",
+        end: End::IfWanted("space is available again"),
         said: "full-disk of {target}",
     },
     FaultKind {
@@ -36,8 +36,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
-        meaning: "lets `fsync` report success at once while nothing becomes durable",
-        end: End::IfWanted("`fsync` is honest again; the next one makes durable what was written meanwhile"),
+        meaning: "makes `fsync` succeed immediately without persisting anything",
+        end: End::IfWanted("`fsync` works again; the next one also persists the earlier writes"),
         said: "lying-fsync of {target}",
     },
     FaultKind {
@@ -46,9 +46,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
-        meaning: "lets the next `fsync` fail; what it should have written is forgotten, and a later one does \
-                  not cover it",
-        end: End::ByItself("by itself, after that `fsync`"),
+        meaning: "fails the next `fsync`; its writes are dropped, and a later `fsync` does not persist them",
+        end: End::ByItself("automatically, after that `fsync`"),
         said: "failing-fsync of {target}",
     },
     FaultKind {
@@ -57,8 +56,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
-        meaning: "copies the disk of a host, and puts the copy back when the fault ends: all that came after is undone",
-        end: End::Always("the host is switched off, has the copy on its disk, and starts again"),
+        meaning: "snapshots a host's disk and restores it when the fault ends, losing all later writes",
+        end: End::Always("the host powers off and restarts from the snapshot"),
         said: "restored backup of {target}",
     },
 ];

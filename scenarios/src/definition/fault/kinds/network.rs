@@ -1,8 +1,8 @@
-//! What happens to messages.
+//! Network faults.
 
 use fencepost_sim::fault::{Shape, What};
 
-use super::{End, FaultKind, Needs, SOMEBODY, word};
+use super::{End, FaultKind, Needs, PLACEHOLDER, word};
 use crate::definition::fault::keys::{count, duration};
 use crate::definition::keys::Absent::{Default, Refused};
 use crate::definition::keys::{Key, Names, Value, key, number};
@@ -13,42 +13,43 @@ pub const TO: Key = key(
     "to",
     Value::Target,
     Refused,
-    "the other end of the connection: a node, a role, or some of those who play a role",
+    "the other end of the connection: a node, a role, or a subset of a role",
     "\"ledger\"",
 );
-pub const BOTH_WAYS: Key = word("both_ways", Value::Flag, "true", "whether the way back is cut too", "false");
+pub const BIDIRECTIONAL: Key =
+    word("bidirectional", Value::Flag, "true", "whether to cut both directions", "false");
 pub const SHAPE: Key =
-    word("shape", Value::Name(Names::Shapes), "\"halves\"", "who still reaches whom", "\"ring\"");
+    word("shape", Value::Name(Names::Shapes), "\"halves\"", "the partition topology", "\"ring\"");
 const EVERY: Key = number(
     duration("every", MS),
     Refused,
-    "how long the target is cut off, and then how long it is back",
+    "the length of each isolated and each connected phase",
     "\"500ms\"",
 );
-const SLOWER: Key = number(duration("by", 0), Refused, "by how much, one way", "\"40ms..60ms\"");
-const PERCENT: Key = number(count("percent", 100), Refused, "how many of a hundred packets", "20");
+const SLOWER: Key = number(duration("by", 0), Refused, "the added one-way latency", "\"40ms..60ms\"");
+const PERCENT: Key = number(count("percent", 100), Refused, "the percentage of packets affected", "20");
 const LATER: Key =
-    number(duration("by", 0), Default("\"50ms\""), "how much later these packets arrive", "\"10ms\"");
+    number(duration("by", 0), Default("\"50ms\""), "the delay of the affected packets", "\"10ms\"");
 
 pub(super) static KINDS: &[FaultKind] = &[
     FaultKind {
         name: "hold-message",
-        what: What::HoldMessage { to: SOMEBODY },
+        what: What::HoldMessage { to: PLACEHOLDER },
         words: &[TO],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "delays the next message from the target to `to`, and what follows on its connection",
-        end: End::IfWanted("the message arrives, and then what follows it"),
+        meaning: "delays the target's next message to `to`, and later ones on that connection",
+        end: End::IfWanted("the held messages arrive in order"),
         said: "hold-message from {target} to {to}",
     },
     FaultKind {
         name: "cut",
-        what: What::Cut { to: SOMEBODY, both_ways: true },
-        words: &[TO, BOTH_WAYS],
+        what: What::Cut { to: PLACEHOLDER, both_ways: true },
+        words: &[TO, BIDIRECTIONAL],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "lets nothing through between the target and `to`; it arrives afterwards",
-        end: End::IfWanted("what was sent meanwhile arrives"),
+        meaning: "blocks traffic between the target and `to` until the link heals",
+        end: End::IfWanted("connections deliver their queued messages"),
         said: "cut between {target} and {to}",
     },
     FaultKind {
@@ -57,8 +58,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "cuts the target off from everybody",
-        end: End::IfWanted("what was sent meanwhile arrives"),
+        meaning: "partitions the target from all other nodes",
+        end: End::IfWanted("connections deliver their queued messages"),
         said: "isolation of {target}",
     },
     FaultKind {
@@ -67,8 +68,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "cuts the target off and lets it back, over and over",
-        end: End::Always("the target is back, and what was sent meanwhile arrives"),
+        meaning: "repeatedly isolates and reconnects the target",
+        end: End::Always("the target is reachable, and connections deliver their queued messages"),
         said: "flapping of {target} every {every}",
     },
     FaultKind {
@@ -77,8 +78,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[SHAPE],
         needs_one: false,
         needs: Needs::AGroup,
-        meaning: "cuts those whom the target means off from each other; all others still reach all of them",
-        end: End::IfWanted("what was sent meanwhile arrives"),
+        meaning: "partitions the targeted nodes from each other; other nodes still reach them all",
+        end: End::IfWanted("connections deliver their queued messages"),
         said: "partition of {target}",
     },
     FaultKind {
@@ -87,8 +88,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "lets all messages to and from the target take longer",
-        end: End::IfWanted("messages that are sent from then on are as fast as before"),
+        meaning: "adds latency to all messages to and from the target",
+        end: End::IfWanted("new messages have normal latency"),
         said: "slow-link of {target} by {by}",
     },
     FaultKind {
@@ -97,8 +98,7 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "loses packets to and from the target: connections send them again and are late, \
-                  datagrams are gone",
+        meaning: "drops packets to and from the target: connections retransmit, datagrams are lost",
         end: End::IfWanted("no more packets are lost"),
         said: "loss of {percent} % of the packets of {target}",
     },
@@ -108,8 +108,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "delivers datagrams to and from the target twice; connections sort that out",
-        end: End::IfWanted("datagrams arrive once again"),
+        meaning: "duplicates datagrams to and from the target; connections are unaffected",
+        end: End::IfWanted("datagrams are no longer duplicated"),
         said: "duplication of {percent} % of the packets of {target}",
     },
     FaultKind {
@@ -118,7 +118,7 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "lets datagrams to and from the target be overtaken; connections sort that out",
+        meaning: "reorders datagrams to and from the target; connections stay in order",
         end: End::IfWanted("no more datagrams are held back"),
         said: "reordering of {percent} % of the packets of {target}",
     },

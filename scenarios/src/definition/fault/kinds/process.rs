@@ -1,4 +1,4 @@
-//! What happens to processes and to whole hosts.
+//! Process and host faults.
 
 use fencepost_sim::fault::{PauseCause, What};
 
@@ -10,7 +10,7 @@ pub const CAUSE: Key = word(
     "cause",
     Value::Name(Names::Causes),
     "\"gc\"",
-    "what people call the pause; a `vm-steal` stops everything on the host, the others one process",
+    "the cause of the pause; `vm-steal` pauses the whole host, the others one process",
     "\"vm-steal\"",
 );
 
@@ -21,8 +21,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[CAUSE],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "stops all code of a node; its clocks go on (a garbage collection, SIGSTOP, a VM steal)",
-        end: End::IfWanted("the code goes on where it was, and gets what has arrived meanwhile"),
+        meaning: "pauses a node while its clocks keep running (garbage collection, SIGSTOP, VM steal)",
+        end: End::IfWanted("the node resumes and receives its queued messages"),
         said: "pause of {target}",
     },
     FaultKind {
@@ -31,9 +31,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "keeps a node busy with one computation of its own: timers, renewals and replies wait (a blocked \
-                  event loop)",
-        end: End::IfWanted("what has waited runs, all at once"),
+        meaning: "blocks a node's event loop with a computation: timers, renewals and responses wait",
+        end: End::IfWanted("all pending tasks run at once"),
         said: "busy loop of {target}",
     },
     FaultKind {
@@ -42,8 +41,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "asks a process to end (SIGTERM): a Redis server saves its data, all others just end",
-        end: End::IfWanted("the process starts again, and is killed before if it has not ended"),
+        meaning: "sends SIGTERM: a Redis server saves its data first, other processes just exit",
+        end: End::IfWanted("the process restarts, after being killed if it is still running"),
         said: "termination of {target}",
     },
     FaultKind {
@@ -52,8 +51,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "ends a process; with `lasts` it restarts after that, with what its disk has",
-        end: End::IfWanted("the process starts again"),
+        meaning: "kills a process; with `duration` it restarts from the data on its disk",
+        end: End::IfWanted("the process restarts"),
         said: "kill of {target}",
     },
     FaultKind {
@@ -62,8 +61,8 @@ pub(super) static KINDS: &[FaultKind] = &[
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
-        meaning: "ends a host: peers get silence, and what was not synced is gone",
-        end: End::IfWanted("the host starts again"),
+        meaning: "powers off a host: peers get no response, and unsynced writes are lost",
+        end: End::IfWanted("the host restarts"),
         said: "power-off of {target}",
     },
 ];

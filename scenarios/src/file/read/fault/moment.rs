@@ -1,21 +1,22 @@
-//! When a fault begins: a time, an event, or a point of the target's code.
+//! Parses the trigger of a fault: a time, an event or a code point.
 
 use fencepost_sim::fault::When;
 use toml::de::DeValue;
 
-use super::Form;
+use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::keys::{self, EVENT_KEYS, POINT_KEYS};
 use crate::definition::keys::{Value, names};
 use crate::file::diagnostic::Problem;
 use crate::file::read::section::{Entry, Piece, Section};
+use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Span;
 
-/// What `at` may be.
+/// The accepted forms of `at`, for error messages.
 const AT: &str =
-    "a time such as \"2s\", \"first-grant + 50ms\", or { point = \"before-write\", passing = 1 }";
+    "a time such as \"2s\", \"first-grant + 50ms\", or { point = \"before-write\", occurrence = 1 }";
 
-impl<'t> Form<'_, 't, '_> {
+impl<'t> FaultParser<'_, 't, '_> {
     pub(super) fn when(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
         match entry.value {
             DeValue::String(_) => {
@@ -28,7 +29,7 @@ impl<'t> Form<'_, 't, '_> {
                 self.first_event(&piece)
             }
             DeValue::Table(table) => {
-                let at_keys = names(POINT_KEYS).chain(names(EVENT_KEYS));
+                let at_keys = distinct(names(POINT_KEYS).chain(names(EVENT_KEYS)));
                 let outer = std::mem::replace(
                     &mut self.section,
                     Section::new("`at`", at_keys, table, entry.at.clone()),
@@ -57,7 +58,7 @@ impl<'t> Form<'_, 't, '_> {
             (None, Some(event)) => self.event(&event),
             (point, _) => {
                 let label = match point {
-                    Some(_) => "`point` and `event` exclude each other".to_owned(),
+                    Some(_) => "`point` and `event` are mutually exclusive".to_owned(),
                     None => format!("expected {AT}"),
                 };
                 let message = "`at` needs either a point or an event";
@@ -67,7 +68,7 @@ impl<'t> Form<'_, 't, '_> {
         }
     }
 
-    /// `first-grant`, `first-grant + 50ms`
+    /// Parses `first-grant` or `first-grant + 50ms`.
     fn first_event(&mut self, piece: &Piece<'_>) -> Option<When<Number>> {
         let events = self.scene.events();
         let plus = piece.text.find('+');
@@ -80,8 +81,8 @@ impl<'t> Form<'_, 't, '_> {
             } else {
                 crate::syntax::nearest::did_you_mean(event.text, known.iter().map(String::as_str))
             };
-            let help = help.map(|question| question + " ").unwrap_or_default();
-            let message = format!("`{}` is not understood", event.text);
+            let help = help.map(|suggestion| suggestion + " ").unwrap_or_default();
+            let message = format!("cannot parse `{}`", event.text);
             self.reader.report(
                 Problem::new(event.at, message)
                     .label(format!("expected {AT}"))
@@ -102,7 +103,7 @@ impl<'t> Form<'_, 't, '_> {
 
     fn point(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
         let passing = self.number(&keys::PASSING);
-        self.section.exclude(EVENT_KEYS);
+        self.section.exclude(&[keys::EVENT, keys::AFTER]);
         let piece = self.reader.string(entry, "the name of a point, such as \"before-write\"")?;
         let points = self.scene.points();
         if !points.iter().any(|point| point.name == piece.text) {
@@ -110,13 +111,13 @@ impl<'t> Form<'_, 't, '_> {
             self.reader.unknown(&piece, "point", &names);
             return None;
         }
-        self.places.push(("point", piece.at.clone()));
+        self.spans.push(("point", piece.at.clone()));
         Some(When::Point { name: piece.text.to_owned(), passing: passing? })
     }
 
     fn event(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
         let (occurrence, after_ns) = (self.number(&keys::OCCURRENCE), self.number(&keys::AFTER));
-        self.section.exclude(POINT_KEYS);
+        self.section.exclude(&[keys::POINT]);
         let piece = self.reader.string(entry, "the name of an event, such as \"grant\"")?;
         let events = self.scene.events();
         if !events.iter().any(|(name, _)| *name == piece.text) {

@@ -1,21 +1,21 @@
-//! What a fault does: the numbers are read as the table of kinds has them, the other keys one by one.
+//! Parses the kind-specific keys of a fault. Numeric keys are driven by the table of kinds.
 
 use fencepost_sim::fault::{Target, What};
 
-use super::Form;
+use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::kinds::{CAUSES, FaultKind, SHAPES};
 use crate::definition::keys::Key;
 use crate::file::diagnostic::Problem;
 use crate::syntax::quantity::Span;
 
-impl Form<'_, '_, '_> {
+impl FaultParser<'_, '_, '_> {
     pub(super) fn what(&mut self, kind: &FaultKind) -> Option<What<Number>> {
         let keys = kind.own_keys();
         if kind.needs_one && keys.iter().all(|key| !self.section.has(key)) {
             let names: Vec<String> = keys.iter().map(|key| format!("`{}`", key.name)).collect();
-            let message = format!("a fault `{}` needs {}", kind.name, names.join(" or "));
-            let problem = Problem::new(self.section.at.clone(), message).label("neither of them is there");
+            let message = format!("a `{}` fault needs {}", kind.name, names.join(" or "));
+            let problem = Problem::new(self.section.at.clone(), message).label("both are missing");
             self.reader.report(problem.help(format!("for example: {}", keys[0].line())));
             return None;
         }
@@ -41,7 +41,7 @@ impl Form<'_, '_, '_> {
         is_complete.then_some(what)
     }
 
-    /// One of some names; it stays as it is if the file has none.
+    /// Reads one of `names` into `chosen`, which is left unchanged if the key is absent.
     fn choose<T: Copy>(
         &mut self,
         key: &Key,

@@ -42,7 +42,7 @@ fn report_is_deterministic_and_complete_without_javascript() {
     let script = text.find("<script>").unwrap();
     for expected in [
         "class=\"overlap\"",
-        "Decided here:</b> client-2 IS STOPPED by its garbage collection",
+        "Decided here:</b> client-2 IS PAUSED by garbage collection",
         "Mutual exclusion: FAILED",
         "read-write",
     ] {
@@ -58,7 +58,7 @@ fn keys_navigate_the_steps_and_the_url_restores_the_view() {
     let page = page("gc-pause", "keys.html");
     browser.open(&page, "");
     browser.press("n");
-    assert!(browser.run("return document.activeElement.innerText").as_str().unwrap().contains("IS STOPPED"));
+    assert!(browser.run("return document.activeElement.innerText").as_str().unwrap().contains("IS PAUSED"));
     browser.press("j");
     let text = browser.run("return document.querySelector('.here').innerText");
     let cursor = "return +document.querySelector('.picture.wide .cursor').getAttribute('x1')";

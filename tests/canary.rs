@@ -57,7 +57,7 @@ fn a_broken_fence_is_blamed_on_the_resource() {
     assert!(row.tally(Count::LostDebits).total > 0, "a broken fence loses debits");
     assert_eq!(row.contract.resource, Line::Broken);
     assert!(row.blamed().contains(&Blamed::Resource));
-    assert!(row.reasons.contains("accepted what its fence forbids"));
+    assert!(row.reasons.contains("accepted a request that its fence forbids"));
 }
 
 #[test]

@@ -239,7 +239,7 @@ fn saved_histories_can_be_checked() {
     let history = history.to_str().unwrap();
     let own = check(&[history]);
     let text = String::from_utf8(own.stdout).unwrap();
-    assert!(own.status.code() == Some(1) && text.contains("fault of: a client"), "{text}");
+    assert!(own.status.code() == Some(1) && text.contains("blame: a client"), "{text}");
     // The history is valid for a lease, but not for a mutex, which never expires.
     assert_eq!(check(&[history, "--model", "lease-lock"]).status.code(), Some(0));
     assert_eq!(check(&[history, "--model", "owner-mutex"]).status.code(), Some(1));

@@ -153,7 +153,7 @@ fn an_error_of_a_flag_shows_the_flag_and_no_line_of_the_file() {
     }
     refused(
         &["scenario", "gc-pause", "--set", "pause=-3s"],
-        &["`-3s` is too small: `lasts` is at least 0s", "the scenario says: lasts = \"$pause\""],
+        &["`-3s` is too small: `duration` is at least 0s", "the scenario says: lasts = \"$pause\""],
     );
 }
 
@@ -162,7 +162,7 @@ fn a_directory_argument_gets_a_hint_based_on_its_contents() {
     let dir = scratch("folder");
     let path = dir.to_str().unwrap().to_owned();
     let error = || {
-        refused(&["scenario", &path], &["this is a folder, and a scenario is a file"]).replace(&path, "DIR")
+        refused(&["scenario", &path], &["this is a directory, not a scenario file"]).replace(&path, "DIR")
     };
     let mut messages = vec![error()];
     fs::write(dir.join("notes.txt"), "").unwrap();
@@ -178,7 +178,7 @@ fn a_directory_argument_gets_a_hint_based_on_its_contents() {
     fs::write(dir.join("run.json"), "{}").unwrap();
     messages.push(error());
     insta::assert_snapshot!(messages.join("\n"));
-    refused(&["scenario", dir.join("Cargo.toml").to_str().unwrap()], &["this is no scenario file"]);
+    refused(&["scenario", dir.join("Cargo.toml").to_str().unwrap()], &["this is not a scenario file"]);
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn a_changed_parameter_is_printed_run_and_reproduced() {
     let pasted: Vec<&str> = command.trim().split(' ').skip(3).collect();
     let replayed = fencepost(&pasted);
     assert_eq!(replayed.code, 0);
-    assert!(replayed.stdout.contains("RUNS AGAIN after 15"), "{}", replayed.stdout);
+    assert!(replayed.stdout.contains("RESUMES after 15"), "{}", replayed.stdout);
 }
 
 #[test]
@@ -328,11 +328,11 @@ fn replay_narrates_the_selected_finding() {
 #[test]
 fn replay_defaults_to_a_failing_run() {
     let backup = fencepost(&["replay", "restored-backup"]).stdout;
-    for expected in ["IS PUT BACK to a backup of", "The contract was broken"] {
+    for expected in ["IS RESTORED from a backup taken", "The contract was violated"] {
         assert!(backup.contains(expected), "{expected}: {backup}");
     }
     let failover = fencepost(&["replay", "slow-failover"]).stdout;
-    assert!(failover.contains("The contract was broken"), "{failover}");
+    assert!(failover.contains("The contract was violated"), "{failover}");
     assert!(fencepost(&["replay", "gc-pause"]).stdout.contains("is LOST"));
 }
 
@@ -374,9 +374,9 @@ fn a_saved_run_is_replayed_and_its_digest_is_checked() {
     let mut messages = refused(&["replay", &broken("digest.json", other_digest)], &["64 hexadecimal digits"]);
     let once = |from: &str, to: &str| text.replacen(from, to, 1);
     for (name, text, expected) in [
-        ("truncated.json", text[..text.len() / 2].to_owned(), "no run file"),
-        ("foreign.json", "{\"hello\": 1}".to_owned(), "no run file"),
-        ("empty.json", String::new(), "no run file"),
+        ("truncated.json", text[..text.len() / 2].to_owned(), "not a run file"),
+        ("foreign.json", "{\"hello\": 1}".to_owned(), "not a run file"),
+        ("empty.json", String::new(), "not a run file"),
         ("schema.json", once("fencepost.run/1", "fencepost.run/9"), "fencepost.run/9"),
         (
             "version.json",
@@ -386,7 +386,7 @@ fn a_saved_run_is_replayed_and_its_digest_is_checked() {
         ("lock.json", once("\"lock\": \"redis\"", "\"lock\": \"reddis\""), "reddis"),
         ("node.json", once("\"role\": \"holder\"", "\"node\": \"reddis\""), "did you mean `redis`?"),
         ("point.json", once("before-write\"", "before-wirte\""), "did you mean `before-write`?"),
-        ("passing.json", once("\"passing\": 2", "\"passing\": 0"), "`passing` is at least 1"),
+        ("passing.json", once("\"passing\": 2", "\"passing\": 0"), "`occurrence` is at least 1"),
         ("misspelt.json", once("\"lasts_ns\"", "\"last_ns\""), "unknown field `last_ns`"),
         ("seed.json", once("\"seed\": 3", "\"seed\": 1152921504606846976"), "below 2^53"),
         ("scenario.json", once("format = 1", "format = 7"), "format"),
@@ -501,7 +501,7 @@ fn a_server_fault_does_not_apply_to_the_unlocked_baseline() {
         .unwrap();
     let ran = fencepost(&["scenario", file.to_str().unwrap(), "--seeds", "5", "--verbose"]);
     assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
-    assert!(ran.stdout.contains("forgot a grant"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("lost a grant"), "{}", ran.stdout);
 }
 
 #[test]

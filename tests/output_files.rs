@@ -226,7 +226,7 @@ fn a_file_of_a_saved_run_replaces_plain_files_only() {
         let ran = save();
         assert_eq!(ran.code, 2, "{}", ran.stderr);
         assert!(
-            ran.stderr.contains(&format!("{name}: something that is no plain file is there")),
+            ran.stderr.contains(&format!("{name}: the path exists and is not a regular file")),
             "{}",
             ran.stderr
         );

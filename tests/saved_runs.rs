@@ -38,7 +38,7 @@ fn a_modified_history_reports_the_first_difference() {
             good.replacen("\"token\":1", "\"token\":7", 1),
             &[&*format!("history.jsonl:{}:", token + 1), "\"token\":7"][..],
         ),
-        (good[..good.len() - 6].to_owned(), &[&*cut, "(here it ends)"]),
+        (good[..good.len() - 6].to_owned(), &[&*cut, "(end of file)"]),
         (lines[..lines.len() - 2].join("\n") + "\n", &[":", "nothing, it ends before this line"]),
         (format!("{good}{{}}\n"), &[&*end, "in the file: {}", "in the run:  nothing"]),
         (String::new(), &["history.jsonl:1:1: ", "the file is empty"]),

@@ -49,9 +49,9 @@ fn fault_defaults_are_shown() {
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for expected in [
         "# seed = 5 # --seed",
-        "at = { point = \"before-write\", passing = 1 } # line 9, passing: default",
+        "at = { point = \"before-write\", occurrence = 1 } # line 9, occurrence: default",
         "cause = \"gc\" # default",
-        "# lasts: for ever # default",
+        "# duration: forever # default",
     ] {
         assert!(words.contains(expected), "{expected:?} is missing in\n{text}");
     }

@@ -30,7 +30,7 @@ fn each_line_shows_one_event_and_b_goes_back() {
     let [head, one, two, three] = ["", "\n", "\n\n", "\n\n\n"].map(shown);
     assert!(head.ends_with("What happened: finding 2 of 3, a lost debit\n"), "{head}");
     let (first, second) = (one.strip_prefix(&*head).unwrap(), two.strip_prefix(&*one).unwrap());
-    assert!(first.trim_start().starts_with("0.119 s") && first.contains("client-2 books debit 1"), "{first}");
+    assert!(first.trim_start().starts_with("0.119 s") && first.contains("client-2 writes debit 1"), "{first}");
     assert_eq!(second.lines().filter(|line| line.contains(" s  client-")).count(), 1, "{second}");
     assert_eq!(shown("\n\nb\n"), format!("{two}{first}"));
     assert_eq!(shown("\n\nb\n\n\n"), format!("{two}{first}{}", three.strip_prefix(&*one).unwrap()));
@@ -41,12 +41,12 @@ fn each_line_shows_one_event_and_b_goes_back() {
 #[test]
 fn the_closing_parts_are_steps_too() {
     let whole = fencepost(&RUN).stdout;
-    let (before, _) = whole.split_once("\nIn the end\n").unwrap();
+    let (before, _) = whole.split_once("\nOutcome\n").unwrap();
     // Each event begins with its time.
     let seconds = |line: &str| line.get(..10)?.trim().strip_suffix(" s")?.parse::<f64>().ok();
     let events = before.lines().filter_map(seconds).count();
     assert_eq!(stepped(&RUN, "80", &"\n".repeat(events)).stdout, before);
-    let titles = ["\nIn the end\n", "\nWhose fault\n", "\nWhat would have helped\n"];
+    let titles = ["\nOutcome\n", "\nWhose fault\n", "\nWhat would have helped\n"];
     for shown in 1..=titles.len() {
         let text = stepped(&RUN, "80", &"\n".repeat(events + shown)).stdout;
         assert_eq!(titles.map(|title| text.contains(title)), [true, shown > 1, shown > 2], "{text}");

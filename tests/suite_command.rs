@@ -103,7 +103,7 @@ fn too_few_seeds_are_not_judged_and_do_not_pass() {
     let ran = fencepost(&["suite", text(&dir), "--seeds", "3"]);
     assert_eq!(ran.code, 5);
     assert!(!ran.stdout.contains("pass  "), "{}", ran.stdout);
-    assert!(ran.stdout.contains("not judged: 3 seeds of redis were run, and what is expected is for 5"));
+    assert!(ran.stdout.contains("not judged: 3 seeds of redis were run, but the expectations need 5"));
     assert!(ran.stdout.ends_with("\n0 passed, 0 failed, 2 not judged\n"), "{}", ran.stdout);
     let all = junit(&[text(&dir), "--seeds", "3"]);
     assert!(cases(&all).iter().all(|case| is_skipped(case, "not judged: 3 seeds of redis")));
@@ -303,7 +303,7 @@ fn an_interrupted_suite_reports_unfinished_scenarios() {
     let document: Value = serde_json::from_str(&fs::read_to_string(json).unwrap()).unwrap();
     assert_eq!(counts(&document), [1, 1, 0, 130, 2]);
     assert_eq!(document["interrupted"], true);
-    assert_eq!(document["errors"][1]["message"], "interrupted before it was finished");
+    assert_eq!(document["errors"][1]["message"], "interrupted before it finished");
     let report = Report::deserialize_from_str(&fs::read_to_string(&xml).unwrap()).unwrap();
     assert_eq!((report.test_suites.len(), report.errors), (4, 1));
     assert!(is_skipped(&report.test_suites[3].test_cases[0], "interrupted"), "its file is fine");

@@ -23,7 +23,7 @@ fn all_lessons_are_listed() {
 fn overrides_show_results_without_claims() {
     let ran = fencepost(&["teach", "pause", "--set", "lease=30s", "--set", "pause=12s"]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
-    assert!(ran.stdout.contains("fault of              nobody"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("blame             none"), "{}", ran.stdout);
 }
 
 #[test]

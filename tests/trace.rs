@@ -47,7 +47,7 @@ fn perfetto_trace_has_operations_and_lock_ownership() {
     let events = trace["traceEvents"].as_array().unwrap();
     let count = |ph: &str| events.iter().filter(|event| event["ph"] == ph).count();
     assert!(count("b") > 40 && count("b") == count("e"), "each operation begins and ends");
-    for name in ["stopped", "believes it", "token 3", "accepts a write that does harm"] {
+    for name in ["paused", "believes", "token 3", "accepts a write that corrupts data"] {
         assert!(events.iter().any(|event| event["name"] == name), "{name}");
     }
 }

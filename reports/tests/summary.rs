@@ -181,7 +181,7 @@ fn a_violated_guarantee_is_reported_without_an_anomaly() {
     let (scenario, results) = one_row("restored-backup", &[], 5);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
     assert!(text.contains("Fencing tokens repeated or decreased: redis."), "{text}");
-    assert!(text.contains("a token was not greater than the ones before (in 5 of 5 seeds)"), "{text}");
+    assert!(text.contains("a token did not exceed all earlier tokens (in 5 of 5 seeds)"), "{text}");
     let (scenario, results) = one_row("gc-pause", &[], 5);
     assert!(!printed(&scenario, &results, NOTHING).contains("contract"));
 }
@@ -202,7 +202,7 @@ fn the_description_uses_overridden_values() {
 fn a_pause_before_the_check_is_not_reported_as_after_it() {
     let (scenario, results) = one_row("pause-before-check", &[], 20);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("it was stopped, and lost the lock meanwhile"), "{text}");
+    assert!(text.contains("it lost the lock while it was paused"), "{text}");
     assert!(!text.contains("after its last check"), "{text}");
 }
 

@@ -7,7 +7,7 @@ use fencepost_reports::terminal::summary::{Judgement, View, overview};
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Exit, Verdict, builtin, judge};
 
 /// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
@@ -37,8 +37,11 @@ fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> 
         Catalogue::builtin().with(lock)?.install()?;
     }
     let scenario = builtin::load(scenario)?;
-    let wanted =
-        Wanted { locks: vec![lock.name.to_owned()], fences: vec![fence.to_owned()], ..Wanted::default() };
+    let wanted = RowFilter {
+        locks: vec![lock.name.to_owned()],
+        fences: vec![fence.to_owned()],
+        ..RowFilter::default()
+    };
     let results = run_scenario(&scenario, &Selection::of(&scenario, &wanted)?, &Options::default(), &|| {})?;
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
     let summary =

@@ -6,7 +6,7 @@ use fencepost::checker::history::{FenceMode, RefuseReason};
 use fencepost::models::resources::fence::{self, Fence, Memory, Proof};
 use fencepost::scenarios::expectation::{Count, Party as Blamed};
 use fencepost::scenarios::runner::{Options, run_scenario, run_seed};
-use fencepost::scenarios::selection::{Selection, Wanted};
+use fencepost::scenarios::selection::{RowFilter, Selection};
 use fencepost::scenarios::{Results, Scenario, builtin};
 
 /// A fence that tracks the highest token but still admits smaller ones.
@@ -38,7 +38,7 @@ fn gc_pause() -> Scenario {
 
 fn results(make_fence: fn(FenceMode) -> Box<dyn Fence>) -> Results {
     let scenario = gc_pause();
-    let wanted = Wanted {
+    let wanted = RowFilter {
         locks: vec!["redis".to_owned()],
         fences: vec!["read-write".to_owned()],
         workloads: vec!["ledger".to_owned()],

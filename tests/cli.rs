@@ -161,9 +161,8 @@ fn an_error_of_a_flag_shows_the_flag_and_no_line_of_the_file() {
 fn a_directory_argument_gets_a_hint_based_on_its_contents() {
     let dir = scratch("folder");
     let path = dir.to_str().unwrap().to_owned();
-    let error = || {
-        refused(&["scenario", &path], &["this is a directory, not a scenario file"]).replace(&path, "DIR")
-    };
+    let error =
+        || refused(&["scenario", &path], &["this is a directory, not a scenario file"]).replace(&path, "DIR");
     let mut messages = vec![error()];
     fs::write(dir.join("notes.txt"), "").unwrap();
     fs::write(dir.join("Cargo.toml"), "[package]\nname = \"x\"\n").unwrap();

@@ -30,7 +30,10 @@ fn each_line_shows_one_event_and_b_goes_back() {
     let [head, one, two, three] = ["", "\n", "\n\n", "\n\n\n"].map(shown);
     assert!(head.ends_with("What happened: finding 2 of 3, a lost debit\n"), "{head}");
     let (first, second) = (one.strip_prefix(&*head).unwrap(), two.strip_prefix(&*one).unwrap());
-    assert!(first.trim_start().starts_with("0.119 s") && first.contains("client-2 writes debit 1"), "{first}");
+    assert!(
+        first.trim_start().starts_with("0.119 s") && first.contains("client-2 writes debit 1"),
+        "{first}"
+    );
     assert_eq!(second.lines().filter(|line| line.contains(" s  client-")).count(), 1, "{second}");
     assert_eq!(shown("\n\nb\n"), format!("{two}{first}"));
     assert_eq!(shown("\n\nb\n\n\n"), format!("{two}{first}{}", three.strip_prefix(&*one).unwrap()));

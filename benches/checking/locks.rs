@@ -9,7 +9,7 @@ pub struct Plan {
     pub operations: usize,
     /// Who want the lock.
     pub clients: usize,
-    /// Of so many releases nobody knows what became of them.
+    /// How many releases are indeterminate.
     pub unknown: usize,
     /// Whether two have the lock at once, near the end.
     pub is_bad: bool,

@@ -12,7 +12,7 @@ use std::io::Cursor;
 use std::time::Duration;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fencepost_linear::engine::{Answer, Budget, check};
+use fencepost_linear::engine::{CheckResult, Budget, check};
 use fencepost_linear::event::{Event, F, Kind, Process, Value};
 use fencepost_linear::formats::{Reader, write_edn, write_jsonl};
 use fencepost_linear::models::{Locks, Register};
@@ -75,7 +75,7 @@ fn search(criterion: &mut Criterion) {
         let operations = operations(&plan.events());
         group.bench_function(format!("{clients} clients"), |bencher| {
             let answer = || check(&Locks::OWNER, &operations, Budget::default()).unwrap();
-            bencher.iter(|| assert_eq!(answer(), Answer::Linearizable));
+            bencher.iter(|| assert_eq!(answer(), CheckResult::Linearizable));
         });
     }
     group.finish();
@@ -85,7 +85,7 @@ fn search(criterion: &mut Criterion) {
     let operations = operations(&events);
     group.bench_function("search", |bencher| {
         let answer = || check(&Locks::OWNER, &operations, Budget::default()).unwrap();
-        bencher.iter(|| assert!(matches!(answer(), Answer::Illegal(_))));
+        bencher.iter(|| assert!(matches!(answer(), CheckResult::Illegal(_))));
     });
     group.bench_function("monitor", |bencher| {
         bencher.iter(|| assert!(matches!(verdict(&events), Verdict::Illegal(_))));
@@ -114,7 +114,7 @@ fn logs(criterion: &mut Criterion) {
     group.bench_function("fencepost", |bencher| {
         bencher.iter(|| {
             let is_legal = |log: &&Vec<Operation>| {
-                check(&register, log, Budget::default()).unwrap() == Answer::Linearizable
+                check(&register, log, Budget::default()).unwrap() == CheckResult::Linearizable
             };
             all.iter().filter(is_legal).count()
         });
@@ -177,7 +177,7 @@ fn register(criterion: &mut Criterion) {
     let model = Register { initial: Value::Int(0) };
     let mut group = criterion.benchmark_group("a register, 100 operations, 5 clients");
     group.bench_function("fencepost", |bencher| {
-        bencher.iter(|| assert_eq!(check(&model, &ours, Budget::default()).unwrap(), Answer::Linearizable));
+        bencher.iter(|| assert_eq!(check(&model, &ours, Budget::default()).unwrap(), CheckResult::Linearizable));
     });
     group.bench_function("stateright", |bencher| bencher.iter(|| assert!(theirs.is_consistent())));
     group.finish();

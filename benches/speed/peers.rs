@@ -8,7 +8,7 @@ use super::{chart, heap, native, timing, turmoil};
 
 const ROUNDS: usize = 9;
 
-/// Somebody who does a job, and how much of it is done in one round.
+/// A simulator under test, and its amount of work per round.
 struct Entry {
     job: &'static str,
     by: &'static str,
@@ -35,7 +35,7 @@ impl Entries {
     }
 }
 
-/// The same job for everybody. Who is slower does less of it.
+/// One workload for all simulators. Slower ones run fewer iterations.
 fn entries() -> Entries {
     let patient = |job| Job { patience: Some(Duration::from_millis(50)), ..job };
     let tiny = Job { clients: 5, questions: 20, ..Job::default() };

@@ -8,12 +8,14 @@ use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::EdgeRef;
 
 use crate::model::Model;
-use crate::models::{Access, Deed, Locks, Register};
+use crate::models::{Access, LockOp, Locks, Register};
 use crate::operation::Operation;
+
+pub use crate::compat::cycle::*;
 
 /// An ordering constraint between two operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Before {
+pub struct OrderingEdge {
     /// Index of the earlier operation.
     pub first: usize,
     /// Index of the later operation.
@@ -26,11 +28,15 @@ pub struct Before {
 pub trait Orders: Model {
     /// Returns the constraints implied by the known ones. `is_before(a, b)` is `true` if operation `a` is
     /// already known to precede operation `b`.
-    fn follows(&self, operations: &[Operation], is_before: &dyn Fn(usize, usize) -> bool) -> Vec<Before>;
+    fn follows(
+        &self,
+        operations: &[Operation],
+        is_before: &dyn Fn(usize, usize) -> bool,
+    ) -> Vec<OrderingEdge>;
 }
 
 /// Returns the shortest cycle, or an empty vector if none is found. Intended for short histories.
-pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<Before> {
+pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<OrderingEdge> {
     let mut graph = DiGraph::<(), String>::new();
     let nodes: Vec<NodeIndex> = operations.iter().map(|_| graph.add_node(())).collect();
     for (first, one) in operations.iter().enumerate() {
@@ -51,11 +57,11 @@ pub fn find<M: Orders>(model: &M, operations: &[Operation]) -> Vec<Before> {
             return cycle;
         }
         let new = model.follows(operations, &|one, other| reach[one][other]);
-        let new: Vec<Before> = new.into_iter().filter(|it| !reach[it.first][it.then]).collect();
+        let new: Vec<OrderingEdge> = new.into_iter().filter(|it| !reach[it.first][it.then]).collect();
         if new.is_empty() {
             return Vec::new();
         }
-        for Before { first, then, since } in new {
+        for OrderingEdge { first, then, since } in new {
             graph.add_edge(nodes[first], nodes[then], since);
         }
     }
@@ -76,7 +82,7 @@ fn reachable(graph: &DiGraph<(), String>) -> Vec<Vec<bool>> {
     reach
 }
 
-fn shortest_cycle(graph: &DiGraph<(), String>, reach: &[Vec<bool>]) -> Option<Vec<Before>> {
+fn shortest_cycle(graph: &DiGraph<(), String>, reach: &[Vec<bool>]) -> Option<Vec<OrderingEdge>> {
     let cycle_through = |start: NodeIndex| {
         // Breadth-first search finds the shortest path back to `start`.
         let mut incoming = vec![None; graph.node_count()];
@@ -94,7 +100,7 @@ fn shortest_cycle(graph: &DiGraph<(), String>, reach: &[Vec<bool>]) -> Option<Ve
         loop {
             let edge = incoming[node.index()]?;
             let (first, then) = graph.edge_endpoints(edge)?;
-            cycle.push(Before { first: first.index(), then: then.index(), since: graph[edge].clone() });
+            cycle.push(OrderingEdge { first: first.index(), then: then.index(), since: graph[edge].clone() });
             node = first;
             if node == start {
                 cycle.reverse();
@@ -107,7 +113,11 @@ fn shortest_cycle(graph: &DiGraph<(), String>, reach: &[Vec<bool>]) -> Option<Ve
 }
 
 impl Orders for Register {
-    fn follows(&self, operations: &[Operation], is_before: &dyn Fn(usize, usize) -> bool) -> Vec<Before> {
+    fn follows(
+        &self,
+        operations: &[Operation],
+        is_before: &dyn Fn(usize, usize) -> bool,
+    ) -> Vec<OrderingEdge> {
         let actions: Vec<Option<Access>> =
             operations.iter().map(|it| self.action(it).ok().flatten()).collect();
         let written = |index: usize| match &actions[index] {
@@ -132,19 +142,19 @@ impl Orders for Register {
                 // The read observed the initial value.
                 [] if *value == self.initial => new.extend(others.map(|then| {
                     let since = format!("it reads the initial value {value}, which no operation writes");
-                    Before { first: read, then, since }
+                    OrderingEdge { first: read, then, since }
                 })),
                 [writer] if *value != self.initial => {
                     let since = format!("it is the only write of {value}, which the other reads");
-                    new.push(Before { first: writer, then: read, since });
+                    new.push(OrderingEdge { first: writer, then: read, since });
                     for other in others {
                         if is_before(writer, other) {
                             let since = format!("it reads {value}, which the other overwrites");
-                            new.push(Before { first: read, then: other, since });
+                            new.push(OrderingEdge { first: read, then: other, since });
                         }
                         if is_before(other, read) {
                             let since = format!("a read after both still returns {value}");
-                            new.push(Before { first: other, then: writer, since });
+                            new.push(OrderingEdge { first: other, then: writer, since });
                         }
                     }
                 }
@@ -156,18 +166,22 @@ impl Orders for Register {
 }
 
 impl Orders for Locks {
-    fn follows(&self, operations: &[Operation], is_before: &dyn Fn(usize, usize) -> bool) -> Vec<Before> {
+    fn follows(
+        &self,
+        operations: &[Operation],
+        is_before: &dyn Fn(usize, usize) -> bool,
+    ) -> Vec<OrderingEdge> {
         if self.permits > 1 {
             return Vec::new();
         }
         // Each acknowledged hold, as its acquire and its release, if any.
-        let is_op = |deed: Deed, index: usize| matches!(self.action(&operations[index]), Ok(Some(permit)) if permit.deed == deed);
+        let is_op = |deed: LockOp, index: usize| matches!(self.action(&operations[index]), Ok(Some(permit)) if permit.deed == deed);
         let hold = |unit: Vec<usize>| {
             let first = unit
                 .first()
                 .copied()
-                .filter(|index| is_op(Deed::Acquire, *index) && operations[*index].outcome.is_some())?;
-            Some((first, unit.iter().copied().rfind(|index| is_op(Deed::Release, *index))))
+                .filter(|index| is_op(LockOp::Acquire, *index) && operations[*index].outcome.is_some())?;
+            Some((first, unit.iter().copied().rfind(|index| is_op(LockOp::Release, *index))))
         };
         let holds: Vec<(usize, Option<usize>)> =
             self.units(operations).into_iter().filter_map(hold).collect();
@@ -175,7 +189,7 @@ impl Orders for Locks {
         for &(acquire, release) in &holds {
             new.extend(release.map(|release| {
                 let since = "an acquire precedes its release".to_owned();
-                Before { first: acquire, then: release, since }
+                OrderingEdge { first: acquire, then: release, since }
             }));
             for &(other, end) in holds.iter().filter(|(other, _)| *other != acquire) {
                 let comes_first = is_before(acquire, other) || end.is_some_and(|end| is_before(acquire, end));
@@ -184,8 +198,8 @@ impl Orders for Locks {
                         "the lock is exclusive, and this hold began before the other ended".to_owned();
                     // A hold without a release never ends, so the other hold must precede it.
                     new.push(match release {
-                        Some(release) => Before { first: release, then: other, since },
-                        None => Before {
+                        Some(release) => OrderingEdge { first: release, then: other, since },
+                        None => OrderingEdge {
                             first: end.unwrap_or(other),
                             then: acquire,
                             since: "the other hold is never released, so it must come last".to_owned(),

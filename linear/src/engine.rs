@@ -36,6 +36,8 @@ use erased::{Adapter, ErasedModel};
 pub use problem::NotUnderstood;
 use search::Paths;
 
+pub use crate::compat::engine::*;
+
 /// Histories of up to this many operations usually take less time to check than to hand to the thread pool.
 const SHORT_HISTORY: usize = 128;
 
@@ -76,7 +78,7 @@ impl Limits {
 
 /// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum CheckResult {
     /// The history is linearizable.
     Linearizable,
     /// The history is not linearizable.
@@ -104,12 +106,12 @@ pub struct Reached {
     /// Number of configurations stored at that point.
     pub configurations: usize,
     /// The limit that was exceeded.
-    pub why: Spent,
+    pub why: ExhaustedLimit,
 }
 
 /// An exhausted limit of a [`Budget`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Spent {
+pub enum ExhaustedLimit {
     /// The time limit.
     Time,
     /// The memory limit.
@@ -120,7 +122,11 @@ pub enum Spent {
 ///
 /// # Errors
 /// Returns [`NotUnderstood`] if the model does not support an operation.
-pub fn check<M: Model>(model: &M, operations: &[Operation], budget: Budget) -> Result<Answer, NotUnderstood> {
+pub fn check<M: Model>(
+    model: &M,
+    operations: &[Operation],
+    budget: Budget,
+) -> Result<CheckResult, NotUnderstood> {
     check_erased(&mut Adapter::new(model, operations.len()), operations, budget)
 }
 
@@ -128,7 +134,7 @@ fn check_erased(
     model: &mut dyn ErasedModel,
     operations: &[Operation],
     budget: Budget,
-) -> Result<Answer, NotUnderstood> {
+) -> Result<CheckResult, NotUnderstood> {
     let limits = Limits::new(budget);
     let partitions = problem::partition(model, operations)?;
     let run = |partition: &[usize], limits: &Limits| {
@@ -140,8 +146,8 @@ fn check_erased(
     if operations.len() <= SHORT_HISTORY {
         // A hard partition must not starve the others, so this attempt gives up at its first deadline check.
         let limits = Limits::new(Budget { time: Duration::ZERO, ..budget });
-        let answers: Vec<Answer> = partitions.iter().map(|partition| run(partition, &limits)).collect();
-        if !answers.iter().any(|answer| matches!(answer, Answer::Unknown(_))) {
+        let answers: Vec<CheckResult> = partitions.iter().map(|partition| run(partition, &limits)).collect();
+        if !answers.iter().any(|answer| matches!(answer, CheckResult::Unknown(_))) {
             return Ok(combine(answers, operations));
         }
     }
@@ -149,13 +155,15 @@ fn check_erased(
 }
 
 /// Combines the results of all partitions. The earliest violation in the history wins, whichever was found first.
-fn combine(answers: Vec<Answer>, operations: &[Operation]) -> Answer {
-    let rank = |answer: &Answer| match answer {
-        Answer::Illegal(stuck) => (0, operations[stuck.operation].outcome.as_ref().map(|outcome| outcome.at)),
-        Answer::Unknown(_) => (1, None),
-        Answer::Linearizable => (2, None),
+fn combine(answers: Vec<CheckResult>, operations: &[Operation]) -> CheckResult {
+    let rank = |answer: &CheckResult| match answer {
+        CheckResult::Illegal(stuck) => {
+            (0, operations[stuck.operation].outcome.as_ref().map(|outcome| outcome.at))
+        }
+        CheckResult::Unknown(_) => (1, None),
+        CheckResult::Linearizable => (2, None),
     };
-    answers.into_iter().min_by_key(rank).unwrap_or(Answer::Linearizable)
+    answers.into_iter().min_by_key(rank).unwrap_or(CheckResult::Linearizable)
 }
 
 /// Checks a history like [`check`], and records the longest partial linearization in [`Stuck::order`].
@@ -168,7 +176,7 @@ pub fn explain<M: Model>(
     model: &M,
     operations: &[Operation],
     budget: Budget,
-) -> Result<Answer, NotUnderstood> {
+) -> Result<CheckResult, NotUnderstood> {
     explain_erased(&mut Adapter::new(model, operations.len()), operations, budget)
 }
 
@@ -176,11 +184,11 @@ fn explain_erased(
     model: &mut dyn ErasedModel,
     operations: &[Operation],
     budget: Budget,
-) -> Result<Answer, NotUnderstood> {
+) -> Result<CheckResult, NotUnderstood> {
     let limits = Limits::new(budget);
     let partitions = problem::partition(model, operations)?;
     let mut answers = partitions
         .iter()
         .map(|partition| search::run(model, operations, partition, &limits, Paths::enabled()));
-    Ok(answers.find(|answer| *answer != Answer::Linearizable).unwrap_or(Answer::Linearizable))
+    Ok(answers.find(|answer| *answer != CheckResult::Linearizable).unwrap_or(CheckResult::Linearizable))
 }

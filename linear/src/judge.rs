@@ -7,7 +7,7 @@ use std::io;
 
 use thiserror::Error;
 
-use crate::cycle::Before;
+use crate::cycle::OrderingEdge;
 use crate::data::{Account, Elements};
 use crate::engine::{Budget, NotUnderstood};
 use crate::event::{Event, Value};
@@ -17,6 +17,8 @@ use crate::models::Locks;
 use crate::monitor::{Monitor, Verdict as MonitorVerdict, Violation};
 use crate::operation::{Contradiction, Operation, Pairing};
 use infer::infer_model;
+
+pub use crate::compat::judge::*;
 
 /// Names and descriptions of the built-in models.
 pub const MODELS: &[(&str, &str)] = &[
@@ -38,7 +40,7 @@ pub const MODELS: &[(&str, &str)] = &[
 
 /// Options for [`judge`].
 #[derive(Clone, Debug)]
-pub struct Question {
+pub struct CheckOptions {
     /// A name from [`MODELS`], or `None` to infer the model from the history.
     pub model: Option<String>,
     /// The initial value of a register, or the initial balance of a ledger.
@@ -55,9 +57,9 @@ pub struct Question {
     pub budget: Budget,
 }
 
-impl Default for Question {
+impl Default for CheckOptions {
     fn default() -> Self {
-        Question {
+        CheckOptions {
             model: None,
             initial: Value::Nil,
             permits: 2,
@@ -124,7 +126,7 @@ pub struct Impossible {
     /// Whether the counterexample cannot be shrunk further.
     pub is_minimal: bool,
     /// A cycle of ordering constraints that explains the violation. Empty if none was found.
-    pub circle: Vec<Before>,
+    pub circle: Vec<OrderingEdge>,
 }
 
 /// An input error that prevents a verdict.
@@ -161,7 +163,7 @@ impl BadHistory {
 /// Returns [`BadHistory`] if the history or the options are invalid.
 pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
     mut open: impl FnMut() -> io::Result<I>,
-    options: &Question,
+    options: &CheckOptions,
 ) -> Result<Judgement, BadHistory> {
     let mut read = || {
         let events =

@@ -17,7 +17,7 @@
 use std::collections::BTreeMap;
 
 use crate::event::{F, Lock, Name};
-use crate::models::{Deed, lock_of, lock_op, owner_of, validate_value};
+use crate::models::{LockOp, lock_of, lock_op, owner_of, validate_value};
 use crate::operation::{Moment, Operation};
 
 /// An acknowledged lease grant.
@@ -72,7 +72,7 @@ pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, S
         let invoked_ns = time(operation.invoked)?;
         let last = grants.iter_mut().rfind(|grant| grant.client == client);
         match (deed, &operation.outcome) {
-            (Deed::Acquire, Some(outcome)) => {
+            (LockOp::Acquire, Some(outcome)) => {
                 time(outcome.at)?;
                 let ttl_ns = recorded_ttl_ns.or(ttl_ns).ok_or_else(|| {
                     format!("line {line}: missing lease duration: add `ttl` to the value, or pass --ttl")
@@ -92,10 +92,10 @@ pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, S
                     released_ns: None,
                 });
             }
-            (Deed::Renew, Some(_)) => {
+            (LockOp::Renew, Some(_)) => {
                 last.into_iter().for_each(|grant| grant.renewed_ns = grant.renewed_ns.max(Some(invoked_ns)))
             }
-            (Deed::Release, _) => last.into_iter().for_each(|grant| {
+            (LockOp::Release, _) => last.into_iter().for_each(|grant| {
                 grant.released_ns.get_or_insert(invoked_ns);
             }),
             _ => {}

@@ -5,6 +5,8 @@
 mod locks;
 mod registers;
 
-pub use locks::{Deed, Locks, Permit};
+pub use locks::{LockOp, Locks, Permit};
 pub(crate) use locks::{lock_of, lock_op, owner_of, require_token, token_of, validate_value};
 pub use registers::{Access, Edit, KeyValue, MultiRegister, Register, Set};
+
+pub use crate::compat::models::*;

@@ -38,9 +38,11 @@ use std::fmt;
 use rustc_hash::FxHashMap;
 
 use crate::event::{Event, Kind, Lock, Name, Process, Value};
-use crate::models::{Deed, Locks, lock_op, require_token, token_of, validate_value};
+use crate::models::{LockOp, Locks, lock_op, require_token, token_of, validate_value};
 use crate::operation::{Contradiction, Moment};
 use lock_state::{LockState, Problem};
+
+pub use crate::compat::monitor::*;
 
 /// The result of monitoring a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +61,7 @@ pub struct Violation {
     /// The affected lock.
     pub lock: Name,
     /// The kind of violation, with the operations involved.
-    pub wrong: Wrong,
+    pub wrong: ViolationKind,
 }
 
 /// An acknowledged acquisition of a lock.
@@ -77,7 +79,7 @@ pub struct Hold {
 
 /// The kind of a [`Violation`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wrong {
+pub enum ViolationKind {
     /// A client acquired the lock while no permit was free.
     Overlap {
         /// The existing hold.
@@ -117,7 +119,7 @@ pub struct Monitor {
 #[derive(Clone, Copy, Debug)]
 enum ProcessState {
     Pending {
-        deed: Deed,
+        deed: LockOp,
         lock: u32,
         owner: u32,
         at: Moment,
@@ -191,7 +193,7 @@ impl Monitor {
         let token = token_of(&event.value);
         if event.kind == Kind::Ok {
             validate_value(&event.value).map_err(not_understood)?;
-            if self.rules.fenced && deed == Deed::Acquire {
+            if self.rules.fenced && deed == LockOp::Acquire {
                 require_token(token).map_err(not_understood)?;
             }
         }
@@ -203,16 +205,16 @@ impl Monitor {
             return Ok(());
         }
         let result = match (deed, event.kind) {
-            (Deed::Acquire, Kind::Ok) => state.record_acquire(owner, [invoked, at], token),
-            (Deed::Acquire, kind) => state.record_unconfirmed_acquire(owner, kind == Kind::Info),
-            (Deed::Renew, Kind::Ok) if !was_holder && !state.is_held_by(owner) => Err(Problem::Undecided),
-            (Deed::Renew, _) => Ok(()),
-            (Deed::Release, Kind::Ok) => state.record_release(owner, [invoked, at]),
-            (Deed::Release, kind) => state.record_unconfirmed_release(owner, kind == Kind::Info),
+            (LockOp::Acquire, Kind::Ok) => state.record_acquire(owner, [invoked, at], token),
+            (LockOp::Acquire, kind) => state.record_unconfirmed_acquire(owner, kind == Kind::Info),
+            (LockOp::Renew, Kind::Ok) if !was_holder && !state.is_held_by(owner) => Err(Problem::Undecided),
+            (LockOp::Renew, _) => Ok(()),
+            (LockOp::Release, Kind::Ok) => state.record_release(owner, [invoked, at]),
+            (LockOp::Release, kind) => state.record_unconfirmed_release(owner, kind == Kind::Info),
         };
         match result {
             Ok(()) => {}
-            Err(Problem::Wrong(wrong)) => {
+            Err(Problem::Violation(wrong)) => {
                 self.violation = Some(Violation { lock: state.name.clone(), wrong: *wrong })
             }
             Err(Problem::Undecided) => state.is_undecided = true,
@@ -276,19 +278,19 @@ impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Violation { lock, wrong } = self;
         match wrong {
-            Wrong::Overlap { had, got } => write!(
+            ViolationKind::Overlap { had, got } => write!(
                 f,
                 "client {} acquired lock {lock} (line {}) while client {} held it (since line {})",
                 got.client, got.granted.line, had.client, had.granted.line
             ),
-            Wrong::NotHeld { client, released } => {
+            ViolationKind::NotHeld { client, released } => {
                 write!(
                     f,
                     "client {client} released lock {lock} (line {}) without holding it",
                     released[1].line
                 )
             }
-            Wrong::Token { before, after } => write!(
+            ViolationKind::Token { before, after } => write!(
                 f,
                 "client {} acquired lock {lock} with token {} (line {}), after client {} had acquired it \
                  with token {} (line {})",

@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use crate::engine::{Answer, Budget, check};
+use crate::engine::{Budget, CheckResult, check};
 use crate::model::Model;
 use crate::operation::{Moment, Operation};
 
@@ -29,7 +29,7 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
     let mut remaining: Vec<Operation> = partition.map(|it| truncate(it, end)).collect();
     let is_illegal = |operations: &[Operation]| {
         let budget = Budget { time: deadline.saturating_duration_since(Instant::now()), ..budget };
-        matches!(check(model, operations, budget), Ok(Answer::Illegal(_)))
+        matches!(check(model, operations, budget), Ok(CheckResult::Illegal(_)))
     };
     if !is_illegal(&remaining) {
         return Witness { operations: operations.to_vec(), is_minimal: false };

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-use fencepost_linear::engine::{Answer, check};
+use fencepost_linear::engine::{CheckResult, check};
 use fencepost_linear::event::Value;
 use fencepost_linear::formats::Reader;
 use fencepost_linear::models::{KeyValue, Locks, MultiRegister, Register};
@@ -51,8 +51,8 @@ fn verdicts_match_the_known_ones() {
         };
         let answer = answer.unwrap();
         match expected {
-            "linearizable" => assert_eq!(answer, Answer::Linearizable, "{file}"),
-            "not-linearizable" => assert!(matches!(answer, Answer::Illegal(_)), "{file}: {answer:?}"),
+            "linearizable" => assert_eq!(answer, CheckResult::Linearizable, "{file}"),
+            "not-linearizable" => assert!(matches!(answer, CheckResult::Illegal(_)), "{file}: {answer:?}"),
             _ => assert!(operations.is_empty(), "{file} is empty"),
         }
         count += 1;
@@ -80,7 +80,7 @@ fn the_first_nonlinearizable_operation_matches_the_known_one() {
         } else {
             check(&Register { initial: Value::Int(0) }, &operations, PATIENT)
         };
-        let Answer::Illegal(stuck) = answer.unwrap() else { panic!("{file}") };
+        let CheckResult::Illegal(stuck) = answer.unwrap() else { panic!("{file}") };
         assert_eq!(operations[stuck.operation].outcome.as_ref().unwrap().at.index, index, "{file}");
     }
 }

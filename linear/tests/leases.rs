@@ -4,7 +4,7 @@ use std::io::Cursor;
 
 use fencepost_linear::event::{F, Lock, Name, Process, Value};
 use fencepost_linear::formats::Reader;
-use fencepost_linear::judge::{self, Judgement, Question, judge};
+use fencepost_linear::judge::{self, CheckOptions, Judgement, judge};
 use fencepost_linear::lease::{Verdict, check};
 use fencepost_linear::operation::{Moment, Operation, Outcome};
 use proptest::collection::vec;
@@ -116,7 +116,8 @@ fn two_leases(ttl: &str) -> Result<Judgement, String> {
     };
     let text =
         line(1, "invoke", 1_000) + &line(1, "ok", 1_001) + &line(2, "invoke", 2_000) + &line(2, "ok", 2_001);
-    judge(|| Reader::new(Cursor::new(text.clone())), &Question::default()).map_err(|error| error.to_string())
+    judge(|| Reader::new(Cursor::new(text.clone())), &CheckOptions::default())
+        .map_err(|error| error.to_string())
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencepost_linear::engine::{Answer, Budget, check};
+use fencepost_linear::engine::{Budget, CheckResult, check};
 use fencepost_linear::event::{F, Process, Value};
 use fencepost_linear::models::KeyValue;
 use fencepost_linear::operation::{Moment, Operation, Outcome};
@@ -23,7 +23,7 @@ fn operation(key: &str, f: F, text: &str, span: [u64; 2]) -> Operation {
 
 fn failing_operation(history: &[Operation]) -> usize {
     match check(&KeyValue, history, PATIENT).unwrap() {
-        Answer::Illegal(stuck) => stuck.operation,
+        CheckResult::Illegal(stuck) => stuck.operation,
         other => panic!("{other:?}"),
     }
 }
@@ -40,6 +40,6 @@ fn a_hard_partition_gets_the_full_budget() {
     let mut history: Vec<_> = (0..7).map(|n| operation("a", F::Append, &n.to_string(), [n, 7 + n])).collect();
     history.extend([operation("a", F::Get, "x", [14, 15]), operation("b", F::Put, "x", [16, 17])]);
     let no_time = Budget { time: Duration::ZERO, ..PATIENT };
-    assert!(matches!(check(&KeyValue, &history, no_time), Ok(Answer::Unknown(_))));
+    assert!(matches!(check(&KeyValue, &history, no_time), Ok(CheckResult::Unknown(_))));
     assert_eq!(failing_operation(&history), 7);
 }

@@ -1,6 +1,6 @@
 //! On random histories, the engine agrees with an exhaustive search, and the monitors agree with the engine.
 
-use fencepost_linear::engine::{Answer, check};
+use fencepost_linear::engine::{CheckResult, check};
 use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
 use fencepost_linear::model::Model;
 use fencepost_linear::models::{KeyValue, Locks, MultiRegister, Register, Set};
@@ -88,7 +88,7 @@ pub fn operations(events: &[Event]) -> Vec<Operation> {
 fn agrees<M: Model>(model: &M, drafts: &[Draft], say: Say) -> Result<(), TestCaseError> {
     let operations = operations(&events(drafts, say));
     let answer = check(model, &operations, PATIENT).unwrap();
-    prop_assert_eq!(answer == Answer::Linearizable, is_linearizable(model, &operations), "{:?}", answer);
+    prop_assert_eq!(answer == CheckResult::Linearizable, is_linearizable(model, &operations), "{:?}", answer);
     Ok(())
 }
 
@@ -184,7 +184,7 @@ fn monitors_agree(rules: Locks, drafts: &[Draft]) -> Result<(), TestCaseError> {
                 .collect();
             prop_assert_eq!(
                 verdict == Verdict::Linearizable,
-                answer == Answer::Linearizable,
+                answer == CheckResult::Linearizable,
                 "{:?} {:?} {:#?}",
                 verdict,
                 answer,

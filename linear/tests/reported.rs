@@ -3,10 +3,10 @@
 use std::io::Cursor;
 
 use fencepost_linear::formats::Reader;
-use fencepost_linear::judge::{BadHistory, Judgement, Question, Verdict, Why, judge};
+use fencepost_linear::judge::{BadHistory, CheckOptions, Judgement, Verdict, Why, judge};
 
 fn judged(text: &str, model: &str) -> Result<Judgement, BadHistory> {
-    let question = Question { model: Some(model.to_owned()), ..Question::default() };
+    let question = CheckOptions { model: Some(model.to_owned()), ..CheckOptions::default() };
     judge(|| Reader::new(Cursor::new(text.to_owned())), &question)
 }
 
@@ -108,7 +108,7 @@ fn the_initial_value_is_not_inferred() {
     let text = lines(&[(1, "invoke", "read", "nil"), (1, "ok", "read", "2")]);
     assert!(matches!(verdict(&text, "register"), Verdict::Illegal(_)));
     let initial = fencepost_linear::formats::value("2").unwrap();
-    let question = Question { model: Some("register".to_owned()), initial, ..Question::default() };
+    let question = CheckOptions { model: Some("register".to_owned()), initial, ..CheckOptions::default() };
     assert_eq!(judge(|| Reader::new(Cursor::new(text.clone())), &question).unwrap().verdict, Verdict::Legal);
 }
 

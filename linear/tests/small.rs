@@ -1,6 +1,6 @@
 //! Shrinking yields a minimal counterexample: it is not linearizable, and no unit can be removed.
 
-use fencepost_linear::engine::{Answer, check};
+use fencepost_linear::engine::{CheckResult, check};
 use fencepost_linear::model::Model;
 use fencepost_linear::models::{Locks, Register};
 use fencepost_linear::operation::Operation;
@@ -11,7 +11,7 @@ use crate::oracle::{PATIENT, is_linearizable};
 use crate::random::{Say, drafts, events, lock, operations, polite, register};
 
 fn is_smallest<M: Model>(model: &M, operations: &[Operation]) -> Result<(), TestCaseError> {
-    let Answer::Illegal(stuck) = check(model, operations, PATIENT).unwrap() else { return Ok(()) };
+    let CheckResult::Illegal(stuck) = check(model, operations, PATIENT).unwrap() else { return Ok(()) };
     let witness = shrink(model, operations, stuck.operation, PATIENT);
     prop_assert!(witness.is_minimal);
     prop_assert!(!is_linearizable(model, &witness.operations));

@@ -4,10 +4,10 @@ use std::io::Cursor;
 
 use fencepost_linear::event::Value;
 use fencepost_linear::formats::Reader;
-use fencepost_linear::judge::{Judgement, Question, Verdict, judge};
+use fencepost_linear::judge::{CheckOptions, Judgement, Verdict, judge};
 
 /// Each line has a process, an event type, a function and a value.
-fn check_lines(lines: &str, question: &Question) -> Result<Judgement, String> {
+fn check_lines(lines: &str, question: &CheckOptions) -> Result<Judgement, String> {
     let line = |line: &str| {
         let [process, kind, f, value] = line.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
             panic!("{line}")
@@ -18,12 +18,12 @@ fn check_lines(lines: &str, question: &Question) -> Result<Judgement, String> {
     judge(|| Reader::new(Cursor::new(text.clone())), question).map_err(|error| error.to_string())
 }
 
-fn of(model: &str) -> Question {
-    Question { model: Some(model.to_owned()), ..Question::default() }
+fn of(model: &str) -> CheckOptions {
+    CheckOptions { model: Some(model.to_owned()), ..CheckOptions::default() }
 }
 
 #[track_caller]
-fn assert_rejected(lines: &str, question: &Question, words: &str) {
+fn assert_rejected(lines: &str, question: &CheckOptions, words: &str) {
     let error = check_lines(lines, question).unwrap_err();
     assert!(error.contains(words), "{error}");
 }
@@ -39,7 +39,7 @@ fn a_renewal_is_not_a_release() {
         "{renewed}\n1 invoke release {{\"owner\":\"a\"}}\n1 ok release null\n1 invoke renew {{\"owner\":\"a\"}}\n1 ok renew null"
     );
     for model in LOCKS {
-        let question = Question { permits: 1, ..of(model) };
+        let question = CheckOptions { permits: 1, ..of(model) };
         let verdict = |lines: &str| check_lines(lines, &question).unwrap().verdict;
         assert_eq!(verdict(renewed), Verdict::Legal, "{model}");
         assert!(matches!(verdict(&both), Verdict::Illegal(_)), "{model}: two have it");
@@ -77,7 +77,7 @@ fn tokens_are_checked_if_present() {
     let falls = "1 invoke acquire {\"lock\":\"orders\"}\n1 ok acquire {\"token\":17}\n1 invoke release null\n1 ok release null\n\
                  2 invoke acquire {\"lock\":\"orders\"}\n2 ok acquire {\"token\":5}";
     let falls = falls.replace("release null", "release {\"lock\":\"orders\"}");
-    let judgement = check_lines(&falls, &Question::default()).unwrap();
+    let judgement = check_lines(&falls, &CheckOptions::default()).unwrap();
     assert_eq!(judgement.model, "fenced-mutex");
     assert!(matches!(judgement.verdict, Verdict::Illegal(_)));
     let bare = falls.replace("{\"token\":17}", "17").replace("{\"token\":5}", "5");
@@ -94,7 +94,7 @@ fn ledger_arithmetic_does_not_overflow() {
             "1 invoke debit {{\"id\":7,\"amount\":{amount}}}\n1 ok debit null\n1 invoke read null\n1 ok read {{\"balance\":880,\"debits\":[7]}}"
         );
         for initial in [i64::MIN, i64::MAX] {
-            let question = Question { initial: Value::Int(initial), ..of("ledger") };
+            let question = CheckOptions { initial: Value::Int(initial), ..of("ledger") };
             assert!(matches!(check_lines(&lines, &question).unwrap().verdict, Verdict::Illegal(_)));
         }
     }
@@ -116,7 +116,7 @@ fn other_models_reject_unsupported_input() {
     );
     let initial = Value::text("foo");
     for (model, lines) in [("ledger", "1 invoke read null"), ("multi-register", "1 invoke txn []")] {
-        assert_rejected(lines, &Question { initial: initial.clone(), ..of(model) }, ", not \"foo\"");
+        assert_rejected(lines, &CheckOptions { initial: initial.clone(), ..of(model) }, ", not \"foo\"");
     }
-    assert_rejected(lock, &Question { permits: 0, ..of("semaphore") }, "--permits");
+    assert_rejected(lock, &CheckOptions { permits: 0, ..of("semaphore") }, "--permits");
 }

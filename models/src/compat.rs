@@ -8,51 +8,52 @@ use fencepost_checker::history::{Charge, Charged, Hold, JobId, Value, Write};
 use fencepost_sim::Node;
 
 use crate::client::journal::Journal;
-use crate::client::ledger::{LedgerClient, Question, Refusal};
-use crate::client::lock::{Ask, Lock};
+use crate::client::ledger::{LedgerClient, LedgerQuery, Refusal};
+use crate::client::lock::{Lock, RequestContext};
 use crate::client::session::Held;
 use crate::harness::config::RunConfig;
-use crate::recording::recorder::Scribe;
+use crate::recording::recorder::WorkerRecorder;
 
 /// Former top-level modules, re-exported from the crate root.
 pub(crate) mod modules {
     macro_rules! moved {
-        ($($old:ident => $group:ident::$new:ident,)*) => {$(
+        ($($old:ident => $group:ident::$new:ident $({ $($renamed:ident as $former:ident),* })?,)*) => {$(
             #[doc(hidden)]
             #[deprecated = concat!("moved to `", stringify!($group), "::", stringify!($new), "`")]
             pub mod $old {
                 pub use crate::$group::$new::*;
+                $(pub use crate::$group::$new::{$($renamed as $former),*};)?
             }
         )*};
     }
 
     moved! {
-        aims => base::aims,
+        aims => base::aims { FaultTargets as Aims },
         chubby => systems::chubby,
-        config => harness::config,
+        config => harness::config { Reseed as Turn },
         consul => systems::consul,
         downstream => resources::downstream,
         etcd => systems::etcd,
         fence => resources::fence,
         kubernetes => systems::kubernetes,
-        lock => client::lock,
+        lock => client::lock { ClientMisuse as Slip, DataPlacement as Data, RequestContext as Ask },
         none => systems::none,
         postgres => systems::postgres,
-        recorder => recording::recorder,
+        recorder => recording::recorder { WorkerRecorder as Scribe },
         redis => systems::redis,
-        resource => resources::access,
+        resource => resources::access { ResourceAccess as Way, ResourceConnection as Door },
         rpc => base::rpc,
         run => harness::run,
         session => client::session,
         setting => base::setting,
-        tenures => recording::tenures,
+        tenures => recording::tenures { TenureObserver as Hears },
         zookeeper => systems::zookeeper,
     }
 
     #[doc(hidden)]
     #[deprecated = "split into `resources::ledger` and `client::ledger`"]
     pub mod ledger {
-        pub use crate::client::ledger::*;
+        pub use crate::client::ledger::{LedgerQuery as Question, *};
         pub use crate::resources::ledger::*;
     }
 }
@@ -101,7 +102,7 @@ pub(crate) mod catalogue {
         &[("grant", "a client learns that it holds the lock"), ("release", "a client releases the lock")];
 }
 
-impl Ask {
+impl RequestContext {
     #[doc(hidden)]
     #[deprecated = "use `use_another_hold`"]
     pub fn another_hold(&self) -> Hold {
@@ -114,14 +115,14 @@ impl Ask {
 impl LedgerClient {
     #[doc(hidden)]
     #[deprecated = "the harness creates the ledger client of each worker"]
-    pub fn new(node: &Node, scribe: &Scribe, config: &RunConfig) -> Self {
+    pub fn new(node: &Node, scribe: &WorkerRecorder, config: &RunConfig) -> Self {
         Self::with_journal(node, scribe, config, &Rc::new(Journal::new(Vec::new())))
     }
 
     #[doc(hidden)]
     #[deprecated = "use `read` with `Question::IsCharged`"]
     pub async fn charged<L: Lock>(&self, held: &Held<L>, invoice: JobId) -> Result<Charged, Refusal> {
-        match self.read(held, invoice, Question::IsCharged).await? {
+        match self.read(held, invoice, LedgerQuery::IsCharged).await? {
             Value::Charged(charged) => Ok(charged),
             other => unreachable!("unexpected ledger response: {other:?}"),
         }
@@ -138,4 +139,25 @@ impl LedgerClient {
     pub async fn charge<L: Lock>(&self, held: &Held<L>, charge: Charge) -> Result<(), Refusal> {
         self.change(held, charge.debit.invoice, Value::Charge(charge), None).await
     }
+}
+
+pub(crate) mod consensus {
+    #[doc(hidden)]
+    #[deprecated = "renamed to `LeaderStatus`"]
+    pub use crate::consensus::LeaderStatus as Standing;
+    #[doc(hidden)]
+    #[deprecated = "renamed to `LessorConfig`"]
+    pub use crate::consensus::LessorConfig as Terms;
+}
+
+pub(crate) mod raft {
+    #[doc(hidden)]
+    #[deprecated = "renamed to `Config`"]
+    pub use crate::consensus::raft::Config as Rules;
+    #[doc(hidden)]
+    #[deprecated = "renamed to `LogPosition`"]
+    pub use crate::consensus::raft::LogPosition as Place;
+    #[doc(hidden)]
+    #[deprecated = "renamed to `RandomSource`"]
+    pub use crate::consensus::raft::RandomSource as Dice;
 }

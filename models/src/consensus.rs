@@ -23,8 +23,10 @@ pub use flaw::Flaw;
 pub use group::{Applied, Group, Machine};
 pub use ids::Ids;
 pub use invariants::{Breach, Invariant};
-pub use lessor::{LeaseId, Leased, Lessor, NotLeader, Terms};
-pub use member::{Member, Standing, Standing as LeaderStatus};
+pub use lessor::{LeaseId, Leased, Lessor, LessorConfig, NotLeader};
+pub use member::{LeaderStatus, Member};
+
+pub use crate::compat::consensus::*;
 
 /// The fault-target role of the Raft leader.
 pub const LEADER: Role =

@@ -11,9 +11,9 @@ use std::fmt::Debug;
 
 use fencepost_checker::history::{Debit, FenceMode, FencePromise, Value};
 
-use crate::base::aims::Aims;
+use crate::base::aims::FaultTargets;
 use crate::client::journal::Journal;
-use crate::client::ledger::Question;
+use crate::client::ledger::LedgerQuery;
 use crate::resources::downstream;
 use crate::resources::fence::FENCES;
 
@@ -87,7 +87,7 @@ pub enum Pace {
 pub(crate) trait Steps: Debug + Sync {
     /// Returns the query to run before the work, if any. `is_redo` means that the worker is repeating an
     /// indeterminate job without checking its outcome.
-    fn query(&self, is_redo: bool) -> Option<Question>;
+    fn query(&self, is_redo: bool) -> Option<LedgerQuery>;
 
     /// Returns `true` if the query response and the journal show that the job is already done.
     fn is_done(&self, response: &Value, journal: &Journal) -> bool;
@@ -116,8 +116,8 @@ impl WorkloadInfo {
 
     /// Returns the fault targets of the services that the workload calls, excluding the ledger.
     #[doc(alias = "fault_targets")]
-    pub fn aims(&self) -> &'static Aims {
-        if self.calls_downstream { &downstream::AIMS } else { &Aims::NOTHING }
+    pub fn aims(&self) -> &'static FaultTargets {
+        if self.calls_downstream { &downstream::AIMS } else { &FaultTargets::NOTHING }
     }
 }
 

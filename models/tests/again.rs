@@ -6,7 +6,7 @@ use fencepost_checker::history::{DebitId, Event, FenceMode, Record, RefuseReason
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 /// Configures one client with a 1 s timeout, whose first write or charge is delayed by 2 s.
 fn run_with(retry_writes: RetryPolicy, workload: &str, fence: FenceMode) -> RunOutput {
@@ -14,9 +14,9 @@ fn run_with(retry_writes: RetryPolicy, workload: &str, fence: FenceMode) -> RunO
     let mut config = RunConfig::new(1, lock, workload, fence);
     (config.clients, config.jobs, config.retry_writes) = (1, 1, retry_writes);
     config.faults = vec![Fault {
-        what: What::HoldMessage { to: Target::Node("ledger".to_owned()) },
+        what: FaultKind::HoldMessage { to: Target::Node("ledger".to_owned()) },
         target: Target::Node("client-1".to_owned()),
-        when: When::Point { name: "before-write".to_owned(), passing: 1 },
+        when: Trigger::Point { name: "before-write".to_owned(), passing: 1 },
         lasts_ns: Some(Duration::from_secs(2).as_nanos() as i64),
     }];
     run(&config)
@@ -81,9 +81,9 @@ fn recompute_observes_a_write_that_has_since_been_applied() {
     (config.clients, config.jobs, config.retry_writes) = (1, 1, RetryPolicy::Recompute);
     // The response is lost, not the write.
     config.faults = vec![Fault {
-        what: What::HoldMessage { to: Target::Node("client-1".to_owned()) },
+        what: FaultKind::HoldMessage { to: Target::Node("client-1".to_owned()) },
         target: Target::Node("ledger".to_owned()),
-        when: When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 100_000_000 },
+        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 100_000_000 },
         lasts_ns: Some(Duration::from_secs(20).as_nanos() as i64),
     }];
     let output = run(&config);

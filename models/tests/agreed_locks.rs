@@ -9,7 +9,7 @@ use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -40,13 +40,13 @@ fn role(name: &str) -> Target {
 }
 
 fn pause(target: &str, point: &str, lasts_s: i64) -> Fault {
-    let when = When::Point { name: point.to_owned(), passing: 1 };
-    let (what, lasts_ns) = (What::Pause { cause: PauseCause::Gc }, Some(lasts_s * SECOND));
+    let when = Trigger::Point { name: point.to_owned(), passing: 1 };
+    let (what, lasts_ns) = (FaultKind::Pause { cause: PauseCause::Gc }, Some(lasts_s * SECOND));
     Fault { what, target: role(target), when, lasts_ns }
 }
 
-fn after_grant(what: What, target: Target, after_s: i64, lasts_s: i64) -> Fault {
-    let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_s * SECOND };
+fn after_grant(what: FaultKind, target: Target, after_s: i64, lasts_s: i64) -> Fault {
+    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_s * SECOND };
     Fault { what, target, when, lasts_ns: Some(lasts_s * SECOND) }
 }
 
@@ -89,7 +89,7 @@ fn a_client_in_jeopardy_continues_when_a_master_responds() {
     for (outage_s, expected) in [(20, 2), (70, 3)] {
         let mut config = two_clients("chubby", 12, 14);
         let most = Target::Some { role: "server".to_owned(), share: Share::Majority };
-        config.faults = vec![after_grant(What::Kill, most, 1, outage_s)];
+        config.faults = vec![after_grant(FaultKind::Kill, most, 1, outage_s)];
         let (output, analysis) = judged(&config);
         assert_eq!(grants(&output), expected, "after {outage_s} s");
         assert_eq!(analysis.counts.double_holders, 0);
@@ -115,7 +115,7 @@ fn while_a_call_hangs_for_a_minute_there_are_two_leaders_for_45_seconds() {
         let mut config = two_clients(lock, 15, 100);
         config.renewals = 7;
         let servers = Target::Some { role: "server".to_owned(), share: Share::All };
-        config.faults = vec![after_grant(What::HoldMessage { to: servers }, role("holder"), 1, 60)];
+        config.faults = vec![after_grant(FaultKind::HoldMessage { to: servers }, role("holder"), 1, 60)];
         let (_, analysis) = judged(&config);
         let both_s = analysis.times.double_holder_ns / SECOND.unsigned_abs();
         assert!(expected_s.contains(&both_s), "{lock}: {both_s} s");
@@ -127,7 +127,7 @@ fn while_a_call_hangs_for_a_minute_there_are_two_leaders_for_45_seconds() {
 fn a_resumed_leader_keeps_leading_until_its_renew_deadline() {
     let mut config = two_clients("kubernetes", 15, 100);
     config.renewals = 7;
-    config.faults = vec![after_grant(What::Pause { cause: PauseCause::Gc }, role("holder"), 5, 25)];
+    config.faults = vec![after_grant(FaultKind::Pause { cause: PauseCause::Gc }, role("holder"), 5, 25)];
     let (output, analysis) = judged(&config);
     let resumed = |event: &Event| matches!(event, Event::Nemesis(Nemesis::Resume { .. }));
     let stopped = |event: &Event| matches!(event, Event::Cease(_));
@@ -146,7 +146,12 @@ fn a_step_of_the_leaders_clock_cuts_the_lock_delay_short() {
         // Its session ends at 20 s.
         config.faults = vec![pause("holder", "before-write", 45)];
         if by_s > 0 {
-            config.faults.push(after_grant(What::ClockStep { by_ns: by_s * SECOND }, role("leader"), 24, 60));
+            config.faults.push(after_grant(
+                FaultKind::ClockStep { by_ns: by_s * SECOND },
+                role("leader"),
+                24,
+                60,
+            ));
         }
         let (_, analysis) = judged(&config);
         assert_eq!((analysis.contract.delay, analysis.contract.exclusion), (expected, Line::Kept));
@@ -157,7 +162,7 @@ fn a_step_of_the_leaders_clock_cuts_the_lock_delay_short() {
 #[test]
 fn a_waiter_whose_session_has_ended_begins_a_new_one() {
     let mut config = two_clients("consul-no-delay", 10, 25);
-    config.faults = vec![after_grant(What::Pause { cause: PauseCause::Gc }, role("waiter"), 1, 35)];
+    config.faults = vec![after_grant(FaultKind::Pause { cause: PauseCause::Gc }, role("waiter"), 1, 35)];
     let (output, _) = judged(&config);
     assert_eq!(grants(&output), 2);
 }
@@ -180,8 +185,8 @@ fn a_leader_unaware_of_its_election_does_not_wait_for_itself() {
     let mut config = two_clients("kubernetes", 15, 1);
     (config.clients, config.jobs, config.renewals) = (1, 2, 7);
     let target = Target::Some { role: "server".to_owned(), share: Share::All };
-    let when = When::Event { name: "release".to_owned(), occurrence: 1, after_ns: SECOND / 30 };
-    let what = What::SlowDisk { by_ns: 6 * SECOND };
+    let when = Trigger::Event { name: "release".to_owned(), occurrence: 1, after_ns: SECOND / 30 };
+    let what = FaultKind::SlowDisk { by_ns: 6 * SECOND };
     config.faults = vec![Fault { what, target, when, lasts_ns: Some(4 * SECOND) }];
     let (output, _) = judged(&config);
     let last_ns = output.entries.last().unwrap().time_ns;
@@ -192,7 +197,7 @@ fn a_leader_unaware_of_its_election_does_not_wait_for_itself() {
 #[test]
 fn a_waiter_in_jeopardy_does_not_report_a_grant() {
     let mut config = two_clients("chubby-no-delay", 12, 9);
-    config.faults = vec![after_grant(What::Pause { cause: PauseCause::Gc }, role("waiter"), 8, 40)];
+    config.faults = vec![after_grant(FaultKind::Pause { cause: PauseCause::Gc }, role("waiter"), 8, 40)];
     let (output, _) = judged(&config);
     let is_over = |entry: &Entry| match &entry.event {
         Event::Ok(op) => op.f == F::Acquire && op.deadline_ns.is_some_and(|it| it <= entry.time_ns),
@@ -206,9 +211,9 @@ fn a_waiter_in_jeopardy_does_not_report_a_grant() {
 #[test]
 fn a_release_survives_a_master_failover() {
     let mut config = two_clients("chubby-no-delay", 12, 4);
-    let when = When::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
+    let when = Trigger::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
     config.faults =
-        vec![Fault { what: What::Kill, target: role("leader"), when, lasts_ns: Some(60 * SECOND) }];
+        vec![Fault { what: FaultKind::Kill, target: role("leader"), when, lasts_ns: Some(60 * SECOND) }];
     let (output, _) = judged(&config);
     assert!(ends(&output).all(|end| end.cause == EndCause::Released));
     assert_eq!((grants(&output), refused(&output, F::Release)), (2, 0));

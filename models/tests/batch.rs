@@ -8,7 +8,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -66,9 +66,9 @@ fn an_acquire_costs_one_round_trip() {
 
 #[test]
 fn another_worker_finishes_a_dead_workers_job() {
-    let when = When::Point { name: "work".to_owned(), passing: 50 };
+    let when = Trigger::Point { name: "work".to_owned(), passing: 50 };
     let target = Target::Role("holder".to_owned());
-    let faults = vec![Fault { what: What::Kill, target, when, lasts_ns: Some(SECOND) }];
+    let faults = vec![Fault { what: FaultKind::Kill, target, when, lasts_ns: Some(SECOND) }];
     let counts = finished(&RunConfig { faults, ..config("redis") }).counts;
     assert_eq!(counts.duplicate_runs, 1, "begun by the dead one, and by another one");
 }

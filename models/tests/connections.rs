@@ -9,7 +9,7 @@ use fencepost_models::base::rpc::{NoReply, Rpc, Traced};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use fencepost_sim::{Incoming, Message, World};
 
 const SECOND: u64 = 1_000_000_000;
@@ -44,9 +44,9 @@ fn later_answers(kill: bool) -> [Result<(), NoReply>; 2] {
     });
     if kill {
         world.add_faults(&[Fault {
-            what: What::Kill,
+            what: FaultKind::Kill,
             target: Target::Node("server".to_owned()),
-            when: When::Time { ns: 10 * SECOND as i64 },
+            when: Trigger::Time { ns: 10 * SECOND as i64 },
             lasts_ns: None,
         }]);
     }
@@ -64,7 +64,7 @@ fn the_first_request_after_the_end_of_a_server_is_lost_and_the_next_one_is_not_s
 }
 
 /// Returns the outcome of a write sent after the ledger has restarted from this fault.
-fn write_after(what: What) -> (Vec<&'static str>, u64) {
+fn write_after(what: FaultKind) -> (Vec<&'static str>, u64) {
     let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
     let mut config = RunConfig::new(1, lock, workload, FenceMode::Off);
     (config.clients, config.jobs) = (1, 1);
@@ -72,7 +72,7 @@ fn write_after(what: What) -> (Vec<&'static str>, u64) {
     config.faults = vec![Fault {
         what,
         target: Target::Node("ledger".to_owned()),
-        when: When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 },
+        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 },
         lasts_ns: Some(SECOND as i64),
     }];
     let output = run(&config);
@@ -88,13 +88,13 @@ fn write_after(what: What) -> (Vec<&'static str>, u64) {
 
 #[test]
 fn a_pool_replaces_a_connection_that_a_killed_ledger_has_closed() {
-    assert_eq!(write_after(What::Kill).0, ["ok"]);
+    assert_eq!(write_after(FaultKind::Kill).0, ["ok"]);
 }
 
 #[test]
 fn a_write_on_a_half_open_connection_is_indeterminate() {
     // A host that loses power closes nothing.
-    let (outcomes, end_ns) = write_after(What::PowerOff);
+    let (outcomes, end_ns) = write_after(FaultKind::PowerOff);
     assert_eq!(outcomes, ["info"], "the write is not retried");
     assert!(end_ns < 30 * SECOND, "the run does not stall");
 }

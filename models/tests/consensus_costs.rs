@@ -10,7 +10,7 @@ use fencepost_checker::history::{Event, F, FenceMode, OpId};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run, run_watched};
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use fencepost_sim::{DiskStep, HostId, PacketStep, Trace};
 
 const S: i64 = 1_000_000_000;
@@ -76,7 +76,7 @@ fn acquire_costs_match_the_protocol() {
 }
 
 /// Returns the longest wait, in seconds, for a briefly held lock in a run with a crash.
-fn longest_wait_s(lock: &str, target: &str, what: What, when: When) -> f64 {
+fn longest_wait_s(lock: &str, target: &str, what: FaultKind, when: Trigger) -> f64 {
     let mut config = RunConfig { clients: 2, jobs: 60, ..config(lock) };
     config.work = Duration::from_millis(100)..=Duration::from_millis(200);
     config.attempts = 1;
@@ -88,8 +88,8 @@ fn longest_wait_s(lock: &str, target: &str, what: What, when: When) -> f64 {
 #[test]
 fn downtime_after_a_holder_crash() {
     let died = |lock| {
-        let when = When::Event { name: "grant".to_owned(), occurrence: 5, after_ns: S / 20 };
-        longest_wait_s(lock, "holder", What::Kill, when)
+        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 5, after_ns: S / 20 };
+        longest_wait_s(lock, "holder", FaultKind::Kill, when)
     };
     // The lease is 10 s, and up to a third of it has elapsed since the last renewal.
     for (lock, expected) in [
@@ -108,7 +108,7 @@ fn downtime_after_a_holder_crash() {
 
 #[test]
 fn downtime_after_a_leader_crash() {
-    let died = |lock| longest_wait_s(lock, "leader", What::PowerOff, When::Time { ns: 3 * S });
+    let died = |lock| longest_wait_s(lock, "leader", FaultKind::PowerOff, Trigger::Time { ns: 3 * S });
     for (lock, expected) in [
         // One election timeout, plus the timeouts of requests to the dead leader. If a release was among
         // them, the other clients wait for the lease to expire.
@@ -125,7 +125,7 @@ fn downtime_after_a_leader_crash() {
 
 #[test]
 fn persistent_peer_connections_detect_a_crash_immediately() {
-    let died = |lock| longest_wait_s(lock, "leader", What::Kill, When::Time { ns: 3 * S });
+    let died = |lock| longest_wait_s(lock, "leader", FaultKind::Kill, Trigger::Time { ns: 3 * S });
     let waited = died("zookeeper");
     assert!(waited < 9.0, "{waited} s");
 }

@@ -9,7 +9,7 @@ use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, PauseCause, Shape, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Shape, Share, Target, Trigger};
 use proptest::prelude::*;
 use proptest::sample::select;
 
@@ -33,28 +33,28 @@ fn targets() -> impl Strategy<Value = Target> {
 
 fn faults() -> impl Strategy<Value = Vec<Fault>> {
     let alone = prop_oneof![
-        Just(What::Pause { cause: PauseCause::Gc }),
-        Just(What::Busy),
-        Just(What::Kill),
-        Just(What::Terminate),
-        Just(What::PowerOff),
-        ms(-60_000..60_000).prop_map(|by_ns| What::ClockStep { by_ns }),
-        Just(What::Isolate),
-        ms(100..3_000).prop_map(|every_ns| What::Flap { every_ns }),
-        (1_i64..60).prop_map(|percent| What::LosePackets { percent }),
-        (1_i64..60).prop_map(|percent| What::DuplicatePackets { percent }),
-        (1_i64..60, ms(1..2_000)).prop_map(|(percent, by_ns)| What::ReorderPackets { percent, by_ns }),
-        ms(1..2_000).prop_map(|by_ns| What::SlowLink { by_ns }),
-        ms(1..5_000).prop_map(|by_ns| What::SlowDisk { by_ns }),
-        Just(What::FullDisk),
+        Just(FaultKind::Pause { cause: PauseCause::Gc }),
+        Just(FaultKind::Busy),
+        Just(FaultKind::Kill),
+        Just(FaultKind::Terminate),
+        Just(FaultKind::PowerOff),
+        ms(-60_000..60_000).prop_map(|by_ns| FaultKind::ClockStep { by_ns }),
+        Just(FaultKind::Isolate),
+        ms(100..3_000).prop_map(|every_ns| FaultKind::Flap { every_ns }),
+        (1_i64..60).prop_map(|percent| FaultKind::LosePackets { percent }),
+        (1_i64..60).prop_map(|percent| FaultKind::DuplicatePackets { percent }),
+        (1_i64..60, ms(1..2_000)).prop_map(|(percent, by_ns)| FaultKind::ReorderPackets { percent, by_ns }),
+        ms(1..2_000).prop_map(|by_ns| FaultKind::SlowLink { by_ns }),
+        ms(1..5_000).prop_map(|by_ns| FaultKind::SlowDisk { by_ns }),
+        Just(FaultKind::FullDisk),
     ];
     let shapes = select(vec![Shape::One, Shape::Halves, Shape::Bridge, Shape::Ring]);
     let servers = Target::Some { role: "server".to_owned(), share: Share::All };
-    let split = shapes.prop_map(move |shape| (What::Partition { shape }, servers.clone()));
+    let split = shapes.prop_map(move |shape| (FaultKind::Partition { shape }, servers.clone()));
     let hit = prop_oneof![5 => (alone, targets()), 1 => split];
     let when = prop_oneof![
-        ms(0..40_000).prop_map(|ns| When::Time { ns }),
-        (1_i64..6, ms(0..4_000)).prop_map(|(occurrence, after_ns)| When::Event {
+        ms(0..40_000).prop_map(|ns| Trigger::Time { ns }),
+        (1_i64..6, ms(0..4_000)).prop_map(|(occurrence, after_ns)| Trigger::Event {
             name: "grant".to_owned(),
             occurrence,
             after_ns,

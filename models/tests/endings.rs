@@ -8,7 +8,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -18,8 +18,8 @@ fn config(lock: &str, workload: &str) -> RunConfig {
 }
 
 /// Takes a node down shortly after the first grant.
-fn without(mut config: RunConfig, node: &str, what: What, lasts_ns: Option<i64>) -> RunConfig {
-    let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 / 10 };
+fn without(mut config: RunConfig, node: &str, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
+    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND as i64 / 10 };
     config.faults = vec![Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns }];
     config
 }
@@ -51,7 +51,7 @@ fn open(output: &RunOutput, f: F) -> usize {
 
 #[test]
 fn without_its_ledger_a_run_ends_when_every_job_was_given_up() {
-    for what in [What::Kill, What::PowerOff] {
+    for what in [FaultKind::Kill, FaultKind::PowerOff] {
         for workload in ["ledger", "invoice"] {
             let output = run(&without(config("redis", workload), "ledger", what.clone(), None));
             assert_eq!(output.end, RunEnd::Quiescent);
@@ -66,7 +66,7 @@ fn without_its_ledger_a_run_ends_when_every_job_was_given_up() {
 
 #[test]
 fn a_call_to_a_dead_service_ends_and_so_do_its_renewals() {
-    let config = without(config("redis", "invoice"), "downstream", What::PowerOff, None);
+    let config = without(config("redis", "invoice"), "downstream", FaultKind::PowerOff, None);
     let longest_ns = (*config.work.end() + config.timeout).as_nanos() as u64;
     let output = run(&config);
     assert_eq!((output.end, given_up(&output).len()), (RunEnd::Quiescent, 12));
@@ -85,7 +85,7 @@ fn a_call_to_a_dead_service_ends_and_so_do_its_renewals() {
 
 #[test]
 fn without_its_lock_server_a_run_ends_when_all_waiters_give_up() {
-    for what in [What::Kill, What::PowerOff, What::Isolate] {
+    for what in [FaultKind::Kill, FaultKind::PowerOff, FaultKind::Isolate] {
         let output = run(&without(config("redis", "ledger"), "redis", what, None));
         assert_eq!((output.end, open(&output, F::Acquire)), (RunEnd::Quiescent, 0));
         assert!(given_up(&output).len() >= 9);
@@ -108,7 +108,7 @@ fn retries_are_bounded_when_the_lease_is_shorter_than_the_work() {
 #[test]
 fn an_outage_within_the_retry_budget_loses_no_job() {
     for (node, workload) in [("ledger", "ledger"), ("redis", "ledger"), ("downstream", "invoice")] {
-        for what in [What::Kill, What::PowerOff, What::Isolate] {
+        for what in [FaultKind::Kill, FaultKind::PowerOff, FaultKind::Isolate] {
             let output = run(&without(config("redis", workload), node, what, Some(60_000_000_000)));
             assert_eq!((output.end, given_up(&output)), (RunEnd::Quiescent, Vec::new()), "{node}");
         }

@@ -6,7 +6,7 @@ use fencepost_checker::history::{EndCause, Entry, Event, FenceMode};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const MS: i64 = 1_000_000;
 
@@ -14,8 +14,8 @@ const MS: i64 = 1_000_000;
 const TURN_AND_WRITE: Duration = Duration::from_millis(510);
 
 fn kill(role: &str, after_ms: i64) -> Fault {
-    let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS };
-    Fault { what: What::Kill, target: Target::Role(role.to_owned()), when, lasts_ns: None }
+    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS };
+    Fault { what: FaultKind::Kill, target: Target::Role(role.to_owned()), when, lasts_ns: None }
 }
 
 fn first(entries: &[Entry], is_it: impl Fn(&Event) -> bool) -> Duration {
@@ -57,11 +57,11 @@ fn a_new_leader_restarts_the_lease_with_an_extra_second() {
     let ttl = Duration::from_secs(10);
     for seed in 0..20 {
         let (life, under_new_leader) = life_of_a_lease(seed, ttl, &[kill("leader", 5_000)]);
-        let anew = ttl + Duration::from_secs(1);
+        let refreshed = ttl + Duration::from_secs(1);
         assert!(
-            under_new_leader >= anew && under_new_leader <= anew + TURN_AND_WRITE,
+            under_new_leader >= refreshed && under_new_leader <= refreshed + TURN_AND_WRITE,
             "{under_new_leader:?}"
         );
-        assert!(life >= Duration::from_secs(5) + anew);
+        assert!(life >= Duration::from_secs(5) + refreshed);
     }
 }

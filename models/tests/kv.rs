@@ -9,7 +9,7 @@ use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_models::catalogue;
 use fencepost_models::harness::run::run;
 use fencepost_models::prelude::*;
-use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
@@ -92,13 +92,13 @@ fn over_seeds(config: RunConfig) -> Vec<Analysis> {
 
 fn pause(point: &str) -> Fault {
     let (what, when) =
-        (What::Pause { cause: PauseCause::Gc }, When::Point { name: point.into(), passing: 1 });
+        (FaultKind::Pause { cause: PauseCause::Gc }, Trigger::Point { name: point.into(), passing: 1 });
     Fault { what, target: Target::Role("holder".into()), when, lasts_ns: Some(15 * SECOND) }
 }
 
-fn on_server(what: What, at_ms: i64, lasts_ns: Option<i64>) -> Fault {
+fn on_server(what: FaultKind, at_ms: i64, lasts_ns: Option<i64>) -> Fault {
     let target = Target::Some { role: "server".into(), share: Share::One };
-    Fault { what, target, when: When::Time { ns: at_ms * 1_000_000 }, lasts_ns }
+    Fault { what, target, when: Trigger::Time { ns: at_ms * 1_000_000 }, lasts_ns }
 }
 
 #[test]
@@ -143,14 +143,15 @@ fn each_bug_is_blamed_on_the_client() {
 
 #[test]
 fn a_server_clock_step_breaks_only_locks_that_read_that_clock() {
-    let step = [on_server(What::ClockStep { by_ns: 60 * SECOND }, 300, None)];
+    let step = [on_server(FaultKind::ClockStep { by_ns: 60 * SECOND }, 300, None)];
     assert!(over_seeds(config("timer", &step)).iter().all(|run| run.findings_total == 0));
     assert!(over_seeds(config("age", &step)).iter().all(|run| run.blame.service && !run.blame.client));
 }
 
 #[test]
 fn a_grant_survives_a_power_loss_unless_fsync_lies() {
-    let faults = [on_server(What::PowerOff, 400, Some(SECOND / 10)), on_server(What::LyingFsync, 20, None)];
+    let faults =
+        [on_server(FaultKind::PowerOff, 400, Some(SECOND / 10)), on_server(FaultKind::LyingFsync, 20, None)];
     let runs = over_seeds(config("timer", &faults[..1]));
     assert!(runs.iter().all(|run| run.findings_total == 0 && run.counts.jobs_finished == 12));
     let runs = over_seeds(config("timer", &faults));
@@ -159,14 +160,14 @@ fn a_grant_survives_a_power_loss_unless_fsync_lies() {
 
 #[test]
 fn a_batch_worker_remembers_versions_between_attempts() {
-    let config = config("timer", &[Fault { what: What::Kill, lasts_ns: None, ..pause("work") }]);
+    let config = config("timer", &[Fault { what: FaultKind::Kill, lasts_ns: None, ..pause("work") }]);
     let analysis = check(&RunConfig { workload: catalogue::workload("batch").unwrap(), ..config });
     assert_eq!(analysis.counts.jobs_finished, 4);
 }
 
 fn configs(variants: &'static [&'static str]) -> impl Strategy<Value = RunConfig> {
     let fence = select(&[FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite, FenceMode::Cas]);
-    let crash = (select(vec![What::PowerOff, What::RestoreBackup]), 0_i64..20_000, 1..5 * SECOND);
+    let crash = (select(vec![FaultKind::PowerOff, FaultKind::RestoreBackup]), 0_i64..20_000, 1..5 * SECOND);
     (
         select(variants),
         select(&["ledger", "invoice"]),
@@ -190,9 +191,9 @@ proptest! {
     fn random_faults_cause_no_false_blame(config in configs(CORRECT)) {
         prop_assert_eq!(run(&config).entries, run(&config).entries);
         let analysis = check(&config);
-        let has = |test: fn(&What) -> bool| config.faults.iter().any(|fault| test(&fault.what));
-        let drifts = has(|what| matches!(what, What::ClockRate { .. }));
-        let steps = has(|what| matches!(what, What::ClockStep { .. }));
+        let has = |test: fn(&FaultKind) -> bool| config.faults.iter().any(|fault| test(&fault.what));
+        let drifts = has(|what| matches!(what, FaultKind::ClockRate { .. }));
+        let steps = has(|what| matches!(what, FaultKind::ClockStep { .. }));
         let uses_timer = config.settings.choice(&VARIANT) == "timer";
         for finding in &analysis.findings {
             let Blame::ClientBug { bug, .. } = finding.blame else { continue };

@@ -8,7 +8,7 @@ use fencepost_checker::history::{Event, FenceMode, Nemesis, Recover};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use proptest::prelude::*;
 
 const MS: u64 = 1_000_000;
@@ -29,8 +29,8 @@ fn slow_disk() -> RunConfig {
 }
 
 /// Creates a ledger fault at an offset from the first grant. The first write is applied at offset 1 s.
-fn fault(what: What, after_ms: i64, lasts_ms: i64) -> Fault {
-    let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS as i64 };
+fn fault(what: FaultKind, after_ms: i64, lasts_ms: i64) -> Fault {
+    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: after_ms * MS as i64 };
     Fault { what, target: Target::Node("ledger".to_owned()), when, lasts_ns: Some(lasts_ms * MS as i64) }
 }
 
@@ -49,7 +49,7 @@ fn recoveries(output: &RunOutput) -> Vec<(u64, &Recover)> {
 fn recovery_records_whether_a_write_survived_power_loss_during_fsync() {
     let left = (0..20).map(|seed| {
         let mut config = RunConfig { seed, ..slow_disk() };
-        config.faults = vec![fault(What::PowerOff, 1_500, 2_000)];
+        config.faults = vec![fault(FaultKind::PowerOff, 1_500, 2_000)];
         let output = run(&config);
         Witness::default().follow(&output);
         let Recover { bar, record, .. } = recoveries(&output)[0].1;
@@ -63,7 +63,7 @@ fn recovery_records_whether_a_write_survived_power_loss_during_fsync() {
 fn recovery_syncs_the_page_cache_before_serving_reads() {
     let mut config = slow_disk();
     // Kill the ledger during the fsync, then cut the power once the new process has served a read.
-    config.faults = vec![fault(What::Kill, 1_100, 100), fault(What::PowerOff, 9_000, 500)];
+    config.faults = vec![fault(FaultKind::Kill, 1_100, 100), fault(FaultKind::PowerOff, 9_000, 500)];
     let output = run(&config);
     let found = recoveries(&output);
     assert_eq!(found[0].1.record.version, 1, "the page cache survives a kill");
@@ -82,7 +82,7 @@ fn recovery_syncs_the_page_cache_before_serving_reads() {
 #[test]
 fn power_loss_after_a_kill_affects_only_unobserved_writes() {
     let mut config = slow_disk();
-    config.faults = vec![fault(What::Kill, 1_100, 100), fault(What::PowerOff, 1_500, 500)];
+    config.faults = vec![fault(FaultKind::Kill, 1_100, 100), fault(FaultKind::PowerOff, 1_500, 500)];
     let output = run(&config);
     let found = recoveries(&output);
     assert_eq!(found.len(), 1, "the one that the power-off interrupted never came back: {found:?}");
@@ -93,7 +93,7 @@ fn power_loss_after_a_kill_affects_only_unobserved_writes() {
 #[test]
 fn a_kill_during_the_fsync_at_the_start_changes_nothing() {
     let mut config = slow_disk();
-    config.faults = vec![fault(What::Kill, 1_100, 100), fault(What::Kill, 1_500, 100)];
+    config.faults = vec![fault(FaultKind::Kill, 1_100, 100), fault(FaultKind::Kill, 1_500, 100)];
     let output = run(&config);
     let found = recoveries(&output);
     assert_eq!((found.len(), found[0].1.record.version), (1, 1));
@@ -117,7 +117,7 @@ proptest! {
         (config.clients, config.jobs) = (2, 4);
         config.fsync = ms(0)..=ms(fsync_ms);
         let crash = |&(kill, after_ms, lasts_ms): &(bool, i64, i64)| {
-            fault(if kill { What::Kill } else { What::PowerOff }, after_ms, lasts_ms)
+            fault(if kill { FaultKind::Kill } else { FaultKind::PowerOff }, after_ms, lasts_ms)
         };
         config.faults = crashes.iter().map(crash).collect();
         let mut witness = Witness::default();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use fencepost_checker::history::{OpId, WorkerId};
 use fencepost_models::base::rpc::Traced;
 use fencepost_models::systems::postgres::{Command, Reply, Rows, SERVICE, add_pair, add_server};
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use fencepost_sim::{Connection, NodeId, World};
 
 const SCHEMA: &[&str] = &[
@@ -103,11 +103,11 @@ fn last(answers: &[String], session: char) -> &str {
 }
 
 fn step(by_s: i64) -> Fault {
-    let what = What::ClockStep { by_ns: by_s * 1_000_000_000 };
+    let what = FaultKind::ClockStep { by_ns: by_s * 1_000_000_000 };
     Fault {
         what,
         target: Target::Node("postgres".to_owned()),
-        when: When::Time { ns: 500_000_000 },
+        when: Trigger::Time { ns: 500_000_000 },
         lasts_ns: None,
     }
 }
@@ -355,9 +355,9 @@ fn pg_an_insert_waits_for_an_uncommitted_duplicate_key() {
 fn pg_a_sequence_jumps_after_a_crash_and_repeats_what_was_not_flushed() {
     let after_crash = |before: &'static str| {
         let crash = Fault {
-            what: What::PowerOff,
+            what: FaultKind::PowerOff,
             target: Target::Node("postgres".to_owned()),
-            when: When::Time { ns: 500_000_000 },
+            when: Trigger::Time { ns: 500_000_000 },
             lasts_ns: Some(100_000_000),
         };
         let script =
@@ -374,9 +374,9 @@ fn pg_a_sequence_jumps_after_a_crash_and_repeats_what_was_not_flushed() {
 #[test]
 fn pg_a_dead_clients_statement_still_executes() {
     let kill = Fault {
-        what: What::Kill,
+        what: FaultKind::Kill,
         target: Target::Node("session-B".to_owned()),
-        when: When::Time { ns: 300_000_000 },
+        when: Trigger::Time { ns: 300_000_000 },
         lasts_ns: None,
     };
     let left = |setting: &'static str| {
@@ -414,9 +414,9 @@ fn pg_an_idle_session_is_ended_and_its_locks_with_it() {
 #[test]
 fn pg_a_prepared_transaction_keeps_its_locks_over_a_restart() {
     let crash = Fault {
-        what: What::PowerOff,
+        what: FaultKind::PowerOff,
         target: Target::Node("postgres".to_owned()),
-        when: When::Time { ns: 500_000_000 },
+        when: Trigger::Time { ns: 500_000_000 },
         lasts_ns: Some(100_000_000),
     };
     let after = |end: &'static str| {
@@ -456,9 +456,9 @@ fn pg_a_session_that_is_terminated_loses_its_lock_at_once() {
 /// Partitions the standby from its primary at 0.5 s.
 fn cut_off() -> Fault {
     Fault {
-        what: What::Cut { to: Target::Node("primary".to_owned()), both_ways: true },
+        what: FaultKind::Cut { to: Target::Node("primary".to_owned()), both_ways: true },
         target: Target::Node("standby".to_owned()),
-        when: When::Time { ns: 500_000_000 },
+        when: Trigger::Time { ns: 500_000_000 },
         lasts_ns: None,
     }
 }

@@ -6,17 +6,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::support::cases;
-use fencepost_models::consensus::raft::{Place, Rules};
+use fencepost_models::consensus::raft::{Config, LogPosition};
 use fencepost_models::consensus::{Breach, Flaw, Group, Invariant, Machine, Member};
-use fencepost_sim::fault::{Fault, PauseCause, Shape, Share, Target, What, When};
-use fencepost_sim::{Concern, Latency, Node, NodeId, Stream, World};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Shape, Share, Target, Trigger};
+use fencepost_sim::{Latency, Node, NodeId, RngDomain, RngStream, World};
 use proptest::prelude::*;
 use proptest::sample::select;
 use serde::{Deserialize, Serialize};
 
 const MS: i64 = 1_000_000;
 
-const RULES: Rules = Rules {
+const RULES: Config = Config {
     tick: Duration::from_millis(100),
     heartbeat: 1,
     election: 10,
@@ -38,7 +38,7 @@ impl Machine for Words {
     type Command = u64;
     type Output = usize;
 
-    fn apply(&mut self, _: Place, word: &u64) -> usize {
+    fn apply(&mut self, _: LogPosition, word: &u64) -> usize {
         self.0.push(*word);
         self.0.len()
     }
@@ -63,7 +63,7 @@ struct Outcome {
 }
 
 /// A group whose members propose continuously and read occasionally.
-fn talk(seed: u64, members: usize, rules: Rules, faults: &[Fault], trusts_disks: bool) -> Outcome {
+fn talk(seed: u64, members: usize, rules: Config, faults: &[Fault], trusts_disks: bool) -> Outcome {
     let mut world = World::new(seed);
     world.set_latency(Latency::Uniform(Duration::from_micros(100)..=Duration::from_micros(900)));
     let names: Vec<String> = (1..=members).map(|number| format!("raft-{number}")).collect();
@@ -133,26 +133,27 @@ fn faults() -> impl Strategy<Value = Vec<Fault>> {
             .prop_map(|share| Target::Some { role: "member".to_owned(), share }),
     ];
     let alone = prop_oneof![
-        Just(What::Pause { cause: PauseCause::Sigstop }),
-        Just(What::Kill),
-        Just(What::PowerOff),
-        (-60_000_i64..60_000).prop_map(|ms| What::ClockStep { by_ns: ms * MS }),
-        (-200_000_i64..200_000).prop_map(|ppm| What::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm }),
-        Just(What::Isolate),
-        (1_i64..60).prop_map(|percent| What::LosePackets { percent }),
-        (1_i64..60).prop_map(|percent| What::DuplicatePackets { percent }),
-        (1_i64..60, 1_i64..2_000).prop_map(|(percent, ms)| What::ReorderPackets { percent, by_ns: ms * MS }),
-        (1_i64..3_000).prop_map(|ms| What::SlowDisk { by_ns: ms * MS }),
-        Just(What::FullDisk),
+        Just(FaultKind::Pause { cause: PauseCause::Sigstop }),
+        Just(FaultKind::Kill),
+        Just(FaultKind::PowerOff),
+        (-60_000_i64..60_000).prop_map(|ms| FaultKind::ClockStep { by_ns: ms * MS }),
+        (-200_000_i64..200_000).prop_map(|ppm| FaultKind::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm }),
+        Just(FaultKind::Isolate),
+        (1_i64..60).prop_map(|percent| FaultKind::LosePackets { percent }),
+        (1_i64..60).prop_map(|percent| FaultKind::DuplicatePackets { percent }),
+        (1_i64..60, 1_i64..2_000)
+            .prop_map(|(percent, ms)| FaultKind::ReorderPackets { percent, by_ns: ms * MS }),
+        (1_i64..3_000).prop_map(|ms| FaultKind::SlowDisk { by_ns: ms * MS }),
+        Just(FaultKind::FullDisk),
     ];
     let shapes = select(vec![Shape::One, Shape::Halves, Shape::Bridge, Shape::Ring]);
-    let everybody = Target::Some { role: "member".to_owned(), share: Share::All };
-    let split = shapes.prop_map(move |shape| (What::Partition { shape }, everybody.clone()));
+    let all_members = Target::Some { role: "member".to_owned(), share: Share::All };
+    let split = shapes.prop_map(move |shape| (FaultKind::Partition { shape }, all_members.clone()));
     let hit = prop_oneof![4 => (alone, member), 1 => split];
     let fault = (hit, 0_i64..40_000, 1_i64..10_000).prop_map(|((what, target), at_ms, ms)| Fault {
         what,
         target,
-        when: When::Time { ns: at_ms * MS },
+        when: Trigger::Time { ns: at_ms * MS },
         lasts_ns: Some(ms * MS),
     });
     prop::collection::vec(fault, 1..8)
@@ -165,7 +166,7 @@ proptest! {
     fn honest_disks_keep_all_invariants(
         seed in 0_u64..1_000_000, members in select(vec![3_usize, 5]), pre_vote: bool, quorum: bool, faults in faults(),
     ) {
-        let rules = Rules { pre_vote, quorum: quorum.then_some(10), ..RULES };
+        let rules = Config { pre_vote, quorum: quorum.then_some(10), ..RULES };
         let Outcome { notes, .. } = talk(seed, members, rules, &faults, true);
         prop_assert!(notes.confirmed.len() > 20, "they get on: {}", notes.confirmed.len());
         prop_assert_eq!(notes.stale, 0, "a read shows all that was done before it");
@@ -181,19 +182,19 @@ proptest! {
 
 /// A harsh schedule: disks are slow, and members lose power or are partitioned every few seconds.
 fn bad_luck(seed: u64) -> Vec<Fault> {
-    let mut stream = Stream::new(seed, Concern::Faults, 0);
+    let mut stream = RngStream::new(seed, RngDomain::Faults, 0);
     let mut faults = Vec::new();
     let mut at_ms = 1_000;
     while at_ms < 45_000 {
         let what = match stream.between(0, 3) {
-            0 => What::Isolate,
-            1 => What::SlowDisk { by_ns: 300 * MS },
-            _ => What::PowerOff,
+            0 => FaultKind::Isolate,
+            1 => FaultKind::SlowDisk { by_ns: 300 * MS },
+            _ => FaultKind::PowerOff,
         };
         let share = if stream.between(0, 3) == 0 { Share::All } else { Share::One };
         let target = Target::Some { role: "member".to_owned(), share };
         let lasts_ms = stream.between(100, 2_500) as i64;
-        let when = When::Time { ns: at_ms * MS };
+        let when = Trigger::Time { ns: at_ms * MS };
         faults.push(Fault { what, target, when, lasts_ns: Some(lasts_ms * MS) });
         at_ms += stream.between(200, 3_000) as i64;
     }
@@ -201,7 +202,7 @@ fn bad_luck(seed: u64) -> Vec<Fault> {
 }
 
 /// Runs until an invariant is violated, and returns it.
-fn first_breach(rules: Rules, more: &[Fault]) -> Option<Invariant> {
+fn first_breach(rules: Config, more: &[Fault]) -> Option<Invariant> {
     (0..60).find_map(|seed| {
         let faults = [more, &bad_luck(seed)].concat();
         Some(talk(seed, 3, rules, &faults, false).breaches.first()?.invariant)
@@ -219,19 +220,19 @@ fn each_flaw_violates_a_related_invariant() {
         (Flaw::CountsItselfEarly, &[CommittedIsDurable]),
     ];
     for (flaw, invariants) in expected {
-        let found = first_breach(Rules { flaw: Some(flaw), pre_vote: false, ..RULES }, &[]);
+        let found = first_breach(Config { flaw: Some(flaw), pre_vote: false, ..RULES }, &[]);
         println!("{flaw:?}: {found:?}");
         assert!(found.is_some_and(|found| invariants.contains(&found)), "{flaw:?}: {found:?}");
     }
-    assert_eq!(first_breach(Rules { pre_vote: false, ..RULES }, &[]), None, "without one, nothing breaks");
+    assert_eq!(first_breach(Config { pre_vote: false, ..RULES }, &[]), None, "without one, nothing breaks");
 }
 
 #[test]
 fn a_lying_fsync_loses_committed_entries() {
     let lies = Fault {
-        what: What::LyingFsync,
+        what: FaultKind::LyingFsync,
         target: Target::Some { role: "member".to_owned(), share: Share::Majority },
-        when: When::Time { ns: 500 * MS },
+        when: Trigger::Time { ns: 500 * MS },
         lasts_ns: None,
     };
     let found = first_breach(RULES, &[lies]);

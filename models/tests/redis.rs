@@ -9,7 +9,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use proptest::prelude::*;
 
 const SECOND: i64 = 1_000_000_000;
@@ -27,8 +27,8 @@ fn with(mut config: RunConfig, fault: Fault) -> (RunOutput, Analysis) {
 }
 
 /// Creates a fault that fires at the second grant, when the holder has started to work.
-fn at_second_grant(what: What, node: &str, lasts_ns: Option<i64>) -> Fault {
-    let when = When::Event { name: "grant".to_owned(), occurrence: 2, after_ns: SECOND / 4 };
+fn at_second_grant(what: FaultKind, node: &str, lasts_ns: Option<i64>) -> Fault {
+    let when = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: SECOND / 4 };
     Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns }
 }
 
@@ -59,9 +59,9 @@ fn an_untouched_tenure_expires_one_millisecond_after_its_deadline() {
     let mut config = config("redis-no-renewal");
     (config.clients, config.jobs) = (1, 1);
     let stop = Fault {
-        what: What::Pause { cause: PauseCause::Gc },
+        what: FaultKind::Pause { cause: PauseCause::Gc },
         target: Target::Role("holder".to_owned()),
-        when: When::Point { name: "before-write".to_owned(), passing: 1 },
+        when: Trigger::Point { name: "before-write".to_owned(), passing: 1 },
         lasts_ns: Some(30 * SECOND),
     };
     let (output, _) = with(config, stop);
@@ -76,7 +76,7 @@ fn an_untouched_tenure_expires_one_millisecond_after_its_deadline() {
 
 #[test]
 fn a_step_past_the_deadline_is_blamed_on_the_service() {
-    let step = at_second_grant(What::ClockStep { by_ns: 31 * SECOND }, "redis", None);
+    let step = at_second_grant(FaultKind::ClockStep { by_ns: 31 * SECOND }, "redis", None);
     let (output, analysis) = with(config("redis"), step);
     assert!(ends(&output.entries).iter().any(|(_, cause)| *cause == EndCause::Clock));
     assert_eq!(analysis.contract.tenure, Line::Broken);
@@ -92,9 +92,9 @@ fn a_step_back_revives_a_key_that_is_still_in_memory() {
     (config.clients, config.jobs) = (1, 1);
     // Forward for 20 ms, before the active cycle can run, and back again.
     let step = Fault {
-        what: What::ClockStep { by_ns: 31 * SECOND },
+        what: FaultKind::ClockStep { by_ns: 31 * SECOND },
         target: Target::Node("redis".to_owned()),
-        when: When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND / 4 },
+        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND / 4 },
         lasts_ns: Some(20_000_000),
     };
     let (output, _) = with(config, step);
@@ -117,16 +117,16 @@ fn a_step_back_revives_a_key_that_is_still_in_memory() {
 #[test]
 fn an_expired_key_is_deleted_within_a_tick_despite_an_earlier_backward_step() {
     let step = |occurrence, after_s: i64, by_s: i64| Fault {
-        what: What::ClockStep { by_ns: by_s * SECOND },
+        what: FaultKind::ClockStep { by_ns: by_s * SECOND },
         target: Target::Node("redis".to_owned()),
-        when: When::Event { name: "grant".to_owned(), occurrence, after_ns: after_s * SECOND },
+        when: Trigger::Event { name: "grant".to_owned(), occurrence, after_ns: after_s * SECOND },
         lasts_ns: None,
     };
     let mut config = config("redis-no-renewal");
     config.clients = 1;
     config.work = std::time::Duration::from_secs(2)..=std::time::Duration::from_secs(2);
     // The second grant's deadline is a minute before the first's, and no client is left to release it.
-    let mut kill = at_second_grant(What::Kill, "client-1", None);
+    let mut kill = at_second_grant(FaultKind::Kill, "client-1", None);
     kill.target = Target::Role("holder".to_owned());
     config.faults = vec![step(1, 1, -60), kill, step(2, 12, -5)];
     let output = run(&config);
@@ -136,7 +136,7 @@ fn an_expired_key_is_deleted_within_a_tick_despite_an_earlier_backward_step() {
 
 #[test]
 fn a_killed_server_loses_its_grants() {
-    let kill = at_second_grant(What::Kill, "redis", Some(SECOND));
+    let kill = at_second_grant(FaultKind::Kill, "redis", Some(SECOND));
     let (output, analysis) = with(config("redis"), kill);
     assert_eq!(output.end, RunEnd::Quiescent, "clients find the server again");
     assert!(ends(&output.entries).iter().any(|(_, cause)| *cause == EndCause::Forgotten));
@@ -151,7 +151,7 @@ fn a_killed_server_loses_its_grants() {
 fn a_permanently_dead_server_blocks_all_clients() {
     let mut config = config("redis");
     config.limit = std::time::Duration::from_secs(60);
-    let kill = at_second_grant(What::Kill, "redis", None);
+    let kill = at_second_grant(FaultKind::Kill, "redis", None);
     let (output, analysis) = with(config, kill);
     assert_eq!(output.end, RunEnd::TimeLimit);
     assert!(analysis.waiting_at_end > 0);
@@ -166,39 +166,40 @@ fn blocks(output: &RunOutput) -> Vec<(u64, bool)> {
     output.entries.iter().filter_map(block).collect()
 }
 
-fn at(what: What, node: &str, from_s: i64, to_s: i64) -> Fault {
-    let (target, when) = (Target::Node(node.to_owned()), When::Time { ns: from_s * SECOND });
+fn at(what: FaultKind, node: &str, from_s: i64, to_s: i64) -> Fault {
+    let (target, when) = (Target::Node(node.to_owned()), Trigger::Time { ns: from_s * SECOND });
     Fault { what, target, when, lasts_ns: Some((to_s - from_s) * SECOND) }
 }
 
 #[test]
 fn a_partitioned_server_is_as_unavailable_as_a_paused_one() {
-    let stuck = |what: What| {
+    let stuck = |what: FaultKind| {
         let (output, analysis) = with(config("redis"), at(what, "redis", 0, 60));
         assert_eq!(blocks(&output), [(0, true), (60_000, false)]);
         analysis.times.longest_stuck_ns
     };
-    let (cut_off, stopped) = (stuck(What::Isolate), stuck(What::Pause { cause: PauseCause::Sigstop }));
+    let (cut_off, stopped) =
+        (stuck(FaultKind::Isolate), stuck(FaultKind::Pause { cause: PauseCause::Sigstop }));
     assert!(cut_off > 59_000_000_000 && stopped > 59_000_000_000, "{cut_off} and {stopped}");
 }
 
 #[test]
 fn a_paused_and_partitioned_server_is_available_once_both_faults_end() {
     let mut config = config("redis");
-    let stop = at(What::Pause { cause: PauseCause::Sigstop }, "redis", 10, 40);
-    config.faults = vec![stop, at(What::Isolate, "redis", 20, 60)];
+    let stop = at(FaultKind::Pause { cause: PauseCause::Sigstop }, "redis", 10, 40);
+    config.faults = vec![stop, at(FaultKind::Isolate, "redis", 20, 60)];
     assert_eq!(blocks(&run(&config)), [(10_000, true), (60_000, false)]);
 }
 
 #[test]
 fn one_partitioned_client_does_not_block_the_others() {
-    let (output, _) = with(config("redis"), at(What::Isolate, "client-1", 5, 20));
+    let (output, _) = with(config("redis"), at(FaultKind::Isolate, "client-1", 5, 20));
     assert_eq!(blocks(&output), []);
 }
 
 #[test]
 fn a_paused_server_executes_buffered_commands_on_resume() {
-    let pause = at_second_grant(What::Pause { cause: PauseCause::Sigstop }, "redis", Some(4 * SECOND));
+    let pause = at_second_grant(FaultKind::Pause { cause: PauseCause::Sigstop }, "redis", Some(4 * SECOND));
     let (output, analysis) = with(config("redis"), pause);
     assert_eq!(output.end, RunEnd::Quiescent);
     assert_eq!(analysis.contract.exclusion, Line::Kept);
@@ -208,7 +209,7 @@ fn a_paused_server_executes_buffered_commands_on_resume() {
 
 #[test]
 fn the_record_and_highest_token_survive_a_kill_and_a_power_loss() {
-    for what in [What::Kill, What::PowerOff] {
+    for what in [FaultKind::Kill, FaultKind::PowerOff] {
         let mut config = config("redis");
         config.fence = FenceMode::ReadWrite;
         let fault = at_second_grant(what, "ledger", Some(SECOND / 2));
@@ -224,9 +225,9 @@ fn the_record_and_highest_token_survive_a_kill_and_a_power_loss() {
 #[test]
 fn a_deadline_timer_stops_the_work_when_renewals_fail() {
     let cut = Fault {
-        what: What::Cut { to: Target::Node("redis".to_owned()), both_ways: true },
+        what: FaultKind::Cut { to: Target::Node("redis".to_owned()), both_ways: true },
         target: Target::Node("client-1".to_owned()),
-        when: When::Time { ns: 0 },
+        when: Trigger::Time { ns: 0 },
         lasts_ns: Some(60 * SECOND),
     };
     let mut config = config("redis-timer");
@@ -234,7 +235,7 @@ fn a_deadline_timer_stops_the_work_when_renewals_fail() {
     // Partition the client once it holds the lock.
     let mut cut = cut;
     cut.target = Target::Role("holder".to_owned());
-    cut.when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND };
+    cut.when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND };
     let (output, analysis) = with(config, cut);
     let ceased = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_))).unwrap();
     let granted =
@@ -252,9 +253,9 @@ fn a_fault_at_a_release_targets_the_releasing_client() {
     for seed in 0..20 {
         let mut config = config("redis");
         config.seed = seed;
-        let when = When::Event { name: "release".to_owned(), occurrence: 2, after_ns: 0 };
+        let when = Trigger::Event { name: "release".to_owned(), occurrence: 2, after_ns: 0 };
         let target = Target::Role("holder".to_owned());
-        let (output, _) = with(config, Fault { what: What::Kill, target, when, lasts_ns: None });
+        let (output, _) = with(config, Fault { what: FaultKind::Kill, target, when, lasts_ns: None });
         let mut releases = output.entries.iter().filter_map(|entry| match &entry.event {
             Event::Invoke(op) if op.f == F::Release => Some((op.worker, entry.time_ns)),
             _ => None,
@@ -290,9 +291,9 @@ proptest! {
         config.fence = FenceMode::ReadWrite;
         config.drift_ppm = -drift..=drift;
         let pause = Fault {
-            what: What::Pause { cause: PauseCause::Gc },
+            what: FaultKind::Pause { cause: PauseCause::Gc },
             target: Target::Role("holder".to_owned()),
-            when: When::Point { name: point.to_owned(), passing },
+            when: Trigger::Point { name: point.to_owned(), passing },
             lasts_ns: Some(pause_s * SECOND),
         };
         let (output, analysis) = with(config, pause);

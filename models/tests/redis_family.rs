@@ -12,7 +12,7 @@ use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue::{self, LOCKS};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::TestRunner;
@@ -80,8 +80,8 @@ fn ms(range: std::ops::Range<i64>) -> impl Strategy<Value = i64> {
     range.prop_map(|ms| ms * MS)
 }
 
-fn soon() -> impl Strategy<Value = When> {
-    (1_i64..8, ms(0..4_000)).prop_map(|(occurrence, after_ns)| When::Event {
+fn soon() -> impl Strategy<Value = Trigger> {
+    (1_i64..8, ms(0..4_000)).prop_map(|(occurrence, after_ns)| Trigger::Event {
         name: "grant".to_owned(),
         occurrence,
         after_ns,
@@ -92,16 +92,16 @@ fn soon() -> impl Strategy<Value = When> {
 fn troubles() -> impl Strategy<Value = Fault> {
     let client = || select(vec!["holder", "waiter"]).prop_map(|role| Target::Role(role.to_owned()));
     let redis = || Just(Target::Node("redis".to_owned()));
-    let pause = || Just(What::Pause { cause: PauseCause::Gc });
+    let pause = || Just(FaultKind::Pause { cause: PauseCause::Gc });
     let blow = prop_oneof![
         (pause(), client()),
         (pause(), redis()),
-        (Just(What::Kill), client()),
-        (ms(-60_000..60_000).prop_map(|by_ns| What::ClockStep { by_ns }), client()),
-        (client().prop_map(|to| What::HoldMessage { to }), redis()),
-        (redis().prop_map(|to| What::HoldMessage { to }), client()),
-        (redis().prop_map(|to| What::Cut { to, both_ways: true }), client()),
-        (Just(What::Isolate), redis()),
+        (Just(FaultKind::Kill), client()),
+        (ms(-60_000..60_000).prop_map(|by_ns| FaultKind::ClockStep { by_ns }), client()),
+        (client().prop_map(|to| FaultKind::HoldMessage { to }), redis()),
+        (redis().prop_map(|to| FaultKind::HoldMessage { to }), client()),
+        (redis().prop_map(|to| FaultKind::Cut { to, both_ways: true }), client()),
+        (Just(FaultKind::Isolate), redis()),
     ];
     (blow, soon(), ms(1..20_000)).prop_map(|((what, target), when, lasts_ns)| Fault {
         what,
@@ -113,9 +113,10 @@ fn troubles() -> impl Strategy<Value = Fault> {
 
 /// Faults that can shorten a tenure, depending on their timing.
 fn blows() -> impl Strategy<Value = Fault> {
-    let step = ms(-60_000..60_000).prop_map(|by_ns| What::ClockStep { by_ns });
-    let rate = (-200_000_i64..200_000).prop_map(|ppm| What::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm });
-    let what = prop_oneof![step, rate, Just(What::Kill), Just(What::PowerOff)];
+    let step = ms(-60_000..60_000).prop_map(|by_ns| FaultKind::ClockStep { by_ns });
+    let rate =
+        (-200_000_i64..200_000).prop_map(|ppm| FaultKind::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm });
+    let what = prop_oneof![step, rate, Just(FaultKind::Kill), Just(FaultKind::PowerOff)];
     (what, soon(), ms(1..2_000)).prop_map(|(what, when, lasts_ns)| Fault {
         what,
         target: Target::Node("redis".to_owned()),

@@ -10,7 +10,7 @@ use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -31,7 +31,7 @@ fn judged(config: &RunConfig) -> (RunOutput, Analysis) {
     (output, analysis)
 }
 
-fn fault(what: What, target: Target, when: When, lasts_ns: Option<i64>) -> Fault {
+fn fault(what: FaultKind, target: Target, when: Trigger, lasts_ns: Option<i64>) -> Fault {
     Fault { what, target, when, lasts_ns }
 }
 
@@ -40,19 +40,24 @@ fn node(name: &str) -> Target {
 }
 
 /// After the first grant.
-fn after_grant(after_ns: i64) -> When {
-    When::Event { name: "grant".to_owned(), occurrence: 1, after_ns }
+fn after_grant(after_ns: i64) -> Trigger {
+    Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns }
 }
 
 fn pause(target: &str, point: &str, lasts_ns: i64) -> Fault {
-    let when = When::Point { name: point.to_owned(), passing: 1 };
-    fault(What::Pause { cause: PauseCause::Gc }, Target::Role(target.to_owned()), when, Some(lasts_ns))
+    let when = Trigger::Point { name: point.to_owned(), passing: 1 };
+    fault(FaultKind::Pause { cause: PauseCause::Gc }, Target::Role(target.to_owned()), when, Some(lasts_ns))
 }
 
 /// Client 1 reaches only the servers 1 to 3, client 2 only 3 to 5.
 fn only_the_third_is_shared() -> Vec<Fault> {
     let cut = |client: &str, server: &str| {
-        fault(What::Cut { to: node(server), both_ways: true }, node(client), When::Time { ns: 0 }, None)
+        fault(
+            FaultKind::Cut { to: node(server), both_ways: true },
+            node(client),
+            Trigger::Time { ns: 0 },
+            None,
+        )
     };
     vec![
         cut("client-1", "redis-4"),
@@ -87,7 +92,7 @@ fn a_clock_that_jumps_over_the_lease_lets_a_second_client_in() {
     let after_jump = |by_s: i64| {
         let mut config = two_clients("redlock", 10_000, 900);
         config.faults = only_the_third_is_shared();
-        let step = What::ClockStep { by_ns: by_s * SECOND };
+        let step = FaultKind::ClockStep { by_ns: by_s * SECOND };
         config.faults.push(fault(step, node("redis-3"), after_grant(0), None));
         judged(&config).1
     };
@@ -136,8 +141,8 @@ fn a_pause_after_the_elapsed_time_check_admits_a_second_holder() {
 fn a_wall_clock_that_is_set_back_hides_the_pause() {
     let holders = |lock| {
         let mut config = two_clients(lock, 1_000, 800);
-        let when = When::Point { name: "second-look".to_owned(), passing: 1 };
-        let step = What::ClockStep { by_ns: -2 * SECOND };
+        let when = Trigger::Point { name: "second-look".to_owned(), passing: 1 };
+        let step = FaultKind::ClockStep { by_ns: -2 * SECOND };
         let set_back = fault(step, Target::Role("waiter".to_owned()), when, None);
         config.faults = vec![set_back, pause("waiter", "second-look", 1_500_000_000)];
         let (_, analysis) = judged(&config);
@@ -156,7 +161,7 @@ fn restart_of_the_shared_server(persistence: &str, down_ns: i64) -> Analysis {
     let mut config = two_clients("redlock", 10_000, 5_000);
     config.settings.choose(setting(&config, "redis_persistence"), persistence);
     config.faults = only_the_third_is_shared();
-    config.faults.push(fault(What::Kill, node("redis-3"), after_grant(SECOND / 2), Some(down_ns)));
+    config.faults.push(fault(FaultKind::Kill, node("redis-3"), after_grant(SECOND / 2), Some(down_ns)));
     judged(&config).1
 }
 
@@ -185,7 +190,7 @@ fn an_extension_on_two_of_five_servers_fails() {
     let mut config = two_clients("redlock", 10_000, 9_000);
     (config.clients, config.renewals) = (1, 3);
     config.faults = ["redis-1", "redis-2", "redis-3"]
-        .map(|server| fault(What::Kill, node(server), after_grant(SECOND), Some(SECOND / 10)))
+        .map(|server| fault(FaultKind::Kill, node(server), after_grant(SECOND), Some(SECOND / 10)))
         .into();
     let output = run(&config);
     let renewals: Vec<&Event> = output
@@ -203,7 +208,7 @@ fn one_dead_server_of_five_stops_only_redlock_py() {
     let finished = |lock| {
         let mut config = two_clients(lock, 10_000, 100);
         config.limit = Duration::from_secs(60);
-        config.faults = vec![fault(What::Kill, node("redis-1"), When::Time { ns: 0 }, None)];
+        config.faults = vec![fault(FaultKind::Kill, node("redis-1"), Trigger::Time { ns: 0 }, None)];
         judged(&config).1.counts.jobs_finished
     };
     assert_eq!((finished("redlock-py"), finished("redlock-rb"), finished("redlock")), (0, 2, 2));
@@ -224,7 +229,7 @@ fn one_loading_server_of_five_stops_redlock_py_too() {
         restarts_slowly(&mut config);
         config.limit = Duration::from_secs(60);
         config.faults =
-            vec![fault(What::Kill, node("redis-1"), after_grant(SECOND / 20), Some(SECOND / 1_000))];
+            vec![fault(FaultKind::Kill, node("redis-1"), after_grant(SECOND / 20), Some(SECOND / 1_000))];
         judged(&config).1.counts.jobs_finished
     };
     assert_eq!((finished("redlock-py"), finished("redlock")), (1, 2));
@@ -237,7 +242,7 @@ fn loading_errors_say_nothing_about_ownership() {
     (config.clients, config.renewals) = (1, 3);
     restarts_slowly(&mut config);
     config.faults = ["redis-1", "redis-2", "redis-3"]
-        .map(|server| fault(What::Kill, node(server), after_grant(SECOND), Some(SECOND / 1_000)))
+        .map(|server| fault(FaultKind::Kill, node(server), after_grant(SECOND), Some(SECOND / 1_000)))
         .into();
     let output = run(&config);
     let is_refused = |event: &Event| matches!(event, Event::Fail(op) if op.f == F::Renew);

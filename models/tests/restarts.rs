@@ -11,7 +11,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const SEEDS: u64 = 40;
 
@@ -21,10 +21,10 @@ fn config(workload: &str, restart: RestartPolicy, seed: u64) -> RunConfig {
     let mut config = RunConfig::new(seed, lock, workload, FenceMode::Off);
     config.fsync = Duration::from_millis(500)..=Duration::from_millis(500);
     config.restart = restart;
-    let when = When::Time { ns: 1_000_000_000 + (seed * 14_000_000_000 / SEEDS) as i64 };
+    let when = Trigger::Time { ns: 1_000_000_000 + (seed * 14_000_000_000 / SEEDS) as i64 };
     let lasts_ns = Some(1_000_000_000);
     config.faults =
-        vec![Fault { what: What::Kill, target: Target::Role("holder".to_owned()), when, lasts_ns }];
+        vec![Fault { what: FaultKind::Kill, target: Target::Role("holder".to_owned()), when, lasts_ns }];
     config
 }
 
@@ -143,7 +143,7 @@ fn a_crash_during_release_does_not_repeat_the_job() {
     for restart in [RestartPolicy::Forget, RestartPolicy::Ask, RestartPolicy::Redo] {
         let mut config = config("ledger", restart, 1);
         (config.clients, config.jobs) = (1, 1);
-        let when = When::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
+        let when = Trigger::Event { name: "release".to_owned(), occurrence: 1, after_ns: 0 };
         config.faults[0].target = Target::Node("client-1".to_owned());
         config.faults[0].when = when;
         let output = run(&config);

@@ -8,7 +8,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_models::systems::redis::{Change, Keyspace};
-use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 
 const SECOND: i64 = 1_000_000_000;
 const SEEDS: std::ops::Range<u64> = 0..8;
@@ -27,8 +27,8 @@ fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -> Ru
     config
 }
 
-fn fault(what: What, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
-    let (when, lasts_ns) = (When::Time { ns: at_ms * 1_000_000 }, lasts_ms.map(|ms| ms * 1_000_000));
+fn fault(what: FaultKind, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
+    let (when, lasts_ns) = (Trigger::Time { ns: at_ms * 1_000_000 }, lasts_ms.map(|ms| ms * 1_000_000));
     Fault { what, target: Target::Node(target.to_owned()), when, lasts_ns }
 }
 
@@ -36,8 +36,8 @@ fn all_replicas(fault: Fault) -> Fault {
     Fault { target: Target::Some { role: "replica".to_owned(), share: Share::All }, ..fault }
 }
 
-fn pause() -> What {
-    What::Pause { cause: PauseCause::Sigstop }
+fn pause() -> FaultKind {
+    FaultKind::Pause { cause: PauseCause::Sigstop }
 }
 
 /// The server events of a run, with times in milliseconds.
@@ -112,8 +112,8 @@ fn a_promoted_replica_with_a_fast_clock_grants_a_lock_that_is_held() {
     for seed in SEEDS {
         let work = Duration::from_secs(40);
         let mut config = config("redis-sentinel", seed, work, &[("sentinel_down_after", 9 * SECOND)]);
-        let step = fault(What::ClockStep { by_ns: 50 * SECOND }, "", 10, None);
-        config.faults = vec![all_replicas(step), fault(What::PowerOff, "redis-1", 1_000, None)];
+        let step = fault(FaultKind::ClockStep { by_ns: 50 * SECOND }, "", 10, None);
+        config.faults = vec![all_replicas(step), fault(FaultKind::PowerOff, "redis-1", 1_000, None)];
         let told = Told::by(&config);
         let [(_, true, first), (second_ms, false, _), ..] = &told.grants()[..] else {
             panic!("seed {seed}: one of each is expected")
@@ -205,12 +205,12 @@ fn a_clock_step_defeats_the_replica_lag_check() {
         let work = Duration::from_secs(1);
         let mut config = config("redis-sentinel", seed, work, &[("redis_min_replicas", 1)]);
         config.jobs = 20;
-        config.faults = vec![fault(What::ClockStep { by_ns: 12 * SECOND }, "redis-1", 5_500, None)];
+        config.faults = vec![fault(FaultKind::ClockStep { by_ns: 12 * SECOND }, "redis-1", 5_500, None)];
         let blocks = Told::by(&config).blocks();
         let [(from_ms, true), (to_ms, false), ..] = blocks[..] else { panic!("seed {seed}: {blocks:?}") };
         assert!(to_ms - from_ms <= 1_100.0, "seed {seed}: {from_ms} to {to_ms}");
 
-        let back = fault(What::ClockStep { by_ns: -60 * SECOND }, "redis-1", 5_500, None);
+        let back = fault(FaultKind::ClockStep { by_ns: -60 * SECOND }, "redis-1", 5_500, None);
         config.faults = vec![back, all_replicas(fault(pause(), "", 5_510, Some(25_000)))];
         assert_eq!(Told::by(&config).blocks(), [], "seed {seed}");
     }
@@ -237,8 +237,8 @@ fn lost_tokens(seed: u64, dies_ms: i64) -> u64 {
     let work = Duration::from_millis(10);
     let mut config = config("redis-sentinel", seed, work, &[("sentinel_down_after", 3 * SECOND)]);
     (config.jobs, config.lease) = (80, Duration::from_secs(1));
-    let restart = fault(What::Kill, "redis-1", 2_300, Some(100));
-    config.faults = vec![restart, fault(What::PowerOff, "redis-1", dies_ms, None)];
+    let restart = fault(FaultKind::Kill, "redis-1", 2_300, Some(100));
+    config.faults = vec![restart, fault(FaultKind::PowerOff, "redis-1", dies_ms, None)];
     let grants = Told::by(&config).grants();
     let last = grants.iter().rfind(|(_, is_first, _)| *is_first).unwrap().2.token.unwrap();
     let next = grants.iter().find(|(_, is_first, _)| !is_first).unwrap().2.token.unwrap();
@@ -261,8 +261,8 @@ fn tokens_after_restart(seed: u64, persistence: &str) -> [u64; 3] {
     let setting = config.lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
     config.settings.choose(setting, persistence);
     (config.jobs, config.lease) = (200, Duration::from_secs(1));
-    let restart = fault(What::Kill, "redis-1", 6_000, Some(100));
-    config.faults = vec![restart, fault(What::PowerOff, "redis-1", 25_000, None)];
+    let restart = fault(FaultKind::Kill, "redis-1", 6_000, Some(100));
+    config.faults = vec![restart, fault(FaultKind::PowerOff, "redis-1", 25_000, None)];
     let grants = Told::by(&config).grants();
     let token = |grant: Option<&(f64, bool, Tenure)>| grant.unwrap().2.token.unwrap();
     [
@@ -290,9 +290,9 @@ fn double_holders_after_an_outage(lock: &str) -> u64 {
         let setting = config.lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
         config.settings.choose(setting, "everysec");
         (config.jobs, config.timeout) = (1, Duration::from_secs(6));
-        let when = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND / 20 };
+        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: SECOND / 20 };
         let target = Target::Some { role: "server".to_owned(), share: Share::All };
-        config.faults = vec![Fault { what: What::PowerOff, target, when, lasts_ns: Some(SECOND) }];
+        config.faults = vec![Fault { what: FaultKind::PowerOff, target, when, lasts_ns: Some(SECOND) }];
         Told::by(&config).analysis.counts.double_holders
     };
     SEEDS.map(of_seed).sum()
@@ -313,8 +313,8 @@ fn tokens_of_a_former_primary(seed: u64, persistence: &str) -> (u64, u64) {
     let setting = config.lock.family.settings.iter().find(|it| it.name == "redis_persistence").unwrap();
     config.settings.choose(setting, persistence);
     (config.jobs, config.lease) = (100, Duration::from_secs(2));
-    let gone = |server| fault(What::PowerOff, server, 40_000, None);
-    let restart = fault(What::Kill, "redis-1", 40_000, Some(100));
+    let gone = |server| fault(FaultKind::PowerOff, server, 40_000, None);
+    let restart = fault(FaultKind::Kill, "redis-1", 40_000, Some(100));
     config.faults =
         vec![fault(pause(), "redis-1", 5_000, Some(8_000)), restart, gone("redis-2"), gone("redis-3")];
     let grants = Told::by(&config).grants();

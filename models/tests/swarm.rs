@@ -15,7 +15,7 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, PauseCause, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::TestCaseResult;
@@ -34,30 +34,30 @@ fn targets() -> impl Strategy<Value = Target> {
     ]
 }
 
-fn whats() -> impl Strategy<Value = What> {
+fn whats() -> impl Strategy<Value = FaultKind> {
     prop_oneof![
-        Just(What::Pause { cause: PauseCause::Gc }),
-        Just(What::Terminate),
-        Just(What::Kill),
-        Just(What::PowerOff),
-        (-60_000_i64..60_000).prop_map(|ms| What::ClockStep { by_ns: ms * MS }),
+        Just(FaultKind::Pause { cause: PauseCause::Gc }),
+        Just(FaultKind::Terminate),
+        Just(FaultKind::Kill),
+        Just(FaultKind::PowerOff),
+        (-60_000_i64..60_000).prop_map(|ms| FaultKind::ClockStep { by_ns: ms * MS }),
         (-200_000_i64..200_000, -200_000_i64..200_000)
-            .prop_map(|(wall_ppm, monotonic_ppm)| What::ClockRate { wall_ppm, monotonic_ppm }),
-        targets().prop_map(|to| What::HoldMessage { to }),
-        (targets(), any::<bool>()).prop_map(|(to, both_ways)| What::Cut { to, both_ways }),
-        Just(What::Isolate),
-        (0_i64..5_000).prop_map(|ms| What::SlowDisk { by_ns: ms * MS }),
-        select(vec![What::FullDisk, What::LyingFsync, What::FailingFsync]),
+            .prop_map(|(wall_ppm, monotonic_ppm)| FaultKind::ClockRate { wall_ppm, monotonic_ppm }),
+        targets().prop_map(|to| FaultKind::HoldMessage { to }),
+        (targets(), any::<bool>()).prop_map(|(to, both_ways)| FaultKind::Cut { to, both_ways }),
+        Just(FaultKind::Isolate),
+        (0_i64..5_000).prop_map(|ms| FaultKind::SlowDisk { by_ns: ms * MS }),
+        select(vec![FaultKind::FullDisk, FaultKind::LyingFsync, FaultKind::FailingFsync]),
     ]
 }
 
-fn whens() -> impl Strategy<Value = When> {
+fn whens() -> impl Strategy<Value = Trigger> {
     let point = select(vec!["work", "before-check", "before-write", "command", "request"]);
     let event = select(vec!["grant", "release"]);
     prop_oneof![
-        (0_i64..30_000).prop_map(|ms| When::Time { ns: ms * MS }),
-        (point, 1_i64..6).prop_map(|(name, passing)| When::Point { name: name.to_owned(), passing }),
-        (event, 1_i64..6, 0_i64..12_000).prop_map(|(name, occurrence, ms)| When::Event {
+        (0_i64..30_000).prop_map(|ms| Trigger::Time { ns: ms * MS }),
+        (point, 1_i64..6).prop_map(|(name, passing)| Trigger::Point { name: name.to_owned(), passing }),
+        (event, 1_i64..6, 0_i64..12_000).prop_map(|(name, occurrence, ms)| Trigger::Event {
             name: name.to_owned(),
             occurrence,
             after_ns: ms * MS,
@@ -212,14 +212,14 @@ fn hangs_together(config: &RunConfig) -> TestCaseResult {
     let is_restless =
         ETCD.contains(&config.lock.name) && config.faults.iter().any(|it| it.lasts_ns.is_none());
     // A client that needs a disk or replica acknowledgement keeps retrying if none arrives.
-    let keeps_waiting = |what: &What| match what {
-        What::SlowDisk { .. } | What::FullDisk => config.lock.name.ends_with("-waitaof"),
-        What::Cut { .. }
-        | What::Isolate
-        | What::Kill
-        | What::PowerOff
-        | What::Terminate
-        | What::Pause { .. } => config.lock.name.starts_with("redis-sentinel-wait"),
+    let keeps_waiting = |what: &FaultKind| match what {
+        FaultKind::SlowDisk { .. } | FaultKind::FullDisk => config.lock.name.ends_with("-waitaof"),
+        FaultKind::Cut { .. }
+        | FaultKind::Isolate
+        | FaultKind::Kill
+        | FaultKind::PowerOff
+        | FaultKind::Terminate
+        | FaultKind::Pause { .. } => config.lock.name.starts_with("redis-sentinel-wait"),
         _ => false,
     };
     let is_in_vain = config.faults.iter().any(|it| it.lasts_ns.is_none() && keeps_waiting(&it.what));

@@ -8,7 +8,7 @@ use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const SECOND: i64 = 1_000_000_000;
 const SEEDS: u64 = 20;
@@ -79,9 +79,9 @@ fn a_token_does_not_stop_a_second_run_and_a_key_for_each_tick_does() {
 
 /// The holder of the third tick is killed in the middle of its task, and starts again after 5 s.
 fn killed(seed: u64) -> RunConfig {
-    let when = When::Point { name: "work".to_owned(), passing: 3 };
+    let when = Trigger::Point { name: "work".to_owned(), passing: 3 };
     let target = Target::Role("holder".to_owned());
-    let faults = vec![Fault { what: What::Kill, target, when, lasts_ns: Some(5 * SECOND) }];
+    let faults = vec![Fault { what: FaultKind::Kill, target, when, lasts_ns: Some(5 * SECOND) }];
     RunConfig { faults, ..config(seed, FenceMode::Off) }
 }
 

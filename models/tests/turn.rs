@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Entry, Event, FenceMode, Nemesis};
 use fencepost_models::catalogue;
-use fencepost_models::harness::config::{RunConfig, Turn};
+use fencepost_models::harness::config::{Reseed, RunConfig};
 use fencepost_models::harness::run::run;
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 
 const SECOND: i64 = 1_000_000_000;
 
 /// The holder is paused at its second write.
-fn config(turn: Option<Turn>) -> RunConfig {
+fn config(turn: Option<Reseed>) -> RunConfig {
     let (lock, workload) = (catalogue::lock("redis").unwrap(), catalogue::workload("ledger").unwrap());
     let fault = Fault {
-        what: What::Pause { cause: PauseCause::Gc },
+        what: FaultKind::Pause { cause: PauseCause::Gc },
         target: Target::Role("holder".to_owned()),
-        when: When::Point { name: "before-write".to_owned(), passing: 2 },
+        when: Trigger::Point { name: "before-write".to_owned(), passing: 2 },
         lasts_ns: Some(12 * SECOND),
     };
     RunConfig { turn, faults: vec![fault], ..RunConfig::new(3, lock, workload, FenceMode::Off) }
@@ -32,7 +32,7 @@ fn a_run_is_unchanged_until_it_is_reseeded() {
     let own = run(&config(None)).entries;
     let stopped_ns = stops(&own).next().unwrap();
     for (at_ns, is_stopped) in [(stopped_ns - 1, false), (stopped_ns + 1, true)] {
-        let turned = |luck| run(&config(Some(Turn { at: Duration::from_nanos(at_ns), luck }))).entries;
+        let turned = |luck| run(&config(Some(Reseed { at: Duration::from_nanos(at_ns), luck }))).entries;
         let (one, other) = (turned(1), turned(2));
         let before = own.iter().take_while(|it| it.time_ns <= at_ns).count();
         assert!(before > 10 && one[..before] == own[..before] && other[..before] == own[..before]);

@@ -7,7 +7,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 
 const SEEDS: std::ops::Range<u64> = 0..10;
 
@@ -24,8 +24,8 @@ fn config(seed: u64, faults: Vec<Fault>) -> RunConfig {
     }
 }
 
-fn fault(what: What, role: &str, at_s: i64) -> Fault {
-    let when = When::Time { ns: at_s * 1_000_000_000 };
+fn fault(what: FaultKind, role: &str, at_s: i64) -> Fault {
+    let when = Trigger::Time { ns: at_s * 1_000_000_000 };
     Fault { what, target: Target::Role(role.to_owned()), when, lasts_ns: None }
 }
 
@@ -48,7 +48,7 @@ fn is_renewal(event: &Event) -> bool {
 #[test]
 fn a_session_expires_within_a_tick_after_its_timeout() {
     for seed in SEEDS {
-        let config = config(seed, vec![fault(What::Kill, "holder", 20)]);
+        let config = config(seed, vec![fault(FaultKind::Kill, "holder", 20)]);
         let last_s = times(&config, is_renewal).into_iter().rfind(|at_s| *at_s < 20.0).unwrap();
         let ended_s = times(&config, is_expiry)[0];
         assert!((10.0..13.2).contains(&(ended_s - last_s)), "seed {seed}: {last_s} {ended_s}");
@@ -56,7 +56,7 @@ fn a_session_expires_within_a_tick_after_its_timeout() {
     }
 }
 
-fn without_leader_s(seed: u64, what: What) -> f64 {
+fn without_leader_s(seed: u64, what: FaultKind) -> f64 {
     let follows = |event: &Event| matches!(event, Event::Authority(it) if it.acknowledges);
     times(&config(seed, vec![fault(what, "leader", 20)]), follows)[0] - 20.0
 }
@@ -65,9 +65,9 @@ fn without_leader_s(seed: u64, what: What) -> f64 {
 #[test]
 fn a_leader_that_dies_is_replaced_within_a_second_and_a_silent_one_after_ten() {
     for seed in SEEDS {
-        let dead_s = without_leader_s(seed, What::Kill);
+        let dead_s = without_leader_s(seed, FaultKind::Kill);
         assert!(dead_s < 1.0, "seed {seed}: {dead_s}");
-        let silent_s = without_leader_s(seed, What::Pause { cause: PauseCause::Sigstop });
+        let silent_s = without_leader_s(seed, FaultKind::Pause { cause: PauseCause::Sigstop });
         assert!((9.0..12.5).contains(&silent_s), "seed {seed}: {silent_s}");
     }
 }
@@ -83,7 +83,7 @@ fn a_child_watch_detects_a_replaced_node() {
             jobs: 4,
             lease: Duration::from_secs(2),
             work: Duration::from_millis(500)..=Duration::from_secs(4),
-            ..config(seed, vec![fault(What::PowerOff, "leader", 21)])
+            ..config(seed, vec![fault(FaultKind::PowerOff, "leader", 21)])
         };
         assert_eq!(run(&config).end, RunEnd::Quiescent, "seed {seed}");
     }
@@ -93,7 +93,7 @@ fn a_child_watch_detects_a_replaced_node() {
 #[test]
 fn a_new_leader_restarts_all_session_timeouts() {
     for seed in SEEDS {
-        let faults = vec![fault(What::Kill, "holder", 20), fault(What::Kill, "leader", 28)];
+        let faults = vec![fault(FaultKind::Kill, "holder", 20), fault(FaultKind::Kill, "leader", 28)];
         let ended_s = times(&config(seed, faults), is_expiry)[0];
         assert!((38.0..41.5).contains(&ended_s), "seed {seed}: {ended_s}");
     }

@@ -1,7 +1,7 @@
 //! Classifies how much a row's result shows about data safety.
 
 use fencepost_checker::history::{Compared, FenceMode, FencePromise};
-use fencepost_models::client::lock::Data;
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::{RowResult, Verdict};
@@ -27,7 +27,7 @@ pub(crate) enum Claim {
 impl Claim {
     pub(crate) fn of(row: &RowResult) -> Claim {
         let overlapped = row.exclusion() == Verdict::Fail;
-        let owner = row.row.lock.data == Data::WithLock;
+        let owner = row.row.lock.data == DataPlacement::WithLock;
         let promise = FencePromise { owner, ..row.row.fence.promise() };
         let can_double = row.row.workload.harm == Harm::DoubleDebits;
         let count = |count| row.tally(count).total;

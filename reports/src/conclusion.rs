@@ -4,7 +4,7 @@
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::Data;
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::{Count, Party};
@@ -87,7 +87,7 @@ fn remedy(rows: &[&RowResult]) -> String {
         (true, _) => "and no fence was tried".to_owned(),
         (false, true) if rows.iter().all(|row| row.data() == Verdict::Fail) => {
             let shares_server = |row: &&RowResult| {
-                row.row.lock.data != Data::Elsewhere && row.blamed_seeds(Party::Resource) > 0
+                row.row.lock.data != DataPlacement::Elsewhere && row.blamed_seeds(Party::Resource) > 0
             };
             let cause = if rows.iter().all(shares_server) {
                 ", because the ledger is on the server that lost commits"

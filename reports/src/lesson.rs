@@ -7,7 +7,7 @@ mod course;
 
 use fencepost_checker::Analysis;
 use fencepost_models::harness::run::{self, RunOutput};
-use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
 
 pub use course::COURSE;
@@ -169,7 +169,7 @@ impl Lesson {
             Some(Change::Lock(name)) => lock = name,
             None => {}
         }
-        let wanted = Wanted {
+        let wanted = RowFilter {
             locks: vec![lock.to_owned()],
             fences: vec![fence.to_owned()],
             workloads: vec!["ledger".to_owned()],

@@ -6,7 +6,7 @@ use fencepost_checker::Digest;
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::saved::SavedRun;
-use fencepost_scenarios::selection::Wanted;
+use fencepost_scenarios::selection::RowFilter;
 
 const SPELLINGS: [(&str, &str); 6] = [
     ("what", "kind"),
@@ -42,8 +42,8 @@ fn assert_equivalent(name: &str, text: &str) {
     assert_ne!(old.source, new.source, "{name}");
     assert!(old.says_the_same_as(&new), "{name}");
     assert_eq!(
-        old.settings(&Wanted::default()).unwrap(),
-        new.settings(&Wanted::default()).unwrap(),
+        old.settings(&RowFilter::default()).unwrap(),
+        new.settings(&RowFilter::default()).unwrap(),
         "{name}"
     );
 

@@ -1,15 +1,15 @@
 //! A scenario's text, narrowed to some of its rows.
 
-use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Scenario, builtin};
 
-fn wanted(locks: &[&str], fences: &[&str], workloads: &[&str], seeds: Option<u64>) -> Wanted {
+fn wanted(locks: &[&str], fences: &[&str], workloads: &[&str], seeds: Option<u64>) -> RowFilter {
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-    Wanted { locks: names(locks), fences: names(fences), workloads: names(workloads), seeds, seed: None }
+    RowFilter { locks: names(locks), fences: names(fences), workloads: names(workloads), seeds, seed: None }
 }
 
 #[track_caller]
-fn narrowed(scenario: &Scenario, wanted: &Wanted) -> Scenario {
+fn narrowed(scenario: &Scenario, wanted: &RowFilter) -> Scenario {
     let text = scenario.narrowed(wanted).unwrap();
     let read = Scenario::parse(&scenario.name, "narrowed.toml", &text).unwrap();
     assert_eq!(Selection::all(&read), Selection::of(scenario, wanted).unwrap(), "{text}");
@@ -23,7 +23,7 @@ fn narrowed(scenario: &Scenario, wanted: &Wanted) -> Scenario {
 fn every_row_can_be_printed_alone_with_its_expectations() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        assert_eq!(scenario.narrowed(&Wanted::default()).unwrap(), builtin.source);
+        assert_eq!(scenario.narrowed(&RowFilter::default()).unwrap(), builtin.source);
         for row in scenario.rows() {
             let fence = fencepost_scenarios::fence_name(row.fence);
             for fences in [&[fence][..], &[]] {
@@ -108,6 +108,6 @@ fn every_toml_layout_can_be_narrowed() {
 #[test]
 fn a_single_seed_cannot_be_printed() {
     let scenario = builtin::load("calm").unwrap();
-    let error = scenario.narrowed(&Wanted { seed: Some(3), ..Wanted::default() }).unwrap_err();
+    let error = scenario.narrowed(&RowFilter { seed: Some(3), ..RowFilter::default() }).unwrap_err();
     assert!(error.to_string().contains("--seed 3 cannot be printed"));
 }

@@ -6,7 +6,7 @@ use fencepost_scenarios::expectation::{Comparison, Contract, Count, Party, Prope
 use fencepost_scenarios::fault::drawn;
 use fencepost_scenarios::parameters::{KNOWN, KnownParameter};
 use fencepost_scenarios::{Check, Number, Scenario, Span, applies, builtin, fence_name};
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use proptest::prelude::*;
 
 const S: i64 = 1_000_000_000;
@@ -156,38 +156,43 @@ fn faults_of_every_kind() {
         .collect();
     let expected = [
         (
-            What::Pause { cause: PauseCause::VmSteal },
+            FaultKind::Pause { cause: PauseCause::VmSteal },
             node("client-2"),
-            When::Point { name: "before-write".to_owned(), passing: 3 },
+            Trigger::Point { name: "before-write".to_owned(), passing: 3 },
             Some(10_000_000_000),
         ),
-        (What::Kill, role("waiter"), When::Time { ns: 5_000_000_000 }, None),
+        (FaultKind::Kill, role("waiter"), Trigger::Time { ns: 5_000_000_000 }, None),
         (
-            What::PowerOff,
+            FaultKind::PowerOff,
             node("redis"),
-            When::Event { name: "release".to_owned(), occurrence: 2, after_ns: 50_000_000 },
+            Trigger::Event { name: "release".to_owned(), occurrence: 2, after_ns: 50_000_000 },
             None,
         ),
         (
-            What::ClockStep { by_ns: 31 * S },
+            FaultKind::ClockStep { by_ns: 31 * S },
             node("redis"),
-            When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 50_000_000 },
+            Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 50_000_000 },
             None,
         ),
         (
-            What::ClockRate { wall_ppm: 20_000, monotonic_ppm: 0 },
+            FaultKind::ClockRate { wall_ppm: 20_000, monotonic_ppm: 0 },
             node("redis"),
-            When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 0 },
+            Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 0 },
             None,
         ),
         (
-            What::HoldMessage { to: node("downstream") },
+            FaultKind::HoldMessage { to: node("downstream") },
             role("holder"),
-            When::Point { name: "work".to_owned(), passing: 1 },
+            Trigger::Point { name: "work".to_owned(), passing: 1 },
             None,
         ),
-        (What::Cut { to: node("redis"), both_ways: false }, role("holder"), When::Time { ns: 0 }, None),
-        (What::Isolate, node("ledger"), When::Time { ns: 2_000_000_000 }, None),
+        (
+            FaultKind::Cut { to: node("redis"), both_ways: false },
+            role("holder"),
+            Trigger::Time { ns: 0 },
+            None,
+        ),
+        (FaultKind::Isolate, node("ledger"), Trigger::Time { ns: 2_000_000_000 }, None),
     ];
     let expected: Vec<Fault> = expected
         .into_iter()
@@ -204,8 +209,8 @@ fn faults_of_every_kind() {
 fn a_number_keeps_the_name_of_its_parameter() {
     let scenario = builtin::load("gc-pause").unwrap();
     let fault = &scenario.faults[0];
-    assert_eq!(fault.what, What::Pause { cause: PauseCause::Gc });
-    let When::Point { passing, .. } = &fault.when else { panic!("{:?}", fault.when) };
+    assert_eq!(fault.what, FaultKind::Pause { cause: PauseCause::Gc });
+    let Trigger::Point { passing, .. } = &fault.when else { panic!("{:?}", fault.when) };
     assert_eq!(passing, &Number::within(Span { low: 1, high: 3 }));
     let lasts =
         Number { spans: vec![Span { low: 8 * S, high: 20 * S }], parameter: Some("pause".to_owned()) };

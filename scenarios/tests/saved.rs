@@ -7,7 +7,7 @@ use fencepost_scenarios::Scenario;
 use fencepost_scenarios::fault::telling::schedule_in_words;
 use fencepost_scenarios::quantity::DURATION_MAX;
 use fencepost_scenarios::saved::{SavedError, SavedRun};
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const HEAD: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\nfences = [\"off\"]\n\
                     workloads = [\"ledger\"]\n[[faults]]\n";
@@ -32,8 +32,8 @@ fn in_run(fault: Fault) -> Option<String> {
     }
 }
 
-fn kill(target: Target, when: When) -> Fault {
-    Fault { what: What::Kill, target, when, lasts_ns: None }
+fn kill(target: Target, when: Trigger) -> Fault {
+    Fault { what: FaultKind::Kill, target, when, lasts_ns: None }
 }
 
 fn node(name: &str) -> Target {
@@ -59,16 +59,16 @@ fn numbers_have_the_same_bounds_as_in_a_file() {
             let file = format!(
                 "kind = \"clock-rate\"\ntarget = \"redis\"\nat = \"1s\"\nwall_ppm = {wall_ppm}\nmonotonic_ppm = {monotonic_ppm}\n"
             );
-            let what = What::ClockRate { wall_ppm, monotonic_ppm };
-            let run = Fault { what, ..kill(node("redis"), When::Time { ns: 0 }) };
+            let what = FaultKind::ClockRate { wall_ppm, monotonic_ppm };
+            let run = Fault { what, ..kill(node("redis"), Trigger::Time { ns: 0 }) };
             agree(&file, run, is_valid);
         }
     }
     for (number, is_valid) in [(0, false), (1, true)] {
         let file = |at: &str| format!("kind = \"kill\"\ntarget = \"holder\"\nat = {{ {at} = {number} }}\n");
-        let passing = When::Point { name: "work".to_owned(), passing: number };
+        let passing = Trigger::Point { name: "work".to_owned(), passing: number };
         agree(&file("point = \"work\", occurrence"), kill(holder(), passing), is_valid);
-        let occurrence = When::Event { name: "grant".to_owned(), occurrence: number, after_ns: 0 };
+        let occurrence = Trigger::Event { name: "grant".to_owned(), occurrence: number, after_ns: 0 };
         agree(&file("event = \"grant\", occurrence"), kill(holder(), occurrence), is_valid);
     }
 }
@@ -76,17 +76,17 @@ fn numbers_have_the_same_bounds_as_in_a_file() {
 #[test]
 fn durations_have_the_same_maximum_as_in_a_file() {
     for (ns, is_valid) in [(0, true), (DURATION_MAX, true), (DURATION_MAX + 1, false), (i64::MAX, false)] {
-        let now = When::Time { ns: 0 };
-        let after = When::Event { name: "grant".to_owned(), occurrence: 1, after_ns: ns };
+        let now = Trigger::Time { ns: 0 };
+        let after = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: ns };
         for fault in [
-            kill(holder(), When::Time { ns }),
+            kill(holder(), Trigger::Time { ns }),
             kill(holder(), after),
             Fault { lasts_ns: Some(ns), ..kill(holder(), now.clone()) },
         ] {
             assert_eq!(in_run(fault).is_none(), is_valid, "{ns}");
         }
         for by_ns in [ns, -ns] {
-            let fault = Fault { what: What::ClockStep { by_ns }, ..kill(holder(), now.clone()) };
+            let fault = Fault { what: FaultKind::ClockStep { by_ns }, ..kill(holder(), now.clone()) };
             assert_eq!(in_run(fault).is_none(), is_valid, "{by_ns}");
         }
     }
@@ -94,7 +94,7 @@ fn durations_have_the_same_maximum_as_in_a_file() {
 
 #[test]
 fn unreachable_points_and_self_links_are_rejected() {
-    let point = |name: &str| When::Point { name: name.to_owned(), passing: 1 };
+    let point = |name: &str| Trigger::Point { name: name.to_owned(), passing: 1 };
     for (target, name, who) in [
         ("ledger", "work", "a client that believes it holds the lock"),
         ("redis", "before-write", "a client that believes it holds the lock"),
@@ -106,13 +106,13 @@ fn unreachable_points_and_self_links_are_rejected() {
         assert_eq!(in_run(kill(node(target), point(name))).unwrap(), format!("{message}: only {who} does"));
     }
     let file = "kind = \"hold-message\"\ntarget = \"redis\"\nto = \"redis\"\nat = \"1s\"\n";
-    let what = What::HoldMessage { to: node("redis") };
-    agree(file, Fault { what, ..kill(node("redis"), When::Time { ns: 0 }) }, false);
+    let what = FaultKind::HoldMessage { to: node("redis") };
+    agree(file, Fault { what, ..kill(node("redis"), Trigger::Time { ns: 0 }) }, false);
 }
 
 #[test]
 fn a_schedule_is_summarized_in_a_few_lines() {
-    let at = |seconds: i64| kill(holder(), When::Time { ns: seconds * 1_000_000_000 });
+    let at = |seconds: i64| kill(holder(), Trigger::Time { ns: seconds * 1_000_000_000 });
     assert_eq!(
         schedule_in_words(&[at(1), at(2), at(1)]),
         ["kill of the holder at 1s, forever (2 times)", "kill of the holder at 2s, forever"]

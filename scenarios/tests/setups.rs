@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencepost_models::catalogue::{self, LOCKS};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Exit, Results, Scenario, Verdict, builtin};
 
 const HEAD: &str = "format = 1\ntitle = 't'\ndescription = 's'\nlocks = ['redis', 'raft']\nworkloads = 'ledger'\nfences = 'off'\n\
@@ -16,12 +16,12 @@ fn parse(rest: &str) -> Result<Scenario, String> {
     Scenario::parse("t", "t.toml", &format!("{HEAD}{rest}")).map_err(|error| error.to_string())
 }
 
-fn run(scenario: &Scenario, wanted: &Wanted) -> Results {
+fn run(scenario: &Scenario, wanted: &RowFilter) -> Results {
     run_scenario(scenario, &Selection::of(scenario, wanted).unwrap(), &Options::default(), &|| {}).unwrap()
 }
 
-fn only(lock: &str) -> Wanted {
-    Wanted { locks: vec![lock.to_owned()], ..Wanted::default() }
+fn only(lock: &str) -> RowFilter {
+    RowFilter { locks: vec![lock.to_owned()], ..RowFilter::default() }
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn no_scenario_passes_any_family_without_a_fault() {
             let workloads = vec![scenario.workloads[0].name.to_owned()];
             let results = run(
                 &scenario,
-                &Wanted {
+                &RowFilter {
                     fences: vec!["off".into()],
                     workloads,
                     seeds: Some(if is_headline { 4 } else { 1 }),

@@ -6,7 +6,7 @@ use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::{Selection, SelectionError, Wanted};
+use fencepost_scenarios::selection::{RowFilter, Selection, SelectionError};
 use fencepost_scenarios::{Exit, Results, Scenario, Strikes, Verdict, builtin, json};
 
 const HEAD: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\n";
@@ -85,7 +85,7 @@ fn json_counts_the_runs_in_which_each_fault_fired() {
 #[test]
 fn a_workload_in_which_the_fault_cannot_fire_is_rejected() {
     let scenario = builtin::find("slow-downstream").unwrap().scenario().unwrap();
-    let wanted = Wanted { workloads: vec!["ledger".to_owned()], ..Wanted::default() };
+    let wanted = RowFilter { workloads: vec!["ledger".to_owned()], ..RowFilter::default() };
     let error = Selection::of(&scenario, &wanted).unwrap_err();
     assert!(matches!(error, SelectionError::NoFault { workload: "ledger", .. }), "{error}");
     assert!(error.to_string().contains("the workload `ledger` never calls `downstream`"), "{error}");

@@ -20,9 +20,9 @@ use crate::engine::EngineKind;
 use crate::event::{Event, Net, Step};
 use crate::hosts::Hosts;
 use crate::ids::{HostId, NodeId};
-use crate::nemesis::{Nemesis, Notice};
+use crate::nemesis::{FaultEvent, Nemesis};
 use crate::net::Network;
-use crate::rng::{Concern, SeedSource, Stream};
+use crate::rng::{RngDomain, RngStream, SeedSource};
 use crate::timers::Timers;
 use crate::trace::Trace;
 use crate::waiting::{Caller, Waiter};
@@ -45,7 +45,7 @@ pub(crate) struct Core {
     /// Boot callbacks, indexed by node.
     boots: RefCell<Vec<Boot>>,
     /// Random stream that orders the backlog of a resuming process.
-    schedule: RefCell<Stream>,
+    schedule: RefCell<RngStream>,
     observers: Observers,
     pub(crate) stop: Cell<bool>,
     digest: Cell<u64>,
@@ -55,7 +55,7 @@ type Observer<T> = RefCell<Option<Rc<dyn Fn(&T)>>>;
 
 #[derive(Default)]
 struct Observers {
-    faults: Observer<Notice>,
+    faults: Observer<FaultEvent>,
     steps: RefCell<Option<Rc<dyn Fn()>>>,
     trace: Observer<Trace>,
 }
@@ -73,7 +73,7 @@ impl Core {
             nemesis: RefCell::new(Nemesis::new(seeds.clone())),
             active: RefCell::default(),
             boots: RefCell::default(),
-            schedule: RefCell::new(seeds.stream(Concern::Schedule, 0)),
+            schedule: RefCell::new(seeds.stream(RngDomain::Schedule, 0)),
             observers: Observers::default(),
             stop: Cell::new(false),
             digest: Cell::new(0),
@@ -146,12 +146,16 @@ impl Core {
             Event::Net(event) => {
                 if let Some(delivered) = self.net(|net, agenda| net.fire(agenda, event)) {
                     let operation = self.nemesis(|nemesis, _| nemesis.held_operation(delivered.fault));
-                    self.notify(Notice::DeliverMessage { from: delivered.from, to: delivered.to, operation });
+                    self.notify(FaultEvent::DeliverMessage {
+                        from: delivered.from,
+                        to: delivered.to,
+                        operation,
+                    });
                 }
             }
             Event::Disk(event) => {
                 if let Some(host) = self.disks(|disks, agenda| disks.fire(agenda, event)) {
-                    self.notify_host(host, |node| Notice::FsyncFailed { node });
+                    self.notify_host(host, |node| FaultEvent::FsyncFailed { node });
                 }
             }
             Event::Fault(event) => self.fault(event),
@@ -179,7 +183,7 @@ impl Core {
 
 /// Observers.
 impl Core {
-    pub(crate) fn observe_faults(&self, observer: Rc<dyn Fn(&Notice)>) {
+    pub(crate) fn observe_faults(&self, observer: Rc<dyn Fn(&FaultEvent)>) {
         self.observers.faults.replace(Some(observer));
     }
 
@@ -193,7 +197,7 @@ impl Core {
     }
 
     /// Reports `notice` to the fault and trace observers. No subsystem may be borrowed.
-    fn notify(&self, notice: Notice) {
+    fn notify(&self, notice: FaultEvent) {
         let observer = self.observers.faults.borrow().clone();
         if let Some(observer) = observer {
             observer(&notice);
@@ -211,7 +215,7 @@ impl Core {
     }
 
     /// Reports one notice for each node on `host`.
-    fn notify_host(&self, host: HostId, notice: impl Fn(NodeId) -> Notice) {
+    fn notify_host(&self, host: HostId, notice: impl Fn(NodeId) -> FaultEvent) {
         let nodes = self.hosts.borrow().nodes_of(host);
         nodes.into_iter().for_each(|node| self.notify(notice(node)));
     }

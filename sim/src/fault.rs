@@ -8,16 +8,18 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::fault::*;
+
 /// One fault in a schedule. Schedules may be written by hand, so unknown keys are rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault<N = i64> {
     /// The kind of fault and its parameters.
-    pub what: What<N>,
+    pub what: FaultKind<N>,
     /// The affected nodes, by name or by their role when the fault begins.
     pub target: Target,
     /// The trigger that starts the fault.
-    pub when: When<N>,
+    pub when: Trigger<N>,
     /// Duration in nanoseconds, or `None` for a permanent fault. When it elapses, a killed node restarts and
     /// a clock step is reverted. For a held message it is the extra delay.
     #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
@@ -27,7 +29,7 @@ pub struct Fault<N = i64> {
 /// A kind of fault, with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-pub enum What<N = i64> {
+pub enum FaultKind<N = i64> {
     /// Pauses a process. Its clocks keep running and its kernel keeps receiving. [`PauseCause::VmSteal`]
     /// pauses every process on the host.
     Pause {
@@ -155,11 +157,11 @@ pub enum Shape {
     Ring,
 }
 
-impl<N> What<N> {
+impl<N> FaultKind<N> {
     /// Returns the far end of a held message or a cut, or `None` for other kinds.
     pub fn other(&self) -> Option<&Target> {
         match self {
-            What::HoldMessage { to } | What::Cut { to, .. } => Some(to),
+            FaultKind::HoldMessage { to } | FaultKind::Cut { to, .. } => Some(to),
             _ => None,
         }
     }
@@ -233,7 +235,7 @@ impl Share {
 /// The trigger that starts a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "at", rename_all = "kebab-case")]
-pub enum When<N = i64> {
+pub enum Trigger<N = i64> {
     /// At a given true time.
     Time {
         /// Nanoseconds since the start of the run.
@@ -262,54 +264,60 @@ impl<N> Fault<N> {
     pub fn map<M>(&self, mut number: impl FnMut(&N) -> M) -> Fault<M> {
         let what = self.what.map(&mut number);
         let when = match &self.when {
-            When::Time { ns } => When::Time { ns: number(ns) },
-            When::Point { name, passing } => When::Point { name: name.clone(), passing: number(passing) },
-            When::Event { name, occurrence, after_ns } => {
-                When::Event { name: name.clone(), occurrence: number(occurrence), after_ns: number(after_ns) }
+            Trigger::Time { ns } => Trigger::Time { ns: number(ns) },
+            Trigger::Point { name, passing } => {
+                Trigger::Point { name: name.clone(), passing: number(passing) }
             }
+            Trigger::Event { name, occurrence, after_ns } => Trigger::Event {
+                name: name.clone(),
+                occurrence: number(occurrence),
+                after_ns: number(after_ns),
+            },
         };
         Fault { what, target: self.target.clone(), when, lasts_ns: self.lasts_ns.as_ref().map(number) }
     }
 }
 
-impl<N> What<N> {
+impl<N> FaultKind<N> {
     /// Maps every numeric parameter through `number`, in field order.
-    pub fn map<M>(&self, number: &mut impl FnMut(&N) -> M) -> What<M> {
+    pub fn map<M>(&self, number: &mut impl FnMut(&N) -> M) -> FaultKind<M> {
         match self {
-            What::Pause { cause } => What::Pause { cause: *cause },
-            What::Busy => What::Busy,
-            What::Terminate => What::Terminate,
-            What::Kill => What::Kill,
-            What::PowerOff => What::PowerOff,
-            What::ClockStep { by_ns } => What::ClockStep { by_ns: number(by_ns) },
-            What::ClockRate { wall_ppm, monotonic_ppm } => {
-                What::ClockRate { wall_ppm: number(wall_ppm), monotonic_ppm: number(monotonic_ppm) }
+            FaultKind::Pause { cause } => FaultKind::Pause { cause: *cause },
+            FaultKind::Busy => FaultKind::Busy,
+            FaultKind::Terminate => FaultKind::Terminate,
+            FaultKind::Kill => FaultKind::Kill,
+            FaultKind::PowerOff => FaultKind::PowerOff,
+            FaultKind::ClockStep { by_ns } => FaultKind::ClockStep { by_ns: number(by_ns) },
+            FaultKind::ClockRate { wall_ppm, monotonic_ppm } => {
+                FaultKind::ClockRate { wall_ppm: number(wall_ppm), monotonic_ppm: number(monotonic_ppm) }
             }
-            What::ClockRamp { to_ppm, over_ns } => {
-                What::ClockRamp { to_ppm: number(to_ppm), over_ns: number(over_ns) }
+            FaultKind::ClockRamp { to_ppm, over_ns } => {
+                FaultKind::ClockRamp { to_ppm: number(to_ppm), over_ns: number(over_ns) }
             }
-            What::ClockSlew { by_ns, at_ppm } => {
-                What::ClockSlew { by_ns: number(by_ns), at_ppm: number(at_ppm) }
+            FaultKind::ClockSlew { by_ns, at_ppm } => {
+                FaultKind::ClockSlew { by_ns: number(by_ns), at_ppm: number(at_ppm) }
             }
-            What::ClockStrobe { by_ns, every_ns } => {
-                What::ClockStrobe { by_ns: number(by_ns), every_ns: number(every_ns) }
+            FaultKind::ClockStrobe { by_ns, every_ns } => {
+                FaultKind::ClockStrobe { by_ns: number(by_ns), every_ns: number(every_ns) }
             }
-            What::HoldMessage { to } => What::HoldMessage { to: to.clone() },
-            What::Cut { to, both_ways } => What::Cut { to: to.clone(), both_ways: *both_ways },
-            What::Isolate => What::Isolate,
-            What::Flap { every_ns } => What::Flap { every_ns: number(every_ns) },
-            What::Partition { shape } => What::Partition { shape: *shape },
-            What::SlowLink { by_ns } => What::SlowLink { by_ns: number(by_ns) },
-            What::LosePackets { percent } => What::LosePackets { percent: number(percent) },
-            What::DuplicatePackets { percent } => What::DuplicatePackets { percent: number(percent) },
-            What::ReorderPackets { percent, by_ns } => {
-                What::ReorderPackets { percent: number(percent), by_ns: number(by_ns) }
+            FaultKind::HoldMessage { to } => FaultKind::HoldMessage { to: to.clone() },
+            FaultKind::Cut { to, both_ways } => FaultKind::Cut { to: to.clone(), both_ways: *both_ways },
+            FaultKind::Isolate => FaultKind::Isolate,
+            FaultKind::Flap { every_ns } => FaultKind::Flap { every_ns: number(every_ns) },
+            FaultKind::Partition { shape } => FaultKind::Partition { shape: *shape },
+            FaultKind::SlowLink { by_ns } => FaultKind::SlowLink { by_ns: number(by_ns) },
+            FaultKind::LosePackets { percent } => FaultKind::LosePackets { percent: number(percent) },
+            FaultKind::DuplicatePackets { percent } => {
+                FaultKind::DuplicatePackets { percent: number(percent) }
             }
-            What::SlowDisk { by_ns } => What::SlowDisk { by_ns: number(by_ns) },
-            What::FullDisk => What::FullDisk,
-            What::LyingFsync => What::LyingFsync,
-            What::FailingFsync => What::FailingFsync,
-            What::RestoreBackup => What::RestoreBackup,
+            FaultKind::ReorderPackets { percent, by_ns } => {
+                FaultKind::ReorderPackets { percent: number(percent), by_ns: number(by_ns) }
+            }
+            FaultKind::SlowDisk { by_ns } => FaultKind::SlowDisk { by_ns: number(by_ns) },
+            FaultKind::FullDisk => FaultKind::FullDisk,
+            FaultKind::LyingFsync => FaultKind::LyingFsync,
+            FaultKind::FailingFsync => FaultKind::FailingFsync,
+            FaultKind::RestoreBackup => FaultKind::RestoreBackup,
         }
     }
 }

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use crate::clock::{Clock, EPOCH_NS};
 use crate::engine::TaskId;
 use crate::ids::{HostId, NodeId};
-use crate::rng::{Concern, SeedSource, Stream};
+use crate::rng::{RngDomain, RngStream, SeedSource};
 use crate::waiting::{Caller, Waiter};
 
 /// All hosts and processes of a world.
@@ -104,7 +104,7 @@ struct Process {
     free_slots: Vec<u32>,
     /// Tasks woken during the current halt, in wake-up order.
     parked: Vec<Waiter>,
-    stream: Stream,
+    stream: RngStream,
 }
 
 impl Hosts {
@@ -133,7 +133,7 @@ impl Hosts {
             tasks: Vec::new(),
             free_slots: Vec::new(),
             parked: Vec::new(),
-            stream: seeds.stream(Concern::Workload, id.0),
+            stream: seeds.stream(RngDomain::Workload, id.0),
         });
         id
     }
@@ -159,7 +159,7 @@ impl Hosts {
         self.processes[node.index()].host
     }
 
-    pub(crate) fn stream(&mut self, node: NodeId) -> &mut Stream {
+    pub(crate) fn stream(&mut self, node: NodeId) -> &mut RngStream {
         &mut self.processes[node.index()].stream
     }
 }

@@ -11,7 +11,7 @@
 //! ```
 //! use std::{cell::RefCell, rc::Rc, time::Duration};
 //!
-//! use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+//! use fencepost_sim::fault::{Fault, PauseCause, Target, FaultKind, Trigger};
 //! use fencepost_sim::{Incoming, Latency, Message, NoMessage, World};
 //!
 //! struct Number(u64);
@@ -49,9 +49,9 @@
 //!
 //! // Pause the server for one second of garbage collection as it starts to multiply.
 //! let pause = Fault {
-//!     what: What::Pause { cause: PauseCause::Gc },
+//!     what: FaultKind::Pause { cause: PauseCause::Gc },
 //!     target: Target::Node("server".to_owned()),
-//!     when: When::Point { name: "multiply".to_owned(), passing: 1 },
+//!     when: Trigger::Point { name: "multiply".to_owned(), passing: 1 },
 //!     lasts_ns: Some(1_000_000_000),
 //! };
 //! assert_eq!(simulate(&[pause]), ["52 ms: Err(Elapsed)"]);
@@ -86,9 +86,9 @@
 //!
 //! # Random streams
 //!
-//! Each [`Concern`] has its own [`Stream`], as does each node, link and disk within a concern. Adding a
+//! Each [`RngDomain`] has its own [`RngStream`], as does each node, link and disk within a concern. Adding a
 //! fault, client or heartbeat does not shift unrelated draws. A random schedule is generated from
-//! [`Concern::Faults`] before the run and then executed like a handwritten one, so it can be printed, edited,
+//! [`RngDomain::Faults`] before the run and then executed like a handwritten one, so it can be printed, edited,
 //! replayed and shrunk.
 //!
 //! # Incarnations
@@ -135,12 +135,14 @@ pub use compat::ConnectError;
 pub use disk::DiskError;
 pub use engine::{EngineKind, RunEnd};
 pub use ids::{HostId, NodeId};
-pub use nemesis::Notice;
+pub use nemesis::FaultEvent;
 pub use net::{ConnectError, Disconnected, Keepalive, Latency, Message};
 pub use node::{
     Connection, Datagrams, Disk, Elapsed, Inbox, Incoming, Listener, NoMessage, Node, Peer, SendError, Task,
 };
 pub use probe::Probe;
-pub use rng::{Concern, Stream};
+pub use rng::{RngDomain, RngStream};
 pub use trace::{DiskStep, PacketStep, Trace};
 pub use world::World;
+
+pub use crate::compat::root::*;

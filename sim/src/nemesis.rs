@@ -11,11 +11,11 @@ use std::rc::Rc;
 
 use crate::agenda::Agenda;
 use crate::event::Fault as Event;
-use crate::fault::{Fault, Target, What, When};
+use crate::fault::{Fault, FaultKind, Target, Trigger};
 use crate::ids::NodeId;
-use crate::rng::{Concern, SeedSource, Stream};
+use crate::rng::{RngDomain, RngStream, SeedSource};
 
-pub use notice::Notice;
+pub use notice::FaultEvent;
 use roles::Roles;
 
 pub(crate) struct Nemesis {
@@ -32,13 +32,13 @@ pub(crate) struct Nemesis {
 
 struct State {
     fault: Rc<Fault>,
-    /// The target, if given by node name. `other_named` is the equivalent for [`What::other`].
+    /// The target, if given by node name. `other_named` is the equivalent for [`FaultKind::other`].
     named: Option<NodeId>,
     other_named: Option<NodeId>,
     phase: Phase,
     /// Number of times the target has passed the fault's point.
     passes: i64,
-    /// The triggering node, if it matches the target. `other_trigger` is the equivalent for [`What::other`].
+    /// The triggering node, if it matches the target. `other_trigger` is the equivalent for [`FaultKind::other`].
     trigger: Option<NodeId>,
     other_trigger: Option<NodeId>,
     victims: Vec<NodeId>,
@@ -68,7 +68,7 @@ enum Phase {
 pub(crate) struct Injection {
     pub(crate) fault: Rc<Fault>,
     pub(crate) victims: Vec<NodeId>,
-    /// The nodes that [`What::other`] resolved to.
+    /// The nodes that [`FaultKind::other`] resolved to.
     pub(crate) others: Vec<NodeId>,
 }
 
@@ -126,7 +126,7 @@ impl Nemesis {
         for (index, state) in self.faults.iter_mut().enumerate().skip(self.bound) {
             state.named = named(&state.fault.target);
             state.other_named = state.fault.what.other().and_then(named);
-            if let When::Time { ns } = state.fault.when {
+            if let Trigger::Time { ns } = state.fault.when {
                 state.phase = Phase::Triggered;
                 agenda.at(non_negative(ns), Event::Begin(index as u32));
             }
@@ -144,7 +144,7 @@ impl Nemesis {
     }
 
     /// Returns whether each fault has had any effect, in schedule order.
-    pub(crate) fn struck(&self) -> Vec<bool> {
+    pub(crate) fn faults_fired(&self) -> Vec<bool> {
         self.faults.iter().map(|state| state.fired).collect()
     }
 
@@ -178,7 +178,7 @@ impl Nemesis {
         let roles = &self.roles;
         let has_role = |target: &Target| matches!(target, Target::Role(role) if roles.has_role(node, role));
         for (index, state) in self.faults.iter_mut().enumerate() {
-            let When::Event { name, occurrence, after_ns } = &state.fault.when else { continue };
+            let Trigger::Event { name, occurrence, after_ns } = &state.fault.when else { continue };
             if name == event && *occurrence == count && state.phase != Phase::Cancelled {
                 assert_eq!(state.phase, Phase::Waiting, "an occurrence happens once");
                 state.phase = Phase::Triggered;
@@ -203,7 +203,7 @@ impl Nemesis {
     pub(crate) fn pass_point(&mut self, agenda: &Agenda, node: NodeId, point: &str) -> bool {
         let mut begins = false;
         for (index, state) in self.faults.iter_mut().enumerate() {
-            let When::Point { name, passing } = &state.fault.when else { continue };
+            let Trigger::Point { name, passing } = &state.fault.when else { continue };
             let is_targeted = match &state.fault.target {
                 Target::Node(_) => state.named == Some(node),
                 Target::Role(role) | Target::Some { role, .. } => self.roles.has_role(node, role),
@@ -236,13 +236,13 @@ impl Nemesis {
         let victims = self.victims(index);
         let others = self.others(index);
         let state = &mut self.faults[index as usize];
-        let needs_other = matches!(state.fault.what, What::Cut { .. });
+        let needs_other = matches!(state.fault.what, FaultKind::Cut { .. });
         if victims.is_empty() || (needs_other && others.is_empty()) {
             state.phase = Phase::AwaitingRole;
             return None;
         }
         state.victims.clone_from(&victims);
-        if matches!(state.fault.what, What::HoldMessage { .. }) {
+        if matches!(state.fault.what, FaultKind::HoldMessage { .. }) {
             state.phase = Phase::AwaitingMessage;
             self.pending_holds += 1;
             return None;
@@ -257,7 +257,7 @@ impl Nemesis {
         match &state.fault.target {
             Target::Node(_) => state.named.into_iter().collect(),
             // A partition needs the whole group.
-            Target::Role(role) if matches!(state.fault.what, What::Partition { .. }) => {
+            Target::Role(role) if matches!(state.fault.what, FaultKind::Partition { .. }) => {
                 self.roles.members(role)
             }
             Target::Role(role) => {
@@ -286,13 +286,13 @@ impl Nemesis {
 
     /// Returns the directed links that a partition cuts.
     pub(crate) fn partition(&self, index: u32, injection: &Injection) -> Vec<(NodeId, NodeId)> {
-        let What::Partition { shape } = injection.fault.what else { return Vec::new() };
+        let FaultKind::Partition { shape } = injection.fault.what else { return Vec::new() };
         shapes::cuts(shape, &injection.victims, &mut self.rng(index))
     }
 
     /// Returns the fault's own random stream, which draws by other faults do not affect.
-    fn rng(&self, index: u32) -> Stream {
-        self.seeds.stream(Concern::Victims, index)
+    fn rng(&self, index: u32) -> RngStream {
+        self.seeds.stream(RngDomain::Victims, index)
     }
 
     pub(crate) fn record_fired(&mut self, index: u32) {

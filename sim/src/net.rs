@@ -32,7 +32,7 @@ use crate::agenda::Agenda;
 use crate::event::{Net as Event, Step};
 pub(crate) use crate::ids::Endpoint;
 use crate::ids::{HostId, NodeId};
-use crate::rng::{SeedSource, Stream};
+use crate::rng::{RngStream, SeedSource};
 
 pub use connecting::ConnectError;
 pub use keepalive::Keepalive;
@@ -244,7 +244,7 @@ impl Network {
     }
 
     /// Shuffles the order in which a resuming process reads its connections, which have no mutual ordering.
-    pub(crate) fn shuffle(&mut self, node: NodeId, stream: &mut Stream) {
+    pub(crate) fn shuffle(&mut self, node: NodeId, stream: &mut RngStream) {
         self.services.shuffle(node, stream);
     }
 

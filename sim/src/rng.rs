@@ -11,7 +11,7 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// The purpose of a random stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Concern {
+pub enum RngDomain {
     /// The order in which a resuming process handles its backlog.
     Schedule,
     /// Packet latency and loss.
@@ -30,7 +30,7 @@ pub enum Concern {
 
 /// A deterministic stream of random numbers.
 #[derive(Clone, Debug)]
-pub struct Stream {
+pub struct RngStream {
     rng: ChaCha8Rng,
     /// The world's current salt and the salt last applied to `rng`, or `None` for a standalone stream. The
     /// field's name is part of the public `Debug` output.
@@ -58,21 +58,21 @@ impl SeedSource {
         self.salt.set(to);
     }
 
-    pub(crate) fn stream(&self, concern: Concern, part: u32) -> Stream {
-        Stream { luck: Some((self.salt.clone(), 0)), ..Stream::new(self.seed, concern, part) }
+    pub(crate) fn stream(&self, concern: RngDomain, part: u32) -> RngStream {
+        RngStream { luck: Some((self.salt.clone(), 0)), ..RngStream::new(self.seed, concern, part) }
     }
 }
 
-impl Stream {
+impl RngStream {
     /// Creates the stream for `seed` and `concern`. `part`, such as a node ID, distinguishes streams within a
     /// concern.
-    pub fn new(seed: u64, concern: Concern, part: u32) -> Self {
+    pub fn new(seed: u64, concern: RngDomain, part: u32) -> Self {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&seed.to_le_bytes());
         key[8..17].copy_from_slice(b"fencepost");
         let mut rng = ChaCha8Rng::from_seed(key);
         rng.set_stream((concern as u64) << 32 | u64::from(part));
-        Stream { rng, luck: None }
+        RngStream { rng, luck: None }
     }
 
     #[inline(always)]
@@ -150,26 +150,26 @@ mod tests {
     #[test]
     fn streams_are_independent_and_repeatable() {
         let draw = |seed, concern, part| {
-            let mut stream = Stream::new(seed, concern, part);
+            let mut stream = RngStream::new(seed, concern, part);
             [stream.below(1 << 40), stream.below(1 << 40)]
         };
-        assert_eq!(draw(7, Concern::Faults, 0), draw(7, Concern::Faults, 0));
-        assert_ne!(draw(7, Concern::Faults, 0), draw(8, Concern::Faults, 0));
-        assert_ne!(draw(7, Concern::Faults, 0), draw(7, Concern::Clocks, 0));
-        assert_ne!(draw(7, Concern::Workload, 0), draw(7, Concern::Workload, 1));
+        assert_eq!(draw(7, RngDomain::Faults, 0), draw(7, RngDomain::Faults, 0));
+        assert_ne!(draw(7, RngDomain::Faults, 0), draw(8, RngDomain::Faults, 0));
+        assert_ne!(draw(7, RngDomain::Faults, 0), draw(7, RngDomain::Clocks, 0));
+        assert_ne!(draw(7, RngDomain::Workload, 0), draw(7, RngDomain::Workload, 1));
     }
 
     #[test]
     fn reseeding_changes_only_later_draws() {
         let draw = |reseed: Option<u64>| {
             let seeds = SeedSource::new(7);
-            let mut stream = seeds.stream(Concern::Workload, 3);
+            let mut stream = seeds.stream(RngDomain::Workload, 3);
             let before = stream.below(1 << 40);
             reseed.inspect(|to| seeds.reseed(*to));
-            [before, stream.below(1 << 40), seeds.stream(Concern::Faults, 0).below(1 << 40)]
+            [before, stream.below(1 << 40), seeds.stream(RngDomain::Faults, 0).below(1 << 40)]
         };
         let own = draw(None);
-        assert_eq!(own[0], Stream::new(7, Concern::Workload, 3).below(1 << 40));
+        assert_eq!(own[0], RngStream::new(7, RngDomain::Workload, 3).below(1 << 40));
         assert_eq!(draw(Some(1)), draw(Some(1)));
         for (one, other) in [(own, draw(Some(1))), (draw(Some(1)), draw(Some(2)))] {
             assert_eq!(one[0], other[0]);
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn ranges_include_both_ends() {
-        let mut stream = Stream::new(1, Concern::Workload, 0);
+        let mut stream = RngStream::new(1, RngDomain::Workload, 0);
         let draws: Vec<i64> = (0..200).map(|_| stream.between_signed(-1, 1)).collect();
         assert!((-1..=1).all(|value| draws.contains(&value)));
         assert!(draws.iter().all(|value| (-1..=1).contains(value)));

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::ids::{HostId, NodeId};
-use crate::nemesis::notice::Notice;
+use crate::nemesis::notice::FaultEvent;
 
 /// An event in the trace of a run.
 #[expect(missing_docs, reason = "fields named after their type are self-explanatory")]
@@ -25,7 +25,7 @@ pub enum Trace {
     /// A disk operation started or completed.
     Disk { host: HostId, file: String, step: DiskStep },
     /// A fault began or ended.
-    Fault(Notice),
+    Fault(FaultEvent),
 }
 
 /// A stage in the life of a packet.

@@ -13,7 +13,7 @@ use crate::engine::{EngineKind, RunEnd};
 use crate::fault::Fault;
 use crate::hosts::Gain;
 use crate::ids::{HostId, NodeId};
-use crate::nemesis::Notice;
+use crate::nemesis::FaultEvent;
 use crate::net::{Buffers, Latency};
 use crate::node::Node;
 use crate::probe::Probe;
@@ -146,7 +146,7 @@ impl World {
 /// Observation.
 impl World {
     /// Sets the observer to call at the instant each fault begins or ends.
-    pub fn observe_faults(&mut self, observer: impl Fn(&Notice) + 'static) {
+    pub fn observe_faults(&mut self, observer: impl Fn(&FaultEvent) + 'static) {
         self.core.observe_faults(Rc::new(observer));
     }
 
@@ -196,15 +196,15 @@ impl World {
     /// Reseeds every random stream and cancels the faults that have not begun. Call it between calls to
     /// [`run`](World::run) to explore other continuations of the same prefix. `to` selects the continuation
     /// and must not be 0.
-    pub fn turn_luck(&mut self, to: u64) {
+    pub fn reseed(&mut self, to: u64) {
         self.core.seeds.reseed(to);
         self.core.nemesis(|nemesis, _| nemesis.cancel_pending());
     }
 
     /// Returns whether each fault has fired, in schedule order. A fault has fired if it was triggered and
     /// found a process, clock, link, disk or message to act on.
-    pub fn struck(&self) -> Vec<bool> {
-        self.core.nemesis(|nemesis, _| nemesis.struck())
+    pub fn faults_fired(&self) -> Vec<bool> {
+        self.core.nemesis(|nemesis, _| nemesis.faults_fired())
     }
 
     /// Returns a hash of the time, kind and subject of every event so far, for detecting runs that diverge.

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::support::schedules::kinds;
 use crate::support::*;
-use fencepost_sim::fault::{Shape, Share, Target, What};
-use fencepost_sim::{EPOCH_NS, Incoming, Notice};
+use fencepost_sim::fault::{FaultKind, Shape, Share, Target};
+use fencepost_sim::{EPOCH_NS, FaultEvent, Incoming};
 
 const SECOND: i64 = 1_000_000_000;
 
 /// Returns a node's wall clock offset, in whole milliseconds, at the end of each second.
-fn wall_errors(what: What, lasts: Option<std::time::Duration>, seconds: u64) -> Vec<i64> {
+fn wall_errors(what: FaultKind, lasts: Option<std::time::Duration>, seconds: u64) -> Vec<i64> {
     let mut stage = Stage::new(1).node("a", |_, _| async {}).fault(what, node("a"), at(secs(1)), lasts);
     let probe = stage.world.probe();
     let error = |second: i64| (probe.wall_ns(FIRST) - EPOCH_NS - second * SECOND) / 1_000_000;
@@ -27,19 +27,19 @@ fn wall_errors(what: What, lasts: Option<std::time::Duration>, seconds: u64) -> 
 
 #[test]
 fn a_slew_moves_the_wall_clock_without_a_step_and_ends_by_itself() {
-    let slew = What::ClockSlew { by_ns: -SECOND, at_ppm: 250_000 };
+    let slew = FaultKind::ClockSlew { by_ns: -SECOND, at_ppm: 250_000 };
     assert_eq!(wall_errors(slew, None, 7), [0, -250, -500, -750, -1_000, -1_000, -1_000]);
 }
 
 #[test]
 fn a_strobe_alternates_steps_and_leaves_no_offset() {
-    let strobe = What::ClockStrobe { by_ns: 5 * SECOND, every_ns: SECOND };
+    let strobe = FaultKind::ClockStrobe { by_ns: 5 * SECOND, every_ns: SECOND };
     assert_eq!(wall_errors(strobe, Some(ms(3_500)), 6), [5_000, 0, 5_000, 0, 0, 0]);
 }
 
 #[test]
 fn a_ramp_goes_up_and_stays_until_its_end() {
-    let ramp = What::ClockRamp { to_ppm: 100_000, over_ns: 10 * SECOND };
+    let ramp = FaultKind::ClockRamp { to_ppm: 100_000, over_ns: 10 * SECOND };
     let errors = wall_errors(ramp, Some(secs(12)), 16);
     let gains: Vec<i64> = errors.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert_eq!(gains, [10, 20, 30, 40, 50, 60, 70, 80, 90, 100, 100, 100, 0, 0, 0]);
@@ -47,7 +47,7 @@ fn a_ramp_goes_up_and_stays_until_its_end() {
 
 #[test]
 fn a_flapping_link_is_repeatedly_cut_and_healed() {
-    let flap = What::Flap { every_ns: SECOND };
+    let flap = FaultKind::Flap { every_ns: SECOND };
     let log = Stage::new(1)
         .node("a", |_, _| async {})
         .node("b", |_, _| async {})
@@ -62,7 +62,7 @@ fn a_flapping_link_is_repeatedly_cut_and_healed() {
 }
 
 /// Returns the effects of a fault that targets five servers, all reachable by one client.
-fn hit(what: What, target: impl Fn(Share) -> Target, share: Share, seed: u64) -> Vec<Notice> {
+fn hit(what: FaultKind, target: impl Fn(Share) -> Target, share: Share, seed: u64) -> Vec<FaultEvent> {
     let mut stage = Stage::new(seed);
     for name in ["s1", "s2", "s3", "s4", "s5"] {
         stage = stage.node(name, |node, _| async move {
@@ -85,7 +85,7 @@ fn some_servers(share: Share) -> Target {
 #[test]
 fn a_share_selects_a_random_subset_of_the_right_size() {
     for (share, number) in [(Share::One, 1), (Share::Minority, 2), (Share::Majority, 3), (Share::All, 5)] {
-        let killed = |seed| hit(What::Kill, some_servers, share, seed);
+        let killed = |seed| hit(FaultKind::Kill, some_servers, share, seed);
         assert_eq!(killed(1).len(), number);
         assert_eq!(killed(1), killed(1));
         let different: BTreeSet<String> = (0..30).map(|seed| format!("{:?}", killed(seed))).collect();
@@ -95,16 +95,18 @@ fn a_share_selects_a_random_subset_of_the_right_size() {
 
 #[test]
 fn a_partition_cuts_servers_off_from_each_other_and_not_from_clients() {
-    let partition = What::Partition { shape: Shape::Halves };
+    let partition = FaultKind::Partition { shape: Shape::Halves };
     let cuts = hit(partition, |_| role("server"), Share::All, 1);
     assert_eq!(cuts.len(), 2 * 2 * 3);
     let client = fencepost_sim::NodeId(5);
-    assert!(cuts.iter().all(|it| matches!(it, Notice::Cut { from, to } if *from != client && *to != client)));
+    assert!(
+        cuts.iter().all(|it| matches!(it, FaultEvent::Cut { from, to } if *from != client && *to != client))
+    );
 }
 
 #[test]
 fn a_slow_link_delays_and_a_losing_one_delays_by_retransmission() {
-    let answers = |what: What| {
+    let answers = |what: FaultKind| {
         let log = Stage::new(3)
             .echo("server", ms(0))
             .node("client", |node, log| async move {
@@ -123,14 +125,14 @@ fn a_slow_link_delays_and_a_losing_one_delays_by_retransmission() {
             log.iter().filter_map(|line| line.split("after ").nth(1)?.strip_suffix(" ms")?.parse().ok());
         times.collect::<Vec<u64>>()
     };
-    assert_eq!(answers(What::SlowLink { by_ns: SECOND / 20 }), [102; 20]);
-    let lossy = answers(What::LosePackets { percent: 30 });
+    assert_eq!(answers(FaultKind::SlowLink { by_ns: SECOND / 20 }), [102; 20]);
+    let lossy = answers(FaultKind::LosePackets { percent: 30 });
     assert!(lossy.contains(&2) && lossy.iter().any(|time| *time >= 200), "{lossy:?}");
 }
 
 #[test]
 fn datagrams_are_duplicated_or_reordered_only_under_a_fault() {
-    let numbers = |what: Option<What>| {
+    let numbers = |what: Option<FaultKind>| {
         let mut stage = Stage::new(5).node("server", |node, log| async move {
             let port = node.datagrams::<Num>("port");
             loop {
@@ -153,13 +155,13 @@ fn datagrams_are_duplicated_or_reordered_only_under_a_fault() {
     };
     let all: Vec<u64> = (0..50).collect();
     assert_eq!(numbers(None), all);
-    let twice = numbers(Some(What::DuplicatePackets { percent: 30 }));
+    let twice = numbers(Some(FaultKind::DuplicatePackets { percent: 30 }));
     assert!(twice.len() > 50 && twice.iter().copied().collect::<BTreeSet<_>>().len() == 50);
-    let mut late = numbers(Some(What::ReorderPackets { percent: 30, by_ns: SECOND / 50 }));
+    let mut late = numbers(Some(FaultKind::ReorderPackets { percent: 30, by_ns: SECOND / 50 }));
     assert_ne!(late, all);
     late.sort_unstable();
     assert_eq!(late, all);
-    assert!(numbers(Some(What::LosePackets { percent: 30 })).len() < 50);
+    assert!(numbers(Some(FaultKind::LosePackets { percent: 30 })).len() < 50);
 }
 
 #[test]
@@ -169,18 +171,19 @@ fn a_fault_without_a_target_does_not_fire() {
             let inbox = inbox(&node);
             while let (_, Incoming::Message(_)) = inbox.recv().await {}
         })
-        .fault(What::Partition { shape: Shape::One }, node("a"), at(secs(1)), None)
-        .fault(What::Flap { every_ns: SECOND }, node("a"), at(secs(1)), None)
-        .fault(What::FullDisk, node("a"), at(secs(1)), None);
+        .fault(FaultKind::Partition { shape: Shape::One }, node("a"), at(secs(1)), None)
+        .fault(FaultKind::Flap { every_ns: SECOND }, node("a"), at(secs(1)), None)
+        .fault(FaultKind::FullDisk, node("a"), at(secs(1)), None);
     stage.world.run(secs(5));
-    assert_eq!(stage.world.struck(), [false, false, true]);
+    assert_eq!(stage.world.faults_fired(), [false, false, true]);
 }
 
 /// serde lists all variants in its unknown-variant error, so a new kind cannot be overlooked.
 #[test]
 fn random_schedules_cover_every_kind_of_fault() {
-    let error =
-        serde_json::from_str::<What>(r#"{ "kind": "none" }"#).expect_err("there is no such kind").to_string();
+    let error = serde_json::from_str::<FaultKind>(r#"{ "kind": "none" }"#)
+        .expect_err("there is no such kind")
+        .to_string();
     let all: BTreeSet<&str> = error.split('`').skip(3).step_by(2).collect();
     let written =
         kinds().into_iter().map(|kind| serde_json::to_value(kind.map(&mut |_| 0)).expect("it is data"));

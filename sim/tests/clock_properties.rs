@@ -7,8 +7,8 @@ use std::rc::Rc;
 
 use crate::support::schedules::{kinds, schedules};
 use crate::support::*;
-use fencepost_sim::fault::{Fault, What};
-use fencepost_sim::{EPOCH_NS, Notice, Probe};
+use fencepost_sim::fault::{Fault, FaultKind};
+use fencepost_sim::{EPOCH_NS, FaultEvent, Probe};
 use proptest::prelude::*;
 
 /// The expected clock reading, derived only from fault events.
@@ -45,30 +45,30 @@ impl Piece {
 /// The wall clock and the monotonic clock of a node.
 type Clocks = Rc<RefCell<(Piece, Piece)>>;
 
-fn notice(clocks: &Clocks, probe: &Probe, notice: &Notice) {
+fn notice(clocks: &Clocks, probe: &Probe, notice: &FaultEvent) {
     let (now, (wall, monotonic)) = (probe.now_ns(), &mut *clocks.borrow_mut());
     match *notice {
-        Notice::ClockStep { node: FIRST, by_ns } => wall.next(now, by_ns, wall.gain_ppm),
-        Notice::ClockRate { node: FIRST, wall_ppm, monotonic_ppm } => {
+        FaultEvent::ClockStep { node: FIRST, by_ns } => wall.next(now, by_ns, wall.gain_ppm),
+        FaultEvent::ClockRate { node: FIRST, wall_ppm, monotonic_ppm } => {
             wall.next(now, 0, wall_ppm);
             monotonic.next(now, 0, monotonic_ppm);
         }
         // Only a power loss restarts this host's process.
-        Notice::Restart { node: FIRST } => *monotonic = Piece::starting_at(now, 0, monotonic.gain_ppm),
+        FaultEvent::Restart { node: FIRST } => *monotonic = Piece::starting_at(now, 0, monotonic.gain_ppm),
         _ => {}
     }
 }
 
-fn clock_kinds() -> Vec<What<Range<i64>>> {
-    let is_about_clocks = |kind: &What<Range<i64>>| {
+fn clock_kinds() -> Vec<FaultKind<Range<i64>>> {
+    let is_about_clocks = |kind: &FaultKind<Range<i64>>| {
         matches!(
             kind,
-            What::ClockStep { .. }
-                | What::ClockRate { .. }
-                | What::ClockRamp { .. }
-                | What::ClockSlew { .. }
-                | What::ClockStrobe { .. }
-                | What::PowerOff
+            FaultKind::ClockStep { .. }
+                | FaultKind::ClockRate { .. }
+                | FaultKind::ClockRamp { .. }
+                | FaultKind::ClockSlew { .. }
+                | FaultKind::ClockStrobe { .. }
+                | FaultKind::PowerOff
         )
     };
     kinds().into_iter().filter(is_about_clocks).collect()

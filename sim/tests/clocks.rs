@@ -1,17 +1,17 @@
 //! Wall clocks are piecewise linear and can be stepped; monotonic clocks drift and never go back.
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{EPOCH_NS, RunEnd};
 
 const SECOND: i64 = 1_000_000_000;
 
-fn step(by_ns: i64) -> What {
-    What::ClockStep { by_ns }
+fn step(by_ns: i64) -> FaultKind {
+    FaultKind::ClockStep { by_ns }
 }
 
-fn rate(wall_ppm: i64, monotonic_ppm: i64) -> What {
-    What::ClockRate { wall_ppm, monotonic_ppm }
+fn rate(wall_ppm: i64, monotonic_ppm: i64) -> FaultKind {
+    FaultKind::ClockRate { wall_ppm, monotonic_ppm }
 }
 
 /// A stage whose only node waits until its wall clock shows ten seconds after the epoch.

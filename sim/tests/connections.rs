@@ -3,7 +3,7 @@
 use std::future::pending;
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{Connection, Disconnected, Incoming, Keepalive, Latency, NoMessage, Node, SendError};
 
 /// A node that accepts connections and serves each in a task of its own.
@@ -67,7 +67,7 @@ fn unaccepted_connections_are_reset_when_the_process_dies() {
             log.add(format_args!("{:?}", server.recv().await));
         })
         .fault(pause(), node("server"), at(ms(0)), None)
-        .fault(What::Kill, node("server"), at(ms(10)), None)
+        .fault(FaultKind::Kill, node("server"), at(ms(10)), None)
         .run();
     assert_eq!(log, ["11ms Err(Reset)"]);
 }
@@ -188,7 +188,7 @@ fn notices(settings: impl Fn(&Connection<Num, Num>) + Copy + 'static) -> Vec<Str
         pending::<()>().await;
         drop(server);
     })
-    .fault(What::PowerOff, node("client"), at(ms(10)), None)
+    .fault(FaultKind::PowerOff, node("client"), at(ms(10)), None)
     .run_for(secs(10_000))
 }
 
@@ -216,7 +216,7 @@ fn an_inbox_can_probe_its_clients() {
             server.send(Num(1));
             pending::<()>().await;
         })
-        .fault(What::PowerOff, node("client"), at(ms(10)), None)
+        .fault(FaultKind::PowerOff, node("client"), at(ms(10)), None)
         .run();
     assert_eq!(log, ["4.003s Ended(TimedOut)"]);
 }
@@ -248,7 +248,7 @@ fn a_link_that_loses_packets_is_a_slow_link() {
             }
             log.add("done");
         })
-        .fault(What::LosePackets { percent: 10 }, node("server"), at(ms(0)), None)
+        .fault(FaultKind::LosePackets { percent: 10 }, node("server"), at(ms(0)), None)
         .run();
     let done = log.iter().find(|line| line.contains("done")).unwrap();
     assert!(done.ends_with("s done") && !done.contains("ms"), "it took a second and more: {done}");
@@ -267,7 +267,7 @@ fn a_slow_link_is_slower_both_ways_and_as_fast_as_before_in_the_end() {
                 log.add("answered");
             }
         })
-        .fault(What::SlowLink { by_ns: ns(ms(30)) }, node("server"), at(ms(50)), for_ms(100))
+        .fault(FaultKind::SlowLink { by_ns: ns(ms(30)) }, node("server"), at(ms(50)), for_ms(100))
         .run();
     assert_eq!(log[..4], ["133ms got 0", "164ms answered", "265ms got 1", "266ms answered"]);
 }
@@ -292,7 +292,7 @@ fn link_faults_do_not_affect_loopback() {
             log.add(format_args!("{:?}", server.recv().await));
         }
     });
-    let log = stage.fault(What::Isolate, node("server"), at(ms(5)), None).run();
+    let log = stage.fault(FaultKind::Isolate, node("server"), at(ms(5)), None).run();
     assert_eq!(log, ["10.08ms Ok(Num(1))"]);
 }
 

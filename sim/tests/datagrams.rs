@@ -3,10 +3,10 @@
 use std::future::pending;
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 
 /// One node sends 1, 2, 3 and so on, 10 ms apart, and another logs what it receives.
-fn heartbeats(what: What) -> Vec<String> {
+fn heartbeats(what: FaultKind) -> Vec<String> {
     Stage::new(1)
         .node("monitor", |node, log| async move {
             let port = node.datagrams::<Num>("heartbeat");
@@ -35,14 +35,14 @@ fn a_cut_link_drops_datagrams() {
 
 #[test]
 fn a_datagram_may_be_duplicated() {
-    let log = heartbeats(What::DuplicatePackets { percent: 100 });
+    let log = heartbeats(FaultKind::DuplicatePackets { percent: 100 });
     let twice = ["21ms 3 from 1", "21ms 3 from 1", "31ms 4 from 1", "31ms 4 from 1"];
     assert_eq!(log[2..6], twice);
 }
 
 #[test]
 fn datagrams_may_be_reordered() {
-    let log = heartbeats(What::ReorderPackets { percent: 100, by_ns: ns(ms(15)) });
+    let log = heartbeats(FaultKind::ReorderPackets { percent: 100, by_ns: ns(ms(15)) });
     assert_eq!(log[2..], ["36ms 3 from 1", "41ms 5 from 1", "46ms 4 from 1"]);
 }
 

@@ -4,12 +4,12 @@ use std::cell::Cell;
 use std::thread;
 
 use crate::support::*;
-use fencepost_sim::fault::What;
-use fencepost_sim::{Concern, Latency, Stream};
+use fencepost_sim::fault::FaultKind;
+use fencepost_sim::{Latency, RngDomain, RngStream};
 
 /// A world in which every stream of randomness matters.
 fn busy(seed: u64) -> Stage {
-    let mut faults = Stream::new(seed, Concern::Faults, 0);
+    let mut faults = RngStream::new(seed, RngDomain::Faults, 0);
     let mut stage =
         Stage::new(seed).latency(Latency::Uniform(ms(1)..=ms(20))).echo("server", ms(2)).observed();
     for name in ["a", "b", "c"] {
@@ -27,7 +27,7 @@ fn busy(seed: u64) -> Stage {
         let time = ms(faults.between(0, 1000));
         stage = stage.fault(pause(), node(name), at(time), Some(ms(faults.between(1, 300))));
     }
-    stage.fault(What::Kill, node("server"), at(ms(700)), for_ms(100))
+    stage.fault(FaultKind::Kill, node("server"), at(ms(700)), for_ms(100))
 }
 
 /// The fingerprint by which runs are compared.
@@ -88,6 +88,6 @@ fn adding_a_fault_does_not_perturb_unrelated_randomness() {
         }));
         log.1.into_iter().filter(|line| line.contains("z drew")).collect()
     };
-    let more = busy(1).fault(What::Kill, node("a"), at(ms(5)), for_ms(5));
+    let more = busy(1).fault(FaultKind::Kill, node("a"), at(ms(5)), for_ms(5));
     assert_eq!(drawn(busy(1)), drawn(more));
 }

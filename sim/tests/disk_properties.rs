@@ -7,8 +7,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use crate::support::*;
-use fencepost_sim::fault::{Fault, PauseCause, What};
-use fencepost_sim::{Node, Notice, RunEnd};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause};
+use fencepost_sim::{FaultEvent, Node, RunEnd};
 use proptest::prelude::*;
 
 const RECORD: usize = 8;
@@ -92,7 +92,7 @@ fn run(seed: u64, faults: &[Fault]) -> (u64, Rc<Witness>) {
     });
     let seen = witness.clone();
     stage.world.observe_faults(move |notice| {
-        seen.lost_power.set(seen.lost_power.get() || matches!(notice, Notice::PowerOff { .. }));
+        seen.lost_power.set(seen.lost_power.get() || matches!(notice, FaultEvent::PowerOff { .. }));
     });
     stage.world.add_faults(faults);
     assert_eq!(stage.world.run(secs(5)), RunEnd::TimeLimit);
@@ -101,12 +101,12 @@ fn run(seed: u64, faults: &[Fault]) -> (u64, Rc<Witness>) {
 
 fn faults(lies: bool) -> impl Strategy<Value = Vec<Fault>> {
     let what = prop_oneof![
-        3 => Just(What::Kill),
-        4 => Just(What::PowerOff),
-        1 => Just(What::Pause { cause: PauseCause::Gc }),
-        1 => Just(What::FullDisk),
-        1 => (0..100_000_000i64).prop_map(|by_ns| What::SlowDisk { by_ns }),
-        3 => Just(if lies { What::LyingFsync } else { What::FailingFsync }),
+        3 => Just(FaultKind::Kill),
+        4 => Just(FaultKind::PowerOff),
+        1 => Just(FaultKind::Pause { cause: PauseCause::Gc }),
+        1 => Just(FaultKind::FullDisk),
+        1 => (0..100_000_000i64).prop_map(|by_ns| FaultKind::SlowDisk { by_ns }),
+        3 => Just(if lies { FaultKind::LyingFsync } else { FaultKind::FailingFsync }),
     ];
     let fault = (what, 0..5_000u64, 0..500u64)
         .prop_map(|(what, begins, lasts)| fault(what, node("a"), at(ms(begins)), for_ms(lasts)));
@@ -132,8 +132,8 @@ proptest! {
 #[test]
 fn a_lying_sync_does_lose_what_it_acknowledged() {
     let faults = [
-        fault(What::LyingFsync, node("a"), at(ms(500)), None),
-        fault(What::PowerOff, node("a"), at(ms(1500)), for_ms(1)),
+        fault(FaultKind::LyingFsync, node("a"), at(ms(500)), None),
+        fault(FaultKind::PowerOff, node("a"), at(ms(1500)), for_ms(1)),
     ];
     let broken = (0..100).filter(|seed| run(*seed, &faults).1.broken_promises.get() == 1).count();
     assert!(broken > 80, "only {broken} of 100 runs lose something");
@@ -141,6 +141,6 @@ fn a_lying_sync_does_lose_what_it_acknowledged() {
 
 #[test]
 fn the_log_grows_and_is_recovered() {
-    let (_, witness) = run(1, &[fault(What::Kill, node("a"), at(secs(1)), for_ms(1))]);
+    let (_, witness) = run(1, &[fault(FaultKind::Kill, node("a"), at(secs(1)), for_ms(1))]);
     assert!(witness.written.get() > 300 && witness.found.get() == 1, "{witness:?}");
 }

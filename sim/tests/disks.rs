@@ -1,7 +1,7 @@
 //! The page cache, durability across power loss, and full, slow, lying and failing disks.
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{DiskError, Node};
 
 fn text(bytes: Vec<u8>) -> String {
@@ -26,7 +26,7 @@ fn disk(seed: u64, first: impl AsyncFn(Node, Log) + Copy + 'static) -> Stage {
 /// Returns the possible contents of "file" after a power loss at 100 ms.
 fn left(stage: impl Fn(u64) -> Stage) -> Vec<String> {
     let last_word = |seed| {
-        let log = stage(seed).fault(What::PowerOff, node("a"), at(ms(100)), for_ms(1)).run();
+        let log = stage(seed).fault(FaultKind::PowerOff, node("a"), at(ms(100)), for_ms(1)).run();
         log.last().expect("it boots").strip_prefix("101ms found ").expect("it boots again").to_owned()
     };
     let mut left: Vec<String> = (0..100).map(last_word).collect();
@@ -49,7 +49,7 @@ fn append(node: &Node, content: &str) {
 #[test]
 fn a_kill_loses_nothing_that_was_written() {
     let log = disk(1, async |node, _| append(&node, "written"))
-        .fault(What::Kill, node("a"), at(ms(100)), for_ms(1))
+        .fault(FaultKind::Kill, node("a"), at(ms(100)), for_ms(1))
         .run();
     assert_eq!(log, ["0ns boots", "101ms found \"written\""]);
 }
@@ -87,7 +87,7 @@ fn replace_is_atomic_under_power_loss() {
             node.disk().replace("file", b"new".to_vec()).await.expect("nothing is wrong");
             log.add("replaced");
         });
-        let log = careful.fault(What::PowerOff, node("a"), at(ms(20 + step)), for_ms(1)).run();
+        let log = careful.fault(FaultKind::PowerOff, node("a"), at(ms(20 + step)), for_ms(1)).run();
         let found = log.last().expect("it boots").split(' ').next_back();
         let replaced = log.len() == 3;
         assert!(found == Some("\"new\"") || found == Some("\"old\"") && !replaced, "{log:?}");
@@ -131,7 +131,7 @@ fn a_sync_interrupted_by_power_loss_never_completes() {
         node.disk().fsync("file").await.expect("nothing is wrong");
         log.add("synced");
     })
-    .fault(What::PowerOff, node("a"), at(ms(9)), for_ms(100))
+    .fault(FaultKind::PowerOff, node("a"), at(ms(9)), for_ms(100))
     .run();
     assert_eq!(log.len(), 2, "{log:?}");
 }
@@ -145,8 +145,8 @@ fn a_sync_of_a_killed_process_is_finished_by_the_kernel() {
             node.disk().fsync("file").await.expect("nothing is wrong");
             log.add("synced");
         })
-        .fault(What::Kill, node("a"), at(ms(25)), Some(secs(100)))
-        .fault(What::PowerOff, node("a"), at(ms(50)), for_ms(1))
+        .fault(FaultKind::Kill, node("a"), at(ms(25)), Some(secs(100)))
+        .fault(FaultKind::PowerOff, node("a"), at(ms(50)), for_ms(1))
         .run();
         assert_eq!(log, ["0ns boots", "51ms found \"x\""]);
     }
@@ -176,7 +176,7 @@ fn each_host_has_its_own_disk_and_its_nodes_share_it() {
 #[test]
 fn a_host_can_come_back_with_an_empty_disk() {
     let mut stage = disk(1, async |node, _| make_durable(&node, "x").await);
-    stage = stage.fault(What::PowerOff, node("a"), at(ms(100)), for_ms(100));
+    stage = stage.fault(FaultKind::PowerOff, node("a"), at(ms(100)), for_ms(100));
     stage.world.run(ms(150));
     stage.world.empty_disk(FIRST);
     assert_eq!(stage.run(), ["0ns boots", "200ms found \"\""]);
@@ -197,13 +197,13 @@ fn a_killed_process_changes_no_file_any_more() {
         let _will = LastWill(node);
         std::future::pending::<()>().await;
     })
-    .fault(What::Kill, node("a"), at(ms(100)), for_ms(1))
+    .fault(FaultKind::Kill, node("a"), at(ms(100)), for_ms(1))
     .run();
     assert_eq!(log, ["0ns boots", "101ms found \"written\""]);
 }
 
 /// Returns the results of five writes and syncs, 20 ms apart, with a disk fault from 30 to 70 ms.
-fn troubled(what: What) -> Vec<String> {
+fn troubled(what: FaultKind) -> Vec<String> {
     let stage = disk(1, async |node, log| {
         for _ in 0..5 {
             let wait = node.sleep(ms(20));
@@ -221,14 +221,14 @@ const FINE: &str = "Ok(()) Ok(())";
 #[test]
 fn a_full_disk_rejects_writes_until_there_is_space() {
     let full = "Err(Full) Ok(())";
-    let log = troubled(What::FullDisk);
+    let log = troubled(FaultKind::FullDisk);
     let said = [FINE, FINE, full, full, FINE].into_iter().zip([10, 30, 50, 70, 90]);
     assert_eq!(log[1..], said.map(|(said, at)| format!("{at}ms {said}")).collect::<Vec<_>>());
 }
 
 #[test]
 fn a_slow_disk_takes_longer_for_each_sync() {
-    let log = troubled(What::SlowDisk { by_ns: 5_000_000 });
+    let log = troubled(FaultKind::SlowDisk { by_ns: 5_000_000 });
     let said = [10, 30, 55, 75, 90].map(|at| format!("{at}ms {FINE}"));
     assert_eq!(log[1..], said);
 }
@@ -236,7 +236,7 @@ fn a_slow_disk_takes_longer_for_each_sync() {
 #[test]
 fn a_sync_failure_is_reported_once() {
     let failed = "Ok(()) Err(Failed)";
-    let log = troubled(What::FailingFsync);
+    let log = troubled(FaultKind::FailingFsync);
     let said = [FINE, FINE, failed, FINE, FINE].into_iter().zip([10, 30, 50, 70, 90]);
     assert_eq!(log[1..], said.map(|(said, at)| format!("{at}ms {said}")).collect::<Vec<_>>());
 }
@@ -256,13 +256,13 @@ fn synced_twice(seed: u64) -> Stage {
 #[test]
 fn an_honest_sync_loses_nothing_that_it_acknowledged_and_a_lying_one_can() {
     assert_eq!(left(synced_twice), ["\"ab\""]);
-    let lying = |seed| synced_twice(seed).fault(What::LyingFsync, node("a"), at(ms(25)), None);
+    let lying = |seed| synced_twice(seed).fault(FaultKind::LyingFsync, node("a"), at(ms(25)), None);
     assert_eq!(left(lying), ["\"a\"", "\"ab\""]);
 }
 
 #[test]
 fn a_sync_that_succeeds_after_a_failed_one_does_not_make_up_for_it() {
-    let failing = |seed| synced_twice(seed).fault(What::FailingFsync, node("a"), at(ms(25)), None);
+    let failing = |seed| synced_twice(seed).fault(FaultKind::FailingFsync, node("a"), at(ms(25)), None);
     assert_eq!(left(failing), ["\"a\\0\""]);
 }
 
@@ -274,7 +274,7 @@ fn a_restore_yields_exactly_the_backed_up_files() {
         make_durable(&node, "new").await;
         node.disk().write("another", "file".into()).expect("there is room");
     })
-    .fault(What::RestoreBackup, node("a"), at(ms(40)), for_ms(100))
+    .fault(FaultKind::RestoreBackup, node("a"), at(ms(40)), for_ms(100))
     .run();
     assert_eq!(log, ["0ns boots", "140ms found \"old\""]);
 }

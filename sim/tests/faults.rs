@@ -2,7 +2,7 @@
 
 use crate::support::*;
 use fencepost_sim::World;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 
 /// A node that passes the point "step" every 10 ms, from 0 on, and logs it.
 fn stepper(stage: Stage, name: &'static str) -> Stage {
@@ -58,7 +58,8 @@ fn some_time_after_the_nth_occurrence_of_an_event() {
 
 #[test]
 fn entries_by_other_nodes_do_not_count() {
-    let log = stepper(stepper(Stage::new(1), "a"), "b").fault(What::Kill, node("b"), point("step", 2), None);
+    let log =
+        stepper(stepper(Stage::new(1), "a"), "b").fault(FaultKind::Kill, node("b"), point("step", 2), None);
     assert_eq!(log.run(), ["10ms a1", "10ms b1", "20ms a2", "30ms a3", "40ms a4"]);
 }
 
@@ -90,7 +91,7 @@ fn a_role_is_resolved_when_the_fault_fires() {
 
 #[test]
 fn entries_are_counted_across_all_nodes_in_the_role() {
-    let log = holders().fault(What::Kill, role("holder"), point("write", 3), None).run();
+    let log = holders().fault(FaultKind::Kill, role("holder"), point("write", 3), None).run();
     assert_eq!(log, ["15ms a wrote", "25ms b wrote", "45ms b wrote"]);
 }
 
@@ -143,7 +144,7 @@ fn a_fault_at_another_nodes_event_resolves_its_role_on_firing() {
 
 #[test]
 fn the_other_end_of_a_cut_is_bound_to_the_event_too() {
-    let what = What::Cut { to: role("holder"), both_ways: false };
+    let what = FaultKind::Cut { to: role("holder"), both_ways: false };
     let when = event("grant", 1, ms(13));
     let log = marking_holders().node("c", |_, _| async {}).fault(what, node("c"), when, for_ms(1));
     assert_eq!(log.observed().run()[0], "18ms Cut { from: NodeId(2), to: NodeId(0) }");
@@ -197,7 +198,7 @@ fn a_killed_node_loses_its_roles() {
             node.enter_role("holder");
             std::future::pending::<()>().await;
         })
-        .fault(What::Kill, node("a"), at(ms(10)), None)
+        .fault(FaultKind::Kill, node("a"), at(ms(10)), None)
         .fault(pause(), role("holder"), at(ms(20)), for_ms(1))
         .observed()
         .run();
@@ -213,7 +214,7 @@ fn the_other_end_of_a_cut_may_be_a_role_too() {
             node.enter_role("leader");
             std::future::pending::<()>().await;
         })
-        .fault(What::Cut { to: role("leader"), both_ways: true }, node("a"), at(ms(10)), None)
+        .fault(FaultKind::Cut { to: role("leader"), both_ways: true }, node("a"), at(ms(10)), None)
         .observed()
         .run();
     assert_eq!(
@@ -226,7 +227,7 @@ fn the_other_end_of_a_cut_may_be_a_role_too() {
 fn several_faults_may_be_aimed_at_one_point() {
     let log = stepper(Stage::new(1), "a")
         .fault(pause(), node("a"), point("step", 1), for_ms(100))
-        .fault(What::Kill, node("a"), point("step", 2), for_ms(7))
+        .fault(FaultKind::Kill, node("a"), point("step", 2), for_ms(7))
         .run();
     assert_eq!(log, ["110ms a1", "127ms a1", "137ms a2", "147ms a3", "157ms a4"]);
 }
@@ -234,9 +235,9 @@ fn several_faults_may_be_aimed_at_one_point() {
 #[test]
 fn a_fault_that_finds_no_process_does_nothing() {
     let log = stepper(Stage::new(1), "a")
-        .fault(What::Kill, node("a"), at(ms(15)), None)
+        .fault(FaultKind::Kill, node("a"), at(ms(15)), None)
         .fault(pause(), node("a"), at(ms(20)), for_ms(5))
-        .fault(What::Kill, node("a"), at(ms(30)), for_ms(5))
+        .fault(FaultKind::Kill, node("a"), at(ms(30)), for_ms(5))
         .observed()
         .run();
     assert_eq!(log, ["10ms a1", "15ms Kill { node: NodeId(0) }"]);
@@ -246,7 +247,12 @@ fn a_fault_that_finds_no_process_does_nothing() {
 fn a_schedule_is_data() {
     let faults = [
         fault(pause(), role("holder"), point("before-write", 2), for_ms(15_000)),
-        fault(What::HoldMessage { to: node("server") }, node("a"), event("first-grant", 1, ms(50)), None),
+        fault(
+            FaultKind::HoldMessage { to: node("server") },
+            node("a"),
+            event("first-grant", 1, ms(50)),
+            None,
+        ),
         fault(cut("b"), role("holder"), at(ms(1)), for_ms(1)),
     ];
     let text = serde_json::to_string(&faults).unwrap();
@@ -260,6 +266,6 @@ fn a_schedule_is_data() {
 fn an_unknown_node_name_panics() {
     let mut world = World::new(1);
     world.add_node("nobody", |_| async {});
-    world.add_faults(&[fault(What::Kill, node("nobdy"), at(ms(1)), None)]);
+    world.add_faults(&[fault(FaultKind::Kill, node("nobdy"), at(ms(1)), None)]);
     world.run(secs(1));
 }

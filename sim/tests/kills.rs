@@ -1,7 +1,7 @@
 //! Kills, graceful termination, power loss and restarts.
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{Connection, Disconnected, Incoming, Latency, Node};
 
 /// Attempts every side effect in its destructor.
@@ -34,11 +34,11 @@ fn destructors_of_a_killed_process_have_no_effect() {
             std::future::pending::<()>().await;
             drop(destructor);
         })
-        .fault(What::Kill, node("victim"), at(ms(10)), for_ms(10))
+        .fault(FaultKind::Kill, node("victim"), at(ms(10)), for_ms(10))
         .fault(pause(), role("ghost"), at(ms(0)), for_ms(1))
         .fault(pause(), role("ghost"), at(ms(300)), for_ms(1))
         .fault(pause(), node("server"), event("dropped", 1, ms(0)), for_ms(1))
-        .fault(What::Kill, node("server"), at(ms(500)), None)
+        .fault(FaultKind::Kill, node("server"), at(ms(500)), None)
         .observed()
         .run();
     assert_eq!(
@@ -66,7 +66,7 @@ fn a_kill_at_a_point_also_stops_concurrent_code() {
             let _ = node.timeout(ms(0), step).await;
             log.add("after the time-out");
         })
-        .fault(What::Kill, node("a"), point("step", 1), None)
+        .fault(FaultKind::Kill, node("a"), point("step", 1), None)
         .observed()
         .run();
     assert_eq!(log, ["0ns Kill { node: NodeId(0) }"]);
@@ -89,7 +89,7 @@ fn peers_of_a_killed_process_read_buffered_data_and_then_eof() {
                 log.add(format_args!("{:?}", server.recv().await));
             }
         })
-        .fault(What::Kill, node("server"), at(ms(20)), None)
+        .fault(FaultKind::Kill, node("server"), at(ms(20)), None)
         .run();
     assert_eq!(log, ["102ms Ok(Num(7))", "102ms Err(Closed)", "102ms Err(Closed)"]);
 }
@@ -105,7 +105,7 @@ fn a_killed_process_refuses_connections_until_it_is_back() {
                 log.add(opened.map_or("refused", |_| "accepted"));
             }
         })
-        .fault(What::Kill, node("server"), at(ms(15)), for_ms(10))
+        .fault(FaultKind::Kill, node("server"), at(ms(15)), for_ms(10))
         .run();
     assert_eq!(
         log,
@@ -122,7 +122,7 @@ fn a_connect_in_flight_reaches_the_incarnation_running_on_arrival() {
             server.send(Num(1));
             log.add(format_args!("{:?}", server.recv().await));
         })
-        .fault(What::Kill, node("server"), at(ms(0)), for_ms(0))
+        .fault(FaultKind::Kill, node("server"), at(ms(0)), for_ms(0))
         .run();
     assert_eq!(log, ["3ms got 1", "4ms Ok(Num(1))", "5ms ended Closed"]);
 }
@@ -134,7 +134,7 @@ fn a_client_that_dies_while_it_connects_leaves_no_connection() {
         .node("client", |node, _| async move {
             connect(&node, "server").await.send(Num(1));
         })
-        .fault(What::Kill, node("client"), at(ms(0)), None)
+        .fault(FaultKind::Kill, node("client"), at(ms(0)), None)
         .run();
     assert_eq!(log, [""; 0]);
 }
@@ -151,7 +151,7 @@ fn a_host_without_power_is_silent_and_answers_old_connections_with_a_reset_once_
             // The client's kernel retransmits, for the fourth time 1.6 s after the first.
             log.add(format_args!("{:?}", server.recv().await));
         })
-        .fault(What::PowerOff, node("server"), at(ms(10)), for_ms(1000))
+        .fault(FaultKind::PowerOff, node("server"), at(ms(10)), for_ms(1000))
         .run();
     assert_eq!(log, ["72ms Err(Elapsed)", "1.624s Err(Reset)"]);
 }
@@ -166,7 +166,7 @@ fn connecting_to_a_host_without_power_waits_until_it_is_back() {
             log.add("connected");
             drop(server);
         })
-        .fault(What::PowerOff, node("server"), at(ms(10)), for_ms(1000))
+        .fault(FaultKind::PowerOff, node("server"), at(ms(10)), for_ms(1000))
         .run();
     assert_eq!(log, ["1.022s connected", "1.023s ended Closed"]);
 }
@@ -181,7 +181,7 @@ fn sending_to_a_powered_off_host_times_out_after_15_minutes() {
             server.send(Num(1));
             log.add(format_args!("{:?}", server.recv().await));
         })
-        .fault(What::PowerOff, node("server"), at(ms(10)), None)
+        .fault(FaultKind::PowerOff, node("server"), at(ms(10)), None)
         .run();
     assert_eq!(log, ["924.822s Err(TimedOut)"]);
 }
@@ -196,7 +196,7 @@ fn a_restart_runs_the_boot_closure_again_as_a_new_incarnation() {
             node.sleep(ms(100)).await;
             log.add("slept");
         })
-        .fault(What::Kill, node("a"), at(ms(50)), for_ms(20))
+        .fault(FaultKind::Kill, node("a"), at(ms(50)), for_ms(20))
         .run();
     assert_eq!(log, ["0ns boot 0", "70ms boot 1", "170ms slept"]);
 }
@@ -209,7 +209,7 @@ fn pausing_a_dead_process_does_not_affect_the_next_incarnation() {
             log.add("done");
         })
         .fault(pause(), node("a"), at(ms(10)), for_ms(1000))
-        .fault(What::Kill, node("a"), at(ms(20)), for_ms(10))
+        .fault(FaultKind::Kill, node("a"), at(ms(20)), for_ms(10))
         .run();
     assert_eq!(log, ["130ms done"]);
 }
@@ -221,8 +221,8 @@ fn a_power_off_also_hits_a_host_whose_process_was_killed() {
             log.add(format_args!("{:?}", node.disk().read("file")));
             node.disk().write("file", vec![1]).unwrap();
         })
-        .fault(What::Kill, node("a"), at(ms(10)), for_ms(20))
-        .fault(What::PowerOff, node("a"), at(ms(20)), for_ms(100))
+        .fault(FaultKind::Kill, node("a"), at(ms(10)), for_ms(20))
+        .fault(FaultKind::PowerOff, node("a"), at(ms(20)), for_ms(100))
         .run();
     assert_eq!(log, ["0ns []", "120ms []"], "nothing starts without power, and the page cache is gone");
 }
@@ -231,8 +231,8 @@ fn a_power_off_also_hits_a_host_whose_process_was_killed() {
 fn a_host_has_power_again_when_its_last_outage_is_over() {
     let log = Stage::new(1)
         .node("a", |_, log| async move { log.add("boot") })
-        .fault(What::PowerOff, node("a"), at(ms(10)), for_ms(20))
-        .fault(What::PowerOff, node("a"), at(ms(20)), for_ms(100))
+        .fault(FaultKind::PowerOff, node("a"), at(ms(10)), for_ms(20))
+        .fault(FaultKind::PowerOff, node("a"), at(ms(20)), for_ms(100))
         .run();
     assert_eq!(log, ["0ns boot", "120ms boot"]);
 }
@@ -260,7 +260,7 @@ fn a_power_loss_drops_unsent_data_and_everything_after_it() {
         })
         // 0 arrives before the cut, 1 is dropped by it, and 2 is in flight at the power loss.
         .fault(cut("server"), node("client"), at(ms(18)), for_ms(100))
-        .fault(What::PowerOff, node("client"), at(ms(32)), for_ms(10))
+        .fault(FaultKind::PowerOff, node("client"), at(ms(32)), for_ms(10))
         .run();
     assert_eq!(log, ["525ms Ended(Reset)"]);
 }
@@ -275,7 +275,7 @@ fn data_sent_before_a_kill_still_arrives() {
             server.send(Num(1));
             node.sleep(ms(80)).await;
         })
-        .fault(What::Kill, node("client"), at(ms(20)), None)
+        .fault(FaultKind::Kill, node("client"), at(ms(20)), None)
         .run();
     assert_eq!(log, ["20ms got 1", "21ms ended Closed"]);
 }
@@ -302,7 +302,7 @@ fn a_handle_of_a_dead_incarnation_stays_dead_after_the_restart() {
                 std::future::pending::<()>().await;
             }
         })
-        .fault(What::Kill, node("a"), at(ms(10)), for_ms(10))
+        .fault(FaultKind::Kill, node("a"), at(ms(10)), for_ms(10))
         .run();
     assert_eq!(
         log,
@@ -328,7 +328,7 @@ fn careful() -> Stage {
 
 #[test]
 fn a_terminated_process_can_shut_down_gracefully() {
-    let log = careful().fault(What::Terminate, node("careful"), at(ms(10)), for_ms(50)).observed().run();
+    let log = careful().fault(FaultKind::Terminate, node("careful"), at(ms(10)), for_ms(50)).observed().run();
     assert_eq!(
         log,
         [
@@ -345,7 +345,7 @@ fn a_terminated_process_can_shut_down_gracefully() {
 
 #[test]
 fn a_process_is_killed_after_its_grace_period() {
-    let log = careful().fault(What::Terminate, node("careful"), at(ms(10)), for_ms(15)).observed().run();
+    let log = careful().fault(FaultKind::Terminate, node("careful"), at(ms(10)), for_ms(15)).observed().run();
     assert_eq!(
         log,
         [
@@ -363,7 +363,7 @@ fn a_process_is_killed_after_its_grace_period() {
 fn a_paused_process_receives_termination_on_resume() {
     let log = careful()
         .fault(pause(), node("careful"), at(ms(5)), for_ms(95))
-        .fault(What::Terminate, node("careful"), at(ms(10)), None)
+        .fault(FaultKind::Terminate, node("careful"), at(ms(10)), None)
         .run();
     assert_eq!(log, ["0ns has []", "100ms saves", "120ms runs on to its next await"]);
 }
@@ -379,8 +379,8 @@ fn a_surviving_process_can_be_terminated_again() {
             log.add("ends");
             node.exit(None);
         })
-        .fault(What::Terminate, node("a"), at(ms(10)), None)
-        .fault(What::Terminate, node("a"), at(ms(15)), None)
+        .fault(FaultKind::Terminate, node("a"), at(ms(10)), None)
+        .fault(FaultKind::Terminate, node("a"), at(ms(15)), None)
         .run();
     assert_eq!(log, ["10ms stays", "30ms ends"]);
 }
@@ -393,7 +393,7 @@ fn termination_without_a_handler_exits_at_once_and_closes_connections() {
             let server = connect(&node, "server").await;
             log.add(format_args!("{:?}", server.recv().await));
         })
-        .fault(What::Terminate, node("server"), at(ms(10)), None)
+        .fault(FaultKind::Terminate, node("server"), at(ms(10)), None)
         .observed()
         .run();
     assert_eq!(

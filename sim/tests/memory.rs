@@ -5,7 +5,7 @@ mod support;
 use std::fs;
 use std::time::Duration;
 
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use support::*;
 
 /// Returns the process's memory use in bytes, or `None` if the platform does not report it.
@@ -27,7 +27,7 @@ fn tiny(seed: u64) {
             }
             node.spawn(std::future::pending());
         })
-        .fault(What::Kill, node("server"), at(ms(9)), for_ms(2));
+        .fault(FaultKind::Kill, node("server"), at(ms(9)), for_ms(2));
     stage.world.run(ms(50));
 }
 

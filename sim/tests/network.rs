@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{Incoming, Latency, Node, RunEnd};
 
-fn hold(to: &str) -> What {
-    What::HoldMessage { to: node(to) }
+fn hold(to: &str) -> FaultKind {
+    FaultKind::HoldMessage { to: node(to) }
 }
 
 /// Sends 1, 2 and 3, ten milliseconds apart, from 10 ms on.
@@ -155,7 +155,7 @@ fn data_sent_over_a_cut_link_is_retransmitted_in_order() {
 }
 
 /// A client that sends a request every 10 ms and logs the responses.
-fn asking(what: What) -> Vec<String> {
+fn asking(what: FaultKind) -> Vec<String> {
     Stage::new(1)
         .echo("server", ms(0))
         .node("client", |node, log| async move {
@@ -190,7 +190,7 @@ fn a_cut_one_way_leaves_the_other_way_open() {
 
 #[test]
 fn an_isolated_node_is_cut_off_both_ways() {
-    assert_eq!(asking(What::Isolate), ["1.611s got 1", "1.612s answered"]);
+    assert_eq!(asking(FaultKind::Isolate), ["1.611s got 1", "1.612s answered"]);
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn a_link_recovers_when_its_last_cut_is_healed() {
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
         .fault(cut("server"), node("client"), at(ms(5)), for_ms(1000))
-        .fault(What::Isolate, node("server"), at(ms(500)), for_ms(1000))
+        .fault(FaultKind::Isolate, node("server"), at(ms(500)), for_ms(1000))
         .run();
     assert_eq!(log, ["1.611s got 1", "1.611s got 2", "1.611s got 3"]);
 }
@@ -211,7 +211,7 @@ fn a_lost_reset_is_not_retransmitted() {
         .node("client", |node, _| async move { three(node).await })
         .fault(cut("server"), node("client"), at(ms(15)), for_ms(1000))
         // The response to 1 is still unread.
-        .fault(What::Kill, node("client"), at(ms(25)), None)
+        .fault(FaultKind::Kill, node("client"), at(ms(25)), None)
         .run();
     assert_eq!(log, ["11ms got 1"]);
 }
@@ -222,7 +222,7 @@ fn a_lost_fin_is_retransmitted() {
         .echo("server", ms(0))
         .node("client", |node, _| async move { three(node).await })
         .fault(cut("server"), node("client"), at(ms(5)), for_ms(1000))
-        .fault(What::Kill, node("client"), at(ms(25)), None)
+        .fault(FaultKind::Kill, node("client"), at(ms(25)), None)
         .run();
     assert_eq!(log, ["1.611s got 1", "1.611s got 2", "1.611s ended Closed"]);
 }

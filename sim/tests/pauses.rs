@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::support::*;
 use fencepost_sim::Latency;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 
 #[test]
 fn work_stops_and_the_rest_follows_after_the_resume() {
@@ -209,7 +209,7 @@ fn a_computation_that_does_not_yield_starves_timers() {
             node.work("step", ms(100)).await;
             log.add("done");
         })
-        .fault(What::Busy, node("a"), at(ms(40)), for_ms(1000))
+        .fault(FaultKind::Busy, node("a"), at(ms(40)), for_ms(1000))
         .run();
     assert_eq!(log, ["1.04s renewal", "1.1s done"]);
 }
@@ -221,7 +221,7 @@ fn a_pause_of_a_busy_process_is_distinguished_from_its_computation() {
             node.work("step", ms(20)).await;
             log.add("done");
         })
-        .fault(What::Busy, node("a"), at(ms(10)), for_ms(100))
+        .fault(FaultKind::Busy, node("a"), at(ms(10)), for_ms(100))
         .fault(pause(), node("a"), at(ms(50)), for_ms(100))
         .observed()
         .run();

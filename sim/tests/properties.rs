@@ -7,8 +7,8 @@ use std::rc::Rc;
 
 use crate::support::schedules::{kinds, schedules};
 use crate::support::{Log, ms, secs};
-use fencepost_sim::fault::{Fault, What};
-use fencepost_sim::{HostId, Incoming, Latency, Message, Node, NodeId, Notice, RunEnd, World};
+use fencepost_sim::fault::{Fault, FaultKind};
+use fencepost_sim::{FaultEvent, HostId, Incoming, Latency, Message, Node, NodeId, RunEnd, World};
 use proptest::prelude::*;
 
 /// A message's sequence number on its connection, from 1. Messages from a dead process have none.
@@ -55,22 +55,26 @@ struct Life {
 }
 
 impl Witness {
-    fn notice(&self, notice: &Notice) {
+    fn notice(&self, notice: &FaultEvent) {
         let change = |node: &NodeId, change: &dyn Fn(&mut (u64, bool, bool))| {
             change(self.incarnations.borrow_mut().get_mut(&node.0).expect("a node has booted"));
         };
         match notice {
-            Notice::Stop { node, .. } | Notice::Busy { node } => change(node, &|state| state.1 = true),
+            FaultEvent::Stop { node, .. } | FaultEvent::Busy { node } => {
+                change(node, &|state| state.1 = true)
+            }
             // If the other one is not over, less is checked until it is.
-            Notice::Resume { node } | Notice::Yield { node } => change(node, &|state| state.1 = false),
-            Notice::Exit { node } | Notice::Kill { node } => change(node, &|state| state.2 = false),
-            Notice::PowerOff { node } => {
+            FaultEvent::Resume { node } | FaultEvent::Yield { node } => {
+                change(node, &|state| state.1 = false)
+            }
+            FaultEvent::Exit { node } | FaultEvent::Kill { node } => change(node, &|state| state.2 = false),
+            FaultEvent::PowerOff { node } => {
                 change(node, &|state| state.2 = false);
                 self.lost_power.borrow_mut().insert(node.0, true);
                 // It resets with the host.
                 self.monotonic.borrow_mut().remove(&node.0);
             }
-            Notice::Disk { node, lies, .. } => {
+            FaultEvent::Disk { node, lies, .. } => {
                 let mut all = self.lies.borrow_mut();
                 let entry = all.entry(node.0).or_default();
                 *entry = (*lies, entry.1 + u32::from(*lies));
@@ -308,8 +312,8 @@ fn run(plan: &Plan, is_traced: bool) -> (u64, Vec<String>) {
 }
 
 /// All faults except a backup restore, which voids every durability guarantee.
-fn honest_kinds() -> Vec<What<Range<i64>>> {
-    kinds().into_iter().filter(|kind| !matches!(kind, What::RestoreBackup)).collect()
+fn honest_kinds() -> Vec<FaultKind<Range<i64>>> {
+    kinds().into_iter().filter(|kind| !matches!(kind, FaultKind::RestoreBackup)).collect()
 }
 
 fn plan() -> impl Strategy<Value = Plan> {

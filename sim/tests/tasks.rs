@@ -115,7 +115,7 @@ fn polling_a_dead_host_in_the_background_does_not_keep_the_run_alive() {
         .node("client", |node, _| async move {
             node.sleep(ms(2_500)).await;
         })
-        .fault(fencepost_sim::fault::What::PowerOff, node("server"), at(ms(1_500)), None);
+        .fault(fencepost_sim::fault::FaultKind::PowerOff, node("server"), at(ms(1_500)), None);
     assert_eq!(stage.world.run(secs(3600)), RunEnd::Quiescent);
     assert_eq!(stage.log.lines().len(), 2);
     assert_eq!(stage.world.probe().now_ns() / 1_000_000, 2_500);
@@ -136,7 +136,7 @@ fn end_of_a_run_with_a_dead_client(ignoring_endings: bool) -> u64 {
             server.send(Num(1));
             pending::<()>().await;
         })
-        .fault(fencepost_sim::fault::What::PowerOff, node("client"), at(secs(1)), None);
+        .fault(fencepost_sim::fault::FaultKind::PowerOff, node("client"), at(secs(1)), None);
     assert_eq!(stage.world.run(secs(3600)), RunEnd::Quiescent);
     stage.world.probe().now_ns() / 1_000_000_000
 }

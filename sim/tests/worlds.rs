@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use crate::support::*;
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 use fencepost_sim::{Incoming, Node, RunEnd, World};
 
 /// Builds a world with every potential reference cycle. Each closure and task holds a clone of `token`.
@@ -30,8 +30,8 @@ fn crowded(token: &Rc<Cell<u32>>) -> Stage {
                 log.add("never");
             }
         })
-        .fault(What::Kill, node("server"), at(ms(50)), for_ms(10))
-        .fault(What::PowerOff, node("client"), at(ms(100)), for_ms(10))
+        .fault(FaultKind::Kill, node("server"), at(ms(50)), for_ms(10))
+        .fault(FaultKind::PowerOff, node("client"), at(ms(100)), for_ms(10))
         .fault(pause(), node("client"), at(ms(250)), None)
         .fault(cut("server"), node("client"), at(ms(200)), None);
     let share = token.clone();

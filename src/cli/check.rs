@@ -14,7 +14,7 @@ use fencepost_checker::linearizability::lock_events;
 use fencepost_linear::engine::Budget;
 use fencepost_linear::event::{Event, Value};
 use fencepost_linear::formats::{ReadError, Reader, write_edn, write_jsonl};
-use fencepost_linear::judge::{BadHistory, Judgement, MODELS, Question, Verdict, judge};
+use fencepost_linear::judge::{BadHistory, CheckOptions, Judgement, MODELS, Verdict, judge};
 use fencepost_reports::page::histories::{Part, page};
 use fencepost_reports::terminal::check::{self, View, text};
 use fencepost_scenarios::{Exit, folder, whole_file};
@@ -175,7 +175,7 @@ fn document(name: &str, judgement: &Judgement) -> serde_json::Value {
 }
 
 impl Arguments {
-    fn options(&self) -> anyhow::Result<Question> {
+    fn options(&self) -> anyhow::Result<CheckOptions> {
         let is_known =
             |model: &String| *model == "owner-aware" || MODELS.iter().any(|(name, _)| name == model);
         if let Some(model) = self.model.as_ref().filter(|model| !is_known(model)) {
@@ -191,7 +191,7 @@ impl Arguments {
                 fencepost_linear::formats::value(text).map_err(anyhow::Error::msg).context("--initial")?
             }
         };
-        Ok(Question {
+        Ok(CheckOptions {
             model: self.model.clone(),
             initial,
             permits: self.permits,
@@ -241,7 +241,7 @@ fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     Ok(all)
 }
 
-fn check_file(path: &Path, options: &Question, quiet: bool) -> anyhow::Result<Judgement> {
+fn check_file(path: &Path, options: &CheckOptions, quiet: bool) -> anyhow::Result<Judgement> {
     if path == Path::new("-") {
         let mut text = Vec::new();
         io::stdin().read_to_end(&mut text)?;
@@ -263,7 +263,7 @@ fn check_file(path: &Path, options: &Question, quiet: bool) -> anyhow::Result<Ju
 
 fn check_reader<R: BufRead>(
     mut open: impl FnMut() -> io::Result<R>,
-    options: &Question,
+    options: &CheckOptions,
 ) -> anyhow::Result<Judgement> {
     let mut first = String::new();
     let is_own = open()?.take(4_096).read_line(&mut first).is_ok() && own::is_header(&first);

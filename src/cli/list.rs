@@ -4,7 +4,7 @@ use clap::{Args, ValueEnum};
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_reports::terminal::listing::{Item, Listing};
-use fencepost_scenarios::fault::kinds::{self, FaultKind};
+use fencepost_scenarios::fault::kinds::{self, FaultKindInfo};
 use fencepost_scenarios::fault::presets::{self, Preset};
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
 use fencepost_scenarios::parameters::{KnownParameter, all_known};
@@ -96,7 +96,7 @@ fn locks(listing: &mut Listing, headline: &[Scenario]) {
 }
 
 fn faults(listing: &mut Listing) {
-    let kind = |kind: &FaultKind| Item::new(kind.name, kind.meaning);
+    let kind = |kind: &FaultKindInfo| Item::new(kind.name, kind.meaning);
     listing.add("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(kind).collect());
     let preset = |preset: &Preset| Item::new(preset.name, preset.meaning);
     listing.add("Fault presets: preset = \"NAME\"", presets::all().map(preset).collect());

@@ -18,7 +18,7 @@ use fencepost_scenarios::command_line::STDIN;
 use fencepost_scenarios::fault::telling::schedule_in_words;
 use fencepost_scenarios::runner::{self, RunError};
 use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, history_of, is_history_of};
-use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Exit, Row, Scenario};
 
 use super::example::default_run;
@@ -276,7 +276,7 @@ fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulati
     let scenario = load(&arguments.run, &arguments.set, screen)?;
     let list = |given: &Option<String>| given.iter().cloned().collect();
     let seed = arguments.seed.unwrap_or(0);
-    let wanted = Wanted {
+    let wanted = RowFilter {
         locks: list(&arguments.lock),
         fences: list(&arguments.fence),
         workloads: list(&arguments.workload),

@@ -18,8 +18,8 @@ use fencepost_scenarios::builtin::{self, LoadError};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
-use fencepost_scenarios::second::{self, Opinion};
-use fencepost_scenarios::selection::{Selection, Wanted};
+use fencepost_scenarios::second::{self, EngineComparison};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Exit, Results, Scenario, command_line, json, whole_file};
 use fencepost_sim::EngineKind;
 
@@ -193,7 +193,7 @@ fn cross_check(
     if other.interrupted {
         return Ok(Exit::Interrupted);
     }
-    let comparison = Opinion::of(results, &other);
+    let comparison = EngineComparison::of(results, &other);
     let differ: String = comparison.different.iter().map(|line| format!("  {line}\n")).collect();
     let (agreeing, compared, name) = (comparison.agreeing(), comparison.compared, options.engine.name());
     let rare = match comparison.rare {
@@ -279,8 +279,8 @@ pub(super) fn load(name: &str, set: &[String], screen: &Screen) -> anyhow::Resul
     Ok(scenario)
 }
 
-fn wanted(arguments: &Arguments) -> Wanted {
-    Wanted {
+fn wanted(arguments: &Arguments) -> RowFilter {
+    RowFilter {
         locks: arguments.rows.locks.clone(),
         fences: arguments.rows.fences.clone(),
         workloads: arguments.rows.workloads.clone(),

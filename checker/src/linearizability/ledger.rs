@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
-use fencepost_linear::engine::{self, Answer, Budget};
+use fencepost_linear::engine::{self, Budget, CheckResult};
 use fencepost_linear::event::{self, Process};
 use fencepost_linear::models::Register;
 use fencepost_linear::operation::{Moment, Operation, Outcome};
@@ -77,9 +77,9 @@ impl Registers {
         let observed = self.0.values().filter(|operations| operations.iter().any(|it| it.outcome.is_some()));
         let verdicts = observed.map(|operations| {
             match engine::check(&register, operations, BUDGET).expect("registers support read and cas") {
-                Answer::Linearizable => Verdict::Ok,
-                Answer::Illegal(_) => Verdict::Illegal,
-                Answer::Unknown(_) => Verdict::Unknown,
+                CheckResult::Linearizable => Verdict::Ok,
+                CheckResult::Illegal(_) => Verdict::Illegal,
+                CheckResult::Unknown(_) => Verdict::Unknown,
             }
         });
         verdicts.max().unwrap_or(Verdict::Unknown)

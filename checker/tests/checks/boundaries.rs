@@ -39,7 +39,7 @@ fn a_check_at_the_deadline_is_too_late() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         story.checks(checked, A, 1, true);
-        story.is_stopped(10_000, 12_000, A);
+        story.pause_between(10_000, 12_000, A);
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
         story.writes(11_100, B, 2, (0, 1), &[2]);
@@ -73,7 +73,7 @@ fn a_response_at_the_deadline_is_late() {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
         story.granted(1, &op);
-        story.is_told(told, &op, 10_000, Some(1));
+        story.acknowledge_grant(told, &op, 10_000, Some(1));
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
         story.ceases(12_000, A, 1);

@@ -91,7 +91,7 @@ impl Scene {
             }
         }
         for (worker, stops) in [A, B, C].into_iter().zip(&self.stops) {
-            stops.iter().for_each(|&(from, to)| story.is_stopped(from, to, worker));
+            stops.iter().for_each(|&(from, to)| story.pause_between(from, to, worker));
         }
         // Record a service event, so that ownership is known.
         story.authority(0, 999, OTHER_SERVER, false);

@@ -71,7 +71,7 @@ fn tokens_never_returned_to_a_client_are_unknown() {
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
     assert_eq!(contract(&story).tokens, Line::Unknown);
-    story.is_told(2, &op, 10_000, None);
+    story.acknowledge_grant(2, &op, 10_000, None);
     assert_eq!(contract(&story).tokens, Line::Unknown, "the answer has none");
     story.takes(20_000, B, 2);
     assert_eq!(contract(&story).tokens, Line::Kept);
@@ -87,10 +87,10 @@ fn tenure_counts_from_the_last_acknowledged_renewal() {
 
     let mut story = Story::new();
     story.takes(0, A, 1);
-    let renewal = story.is_renewing(5_000, A, 1);
+    let renewal = story.start_renewal(5_000, A, 1);
     story.expires(12_000, 1);
     assert_eq!(contract(&story).tenure, Line::Kept, "the renewal was not acknowledged");
-    story.is_told(12_500, &renewal, 15_000, None);
+    story.acknowledge_grant(12_500, &renewal, 15_000, None);
     assert_eq!(contract(&story).tenure, Line::Broken, "the reply arrives when the tenure is over");
 }
 
@@ -120,7 +120,7 @@ fn truth_breaks_with_an_acknowledgement_before_the_grant() {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
         story.granted(granted, &op);
-        story.is_told(2, &op, 10_000, Some(1));
+        story.acknowledge_grant(2, &op, 10_000, Some(1));
         assert_eq!(contract(&story).truth, line, "granted at {granted}");
     }
 }
@@ -131,7 +131,7 @@ fn truth_is_kept_by_an_acknowledgement_of_past_ownership() {
     let op = story.asks(20_000, A, 3);
     story.granted(20_001, &op);
     story.expires(30_001, 3);
-    story.is_told(40_000, &op, 30_000, Some(3));
+    story.acknowledge_grant(40_000, &op, 30_000, Some(3));
     assert_eq!(contract(&story).truth, Line::Kept, "it was owner in between");
 }
 

@@ -45,7 +45,7 @@ fn two_completions_of_one_invocation() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
-    story.is_told(2, &op, LEASE_MS, Some(1));
+    story.acknowledge_grant(2, &op, LEASE_MS, Some(1));
     story.tell(5, Event::Fail(op.clone()));
     let conflict = Conflict::AnsweredTwice { op: op.op, before: ok(Some(1)), now: Answer::Fail };
     assert_eq!(said(&story), (Some(2), Some(3), conflict));
@@ -194,7 +194,7 @@ fn an_end_at_any_server_that_had_the_grant_is_consistent() {
 #[test]
 fn a_renewal_without_a_grant() {
     let mut story = Story::new();
-    story.is_renewing(0, A, 1);
+    story.start_renewal(0, A, 1);
     assert_eq!(said(&story), (None, Some(1), Conflict::RenewalWithoutGrant { hold: Hold(1) }));
 }
 
@@ -247,7 +247,7 @@ fn a_token_that_differs_from_the_grants() {
     let mut story = Story::new();
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
-    story.is_told(2, &op, LEASE_MS, Some(7));
+    story.acknowledge_grant(2, &op, LEASE_MS, Some(7));
     let conflict = Conflict::OtherToken { hold: Hold(1), granted: 1, told: 7 };
     assert_eq!(said(&story), (Some(1), Some(2), conflict));
     // A token from a separate source may differ.
@@ -269,7 +269,7 @@ fn a_token_from_any_of_several_servers_is_consistent() {
         by: By::default(),
     };
     story.tell(1, Event::Grant(tenure));
-    story.is_told(2, &op, LEASE_MS, Some(5));
+    story.acknowledge_grant(2, &op, LEASE_MS, Some(5));
     passes(&story);
 }
 

@@ -258,7 +258,7 @@ fn a_round_trip_under_a_fault_is_not_measured() {
     story.reads(100, A, 1, &[]);
     let read = story.op(A, F::Read, 1);
     story.tell(1_000, Event::Invoke(read.clone()));
-    story.is_stopped(1_500, 1_600, B);
+    story.pause_between(1_500, 1_600, B);
     story.tell(3_000, Event::Ok(read));
     let mut held = story.op(A, F::Read, 1);
     held.op = OpId(999);

@@ -223,11 +223,11 @@ impl World {
 
     /// A worker whose code can run.
     fn worker(&self, dice: &mut Dice) -> Option<WorkerId> {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         self.can_act(worker).then_some(worker)
     }
 
-    fn anybody(&self, dice: &mut Dice) -> WorkerId {
+    fn any_worker(&self, dice: &mut Dice) -> WorkerId {
         WorkerId(dice.below(WORKERS as usize) as u32)
     }
 

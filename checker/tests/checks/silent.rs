@@ -10,7 +10,7 @@ use crate::verdict::*;
 /// Records a complete acquire without any service event.
 fn is_told_so(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let op = story.asks(t, worker, hold);
-    story.is_told(t + 2, &op, t + LEASE_MS, Some(hold));
+    story.acknowledge_grant(t + 2, &op, t + LEASE_MS, Some(hold));
 }
 
 fn double_grant() -> (u8, Blame) {
@@ -95,7 +95,7 @@ fn renews_late(told: u64, renewed: (u64, u64)) -> Story {
     is_told_so(&mut story, told - 2, B, 2);
     let renewal = story.op(A, F::Renew, 1);
     story.tell(renewed.0, Event::Invoke(renewal.clone()));
-    story.is_told(renewed.1, &renewal, renewed.0 + LEASE_MS, None);
+    story.acknowledge_grant(renewed.1, &renewal, renewed.0 + LEASE_MS, None);
     story.ceases(13_000, A, 1);
     story
 }
@@ -113,7 +113,7 @@ fn a_holder_that_is_late_at_the_overlap_stays_late_until_it_renews() {
     assert_eq!(rulings(&late()), (2, vec![(7, overstayed.1)]));
     for (stopped, beside) in [(2_002, (8, Blame::Holder)), (2_001, (7, overstayed.1))] {
         let mut story = late();
-        story.is_stopped(1_000, 1_000 + stopped, A);
+        story.pause_between(1_000, 1_000 + stopped, A);
         assert_eq!(rulings(&story).1, [beside], "2.002 s late, stopped for {stopped} ms");
     }
 }
@@ -140,7 +140,7 @@ fn a_grant_without_a_recorded_cause_still_carries_its_guarantee() {
     let op = story.asks(0, A, 1);
     let (server, lock, hold, ttl_ns) = (SERVER, LOCK, Hold(1), Some(LEASE_MS * MS));
     story.tell(1, Event::Grant(Tenure { server, lock, hold, token: Some(1), ttl_ns, by: By::default() }));
-    story.is_told(2, &op, 10_000, Some(1));
+    story.acknowledge_grant(2, &op, 10_000, Some(1));
     story.expires(10_000, 1);
     assert_eq!(story.analyse().contract.tenure, Line::Broken, "a millisecond early");
 }

@@ -148,7 +148,7 @@ impl Story {
         let tenure = self.tenure(hold, Some(op.op));
         let token = Some(token);
         self.tell(t + 1, Event::Grant(Tenure { token: tenure.token.and(token), ..tenure }));
-        self.is_told(t + 2, &op, t + LEASE_MS, token);
+        self.acknowledge_grant(t + 2, &op, t + LEASE_MS, token);
         op
     }
 
@@ -168,18 +168,18 @@ impl Story {
         self.tell(t, Event::Grant(Tenure { server, ..self.tenure(hold, Some(op.op)) }));
     }
 
-    pub fn is_told(&mut self, t: u64, op: &Op, deadline: u64, token: Option<u64>) {
+    pub fn acknowledge_grant(&mut self, t: u64, op: &Op, deadline: u64, token: Option<u64>) {
         self.tell(t, Event::Ok(Op { deadline_ns: Some(deadline * MS), token, ..op.clone() }));
     }
 
     pub fn renews(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
-        let op = self.is_renewing(t, worker, hold);
-        self.is_told(t + 2, &op, t + LEASE_MS, None);
+        let op = self.start_renewal(t, worker, hold);
+        self.acknowledge_grant(t + 2, &op, t + LEASE_MS, None);
         op
     }
 
     /// Records a renewal that executes at `t + 1`, without its response.
-    pub fn is_renewing(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
+    pub fn start_renewal(&mut self, t: u64, worker: WorkerId, hold: u64) -> Op {
         let op = self.op(worker, F::Renew, hold);
         self.tell(t, Event::Invoke(op.clone()));
         self.tell(t + 1, Event::Renew(self.tenure(hold, Some(op.op))));
@@ -230,7 +230,7 @@ impl Story {
         self.tell(t, Event::Nemesis(fault));
     }
 
-    pub fn is_stopped(&mut self, from: u64, to: u64, worker: WorkerId) {
+    pub fn pause_between(&mut self, from: u64, to: u64, worker: WorkerId) {
         let node = node_of(worker);
         self.nemesis(from, Nemesis::Stop { node, kind: StopKind::Gc });
         self.nemesis(to, Nemesis::Resume { node });

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use super::frontier::{Configuration, Frontier};
 use super::problem::{Pending, Step};
 use super::search::Search;
-use super::{Answer, Reached};
+use super::{CheckResult, Reached};
 
 /// The interval from one completion to the next.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ struct Layer {
 
 impl<const W: usize> Search<'_, W> {
     /// Continues from the current frontier and the completion at step `from`.
-    pub(super) fn run_dfs(mut self, from: usize) -> Answer {
+    pub(super) fn run_dfs(mut self, from: usize) -> CheckResult {
         let layers = self.layers(from);
         let mut seen: Vec<Frontier<W>> = layers.iter().map(|_| Frontier::new(self.problem.slots)).collect();
         let mut stack: Vec<(usize, Configuration<W>)> = self.current.iter().map(|it| (0, *it)).collect();
@@ -35,7 +35,7 @@ impl<const W: usize> Search<'_, W> {
         while let Some((depth, before)) = stack.pop() {
             let layer = &layers[depth];
             if layer.at > self.limits.first_violation.load(Ordering::Relaxed) {
-                return Answer::Linearizable;
+                return CheckResult::Linearizable;
             }
             if depth > deepest {
                 (deepest, dead_ends) = (depth, Vec::new());
@@ -47,7 +47,7 @@ impl<const W: usize> Search<'_, W> {
             // The completing operation is pushed last, so it is explored first.
             for after in self.successors(before, layer) {
                 let next = if after.has(slot) { depth + 1 } else { depth };
-                let Some(next_layer) = layers.get(next) else { return Answer::Linearizable };
+                let Some(next_layer) = layers.get(next) else { return CheckResult::Linearizable };
                 let mut after = if after.has(slot) { after.without(slot) } else { after };
                 if next > depth {
                     next_layer.new_reads.iter().for_each(|read| self.try_read(&mut after, *read));
@@ -61,7 +61,7 @@ impl<const W: usize> Search<'_, W> {
                 if let Err(why) = self.check_budget(extra_bytes + stack.len() * size_of::<Configuration<W>>())
                 {
                     let configurations = seen.iter().map(Frontier::len).sum::<usize>();
-                    return Answer::Unknown(Reached {
+                    return CheckResult::Unknown(Reached {
                         operation: layer.completed.operation,
                         configurations,
                         why,
@@ -74,7 +74,7 @@ impl<const W: usize> Search<'_, W> {
             self.current.insert(configuration);
         }
         self.limits.first_violation.fetch_min(layers[deepest].at, Ordering::Relaxed);
-        Answer::Illegal(self.stuck(layers[deepest].completed.operation))
+        CheckResult::Illegal(self.stuck(layers[deepest].completed.operation))
     }
 
     /// Returns the successors of `before`. Reads add none, because they are linearized eagerly.

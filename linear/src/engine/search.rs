@@ -8,7 +8,7 @@ use super::erased::ErasedModel;
 use super::frontier::{Configuration, Frontier};
 use super::problem::{Pending, Problem, Step};
 use super::table::Table;
-use super::{Answer, Limits, Reached, Spent, Stuck};
+use super::{CheckResult, ExhaustedLimit, Limits, Reached, Stuck};
 use crate::operation::Operation;
 
 /// Above this many configurations the search turns depth-first, which visits few of them if a linearization
@@ -28,7 +28,7 @@ pub(super) fn run(
     partition: &[usize],
     limits: &Limits,
     paths: Paths,
-) -> Answer {
+) -> CheckResult {
     let mut machine = model.state_machine();
     let problem = Problem::new(&mut *machine, operations, partition);
     let table = Table::new(&mut *machine);
@@ -39,7 +39,7 @@ pub(super) fn run(
         3 | 4 => Search::<4>::new(&problem, table, limits, paths).run(),
         5..=16 => Search::<16>::new(&problem, table, limits, paths).run(),
         17..=128 => Search::<128>::new(&problem, table, limits, paths).run(),
-        _ => Answer::Unknown(Reached { operation: 0, configurations: 0, why: Spent::Memory }),
+        _ => CheckResult::Unknown(Reached { operation: 0, configurations: 0, why: ExhaustedLimit::Memory }),
     }
 }
 
@@ -86,7 +86,7 @@ impl<'p, const W: usize> Search<'p, W> {
         }
     }
 
-    fn run(mut self) -> Answer {
+    fn run(mut self) -> CheckResult {
         for (index, step) in self.problem.steps.iter().enumerate() {
             match *step {
                 Step::Invoke(pending) if self.problem.read_only[pending.action as usize] => {
@@ -98,21 +98,21 @@ impl<'p, const W: usize> Search<'p, W> {
                 Step::Indeterminate { operation, action } => self.add_indeterminate(operation, action),
                 Step::Complete { at, pending } => {
                     if at > self.limits.first_violation.load(Ordering::Relaxed) {
-                        return Answer::Linearizable;
+                        return CheckResult::Linearizable;
                     }
                     if self.advance(pending).is_none() {
                         return self.run_dfs(index);
                     }
                     if self.next.len() == 0 {
                         self.limits.first_violation.fetch_min(at, Ordering::Relaxed);
-                        return Answer::Illegal(self.stuck(pending.operation));
+                        return CheckResult::Illegal(self.stuck(pending.operation));
                     }
                     std::mem::swap(&mut self.current, &mut self.next);
                     self.close_slot(pending.slot);
                 }
             }
         }
-        Answer::Linearizable
+        CheckResult::Linearizable
     }
 
     pub(super) fn add_indeterminate(&mut self, operation: usize, action: u32) {
@@ -216,13 +216,13 @@ impl<'p, const W: usize> Search<'p, W> {
     }
 
     /// Checks the memory and time limits. `extra_bytes` is the memory held by the caller.
-    pub(super) fn check_budget(&self, extra_bytes: usize) -> Result<(), Spent> {
+    pub(super) fn check_budget(&self, extra_bytes: usize) -> Result<(), ExhaustedLimit> {
         let queue = self.queue.capacity() * size_of::<Configuration<W>>();
         let frontiers = [&self.current, &self.next, &self.seen].map(Frontier::bytes).iter().sum::<usize>();
         if queue + frontiers + self.table.bytes() + self.paths.bytes() + extra_bytes > self.limits.memory {
-            return Err(Spent::Memory);
+            return Err(ExhaustedLimit::Memory);
         }
-        if Instant::now() > self.limits.deadline { Err(Spent::Time) } else { Ok(()) }
+        if Instant::now() > self.limits.deadline { Err(ExhaustedLimit::Time) } else { Ok(()) }
     }
 
     /// Describes the current frontier, from which `operation` cannot be linearized.

@@ -1,9 +1,9 @@
 //! Dispatches a history to the checker for the named model.
 
-use super::{BadHistory, Impossible, Question, Verdict, Why, lock_model};
-use crate::cycle::{Before, find};
+use super::{BadHistory, CheckOptions, Impossible, Verdict, Why, lock_model};
+use crate::cycle::{OrderingEdge, find};
 use crate::data::{self, Account, Elements};
-use crate::engine::{Answer, Reached, Spent, Stuck, check, explain};
+use crate::engine::{CheckResult, ExhaustedLimit, Reached, Stuck, check, explain};
 use crate::event::{Event, F, Kind, Value};
 use crate::lease;
 use crate::model::Model;
@@ -11,7 +11,7 @@ use crate::models::{KeyValue, MultiRegister, Register, Set};
 use crate::operation::Operation;
 use crate::shrink::shrink;
 
-impl Question {
+impl CheckOptions {
     /// Applies the `by_key` and `failed_release_ends` options to an event.
     pub(super) fn normalize(&self, mut event: Event) -> Event {
         if self.by_key
@@ -97,18 +97,18 @@ impl Question {
         &self,
         model: &M,
         operations: &[Operation],
-        find_cycle: impl Fn(&[Operation]) -> Vec<Before>,
+        find_cycle: impl Fn(&[Operation]) -> Vec<OrderingEdge>,
     ) -> Result<Verdict, BadHistory> {
         let stuck = match check(model, operations, self.budget)? {
-            Answer::Linearizable => return Ok(Verdict::Legal),
-            Answer::Unknown(reached) => {
+            CheckResult::Linearizable => return Ok(Verdict::Legal),
+            CheckResult::Unknown(reached) => {
                 return Ok(Verdict::Unknown(describe_exhaustion(&reached, operations)));
             }
-            Answer::Illegal(stuck) => stuck,
+            CheckResult::Illegal(stuck) => stuck,
         };
         let witness = shrink(model, operations, stuck.operation, self.budget);
         let Stuck { states, order, .. } = match explain(model, &witness.operations, self.budget)? {
-            Answer::Illegal(stuck) => stuck,
+            CheckResult::Illegal(stuck) => stuck,
             _ => stuck.clone(),
         };
         // A cycle is no help in a counterexample that is too long to read.
@@ -127,8 +127,8 @@ impl Question {
 fn describe_exhaustion(reached: &Reached, operations: &[Operation]) -> String {
     let line = operations.get(reached.operation).map_or(0, |it| it.invoked.line);
     let spent = match reached.why {
-        Spent::Time => "time limit reached (--timeout)",
-        Spent::Memory => "memory limit reached (--memory)",
+        ExhaustedLimit::Time => "time limit reached (--timeout)",
+        ExhaustedLimit::Memory => "memory limit reached (--memory)",
     };
     format!("{spent}: the search stopped at line {line} with {} configurations", reached.configurations)
 }

@@ -46,7 +46,7 @@ impl Locks {
 
 /// The type of a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Deed {
+pub enum LockOp {
     /// A client acquires the lock.
     Acquire,
     /// A holder renews its hold.
@@ -59,7 +59,7 @@ pub enum Deed {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Permit {
     /// The type of operation.
-    pub deed: Deed,
+    pub deed: LockOp,
     /// The client, or `None` if the model ignores ownership.
     pub owner: Option<Name>,
     /// The fencing token of a grant, if the model is fenced.
@@ -109,11 +109,11 @@ pub(crate) fn token_of(response: &Value) -> Option<i64> {
 ///
 /// # Errors
 /// Fails unless `f` is `acquire`, `renew` or `release`.
-pub(crate) fn lock_op(f: &F) -> Result<Deed, String> {
+pub(crate) fn lock_op(f: &F) -> Result<LockOp, String> {
     match f {
-        F::Acquire => Ok(Deed::Acquire),
-        F::Renew => Ok(Deed::Renew),
-        F::Release => Ok(Deed::Release),
+        F::Acquire => Ok(LockOp::Acquire),
+        F::Renew => Ok(LockOp::Renew),
+        F::Release => Ok(LockOp::Release),
         f => Err(format!("a lock supports acquire, renew and release, not {}", f.name())),
     }
 }
@@ -168,8 +168,8 @@ impl Model for Locks {
         operation.outcome.iter().try_for_each(|outcome| validate_value(&outcome.value))?;
         let lock = lock_of(operation);
         let owner = self.by_owner.then(|| owner_of(&lock, operation.process));
-        let token = lock.token.filter(|_| self.fenced && deed == Deed::Acquire);
-        if self.fenced && deed == Deed::Acquire && operation.outcome.is_some() {
+        let token = lock.token.filter(|_| self.fenced && deed == LockOp::Acquire);
+        if self.fenced && deed == LockOp::Acquire && operation.outcome.is_some() {
             require_token(token)?;
         }
         Ok(Some(Permit { deed, owner, token }))
@@ -178,10 +178,10 @@ impl Model for Locks {
     fn step(&self, held: &Held, Permit { deed, owner, token }: &Permit) -> Option<Held> {
         let mut held = held.clone();
         let own = held.holders.iter().position(|(holder, ..)| holder == owner);
-        if *deed == Deed::Renew {
+        if *deed == LockOp::Renew {
             return own.map(|_| held);
         }
-        if *deed == Deed::Release {
+        if *deed == LockOp::Release {
             let own = own?;
             held.holders[own].1 -= 1;
             if held.holders[own].1 == 0 {
@@ -213,7 +213,7 @@ impl Model for Locks {
     }
 
     fn only_reads(&self, permit: &Permit) -> bool {
-        permit.deed == Deed::Renew
+        permit.deed == LockOp::Renew
     }
 
     fn part(&self, operation: &Operation) -> Value {
@@ -235,15 +235,15 @@ impl Model for Locks {
             let key = (self.part(operation), client);
             let own = latest.iter().position(|other| other.key == key);
             match (permit.deed, own) {
-                (Deed::Renew, own) => {
+                (LockOp::Renew, own) => {
                     renewals.push(index);
                     own.into_iter().for_each(|own| units[latest[own].unit].push(index));
                 }
-                (Deed::Acquire, None) => {
+                (LockOp::Acquire, None) => {
                     latest.push(LatestHold { key, unit: units.len(), count: 1, indeterminate: None });
                     units.push(vec![index]);
                 }
-                (Deed::Acquire, Some(own)) if latest[own].count == 0 => {
+                (LockOp::Acquire, Some(own)) if latest[own].count == 0 => {
                     latest[own] = LatestHold {
                         key,
                         unit: units.len(),
@@ -252,11 +252,11 @@ impl Model for Locks {
                     };
                     units.push(vec![index]);
                 }
-                (Deed::Acquire, Some(own)) => {
+                (LockOp::Acquire, Some(own)) => {
                     latest[own].count += 1;
                     units[latest[own].unit].push(index);
                 }
-                (Deed::Release, Some(own)) => {
+                (LockOp::Release, Some(own)) => {
                     let own = &mut latest[own];
                     units[own.unit].push(index);
                     if operation.outcome.is_none() {
@@ -265,7 +265,7 @@ impl Model for Locks {
                     own.count = own.count.saturating_sub(1);
                 }
                 // A release without an acquire is the violation itself, so it must stay.
-                (Deed::Release, None) => {}
+                (LockOp::Release, None) => {}
             }
         }
         // A client's last hold may have been ended by an earlier indeterminate release, so the two form one

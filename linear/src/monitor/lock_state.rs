@@ -2,15 +2,15 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Hold, Wrong};
+use super::{Hold, ViolationKind};
 use crate::event::Name;
-use crate::models::{Deed, Locks};
+use crate::models::{LockOp, Locks};
 use crate::operation::Moment;
 
 /// A reason to stop monitoring a lock.
 #[derive(Debug)]
 pub(super) enum Problem {
-    Wrong(Box<Wrong>),
+    Violation(Box<ViolationKind>),
     Undecided,
 }
 
@@ -98,13 +98,13 @@ impl LockState {
 
     /// Records an invocation. Returns `false` if the client now has concurrent acquires or releases, which
     /// the monitor cannot decide. Renewals never conflict.
-    pub(super) fn record_invocation(&mut self, owner: u32, deed: Deed) -> bool {
+    pub(super) fn record_invocation(&mut self, owner: u32, deed: LockOp) -> bool {
         let client = self.client(owner);
         let was_idle = !client.acquiring && client.releasing.is_none();
         match deed {
-            Deed::Acquire => client.acquiring = true,
-            Deed::Renew => return true,
-            Deed::Release => client.releasing = Some(PendingRelease { handover: None }),
+            LockOp::Acquire => client.acquiring = true,
+            LockOp::Renew => return true,
+            LockOp::Release => client.releasing = Some(PendingRelease { handover: None }),
         }
         was_idle
     }
@@ -145,7 +145,7 @@ impl LockState {
                 }
                 [] => {
                     let (had, got) = (self.hold(self.holders[0]), self.hold(new));
-                    return Err(Problem::Wrong(Box::new(Wrong::Overlap { had, got })));
+                    return Err(Problem::Violation(Box::new(ViolationKind::Overlap { had, got })));
                 }
                 [index] if !was_before => self.hand_over(index, new),
                 _ => return Err(Problem::Undecided),
@@ -159,7 +159,7 @@ impl LockState {
                     return Err(Problem::Undecided);
                 }
                 let (before, after) = (self.hold(highest), self.hold(new));
-                return Err(Problem::Wrong(Box::new(Wrong::Token { before, after })));
+                return Err(Problem::Violation(Box::new(ViolationKind::Token { before, after })));
             }
             self.highest = Some(new);
         }
@@ -200,7 +200,7 @@ impl LockState {
         let was_free = !self.is_full() || self.full_since.index > released[0].index;
         if self.owners[owner as usize].indeterminate_acquires == 0 {
             let client = self.owners[owner as usize].name.clone();
-            return Err(Problem::Wrong(Box::new(Wrong::NotHeld { client, released })));
+            return Err(Problem::Violation(Box::new(ViolationKind::NotHeld { client, released })));
         }
         // The monitor cannot determine whether a holder left temporarily.
         if !was_free {
@@ -221,7 +221,7 @@ impl LockState {
             Some(_) if client.indeterminate_releases > 0 => return Err(Problem::Undecided),
             Some((had, got)) => {
                 let (had, got) = (self.hold(had), self.hold(got));
-                return Err(Problem::Wrong(Box::new(Wrong::Overlap { had, got })));
+                return Err(Problem::Violation(Box::new(ViolationKind::Overlap { had, got })));
             }
         }
         Ok(())

@@ -8,7 +8,7 @@ pub type Named = (&'static str, &'static str);
 
 /// The nodes, roles, work points and events that a group of nodes exposes to faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Aims {
+pub struct FaultTargets {
     /// The nodes that a fault can target by name.
     pub nodes: &'static [NodeInfo],
     /// The role that every node in the group has, if any.
@@ -91,7 +91,7 @@ pub const PRIMARY: Role =
     Role { name: "primary", plural: "primaries", meaning: "a lock server that accepts writes" };
 
 /// The fault targets of the clients, common to all locks.
-pub const CLIENTS: Aims = Aims {
+pub const CLIENTS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo {
         name: "client",
         count: NodeCount::Clients,
@@ -119,13 +119,14 @@ pub const CLIENTS: Aims = Aims {
     events: &[("grant", "a client learns that it holds the lock"), ("release", "a client releases the lock")],
 };
 
-impl Aims {
+impl FaultTargets {
     /// The empty set of targets.
-    pub const NOTHING: Aims = Aims { nodes: &[], all: None, roles: &[], points: &[], events: &[] };
+    pub const NOTHING: FaultTargets =
+        FaultTargets { nodes: &[], all: None, roles: &[], points: &[], events: &[] };
 
     /// Creates the targets of a server without roles, work points or events.
-    pub const fn server(nodes: &'static [NodeInfo]) -> Aims {
-        Aims { nodes, ..Aims::NOTHING }
+    pub const fn server(nodes: &'static [NodeInfo]) -> FaultTargets {
+        FaultTargets { nodes, ..FaultTargets::NOTHING }
     }
 
     /// Returns all roles of the group, including [`all`](Self::all).

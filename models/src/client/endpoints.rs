@@ -13,7 +13,7 @@ use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 pub(crate) const PROGRESS: Duration = Duration::from_secs(5);
 
 /// A server response.
-pub(crate) trait Answer: Message + Clone {
+pub(crate) trait ServerResponse: Message + Clone {
     /// Returns the failure if the response reports that the request failed or is indeterminate.
     fn no_reply(&self) -> Option<NoReply>;
 }
@@ -28,7 +28,7 @@ pub(crate) struct Endpoints<Out: Message, In: Message> {
     current: Cell<usize>,
 }
 
-impl<Out: Message + Clone, In: Answer> Endpoints<Out, In> {
+impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
     /// Starts at a random server, so that clients spread across the cluster.
     pub(crate) fn new(node: &Node, servers: &[NodeId], service: &'static str, timeout: Duration) -> Self {
         let current = node.draw(0..=servers.len() as u64 - 1) as usize;
@@ -63,7 +63,7 @@ impl<Out: Message + Clone, In: Answer> Endpoints<Out, In> {
     }
 
     /// Sends an idempotent request to each server in turn. Returns the first success or the last error.
-    pub(crate) async fn ask_any(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
+    pub(crate) async fn call_any(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
         for _ in 1..self.servers.len() {
             if let Ok(replied) = self.ask(header, request.clone()).await {
                 return Ok(replied.reply);

@@ -10,33 +10,33 @@ use crate::client::journal::Journal;
 use crate::client::lock::Lock;
 use crate::client::session::Held;
 use crate::harness::config::RunConfig;
-use crate::recording::recorder::Scribe;
-use crate::resources::access::{Door, OwnConnection, Way};
+use crate::recording::recorder::WorkerRecorder;
+use crate::resources::access::{OwnConnection, ResourceAccess, ResourceConnection};
 use crate::resources::ledger::{Request, Response, SERVICE};
 
 /// A worker's connection to the ledger.
 #[derive(Debug)]
 pub struct LedgerClient {
-    connection: Door,
-    recorder: Scribe,
+    connection: ResourceConnection,
+    recorder: WorkerRecorder,
     journal: Rc<Journal>,
     fence: FenceMode,
 }
 
 /// A ledger query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Question {
+pub enum LedgerQuery {
     /// Reads the whole record, as a [`Value::Record`].
     Record,
     /// Checks whether the job's invoice has been charged, as a [`Value::Charged`].
     IsCharged,
 }
 
-impl Question {
+impl LedgerQuery {
     fn to_request(self, job: JobId, token: Option<u64>, serial: u64) -> Request {
         match self {
-            Question::Record => Request::Read { token, serial },
-            Question::IsCharged => Request::Charged { token, serial, invoice: job },
+            LedgerQuery::Record => Request::Read { token, serial },
+            LedgerQuery::IsCharged => Request::Charged { token, serial, invoice: job },
         }
     }
 }
@@ -55,7 +55,7 @@ impl LedgerClient {
     /// Creates the client of a worker on `node`.
     pub(crate) fn with_journal(
         node: &Node,
-        recorder: &Scribe,
+        recorder: &WorkerRecorder,
         config: &RunConfig,
         journal: &Rc<Journal>,
     ) -> Self {
@@ -71,7 +71,12 @@ impl LedgerClient {
     ///
     /// # Errors
     /// Fails if the ledger rejects the read or does not respond.
-    pub async fn read<L: Lock>(&self, held: &Held<L>, job: JobId, query: Question) -> Result<Value, Refusal> {
+    pub async fn read<L: Lock>(
+        &self,
+        held: &Held<L>,
+        job: JobId,
+        query: LedgerQuery,
+    ) -> Result<Value, Refusal> {
         // A read carries the token only if the fence validates reads.
         let token = held.token().filter(|_| self.fence.promise().compares_tokens(true));
         let op = Op { token, ..self.operation(F::Read, held, job) };
@@ -83,7 +88,7 @@ impl LedgerClient {
     ///
     /// # Errors
     /// Fails if the ledger rejects the read or does not respond.
-    pub async fn read_unlocked(&self, job: JobId, query: Question) -> Result<Value, Refusal> {
+    pub async fn read_unlocked(&self, job: JobId, query: LedgerQuery) -> Result<Value, Refusal> {
         let op = Op { resource: Some(ResourceId(0)), job: Some(job), ..self.recorder.operation(F::Read) };
         let response = self.call(&OwnConnection, &op, query.to_request(job, None, 0)).await?;
         Ok(self.record_read(&op, response))
@@ -158,7 +163,7 @@ impl LedgerClient {
     }
 
     /// Sends a request and records its invocation and any failure. The caller records a success.
-    async fn call(&self, way: &impl Way, op: &Op, request: Request) -> Result<Response, Refusal> {
+    async fn call(&self, way: &impl ResourceAccess, op: &Op, request: Request) -> Result<Response, Refusal> {
         self.recorder.record(Event::Invoke(op.clone()));
         let traced = Traced { op: op.op, worker: self.recorder.worker(), hold: op.hold, request };
         match way.call(&self.connection, traced).await {

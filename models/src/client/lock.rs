@@ -8,15 +8,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, CheckDepth, Decider, Hold, LockId, OpId, TokenOrigin, WorkerId};
-use fencepost_sim::{Message, Node, Notice, World};
+use fencepost_sim::{FaultEvent, Message, Node, World};
 
-use crate::base::aims::Aims;
+use crate::base::aims::FaultTargets;
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 use crate::base::setting::Setting;
 use crate::harness::config::RunConfig;
 use crate::harness::run::{RunOutput, Watcher};
-use crate::recording::recorder::{Recorder, Scribe};
-use crate::resources::access::Way;
+use crate::recording::recorder::{Recorder, WorkerRecorder};
+use crate::resources::access::ResourceAccess;
 
 /// A catalogue entry for a lock. Each client variant is a separate lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,14 +35,14 @@ pub struct LockInfo {
     pub renews: bool,
     /// The application's misuse of a correct library, if any.
     #[doc(alias = "misuse")]
-    pub slip: Option<Slip>,
+    pub slip: Option<ClientMisuse>,
     /// The location of the protected data.
-    pub data: Data,
+    pub data: DataPlacement,
 }
 
 /// The location of the data that a lock protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Data {
+pub enum DataPlacement {
     /// On a separate server that is unaware of the lock.
     #[doc(alias = "Separate")]
     Elsewhere,
@@ -55,7 +55,7 @@ pub enum Data {
 
 /// An application bug that is possible with any lock library. The shared client runtime implements these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Slip {
+pub enum ClientMisuse {
     /// A failed renewal stops all further renewals of that grant (redisson/redisson#775).
     ErrorEndsRenewal,
     /// A failed renewal leaves stale state behind, so the client does not renew later grants either
@@ -83,7 +83,7 @@ pub struct Family {
     pub name: &'static str,
     /// The fault targets of the service.
     #[doc(alias = "fault_targets")]
-    pub aims: &'static Aims,
+    pub aims: &'static FaultTargets,
     /// The settings specific to this family.
     pub settings: &'static [Setting],
     /// The entry point: [`run_with`](crate::harness::run::run_with), instantiated for the family's
@@ -102,7 +102,7 @@ impl Eq for Family {}
 /// The context of one acquire, renewal or release. Requests sent through it are attributed to that operation
 /// in the history.
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct RequestContext {
     recorder: Rc<Recorder>,
     worker: WorkerId,
     op: OpId,
@@ -112,10 +112,10 @@ pub struct Ask {
     pub lease: Duration,
 }
 
-impl Ask {
+impl RequestContext {
     /// Creates the context of the operation `op`, whose invocation `scribe` has recorded.
-    pub fn new(scribe: &Scribe, op: OpId, hold: Hold, lease: Duration) -> Self {
-        Ask { recorder: scribe.recorder().clone(), worker: scribe.worker(), op, hold, lease }
+    pub fn new(scribe: &WorkerRecorder, op: OpId, hold: Hold, lease: Duration) -> Self {
+        RequestContext { recorder: scribe.recorder().clone(), worker: scribe.worker(), op, hold, lease }
     }
 
     /// Sends a request to a lock server and waits for the response.
@@ -141,7 +141,7 @@ impl Ask {
     }
 }
 
-/// A successful acquire, identified by the latest [`Ask::hold`]. `W` provides access to the resource.
+/// A successful acquire, identified by the latest [`RequestContext::hold`]. `W` provides access to the resource.
 #[derive(Clone, Debug)]
 pub struct Grant<W> {
     /// The fencing token, or `None` if the service issues none.
@@ -194,7 +194,7 @@ pub trait Lock: 'static {
     /// The holder's access to the resource. Use [`OwnConnection`](crate::resources::access::OwnConnection)
     /// unless the lock and the data share a connection.
     #[doc(alias = "Access")]
-    type Way: Way;
+    type Way: ResourceAccess;
 
     /// Returns a client for another lock of the service, sharing this client's connections.
     fn for_lock(&self, lock: LockId) -> Self;
@@ -206,7 +206,7 @@ pub trait Lock: 'static {
     /// in that case, it does so before returning.
     fn try_acquire(
         &self,
-        ask: &mut Ask,
+        ask: &mut RequestContext,
     ) -> impl Future<Output = Result<Option<Grant<Self::Way>>, NotGranted>>;
 
     /// Waits until the lock is granted. A client that polls can delegate to
@@ -214,23 +214,24 @@ pub trait Lock: 'static {
     ///
     /// # Errors
     /// Fails if the service rejects the request or the retry budget is exhausted.
-    fn acquire(&self, ask: &mut Ask) -> impl Future<Output = Result<Grant<Self::Way>, NotGranted>>;
+    fn acquire(&self, ask: &mut RequestContext)
+    -> impl Future<Output = Result<Grant<Self::Way>, NotGranted>>;
 
     /// Extends the lease.
     ///
     /// # Errors
     /// Fails if the client cannot determine whether the lease was extended.
-    fn renew(&self, ask: &Ask) -> impl Future<Output = Result<Renewed, NoReply>>;
+    fn renew(&self, ask: &RequestContext) -> impl Future<Output = Result<Renewed, NoReply>>;
 
     /// Releases the lock. Returns `true` if the client still owned it.
     ///
     /// # Errors
     /// Fails if the client cannot determine whether the lock was released.
-    fn release(&self, ask: &Ask) -> impl Future<Output = Result<bool, NoReply>>;
+    fn release(&self, ask: &RequestContext) -> impl Future<Output = Result<bool, NoReply>>;
 
     /// Returns a future that completes when the lock is lost, or `None` if the library has no loss
     /// notification. The session calls this after each grant and spawns the future.
-    fn monitor(&self, _ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
+    fn monitor(&self, _ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
         None::<Pending<()>>
     }
 
@@ -283,7 +284,7 @@ pub trait Service: 'static {
 
     /// Records the effect of a fault on grants. The harness calls this as soon as a fault begins or ends,
     /// even if no server is running.
-    fn on_fault(&self, notice: &Notice);
+    fn on_fault(&self, notice: &FaultEvent);
 }
 
 /// Returns the usual [`Service::declaration`]: a lease of `ttl`, a token with each grant, and no lock-delay.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use fencepost_sim::Node;
 
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted};
+use crate::client::lock::{Grant, Lock, NotGranted, RequestContext};
 
 /// Caps the backoff, so that clients notice a recovered service within seconds.
 const MAX_DOUBLINGS: u32 = 5;
@@ -71,7 +71,11 @@ impl Attempts {
     ///
     /// # Errors
     /// Fails if the service refuses or the retry budget is exhausted.
-    pub async fn until_granted<L: Lock>(self, lock: &L, ask: &mut Ask) -> Result<Grant<L::Way>, NotGranted> {
+    pub async fn until_granted<L: Lock>(
+        self,
+        lock: &L,
+        ask: &mut RequestContext,
+    ) -> Result<Grant<L::Way>, NotGranted> {
         self.until(ask, async |ask| lock.try_acquire(ask).await).await
     }
 
@@ -81,8 +85,8 @@ impl Attempts {
     /// Fails if the service refuses or the retry budget is exhausted.
     pub async fn until<W>(
         mut self,
-        ask: &mut Ask,
-        attempt: impl AsyncFn(&mut Ask) -> Result<Option<Grant<W>>, NotGranted>,
+        ask: &mut RequestContext,
+        attempt: impl AsyncFn(&mut RequestContext) -> Result<Option<Grant<W>>, NotGranted>,
     ) -> Result<Grant<W>, NotGranted> {
         loop {
             match attempt(ask).await {

@@ -1,6 +1,6 @@
 //! The application side of a lock: acquiring, renewing, checking, and releasing or abandoning it.
 //!
-//! All locks share this code. [`CheckDepth`], the renewal interval and [`Slip`] determine how careful it is.
+//! All locks share this code. [`CheckDepth`], the renewal interval and [`ClientMisuse`] determine how careful it is.
 
 mod background;
 
@@ -17,21 +17,21 @@ use fencepost_checker::history::{
 use fencepost_sim::Node;
 
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Slip};
+use crate::client::lock::{ClientMisuse, Grant, Lock, NotGranted, RequestContext};
 use crate::harness::config::RunConfig;
-use crate::recording::recorder::Scribe;
+use crate::recording::recorder::WorkerRecorder;
 
 /// A worker's handle to one lock.
 #[derive(Debug)]
 pub struct Session<L> {
     node: Node,
-    scribe: Scribe,
+    scribe: WorkerRecorder,
     id: LockId,
     lock: L,
     lease: Duration,
     renew_every: Option<Duration>,
     check: CheckDepth,
-    slip: Option<Slip>,
+    slip: Option<ClientMisuse>,
     /// Whether a renewal of any grant has failed.
     has_failed_to_renew: Cell<bool>,
 }
@@ -46,7 +46,7 @@ pub struct Held<L: Lock> {
     serial: Cell<u64>,
     /// The lease deadline on the worker's monotonic clock. It never decreases.
     deadline_ns: Cell<u64>,
-    /// The lease deadline on the worker's wall clock, for [`Slip::WallClock`].
+    /// The lease deadline on the worker's wall clock, for [`ClientMisuse::WallClock`].
     wall_deadline_ns: Cell<i64>,
     /// Whether a renewal or the library has reported the lock lost. The worker may not have checked yet.
     not_owner: Cell<bool>,
@@ -59,7 +59,7 @@ pub struct Held<L: Lock> {
 
 impl<L: Lock> Session<L> {
     /// Creates a session with the check and renewal policies of `config`.
-    pub fn new(node: &Node, scribe: &Scribe, id: LockId, lock: L, config: &RunConfig) -> Rc<Self> {
+    pub fn new(node: &Node, scribe: &WorkerRecorder, id: LockId, lock: L, config: &RunConfig) -> Rc<Self> {
         Rc::new(Session {
             node: node.clone(),
             scribe: scribe.clone(),
@@ -109,7 +109,7 @@ impl<L: Lock> Session<L> {
         Ok(grant.map(|grant| self.start_holding(&op, &context, grant)))
     }
 
-    fn begin_acquire(&self, job: JobId) -> (Op, Ask) {
+    fn begin_acquire(&self, job: JobId) -> (Op, RequestContext) {
         let hold = self.scribe.recorder().next_hold();
         let op = Op { job: Some(job), ttl_ns: self.ttl_ns(), ..self.operation(F::Acquire, hold) };
         self.scribe.record(Event::Invoke(op.clone()));
@@ -126,7 +126,12 @@ impl<L: Lock> Session<L> {
         })
     }
 
-    fn start_holding(self: &Rc<Self>, op: &Op, context: &Ask, grant: Grant<L::Way>) -> Rc<Held<L>> {
+    fn start_holding(
+        self: &Rc<Self>,
+        op: &Op,
+        context: &RequestContext,
+        grant: Grant<L::Way>,
+    ) -> Rc<Held<L>> {
         let held = Rc::new(Held {
             session: self.clone(),
             hold: context.hold,
@@ -142,12 +147,13 @@ impl<L: Lock> Session<L> {
         held.record_ok(op, held.grant.sent_ns);
         self.node.enter_role("holder");
         self.node.mark("grant");
-        let is_renewed = !(self.slip == Some(Slip::ErrorEndsAllRenewals) && self.has_failed_to_renew.get());
+        let is_renewed =
+            !(self.slip == Some(ClientMisuse::ErrorEndsAllRenewals) && self.has_failed_to_renew.get());
         if let Some(every) = self.renew_every.filter(|_| is_renewed) {
             self.node.spawn(held.clone().watchdog(every));
         }
         let watches_deadline =
-            self.lock.renew_deadline().is_none() && self.slip != Some(Slip::WaitsForRenewal);
+            self.lock.renew_deadline().is_none() && self.slip != Some(ClientMisuse::WaitsForRenewal);
         if self.check == CheckDepth::Timer && watches_deadline {
             self.node.spawn(held.clone().deadline_timer());
         }
@@ -161,8 +167,8 @@ impl<L: Lock> Session<L> {
         Op { lock: Some(self.id), hold: Some(hold), ..self.scribe.operation(f) }
     }
 
-    fn context(&self, op: &Op, hold: Hold) -> Ask {
-        Ask::new(&self.scribe, op.op, hold, self.lease)
+    fn context(&self, op: &Op, hold: Hold) -> RequestContext {
+        RequestContext::new(&self.scribe, op.op, hold, self.lease)
     }
 
     fn ttl_ns(&self) -> Option<u64> {
@@ -233,13 +239,13 @@ impl<L: Lock> Held<L> {
         if self.remaining_ns() <= 0 && !self.not_owner.get() && self.session.lock.has_grace() {
             self.renew().await;
         }
-        let is_in_time = self.session.slip == Some(Slip::OnlyListens) || self.remaining_ns() > 0;
+        let is_in_time = self.session.slip == Some(ClientMisuse::OnlyListens) || self.remaining_ns() > 0;
         if self.session.lock.is_lost() {
             self.not_owner.set(true);
         }
         let passed = is_in_time && !self.not_owner.get();
         self.record_check(passed);
-        if self.session.slip == Some(Slip::FinishesFirst) {
+        if self.session.slip == Some(ClientMisuse::FinishesFirst) {
             return true;
         }
         if !passed {
@@ -252,7 +258,7 @@ impl<L: Lock> Held<L> {
     fn remaining_ns(&self) -> i64 {
         let node = &self.session.node;
         match self.session.slip {
-            Some(Slip::WallClock) => self.wall_deadline_ns.get() - node.wall_ns(),
+            Some(ClientMisuse::WallClock) => self.wall_deadline_ns.get() - node.wall_ns(),
             _ => self.deadline_ns.get() as i64 - node.monotonic_ns() as i64,
         }
     }
@@ -317,7 +323,7 @@ impl<L: Lock> Held<L> {
             self.session.check == CheckDepth::Timer && (self.timer_fired.get() || self.not_owner.get());
         if stopped && !self.ended.get() {
             self.record_check(false);
-            if self.session.slip == Some(Slip::FinishesFirst) {
+            if self.session.slip == Some(ClientMisuse::FinishesFirst) {
                 return false;
             }
             self.give_up();
@@ -341,7 +347,7 @@ impl<L: Lock> Held<L> {
     fn record_check(&self, passed: bool) {
         let scribe = &self.session.scribe;
         let deadline_ns = Some(match self.session.slip {
-            Some(Slip::WallClock) => scribe.now_ns().saturating_add_signed(self.remaining_ns()),
+            Some(ClientMisuse::WallClock) => scribe.now_ns().saturating_add_signed(self.remaining_ns()),
             _ => scribe.true_ns_of(self.deadline_ns.get()),
         });
         let (worker, lock, hold) = (scribe.worker(), self.session.id, self.hold);

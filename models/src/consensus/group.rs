@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::invariants::{Breach, InvariantChecker};
-use super::raft::{self, Place, Rules};
+use super::raft::{self, Config, LogPosition};
 use super::storage::Storage;
 
 /// A deterministic state machine: the next state depends only on the current state and the log entry.
@@ -20,7 +20,7 @@ pub trait Machine: Clone + Default + Serialize + DeserializeOwned + 'static {
     type Output: Clone + Debug + 'static;
 
     /// Applies the command of the committed entry at `place`.
-    fn apply(&mut self, place: Place, command: &Self::Command) -> Self::Output;
+    fn apply(&mut self, place: LogPosition, command: &Self::Command) -> Self::Output;
 }
 
 /// A notification that a member applied an entry.
@@ -44,7 +44,7 @@ type Observer<M> = Box<dyn Fn(&Applied<'_, M>)>;
 /// The membership, configuration and observers of a Raft group. Members do not communicate through it.
 pub struct Group<M: Machine> {
     names: Vec<String>,
-    pub(super) rules: Rules,
+    pub(super) rules: Config,
     pub(super) invariants: RefCell<InvariantChecker>,
     observer: RefCell<Option<Observer<M>>>,
 }
@@ -62,7 +62,7 @@ impl<M: Machine> Group<M> {
     ///
     /// If `trusts_disks` is set, an invariant violation is an internal error and panics. Otherwise it is
     /// recorded as a [`Breach`].
-    pub fn new(probe: &Probe, names: Vec<String>, rules: Rules, trusts_disks: bool) -> Rc<Self> {
+    pub fn new(probe: &Probe, names: Vec<String>, rules: Config, trusts_disks: bool) -> Rc<Self> {
         let invariants = RefCell::new(InvariantChecker::new(probe, names.len(), trusts_disks));
         Rc::new(Group { names, rules, invariants, observer: RefCell::default() })
     }

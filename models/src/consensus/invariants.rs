@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use fencepost_sim::Probe;
 
-use super::raft::{Entry, HardState, Log, MemberId, Place, Proposal, Raft};
+use super::raft::{Entry, HardState, Log, LogPosition, MemberId, Proposal, Raft};
 
 /// A safety invariant of a Raft group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,12 +68,12 @@ pub(super) struct InvariantChecker {
     members: Vec<MemberView>,
     leaders: BTreeMap<u64, MemberId>,
     /// Each candidate's last log position, keyed by term and candidate.
-    candidates: BTreeMap<(u64, MemberId), Place>,
+    candidates: BTreeMap<(u64, MemberId), LogPosition>,
     /// For each entry, the term of its predecessor and its own proposal.
-    ancestry: BTreeMap<Place, (u64, Option<Proposal>)>,
+    ancestry: BTreeMap<LogPosition, (u64, Option<Proposal>)>,
     /// For each committed entry, its term and the term in which it was committed.
     committed: Vec<(u64, u64)>,
-    applied: Vec<Place>,
+    applied: Vec<LogPosition>,
     breaches: Vec<Breach>,
 }
 
@@ -197,7 +197,7 @@ impl InvariantChecker {
         }
     }
 
-    fn check_vote(&mut self, me: MemberId, vote: HardState, last: Place) {
+    fn check_vote(&mut self, me: MemberId, vote: HardState, last: LogPosition) {
         let Some(candidate) = vote.voted_for else { return };
         if candidate == me {
             self.candidates.insert((vote.current_term, me), last);

@@ -5,7 +5,7 @@
 //! revokes an expired lease through the log.
 //!
 //! Sources: `server/lease/lessor.go` of etcd-io/etcd, `SessionTrackerImpl.java` of apache/zookeeper and
-//! `agent/consul/session_ttl.go` of hashicorp/consul. [`Terms`] captures their differences.
+//! `agent/consul/session_ttl.go` of hashicorp/consul. [`LessorConfig`] captures their differences.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,9 +35,8 @@ pub trait Leased: Machine {
 }
 
 /// The configuration of a [`Lessor`].
-#[doc(alias = "LessorConfig")]
 #[derive(Clone, Copy, Debug)]
-pub struct Terms {
+pub struct LessorConfig {
     /// Interval between scans for expired leases.
     #[doc(alias = "check_interval")]
     pub look_every: Duration,
@@ -58,7 +57,7 @@ pub struct Terms {
 pub struct Lessor<M: Machine> {
     node: Node,
     member: Rc<Member<M>>,
-    config: Terms,
+    config: LessorConfig,
     /// The term in which this server, as leader, restarted all leases. `None` if it is not the leader.
     leader_term: Cell<Option<u64>>,
     /// Expiry times, in nanoseconds on the monotonic clock.
@@ -69,7 +68,7 @@ pub struct Lessor<M: Machine> {
 
 impl<M: Leased> Lessor<M> {
     /// Creates the lessor of `member`.
-    pub fn new(node: &Node, member: &Rc<Member<M>>, config: Terms) -> Rc<Self> {
+    pub fn new(node: &Node, member: &Rc<Member<M>>, config: LessorConfig) -> Rc<Self> {
         let (node, member, leader_term) = (node.clone(), member.clone(), Cell::new(None));
         let (expiries, expiring) = Default::default();
         Rc::new(Lessor { node, member, config, leader_term, expiries, expiring })

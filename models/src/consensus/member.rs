@@ -36,7 +36,7 @@ impl fencepost_sim::Message for Link {}
 
 /// A process's view of the leadership, which may be stale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct LeaderStatus {
     /// The current term.
     pub term: u64,
     /// The leader of that term, or `None` if unknown.
@@ -57,7 +57,7 @@ pub struct Member<M: Machine> {
     storage: Storage,
     state: RefCell<Sessions<M>>,
     applied: Cell<u64>,
-    standing: Cell<Standing>,
+    standing: Cell<LeaderStatus>,
     /// Monotonic time of the last tick.
     ticked_ns: Cell<u64>,
     /// The session ID that, with `serial`, identifies this process's proposals.
@@ -245,7 +245,7 @@ impl<M: Machine> Member<M> {
         }
         self.applied.set(entry.place.index);
         self.update_leader_status();
-        self.changed.ring();
+        self.changed.notify_all();
     }
 
     fn notify_observer(&self, entry: &Entry<M::Command>, is_first: bool, output: Option<&M::Output>) {
@@ -267,7 +267,7 @@ impl<M: Machine> Member<M> {
         self.group.invariants.borrow_mut().installed(self.me, snapshot.last.index);
         self.state.replace(restore(snapshot));
         self.applied.set(snapshot.last.index);
-        self.changed.ring();
+        self.changed.notify_all();
         Ok(())
     }
 
@@ -295,7 +295,7 @@ impl<M: Machine> Member<M> {
         let mut raft = self.raft.borrow_mut();
         let result = step(&mut raft);
         self.group.invariants.borrow_mut().watch(self.me, &mut raft);
-        self.stepped.ring();
+        self.stepped.notify_all();
         result
     }
 
@@ -303,10 +303,10 @@ impl<M: Machine> Member<M> {
         let raft = self.raft.borrow();
         let leader = raft.leader().map(|leader| self.nodes[usize::from(leader.0)]);
         let leads = raft.first_index().is_some_and(|first| self.applied.get() >= first);
-        let standing = Standing { term: raft.term(), leader, leads };
+        let standing = LeaderStatus { term: raft.term(), leader, leads };
         let before = self.standing.replace(standing);
         if before != standing {
-            let is_elected = |standing: Standing| standing.leader == Some(self.node.id());
+            let is_elected = |standing: LeaderStatus| standing.leader == Some(self.node.id());
             match (is_elected(before), is_elected(standing)) {
                 (false, true) => {
                     self.node.enter_role(LEADER.name);
@@ -315,7 +315,7 @@ impl<M: Machine> Member<M> {
                 (true, false) => self.node.leave_role(LEADER.name),
                 _ => {}
             }
-            self.changed.ring();
+            self.changed.notify_all();
         }
     }
 }
@@ -400,7 +400,7 @@ impl<M: Machine> Member<M> {
 
     /// Returns the leader status that the driver last observed.
     #[doc(alias = "leader_status")]
-    pub fn standing(&self) -> Standing {
+    pub fn standing(&self) -> LeaderStatus {
         self.standing.get()
     }
 

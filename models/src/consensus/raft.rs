@@ -26,17 +26,18 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::{Dice as RandomSource, Rules as Config};
-pub use log::{Entry, Log, Place, Place as LogPosition, Proposal};
+pub use log::{Entry, Log, LogPosition, Proposal};
 pub use message::{MemberId, Message, Rpc, Snapshot};
 
 use super::Flaw;
 use election::Votes;
 use replication::LeaderState;
 
+pub use crate::compat::raft::*;
+
 /// The configuration shared by all members of a group.
 #[derive(Clone, Copy, Debug)]
-pub struct Rules {
+pub struct Config {
     /// Duration of one tick.
     pub tick: Duration,
     /// Heartbeat interval, in ticks.
@@ -132,14 +133,14 @@ enum Role {
 }
 
 /// A source of random numbers in a given range.
-pub type Dice = Box<dyn FnMut(RangeInclusive<u32>) -> u32>;
+pub type RandomSource = Box<dyn FnMut(RangeInclusive<u32>) -> u32>;
 
 /// The protocol state of one Raft member.
 pub struct Raft<C> {
     me: MemberId,
     members: usize,
-    rules: Rules,
-    random: Dice,
+    rules: Config,
+    random: RandomSource,
 
     current_term: u64,
     voted_for: Option<MemberId>,
@@ -183,7 +184,7 @@ impl<C> fmt::Debug for Raft<C> {
 
 impl<C: Clone> Raft<C> {
     /// Creates a follower from its recovered state.
-    pub fn new(me: MemberId, members: usize, rules: Rules, saved: Saved<C>, random: Dice) -> Self {
+    pub fn new(me: MemberId, members: usize, rules: Config, saved: Saved<C>, random: RandomSource) -> Self {
         let Saved { hard_state, snapshot, log } = saved;
         let covered = log.start().index;
         let last = log.last().index;
@@ -285,7 +286,7 @@ impl<C: Clone> Raft<C> {
 
     fn reset_election_timer(&mut self) {
         self.elapsed = 0;
-        let Rules { election, spread, .. } = self.rules;
+        let Config { election, spread, .. } = self.rules;
         self.election_timeout = (self.random)(election..=election + spread);
     }
 
@@ -339,7 +340,7 @@ impl<C: Clone> Raft<C> {
 
     /// Reports that the entries from [`ready`](Raft::ready) are durable up to `last`. Ignored if that entry
     /// has since been replaced.
-    pub fn saved(&mut self, last: Place) {
+    pub fn saved(&mut self, last: LogPosition) {
         if self.log.term_of(last.index) == Some(last.term) {
             self.cursor.durable = self.cursor.durable.max(last.index);
             self.update_own_match(self.cursor.durable);
@@ -350,7 +351,7 @@ impl<C: Clone> Raft<C> {
     /// persist, or `None` if `index` is outside the log.
     pub fn compact(&mut self, index: u64, state: impl FnOnce() -> Vec<u8>) -> Option<Snapshot> {
         let term = self.log.term_of(index)?;
-        let snapshot = Snapshot { last: Place { term, index }, state: state().into() };
+        let snapshot = Snapshot { last: LogPosition { term, index }, state: state().into() };
         self.log.compact(index);
         self.snapshot = Some(snapshot.clone());
         Some(snapshot)

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Flaw;
-use super::raft::{Entry, HardState, Log, Place, Saved, Snapshot};
+use super::raft::{Entry, HardState, Log, LogPosition, Saved, Snapshot};
 
 const LOG: &str = "raft.wal";
 const SNAPSHOT: &str = "raft.snap";
@@ -16,7 +16,7 @@ const SNAPSHOT: &str = "raft.snap";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Record<C> {
     /// The log begins after this entry.
-    Start(Place),
+    Start(LogPosition),
     State(HardState),
     Term(u64),
     Entry(Entry<C>),
@@ -52,7 +52,7 @@ impl Storage {
         self.disk.fsync(LOG).await?;
         let snapshot = serde_json::from_slice(&self.disk.read(SNAPSHOT)).ok();
         let saved = replay(records, snapshot);
-        let is_complete = saved.snapshot.is_some() || saved.log.start() == Place::default();
+        let is_complete = saved.snapshot.is_some() || saved.log.start() == LogPosition::default();
         is_complete.then_some(saved).ok_or(DiskError::Missing)
     }
 
@@ -107,7 +107,7 @@ fn line<C: Serialize>(record: &Record<C>) -> Vec<u8> {
 }
 
 fn replay<C>(records: Vec<Record<C>>, snapshot: Option<Snapshot>) -> Saved<C> {
-    let (mut hard_state, mut start, mut entries) = (HardState::default(), Place::default(), Vec::new());
+    let (mut hard_state, mut start, mut entries) = (HardState::default(), LogPosition::default(), Vec::new());
     for record in records {
         match record {
             Record::Start(place) => (start, entries) = (place, Vec::new()),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fencepost_checker::history::{FenceMode, JobId, RestartPolicy, RetryPolicy};
 use fencepost_sim::EngineKind;
-use fencepost_sim::fault::{Fault, What};
+use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::base::setting::Settings;
 use crate::client::lock::LockInfo;
@@ -14,7 +14,7 @@ use crate::workload::WorkloadInfo;
 
 /// A point at which a run is reseeded. The run is unchanged before it, and no new fault begins after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Turn {
+pub struct Reseed {
     /// The true time of the reseeding.
     pub at: Duration,
     /// The seed of the continuation. Must not be 0.
@@ -77,7 +77,7 @@ pub struct RunConfig {
     pub limit: Duration,
     /// An optional reseeding, to explore other continuations of the same prefix.
     #[doc(alias = "reseed")]
-    pub turn: Option<Turn>,
+    pub turn: Option<Reseed>,
     /// The faults to inject. Results list them in this order.
     pub faults: Vec<Fault>,
     /// The settings specific to the lock's family.
@@ -130,8 +130,9 @@ impl RunConfig {
 
     /// Returns `true` if the schedule has no lying fsync, failing fsync or backup restore.
     pub fn trusts_disks(&self) -> bool {
-        let breaks_trust =
-            |what: &What| matches!(what, What::LyingFsync | What::FailingFsync | What::RestoreBackup);
+        let breaks_trust = |what: &FaultKind| {
+            matches!(what, FaultKind::LyingFsync | FaultKind::FailingFsync | FaultKind::RestoreBackup)
+        };
         !self.faults.iter().any(|fault| breaks_trust(&fault.what))
     }
 

@@ -8,13 +8,13 @@ use std::future::Future;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId};
-use fencepost_sim::{Node, Notice};
+use fencepost_sim::{FaultEvent, Node};
 use futures_util::future::LocalBoxFuture;
 
 use super::config::RunConfig;
 use crate::base::rpc::{NoReply, Traced};
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed, Service};
-use crate::resources::access::{Door, Way};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext, Service};
+use crate::resources::access::{ResourceAccess, ResourceConnection};
 use crate::resources::ledger::{Request, Response};
 
 type Call<'a, T, E> = LocalBoxFuture<'a, Result<T, E>>;
@@ -23,7 +23,7 @@ type Call<'a, T, E> = LocalBoxFuture<'a, Result<T, E>>;
 pub(super) trait DynService {
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyLock;
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock;
-    fn on_fault(&self, notice: &Notice);
+    fn on_fault(&self, notice: &FaultEvent);
 }
 
 impl<S: Service> DynService for S {
@@ -35,7 +35,7 @@ impl<S: Service> DynService for S {
         Service::declaration(self, lock, config)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         Service::on_fault(self, notice);
     }
 }
@@ -45,11 +45,11 @@ pub(super) struct AnyLock(Box<dyn DynLock>);
 
 trait DynLock {
     fn for_lock(&self, lock: LockId) -> AnyLock;
-    fn try_acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Option<Grant<AnyWay>>, NotGranted>;
-    fn acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Grant<AnyWay>, NotGranted>;
-    fn renew<'a>(&'a self, ask: &'a Ask) -> Call<'a, Renewed, NoReply>;
-    fn release<'a>(&'a self, ask: &'a Ask) -> Call<'a, bool, NoReply>;
-    fn monitor(&self, ask: &Ask) -> Option<LocalBoxFuture<'static, ()>>;
+    fn try_acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Option<Grant<AnyWay>>, NotGranted>;
+    fn acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted>;
+    fn renew<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, Renewed, NoReply>;
+    fn release<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, bool, NoReply>;
+    fn monitor(&self, ask: &RequestContext) -> Option<LocalBoxFuture<'static, ()>>;
     fn abandon(&self);
     fn has_grace(&self) -> bool;
     fn is_lost(&self) -> bool;
@@ -63,23 +63,23 @@ impl<L: Lock> DynLock for L {
         AnyLock(Box::new(Lock::for_lock(self, lock)))
     }
 
-    fn try_acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
+    fn try_acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
         Box::pin(async { Ok(Lock::try_acquire(self, ask).await?.map(erase)) })
     }
 
-    fn acquire<'a>(&'a self, ask: &'a mut Ask) -> Call<'a, Grant<AnyWay>, NotGranted> {
+    fn acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Grant<AnyWay>, NotGranted> {
         Box::pin(async { Lock::acquire(self, ask).await.map(erase) })
     }
 
-    fn renew<'a>(&'a self, ask: &'a Ask) -> Call<'a, Renewed, NoReply> {
+    fn renew<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, Renewed, NoReply> {
         Box::pin(Lock::renew(self, ask))
     }
 
-    fn release<'a>(&'a self, ask: &'a Ask) -> Call<'a, bool, NoReply> {
+    fn release<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, bool, NoReply> {
         Box::pin(Lock::release(self, ask))
     }
 
-    fn monitor(&self, ask: &Ask) -> Option<LocalBoxFuture<'static, ()>> {
+    fn monitor(&self, ask: &RequestContext) -> Option<LocalBoxFuture<'static, ()>> {
         Some(Box::pin(Lock::monitor(self, ask)?))
     }
 
@@ -117,23 +117,23 @@ impl Lock for AnyLock {
         self.0.for_lock(lock)
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<AnyWay>>, NotGranted> {
+    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<AnyWay>>, NotGranted> {
         self.0.try_acquire(ask).await
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<AnyWay>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<AnyWay>, NotGranted> {
         self.0.acquire(ask).await
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         self.0.renew(ask).await
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         self.0.release(ask).await
     }
 
-    fn monitor(&self, ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
+    fn monitor(&self, ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
         self.0.monitor(ask)
     }
 
@@ -162,27 +162,35 @@ impl Lock for AnyLock {
     }
 }
 
-/// A [`Way`] of any type.
+/// A [`ResourceAccess`] of any type.
 pub(super) struct AnyWay(Box<dyn DynWay>);
 
 trait DynWay {
-    fn call<'a>(&'a self, own: &'a Door, request: Traced<Request>) -> Call<'a, Response, NoReply>;
+    fn call<'a>(
+        &'a self,
+        own: &'a ResourceConnection,
+        request: Traced<Request>,
+    ) -> Call<'a, Response, NoReply>;
     fn counts_at_release(&self) -> bool;
 }
 
-impl<W: Way> DynWay for W {
-    fn call<'a>(&'a self, own: &'a Door, request: Traced<Request>) -> Call<'a, Response, NoReply> {
-        Box::pin(Way::call(self, own, request))
+impl<W: ResourceAccess> DynWay for W {
+    fn call<'a>(
+        &'a self,
+        own: &'a ResourceConnection,
+        request: Traced<Request>,
+    ) -> Call<'a, Response, NoReply> {
+        Box::pin(ResourceAccess::call(self, own, request))
     }
 
     fn counts_at_release(&self) -> bool {
-        Way::counts_at_release(self)
+        ResourceAccess::counts_at_release(self)
     }
 }
 
 #[deny(clippy::missing_trait_methods)]
-impl Way for AnyWay {
-    async fn call(&self, own: &Door, request: Traced<Request>) -> Result<Response, NoReply> {
+impl ResourceAccess for AnyWay {
+    async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         self.0.call(own, request).await
     }
 
@@ -191,7 +199,7 @@ impl Way for AnyWay {
     }
 }
 
-fn erase(grant: Grant<impl Way>) -> Grant<AnyWay> {
+fn erase(grant: Grant<impl ResourceAccess>) -> Grant<AnyWay> {
     let Grant { token, sent_ns, attempts, decided_by, way } = grant;
     Grant { token, sent_ns, attempts, decided_by, way: AnyWay(Box::new(way)) }
 }

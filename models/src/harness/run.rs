@@ -4,16 +4,16 @@ use std::rc::Rc;
 
 use fencepost_checker::history::{self, Entry, Header, LockId, NodeId, Resource, SCHEMA, WorkerId};
 use fencepost_sim::fault::{Fault, Target};
-use fencepost_sim::{Concern, Latency, Probe, RunEnd, Stream, Trace, World};
+use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
-use crate::base::aims::{Aims, CLIENTS, EVERYBODY};
+use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
 use crate::client::journal::Journal;
-use crate::client::lock::{Data, Service, Slip};
+use crate::client::lock::{ClientMisuse, DataPlacement, Service};
 use crate::client::session::Session;
-use crate::harness::config::{RunConfig, Turn};
+use crate::harness::config::{Reseed, RunConfig};
 use crate::harness::erased::DynService;
 use crate::harness::worker::{Backlog, Worker};
-use crate::recording::recorder::{Recorder, Scribe};
+use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::{downstream, ledger};
 use crate::workload::WorkloadInfo;
 
@@ -21,7 +21,7 @@ use crate::workload::WorkloadInfo;
 const LOCK: LockId = LockId(0);
 
 /// The fault targets that every run has.
-pub const IN_EVERY_RUN: [&Aims; 2] = [&CLIENTS, &ledger::AIMS];
+pub const IN_EVERY_RUN: [&FaultTargets; 2] = [&CLIENTS, &ledger::AIMS];
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -73,8 +73,8 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     let config = Rc::new(config.clone());
     let service = start(&mut world, &recorder, &config);
     match config.lock.data {
-        Data::Elsewhere => ledger::start(&mut world, &recorder, &config),
-        Data::Beside | Data::WithLock => ledger::stand_empty(&mut world),
+        DataPlacement::Elsewhere => ledger::start(&mut world, &recorder, &config),
+        DataPlacement::Beside | DataPlacement::WithLock => ledger::stand_empty(&mut world),
     }
     downstream::start(&mut world);
     let backlog = Rc::new(Backlog::new(config.jobs_of(0)));
@@ -97,9 +97,9 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         fault_recorder.nemesis(notice);
         fault_service.on_fault(notice);
     });
-    if let Some(Turn { at, luck }) = config.turn {
+    if let Some(Reseed { at, luck }) = config.turn {
         world.run(at.min(config.limit));
-        world.turn_luck(luck);
+        world.reseed(luck);
     }
     let end = world.run(config.limit);
     let header = Header {
@@ -110,11 +110,11 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         resources: vec![Resource {
             name: "ledger".to_owned(),
             fence: config.fence,
-            with_lock: config.lock.data == Data::WithLock,
+            with_lock: config.lock.data == DataPlacement::WithLock,
             balance: config.balance,
         }],
     };
-    let mut struck = world.struck().into_iter();
+    let mut struck = world.faults_fired().into_iter();
     let struck = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false)).collect();
     let (workload, engine_digest) = (config.workload, world.digest());
     RunOutput { workload, header, entries: recorder.take(), end, struck, engine_digest }
@@ -143,13 +143,13 @@ fn targets_exist(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
     exists(&fault.target) && fault.what.other().is_none_or(exists)
 }
 
-/// Returns the number of locks. With [`Slip::AnotherName`], the last one is the first client's misnamed lock.
+/// Returns the number of locks. With [`ClientMisuse::AnotherName`], the last one is the first client's misnamed lock.
 pub(crate) fn locks(config: &RunConfig) -> u32 {
     config.workload.locks(config.jobs) + u32::from(has_misnamed_lock(config))
 }
 
 fn has_misnamed_lock(config: &RunConfig) -> bool {
-    config.lock.slip == Some(Slip::AnotherName)
+    config.lock.slip == Some(ClientMisuse::AnotherName)
 }
 
 fn add_client(
@@ -165,7 +165,7 @@ fn add_client(
     world.add_node(&format!("client-{}", client + 1), move |node| {
         CLIENTS.join(&node);
         let worker = WorkerId(client);
-        let scribe = Scribe::new(&recorder, &node, worker);
+        let scribe = WorkerRecorder::new(&recorder, &node, worker);
         let id = if client == 0 && has_misnamed_lock(&config) { LockId(locks(&config) - 1) } else { LOCK };
         let lock = service.client(&node, id, &config);
         let session = Session::new(&node, &scribe, id, lock, &config);
@@ -175,8 +175,8 @@ fn add_client(
 
 /// Gives each node a random drift, shared by its two clocks, and a random initial wall clock offset.
 fn set_clocks(world: &mut World, config: &RunConfig) {
-    let mut stream = Stream::new(config.seed, Concern::Clocks, 0);
-    let mut offsets = Stream::new(config.seed, Concern::Clocks, 1);
+    let mut stream = RngStream::new(config.seed, RngDomain::Clocks, 0);
+    let mut offsets = RngStream::new(config.seed, RngDomain::Clocks, 1);
     for node in 0..world.node_names().len() as u32 {
         let gain_ppm = stream.between_signed(*config.drift_ppm.start(), *config.drift_ppm.end());
         let offset_ns =

@@ -28,12 +28,12 @@ pub(crate) use batch::Backlog;
 use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::client::journal::Journal;
 use crate::client::ledger::{LedgerClient, Refusal};
-use crate::client::lock::{NotGranted, Slip};
+use crate::client::lock::{ClientMisuse, NotGranted};
 use crate::client::retry::RetryBudget;
 use crate::client::session::{Held, Session};
 use crate::harness::config::RunConfig;
 use crate::harness::erased::AnyLock;
-use crate::recording::recorder::Scribe;
+use crate::recording::recorder::WorkerRecorder;
 use crate::resources::downstream::{self, Finished, Task};
 use crate::workload::Pace;
 
@@ -54,7 +54,7 @@ enum JobError {
 /// One incarnation of a worker.
 pub(crate) struct Worker {
     node: Node,
-    scribe: Scribe,
+    scribe: WorkerRecorder,
     config: Rc<RunConfig>,
     /// Outlives the process, so that a restarted worker continues with its current job.
     journal: Rc<Journal>,
@@ -69,7 +69,7 @@ pub(crate) struct Worker {
 impl Worker {
     pub(crate) fn new(
         node: Node,
-        scribe: Scribe,
+        scribe: WorkerRecorder,
         session: Rc<Session<AnyLock>>,
         config: Rc<RunConfig>,
         (journal, backlog): (Rc<Journal>, Rc<Backlog>),
@@ -142,11 +142,11 @@ impl Worker {
         }
     }
 
-    /// Performs the premature read of [`Slip::ReadsFirst`]. Returns `None` for other clients, or if the read
+    /// Performs the premature read of [`ClientMisuse::ReadsFirst`]. Returns `None` for other clients, or if the read
     /// fails, as it does when the fence requires a token.
     async fn read_first(&self, job: JobId) -> Option<Value> {
         let query = self.config.workload.steps.query(false);
-        let query = query.filter(|_| self.config.lock.slip == Some(Slip::ReadsFirst))?;
+        let query = query.filter(|_| self.config.lock.slip == Some(ClientMisuse::ReadsFirst))?;
         self.ledger.read_unlocked(job, query).await.ok()
     }
 

@@ -11,7 +11,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, Block, Event, LockId};
-use fencepost_sim::{NodeId, Notice};
+use fencepost_sim::{FaultEvent, NodeId};
 
 use crate::recording::availability::Reach;
 use crate::recording::recorder::Recorder;
@@ -23,7 +23,7 @@ pub(crate) trait Grants: fmt::Debug {
     fn count(&self);
 
     /// Records the effect of a fault on the server while it is a primary.
-    fn on_fault(&self, notice: &Notice);
+    fn on_fault(&self, notice: &FaultEvent);
 }
 
 /// The ownership and availability recorder of a primary-replica group.
@@ -73,7 +73,7 @@ impl Authority {
     }
 
     /// Records that a server has become a primary, with the grants that it has.
-    pub(crate) fn begins(&self, id: NodeId) {
+    pub(crate) fn on_promoted(&self, id: NodeId) {
         let promotion = 1 + self.servers.borrow().values().map(|server| server.promotion).max().unwrap_or(0);
         self.change(id, |server| {
             (server.is_primary, server.promotion, server.refuses_writes) = (true, promotion, false);
@@ -92,23 +92,25 @@ impl Authority {
     }
 
     /// Records that a primary has started to reject writes because it has too few replicas.
-    pub(crate) fn refuses(&self, id: NodeId) {
+    pub(crate) fn on_writes_rejected(&self, id: NodeId) {
         self.change(id, |server| server.refuses_writes = true);
         self.forget_superseded();
         self.record_availability(false);
     }
 
-    pub(crate) fn on_fault(&self, notice: &Notice) {
+    pub(crate) fn on_fault(&self, notice: &FaultEvent) {
         for (id, server) in self.servers.borrow_mut().iter_mut() {
-            server.reach.suffer(notice);
+            server.reach.apply_fault(notice);
             match *notice {
-                Notice::ClockStep { node, .. } if node == *id && server.is_primary => {
+                FaultEvent::ClockStep { node, .. } if node == *id && server.is_primary => {
                     server.grants.on_fault(notice);
                 }
-                Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node } if node == *id => {
+                FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node }
+                    if node == *id =>
+                {
                     server.is_dead = true;
                 }
-                Notice::Restart { node } if node == *id => server.is_dead = false,
+                FaultEvent::Restart { node } if node == *id => server.is_dead = false,
                 _ => {}
             }
         }
@@ -147,5 +149,5 @@ impl Authority {
 /// Records nothing.
 impl Grants for () {
     fn count(&self) {}
-    fn on_fault(&self, _: &Notice) {}
+    fn on_fault(&self, _: &FaultEvent) {}
 }

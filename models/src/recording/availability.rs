@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, Block, Event, LockId};
-use fencepost_sim::{NodeId, Notice};
+use fencepost_sim::{FaultEvent, NodeId};
 
 use crate::recording::recorder::Recorder;
 
@@ -45,9 +45,9 @@ impl Availability {
     }
 
     /// Records any change in availability. Call this from `Service::on_fault`.
-    pub fn on_fault(&self, notice: &Notice) {
+    pub fn on_fault(&self, notice: &FaultEvent) {
         let mut reach = self.reach.borrow_mut();
-        reach.suffer(notice);
+        reach.apply_fault(notice);
         let (blocked, mut blocked_by) = (reach.is_blocked(), self.blocked_by.borrow_mut());
         if blocked != blocked_by.is_some() {
             let server = blocked_by.take().unwrap_or_else(|| reach.server_of(notice));
@@ -82,33 +82,33 @@ impl Reach {
         self.clients.insert(node);
     }
 
-    pub(crate) fn suffer(&mut self, notice: &Notice) {
+    pub(crate) fn apply_fault(&mut self, notice: &FaultEvent) {
         match *notice {
-            Notice::Stop { node, .. } => {
+            FaultEvent::Stop { node, .. } => {
                 self.paused.insert(node);
             }
-            Notice::Resume { node } => {
+            FaultEvent::Resume { node } => {
                 self.paused.remove(&node);
             }
-            Notice::Busy { node } => {
+            FaultEvent::Busy { node } => {
                 self.busy.insert(node);
             }
-            Notice::Yield { node } => {
+            FaultEvent::Yield { node } => {
                 self.busy.remove(&node);
             }
-            Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node } => {
+            FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node } => {
                 self.dead.insert(node);
                 // Pauses and busy periods end with the process.
                 self.paused.remove(&node);
                 self.busy.remove(&node);
             }
-            Notice::Restart { node } => {
+            FaultEvent::Restart { node } => {
                 self.dead.remove(&node);
             }
-            Notice::Cut { from, to } => {
+            FaultEvent::Cut { from, to } => {
                 self.cuts.insert((from, to));
             }
-            Notice::Heal { from, to } => {
+            FaultEvent::Heal { from, to } => {
                 self.cuts.remove(&(from, to));
             }
             _ => {}
@@ -136,7 +136,7 @@ impl Reach {
 
     /// Returns `true` if a live client reaches `leader`, directly or through a follower, or if no client is
     /// alive.
-    pub(crate) fn is_asked(&self, leader: NodeId) -> bool {
+    pub(crate) fn is_reachable_by_client(&self, leader: NodeId) -> bool {
         let mut live = self.clients.difference(&self.dead).peekable();
         let reaches_leader =
             |&client: &NodeId| self.followers(leader).any(|server| self.is_connected(client, server));
@@ -161,14 +161,14 @@ impl Reach {
     }
 
     /// Returns the server that `notice` affects, falling back to the first server.
-    fn server_of(&self, notice: &Notice) -> NodeId {
+    fn server_of(&self, notice: &FaultEvent) -> NodeId {
         let (one, other) = match *notice {
-            Notice::Stop { node, .. }
-            | Notice::Busy { node }
-            | Notice::Exit { node }
-            | Notice::Kill { node }
-            | Notice::PowerOff { node } => (node, node),
-            Notice::Cut { from, to } => (from, to),
+            FaultEvent::Stop { node, .. }
+            | FaultEvent::Busy { node }
+            | FaultEvent::Exit { node }
+            | FaultEvent::Kill { node }
+            | FaultEvent::PowerOff { node } => (node, node),
+            FaultEvent::Cut { from, to } => (from, to),
             _ => return self.first(),
         };
         [one, other].into_iter().find(|node| self.servers.contains(node)).unwrap_or_else(|| self.first())
@@ -187,15 +187,15 @@ mod tests {
     const SERVER: NodeId = NodeId(0);
     const CLIENTS: [NodeId; 2] = [NodeId(2), NodeId(3)];
 
-    fn is_blocked_after(notices: &[Notice]) -> bool {
+    fn is_blocked_after(notices: &[FaultEvent]) -> bool {
         let mut reach = Reach::new([SERVER]);
         CLIENTS.into_iter().for_each(|client| reach.add_client(client));
-        notices.iter().for_each(|notice| reach.suffer(notice));
+        notices.iter().for_each(|notice| reach.apply_fault(notice));
         reach.is_blocked()
     }
 
-    fn cut(from: NodeId, to: NodeId) -> Notice {
-        Notice::Cut { from, to }
+    fn cut(from: NodeId, to: NodeId) -> FaultEvent {
+        FaultEvent::Cut { from, to }
     }
 
     #[test]
@@ -207,7 +207,7 @@ mod tests {
         assert!(!is_blocked_after(&[
             cut(one, SERVER),
             cut(SERVER, other),
-            Notice::Heal { from: SERVER, to: other }
+            FaultEvent::Heal { from: SERVER, to: other }
         ]));
     }
 
@@ -217,33 +217,33 @@ mod tests {
         let client = NodeId(3);
         let mut reach = Reach::new([leader, near, far]);
         reach.add_client(client);
-        reach.suffer(&cut(client, leader));
-        reach.suffer(&cut(client, far));
-        assert!(reach.is_asked(leader) && reach.can_lead(leader));
-        reach.suffer(&cut(near, leader));
-        assert!(!reach.is_asked(leader) && reach.can_lead(leader));
-        reach.suffer(&cut(far, leader));
+        reach.apply_fault(&cut(client, leader));
+        reach.apply_fault(&cut(client, far));
+        assert!(reach.is_reachable_by_client(leader) && reach.can_lead(leader));
+        reach.apply_fault(&cut(near, leader));
+        assert!(!reach.is_reachable_by_client(leader) && reach.can_lead(leader));
+        reach.apply_fault(&cut(far, leader));
         assert!(!reach.can_lead(leader));
     }
 
     #[test]
     fn dead_clients_are_ignored() {
         let [one, other] = CLIENTS;
-        assert!(is_blocked_after(&[cut(one, SERVER), Notice::Kill { node: other }]));
+        assert!(is_blocked_after(&[cut(one, SERVER), FaultEvent::Kill { node: other }]));
         assert!(!is_blocked_after(&[
             cut(one, SERVER),
-            Notice::Kill { node: other },
-            Notice::Restart { node: other }
+            FaultEvent::Kill { node: other },
+            FaultEvent::Restart { node: other }
         ]));
-        assert!(!is_blocked_after(&[Notice::Kill { node: one }, Notice::Kill { node: other }]));
+        assert!(!is_blocked_after(&[FaultEvent::Kill { node: one }, FaultEvent::Kill { node: other }]));
     }
 
     #[test]
     fn blocked_until_every_fault_ends() {
         let [one, other] = CLIENTS;
-        let stop = Notice::Stop { node: SERVER, cause: PauseCause::Gc };
-        let (kill, restart) = (Notice::Kill { node: SERVER }, Notice::Restart { node: SERVER });
-        let resume = Notice::Resume { node: SERVER };
+        let stop = FaultEvent::Stop { node: SERVER, cause: PauseCause::Gc };
+        let (kill, restart) = (FaultEvent::Kill { node: SERVER }, FaultEvent::Restart { node: SERVER });
+        let resume = FaultEvent::Resume { node: SERVER };
         assert!(is_blocked_after(&[stop]) && !is_blocked_after(&[stop, resume]));
         assert!(is_blocked_after(&[stop, cut(one, SERVER), cut(other, SERVER), resume]));
         assert!(is_blocked_after(&[stop, kill]) && !is_blocked_after(&[stop, kill, restart]));

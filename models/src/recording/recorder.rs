@@ -1,6 +1,6 @@
 //! Records a run as a history.
 //!
-//! The recorder sees true time, but simulated code does not. Workers record through a [`Scribe`], which
+//! The recorder sees true time, but simulated code does not. Workers record through a [`WorkerRecorder`], which
 //! discards anything that a killed process does before it is dropped.
 
 use std::cell::{Cell, RefCell};
@@ -10,7 +10,7 @@ use fencepost_checker::history::{
     DebitId, Entry, Event, F, Hold, Nemesis, NodeId, Op, OpId, StopKind, WorkerId,
 };
 use fencepost_sim::fault::PauseCause;
-use fencepost_sim::{Node, Notice, Probe};
+use fencepost_sim::{FaultEvent, Node, Probe};
 
 use crate::base::rpc::NoReply;
 
@@ -69,44 +69,48 @@ impl Recorder {
     }
 
     /// Records a fault event.
-    pub fn nemesis(&self, notice: &Notice) {
+    pub fn nemesis(&self, notice: &FaultEvent) {
         let node = |node: fencepost_sim::NodeId| NodeId(node.0);
         let fault = match *notice {
-            Notice::Stop { node: n, cause } => Nemesis::Stop { node: node(n), kind: stop_kind(cause) },
-            Notice::Resume { node: n } => Nemesis::Resume { node: node(n) },
-            Notice::Busy { node: n } => Nemesis::Busy { node: node(n) },
-            Notice::Yield { node: n } => Nemesis::Yield { node: node(n) },
-            Notice::Terminate { node: n } => Nemesis::Terminate { node: node(n) },
-            Notice::Exit { node: n } => Nemesis::Exit { node: node(n) },
-            Notice::Kill { node: n } => Nemesis::Kill { node: node(n) },
-            Notice::PowerOff { node: n } => Nemesis::PowerOff { node: node(n) },
-            Notice::Restart { node: n } => Nemesis::Restart { node: node(n) },
-            Notice::ClockStep { node: n, by_ns } => Nemesis::ClockStep { node: node(n), by_ns },
-            Notice::ClockRate { node: n, wall_ppm, monotonic_ppm } => {
+            FaultEvent::Stop { node: n, cause } => Nemesis::Stop { node: node(n), kind: stop_kind(cause) },
+            FaultEvent::Resume { node: n } => Nemesis::Resume { node: node(n) },
+            FaultEvent::Busy { node: n } => Nemesis::Busy { node: node(n) },
+            FaultEvent::Yield { node: n } => Nemesis::Yield { node: node(n) },
+            FaultEvent::Terminate { node: n } => Nemesis::Terminate { node: node(n) },
+            FaultEvent::Exit { node: n } => Nemesis::Exit { node: node(n) },
+            FaultEvent::Kill { node: n } => Nemesis::Kill { node: node(n) },
+            FaultEvent::PowerOff { node: n } => Nemesis::PowerOff { node: node(n) },
+            FaultEvent::Restart { node: n } => Nemesis::Restart { node: node(n) },
+            FaultEvent::ClockStep { node: n, by_ns } => Nemesis::ClockStep { node: node(n), by_ns },
+            FaultEvent::ClockRate { node: n, wall_ppm, monotonic_ppm } => {
                 Nemesis::ClockRate { node: node(n), wall_ppm, monotonic_ppm }
             }
-            Notice::HoldMessage { from, to, operation } => {
+            FaultEvent::HoldMessage { from, to, operation } => {
                 Nemesis::HoldMessage { from: node(from), to: node(to), op: operation.map(OpId) }
             }
-            Notice::DeliverMessage { from, to, operation } => {
+            FaultEvent::DeliverMessage { from, to, operation } => {
                 Nemesis::DeliverMessage { from: node(from), to: node(to), op: operation.map(OpId) }
             }
-            Notice::Cut { from, to } => Nemesis::Cut { from: node(from), to: node(to) },
-            Notice::Heal { from, to } => Nemesis::Heal { from: node(from), to: node(to) },
-            Notice::Links { node: n, slower_by_ns, lost_percent, duplicated_percent, reordered_percent } => {
-                Nemesis::Links {
-                    node: node(n),
-                    slower_by_ns,
-                    lost_percent,
-                    duplicated_percent,
-                    reordered_percent,
-                }
-            }
-            Notice::Disk { node: n, slower_by_ns, full, lies } => {
+            FaultEvent::Cut { from, to } => Nemesis::Cut { from: node(from), to: node(to) },
+            FaultEvent::Heal { from, to } => Nemesis::Heal { from: node(from), to: node(to) },
+            FaultEvent::Links {
+                node: n,
+                slower_by_ns,
+                lost_percent,
+                duplicated_percent,
+                reordered_percent,
+            } => Nemesis::Links {
+                node: node(n),
+                slower_by_ns,
+                lost_percent,
+                duplicated_percent,
+                reordered_percent,
+            },
+            FaultEvent::Disk { node: n, slower_by_ns, full, lies } => {
                 Nemesis::Disk { node: node(n), slower_by_ns, full, lies }
             }
-            Notice::FsyncFailed { node: n } => Nemesis::FsyncFailed { node: node(n) },
-            Notice::Restore { node: n, age_ns } => Nemesis::Restore { node: node(n), age_ns },
+            FaultEvent::FsyncFailed { node: n } => Nemesis::FsyncFailed { node: node(n) },
+            FaultEvent::Restore { node: n, age_ns } => Nemesis::Restore { node: node(n), age_ns },
         };
         self.push(Event::Nemesis(fault));
     }
@@ -128,16 +132,16 @@ fn stop_kind(cause: PauseCause) -> StopKind {
 
 /// One worker's handle to the [`Recorder`].
 #[derive(Clone, Debug)]
-pub struct Scribe {
+pub struct WorkerRecorder {
     recorder: Rc<Recorder>,
     node: Node,
     worker: WorkerId,
 }
 
-impl Scribe {
+impl WorkerRecorder {
     /// Creates the handle of `worker`, which runs on `node`.
     pub fn new(recorder: &Rc<Recorder>, node: &Node, worker: WorkerId) -> Self {
-        Scribe { recorder: recorder.clone(), node: node.clone(), worker }
+        WorkerRecorder { recorder: recorder.clone(), node: node.clone(), worker }
     }
 
     /// Returns the worker's ID.

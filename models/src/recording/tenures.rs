@@ -18,7 +18,7 @@ use majority::Majority;
 use crate::recording::recorder::Recorder;
 
 /// An observer of the grants, renewals, ends and revivals at individual servers.
-pub trait Hears: fmt::Debug {
+pub trait TenureObserver: fmt::Debug {
     /// Handles an event as it occurs. `deadline_ms` is the new deadline, if any, in Unix milliseconds on the
     /// server's wall clock.
     #[doc(alias = "observe")]
@@ -26,7 +26,7 @@ pub trait Hears: fmt::Debug {
 }
 
 /// Records each event directly, for services in which a single server decides.
-impl Hears for Recorder {
+impl TenureObserver for Recorder {
     fn hear(&self, event: Event, _: Option<i64>) {
         self.push(event);
     }
@@ -36,7 +36,7 @@ impl Hears for Recorder {
 #[derive(Debug)]
 pub struct Tenures {
     probe: Probe,
-    observer: Rc<dyn Hears>,
+    observer: Rc<dyn TenureObserver>,
     /// The latest tenure of each lock at each server.
     last: RefCell<BTreeMap<(NodeId, LockId), TenureState>>,
 }
@@ -60,7 +60,7 @@ impl Tenures {
         Tenures::with_observer(Majority::of(servers, recorder), recorder)
     }
 
-    fn with_observer(observer: Rc<dyn Hears>, recorder: &Recorder) -> Rc<Self> {
+    fn with_observer(observer: Rc<dyn TenureObserver>, recorder: &Recorder) -> Rc<Self> {
         Rc::new(Tenures { probe: recorder.probe().clone(), observer, last: RefCell::default() })
     }
 

@@ -6,18 +6,22 @@ use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::resources::ledger::{Request, Response};
 
 /// A worker's own connection to the resource.
-pub type Door = Rpc<Traced<Request>, Response>;
+pub type ResourceConnection = Rpc<Traced<Request>, Response>;
 
 /// The transport for a holder's requests to the protected resource.
 ///
 /// Most locks are independent of the resource, so the holder uses a separate connection. If the lock and the
 /// data share a database, requests can use the connection and transaction of the grant.
-pub trait Way: 'static {
+pub trait ResourceAccess: 'static {
     /// Sends a request to the resource. `own` is the worker's own connection.
     ///
     /// # Errors
     /// Fails if there is no result. The request may still take effect, unless [`NoReply::is_certain`] holds.
-    fn call(&self, own: &Door, request: Traced<Request>) -> impl Future<Output = Result<Response, NoReply>>;
+    fn call(
+        &self,
+        own: &ResourceConnection,
+        request: Traced<Request>,
+    ) -> impl Future<Output = Result<Response, NoReply>>;
 
     /// Returns `true` if changes commit only on release, because they share the lock's transaction.
     #[doc(alias = "commits_on_release")]
@@ -33,8 +37,8 @@ pub trait Way: 'static {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OwnConnection;
 
-impl Way for OwnConnection {
-    async fn call(&self, own: &Door, request: Traced<Request>) -> Result<Response, NoReply> {
+impl ResourceAccess for OwnConnection {
+    async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         own.replace_ended();
         Ok(own.call(request).await?.reply)
     }

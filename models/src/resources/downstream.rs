@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use fencepost_sim::{Incoming, Message, Node, World};
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::rpc::Traced;
 
 /// The service name that clients connect to.
 pub(crate) const SERVICE: &str = "downstream";
 
 /// The fault targets of the downstream service.
-pub const AIMS: Aims = Aims::server(&[NodeInfo {
+pub const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
     name: "downstream",
     count: NodeCount::One,
     meaning: "the slow service that the invoice workload calls while it holds the lock",

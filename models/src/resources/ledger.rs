@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use log::{Change, Log};
 pub(crate) use recorder::LedgerRecorder;
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::rpc::Traced;
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
@@ -263,7 +263,7 @@ fn function(request: &Request) -> F {
 }
 
 /// The fault targets of the ledger.
-pub const AIMS: Aims = Aims::server(&[NodeInfo {
+pub const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
     name: "ledger",
     count: NodeCount::One,
     meaning: "the resource that the lock protects",

@@ -16,14 +16,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, CheckDepth, LockId};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ChubbyLock;
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::{Data, Family, LockInfo, Service, lease_declaration};
-use crate::consensus::raft::Rules;
+use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -33,7 +33,7 @@ use server::Server;
 const SERVICE: &str = "chubby";
 
 /// In the paper, the master lease lasts "a few seconds" and a typical failover takes 4 to 6 s.
-const RULES: Rules = Rules {
+const RULES: Config = Config {
     tick: Duration::from_millis(500),
     heartbeat: 1,
     election: 8,
@@ -68,7 +68,7 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
     LockInfo {
         name: NO_DELAY,
@@ -78,12 +78,12 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
 ];
 
 /// Fault targets.
-const AIMS: Aims = aims(&[NodeInfo {
+const AIMS: FaultTargets = aims(&[NodeInfo {
     name: "chubby",
     count: NodeCount::These(5),
     meaning: "a replica of the Chubby cell",
@@ -126,7 +126,7 @@ impl Service for Chubby {
         }
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.cluster.on_fault(notice);
     }
 }

@@ -8,10 +8,10 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Node, NodeId, Notice, World};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
-use crate::base::aims::{Aims, NodeInfo, Point, SERVERS};
-use crate::consensus::raft::Rules;
+use crate::base::aims::{FaultTargets, NodeInfo, Point, SERVERS};
+use crate::consensus::raft::Config;
 use crate::consensus::server::{self, RequestHandler};
 use crate::consensus::{ELECTED, Group, LEADER, Member};
 use crate::harness::config::RunConfig;
@@ -23,8 +23,8 @@ pub(crate) const REQUEST: Point =
     Point { name: "request", meaning: "in a lock server, before it handles a request", by: "server" };
 
 /// Returns the fault targets of a cluster of `nodes`.
-pub(crate) const fn aims(nodes: &'static [NodeInfo]) -> Aims {
-    Aims { nodes, all: Some(SERVERS), roles: &[LEADER], points: &[REQUEST], events: &[ELECTED] }
+pub(crate) const fn aims(nodes: &'static [NodeInfo]) -> FaultTargets {
+    FaultTargets { nodes, all: Some(SERVERS), roles: &[LEADER], points: &[REQUEST], events: &[ELECTED] }
 }
 
 /// Default restart delay. `RestartSec` of a systemd unit is 100 ms; a container takes about a second.
@@ -38,8 +38,8 @@ pub(crate) struct ClusterConfig {
     pub(crate) servers: u64,
     /// The service name that clients connect to.
     pub(crate) service: &'static str,
-    pub(crate) aims: &'static Aims,
-    pub(crate) rules: Rules,
+    pub(crate) aims: &'static FaultTargets,
+    pub(crate) rules: Config,
     /// Range of fsync latencies.
     pub(crate) fsync: RangeInclusive<Duration>,
     /// Delay before a server restarts after exiting on a disk error.
@@ -50,8 +50,8 @@ impl ClusterConfig {
     /// Configures a cluster whose servers are named after the first node of `aims`.
     pub(crate) fn new(
         service: &'static str,
-        aims: &'static Aims,
-        rules: Rules,
+        aims: &'static FaultTargets,
+        rules: Config,
         servers: u64,
         fsync: RangeInclusive<Duration>,
     ) -> Self {
@@ -109,7 +109,7 @@ impl Cluster {
     }
 
     /// Records the start or end of a fault.
-    pub(crate) fn on_fault(&self, notice: &Notice) {
+    pub(crate) fn on_fault(&self, notice: &FaultEvent) {
         self.registry.on_fault(notice);
     }
 }

@@ -14,14 +14,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ConsulLock;
 
-use crate::base::aims::{AFTER_ACQUIRE, Aims, NodeCount, NodeInfo};
+use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::{Data, Family, LockInfo, Service, Slip, lease_declaration};
-use crate::consensus::raft::Rules;
+use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -31,7 +31,7 @@ use server::Server;
 const SERVICE: &str = "consul";
 
 /// `raft_multiplier` is 5: heartbeat and election timeouts of 5 s, and a leader lease of 2.5 s.
-const RULES: Rules = Rules {
+const RULES: Config = Config {
     tick: Duration::from_millis(100),
     heartbeat: 5,
     election: 50,
@@ -87,26 +87,35 @@ pub const LOCKS: &[LockInfo] = &[
     misused_lock(
         "consul-monitor-only",
         "Consul lock that relies on its monitor to detect loss and never checks its deadline",
-        Slip::OnlyListens,
+        ClientMisuse::OnlyListens,
     ),
     misused_lock(
         "consul-slow-stop",
         "Consul lock whose holder finishes its job after learning that the lock is lost",
-        Slip::FinishesFirst,
+        ClientMisuse::FinishesFirst,
     ),
 ];
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);
-    LockInfo { name, family, summary, tokens: true, check, renews: true, slip: None, data: Data::Elsewhere }
+    LockInfo {
+        name,
+        family,
+        summary,
+        tokens: true,
+        check,
+        renews: true,
+        slip: None,
+        data: DataPlacement::Elsewhere,
+    }
 }
 
-const fn misused_lock(name: &'static str, summary: &'static str, slip: Slip) -> LockInfo {
+const fn misused_lock(name: &'static str, summary: &'static str, slip: ClientMisuse) -> LockInfo {
     LockInfo { slip: Some(slip), ..lock(name, summary) }
 }
 
 /// Fault targets.
-const AIMS: Aims = Aims {
+const AIMS: FaultTargets = FaultTargets {
     points: &[REQUEST, AFTER_ACQUIRE],
     ..aims(&[NodeInfo {
         name: "consul",
@@ -165,7 +174,7 @@ impl Service for Consul {
         }
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.cluster.on_fault(notice);
     }
 }

@@ -16,15 +16,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::EtcdLock;
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::consensus::Flaw;
-use crate::consensus::raft::Rules;
+use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -38,7 +38,7 @@ const SERVICE: &str = "etcd";
 const ELECTION: Duration = Duration::from_secs(1);
 
 /// etcd's Raft configuration. One tick is `--heartbeat-interval`.
-pub(crate) const RULES: Rules = Rules {
+pub(crate) const RULES: Config = Config {
     tick: Duration::from_millis(100),
     heartbeat: 1,
     election: 10,
@@ -81,7 +81,7 @@ const FAMILY: Family =
 pub const LOCKS: &[LockInfo] = &client::infos();
 
 /// Fault targets.
-const AIMS: Aims = aims(&[NodeInfo {
+const AIMS: FaultTargets = aims(&[NodeInfo {
     name: "etcd",
     count: NodeCount::These(5),
     meaning: "an etcd server; `etcd_servers` sets the number (default 3)",
@@ -111,16 +111,16 @@ impl Version {
         if self == Version::V3_4_3 { WaitPolicy::SkipVerification } else { WaitPolicy::VerifyOwnKey }
     }
 
-    fn rules(self, servers: u64, batch: u64) -> Rules {
-        let rules = Rules { batch: batch as usize, ..RULES };
+    fn rules(self, servers: u64, batch: u64) -> Config {
+        let rules = Config { batch: batch as usize, ..RULES };
         match self {
             Version::Current => rules,
-            Version::CountsOldTerms => Rules { flaw: Some(Flaw::CommitsOldTerms), ..rules },
+            Version::CountsOldTerms => Config { flaw: Some(Flaw::CommitsOldTerms), ..rules },
             // In a larger cluster, a commit waits for a follower's fsync, by which time the leader has synced
             // too.
             Version::V3_4_3 => {
                 let flaw = (servers == 1).then_some(Flaw::CountsItselfEarly);
-                Rules { pre_vote: false, flaw, ..rules }
+                Config { pre_vote: false, flaw, ..rules }
             }
         }
     }
@@ -159,7 +159,7 @@ impl Service for Etcd {
         }
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.cluster.on_fault(notice);
     }
 }

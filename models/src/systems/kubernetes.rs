@@ -12,14 +12,14 @@ mod server;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, CheckDepth, LockId};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::LeaseLock;
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::{Data, Family, LockInfo, Service, Slip, lease_declaration};
-use crate::consensus::raft::Rules;
+use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -45,18 +45,18 @@ pub const LOCKS: &[LockInfo] = &[
     election(
         UNBOUNDED,
         "client-go leader election of 2017; ignores its deadline while a renewal hangs",
-        Some(Slip::WaitsForRenewal),
+        Some(ClientMisuse::WaitsForRenewal),
     ),
     election(
         "kubernetes-slow-stop",
         "client-go leader election whose leader finishes its job after OnStoppedLeading",
-        Some(Slip::FinishesFirst),
+        Some(ClientMisuse::FinishesFirst),
     ),
 ];
 
 /// Builds a variant. The check is a timer, because `OnStoppedLeading` is called asynchronously during the
 /// work.
-const fn election(name: &'static str, summary: &'static str, slip: Option<Slip>) -> LockInfo {
+const fn election(name: &'static str, summary: &'static str, slip: Option<ClientMisuse>) -> LockInfo {
     LockInfo {
         name,
         family: &FAMILY,
@@ -65,12 +65,12 @@ const fn election(name: &'static str, summary: &'static str, slip: Option<Slip>)
         check: CheckDepth::Timer,
         renews: true,
         slip,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     }
 }
 
 /// Fault targets.
-const AIMS: Aims = aims(&[NodeInfo {
+const AIMS: FaultTargets = aims(&[NodeInfo {
     name: "control-plane",
     count: NodeCount::These(3),
     meaning: "a Kubernetes API server with its etcd member",
@@ -87,7 +87,7 @@ impl Service for Kubernetes {
     type Client = LeaseLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let rules = Rules { snapshot_every: 10_000, ..crate::systems::etcd::RULES };
+        let rules = Config { snapshot_every: 10_000, ..crate::systems::etcd::RULES };
         let fsync = config.settings.durations(&FSYNC);
         let plan = ClusterConfig::new(SERVICE, &AIMS, rules, 3, fsync);
         Kubernetes { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
@@ -101,7 +101,7 @@ impl Service for Kubernetes {
         lease_declaration(&names::lease_name(lock), config.lease)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.cluster.on_fault(notice);
     }
 }

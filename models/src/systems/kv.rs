@@ -18,13 +18,13 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
-use fencepost_sim::{Node, NodeId, Notice, World};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 pub use adapter::KvLock;
 pub use api::Version;
 pub use client::{Item, Kv};
 
-use crate::client::lock::{Data, Family, LockInfo, Service, lease_declaration};
+use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
@@ -46,7 +46,7 @@ pub const fn kv_lock<L: KvLock>() -> LockInfo {
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     }
 }
 
@@ -84,7 +84,7 @@ impl<L: KvLock> Service for KvService<L> {
         }
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.observer.on_fault(notice);
         self.availability.on_fault(notice);
     }

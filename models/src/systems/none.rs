@@ -3,11 +3,13 @@
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, CheckDepth, Decider, LockId, TokenOrigin};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
-use crate::base::aims::Aims;
+use crate::base::aims::FaultTargets;
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Data, Family, Grant, Lock, LockInfo, NotGranted, Renewed, Service};
+use crate::client::lock::{
+    DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
+};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -15,7 +17,7 @@ use crate::resources::access::OwnConnection;
 
 /// A family without servers, settings or fault targets.
 const FAMILY: Family =
-    Family { name: "none", aims: &Aims::NOTHING, settings: &[], run: run_with::<NoService> };
+    Family { name: "none", aims: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
 
 /// The baseline.
 pub const LOCKS: &[LockInfo] = &[LockInfo {
@@ -26,7 +28,7 @@ pub const LOCKS: &[LockInfo] = &[LockInfo {
     check: CheckDepth::None,
     renews: false,
     slip: None,
-    data: Data::Elsewhere,
+    data: DataPlacement::Elsewhere,
 }];
 
 /// A lock service without servers.
@@ -63,7 +65,7 @@ impl Service for NoService {
         }
     }
 
-    fn on_fault(&self, _: &Notice) {}
+    fn on_fault(&self, _: &FaultEvent) {}
 }
 
 impl Lock for NoLock {
@@ -73,11 +75,14 @@ impl Lock for NoLock {
         self.clone()
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.acquire(ask).await.map(Some)
     }
 
-    async fn acquire(&self, _: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, _: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         Ok(Grant {
             token: None,
             sent_ns: self.node.monotonic_ns(),
@@ -87,11 +92,11 @@ impl Lock for NoLock {
         })
     }
 
-    async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, _: &RequestContext) -> Result<Renewed, NoReply> {
         Ok(Renewed::Extended { sent_ns: self.node.monotonic_ns() })
     }
 
-    async fn release(&self, _: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, _: &RequestContext) -> Result<bool, NoReply> {
         Ok(true)
     }
 }

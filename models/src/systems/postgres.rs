@@ -33,16 +33,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId};
-use fencepost_sim::{Message, Node, NodeId, Notice, World};
+use fencepost_sim::{FaultEvent, Message, Node, NodeId, World};
 
 pub use client::{KeptLock, LeaseLock, PostgresLock, PostgresWay};
 pub use error::SqlError;
 pub use value::Value;
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo, Point, SERVERS};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::rpc::Traced;
 use crate::base::setting::Setting;
-use crate::client::lock::{Data, Family, LockInfo, Service};
+use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::{locks, run_with};
 use crate::recording::authority::Authority;
@@ -122,10 +122,10 @@ const FAMILY: Family = Family {
 pub const LOCKS: &[LockInfo] = &client::infos();
 
 /// The fault targets of a single server.
-const AIMS: Aims = Aims {
+const AIMS: FaultTargets = FaultTargets {
     all: Some(SERVERS),
     points: &[ROW_LOCKED],
-    ..Aims::server(&[
+    ..FaultTargets::server(&[
         NodeInfo { name: "postgres", count: NodeCount::One, meaning: "the database server", has_disk: true },
         NodeInfo {
             name: "pgbouncer",
@@ -309,8 +309,8 @@ impl Service for Postgres {
     type Client = PostgresLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
-        let durable_ledger =
-            (config.lock.data != Data::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)));
+        let durable_ledger = (config.lock.data != DataPlacement::Elsewhere)
+            .then(|| Rc::new(DurableLedger::new(recorder, config)));
         let setup = Rc::new(ServerSetup::new(config, durable_ledger));
         let server = add_node(world, "postgres", &setup);
         world.set_fsync(server, config.settings.durations(&FSYNC));
@@ -338,7 +338,7 @@ impl Service for Postgres {
         client::declaration(lock, config)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.records.on_fault(notice);
         self.access.on_fault(notice);
     }

@@ -29,7 +29,7 @@ mod server;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, LockId, TokenOrigin};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::RedisLock;
 pub use client::any::AnyRedisLock;
@@ -37,7 +37,7 @@ pub use command::{Command, Copies, RedisError, Reentrance, Reply, Script, Text};
 pub use keyspace::{Change, Deletion, Keyspace};
 pub use replicated::{LOCKS as SENTINEL_LOCKS, RedisSentinel};
 
-use crate::base::aims::{AFTER_ACQUIRE, Aims, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
+use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
@@ -69,7 +69,7 @@ const SETTINGS: &[Setting] = &[
 pub const LOCKS: &[LockInfo] = &variants::infos();
 
 /// The fault targets of a single Redis server.
-pub const AIMS: Aims = Aims {
+pub const AIMS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo { name: "redis", count: NodeCount::One, meaning: "the lock server", has_disk: true }],
     all: Some(SERVERS),
     roles: &[PRIMARY],
@@ -109,7 +109,7 @@ impl Service for Redis {
         declaration(lock, config, variants::token_origin(config.lock))
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.records.on_fault(notice);
         self.access.on_fault(notice);
     }

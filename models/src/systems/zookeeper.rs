@@ -19,15 +19,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ZooKeeperLock;
 pub use variants::LOCKS;
 
-use crate::base::aims::{Aims, NodeCount, NodeInfo};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service, lease_declaration};
-use crate::consensus::raft::Rules;
+use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -40,7 +40,7 @@ const SERVICE: &str = "zookeeper";
 const TICK: Duration = Duration::from_secs(2);
 
 /// Peers time out after `syncLimit`, which is 5 × `tickTime`. The leader sends two heartbeats per `tickTime`.
-const RULES: Rules = Rules {
+const RULES: Config = Config {
     tick: Duration::from_millis(100),
     heartbeat: 10,
     election: 100,
@@ -61,7 +61,7 @@ const FAMILY: Family =
     Family { name: "zookeeper", aims: &AIMS, settings: &[COUNT, FSYNC], run: run_with::<ZooKeeper> };
 
 /// Fault targets.
-const AIMS: Aims = aims(&[NodeInfo {
+const AIMS: FaultTargets = aims(&[NodeInfo {
     name: "zookeeper",
     count: NodeCount::These(5),
     meaning: "a ZooKeeper server; `zookeeper_servers` sets the number (default 3)",
@@ -91,7 +91,7 @@ impl Service for ZooKeeper {
         lease_declaration(&names::lock_path(lock), server::negotiated(config.lease))
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.cluster.on_fault(notice);
     }
 }

@@ -5,7 +5,7 @@ use fencepost_checker::history::{Charge, Debit, Value};
 
 use super::{Harm, Pace, Steps, Words, WorkloadInfo};
 use crate::client::journal::Journal;
-use crate::client::ledger::Question;
+use crate::client::ledger::LedgerQuery;
 
 pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
     name: "invoice",
@@ -30,8 +30,8 @@ pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
 pub(super) struct Invoice;
 
 impl Steps for Invoice {
-    fn query(&self, is_redo: bool) -> Option<Question> {
-        (!is_redo).then_some(Question::IsCharged)
+    fn query(&self, is_redo: bool) -> Option<LedgerQuery> {
+        (!is_redo).then_some(LedgerQuery::IsCharged)
     }
 
     fn is_done(&self, response: &Value, _: &Journal) -> bool {

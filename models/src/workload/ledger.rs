@@ -5,7 +5,7 @@ use fencepost_checker::history::{Debit, Value, Write};
 
 use super::{Harm, Pace, Steps, Words, WorkloadInfo};
 use crate::client::journal::Journal;
-use crate::client::ledger::Question;
+use crate::client::ledger::LedgerQuery;
 
 pub(super) const LEDGER: WorkloadInfo = WorkloadInfo {
     name: "ledger",
@@ -31,8 +31,8 @@ pub(super) const LEDGER: WorkloadInfo = WorkloadInfo {
 struct Ledger;
 
 impl Steps for Ledger {
-    fn query(&self, _: bool) -> Option<Question> {
-        Some(Question::Record)
+    fn query(&self, _: bool) -> Option<LedgerQuery> {
+        Some(LedgerQuery::Record)
     }
 
     fn is_done(&self, response: &Value, journal: &Journal) -> bool {

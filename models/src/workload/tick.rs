@@ -8,7 +8,7 @@ use fencepost_checker::history::{Charge, Debit, Value};
 
 use super::{Harm, Pace, Steps, Words, WorkloadInfo};
 use crate::client::journal::Journal;
-use crate::client::ledger::Question;
+use crate::client::ledger::LedgerQuery;
 
 pub(super) const TICK: WorkloadInfo = WorkloadInfo {
     name: "tick",
@@ -34,7 +34,7 @@ pub(super) const TICK: WorkloadInfo = WorkloadInfo {
 struct Tick;
 
 impl Steps for Tick {
-    fn query(&self, _: bool) -> Option<Question> {
+    fn query(&self, _: bool) -> Option<LedgerQuery> {
         None
     }
 

@@ -11,16 +11,16 @@ use fencepost_checker::analyse;
 use fencepost_models::base::rpc::NoReply;
 use fencepost_models::harness::run::run;
 use fencepost_models::systems::redis::{Command, Copies, RedisError, Reply, Script};
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use stage::{Client, Stage, config, set_nx};
 
 const SECOND: i64 = 1_000_000_000;
-const STOP: What = What::Pause { cause: PauseCause::Sigstop };
+const STOP: FaultKind = FaultKind::Pause { cause: PauseCause::Sigstop };
 /// The `PTTL` of a missing key.
 const GONE: i64 = -2;
 
-fn step(by_ms: i64) -> What {
-    What::ClockStep { by_ns: by_ms * 1_000_000 }
+fn step(by_ms: i64) -> FaultKind {
+    FaultKind::ClockStep { by_ns: by_ms * 1_000_000 }
 }
 
 /// Measured: a key is readable at its exact deadline, with `PTTL` 0, and gone a millisecond later.
@@ -80,7 +80,7 @@ fn leases_elapse_while_the_server_is_down() {
         assert!((57_700..=57_800).contains(&redis.pttl("long").await));
         assert_eq!(redis.pttl("short").await, GONE);
     };
-    Stage::new("always").fault(What::Kill, 150, 2_150).client(client).run();
+    Stage::new("always").fault(FaultKind::Kill, 150, 2_150).client(client).run();
 }
 
 /// Measured: loading the AOF with the clock an hour behind revives expired keys. 340 ms after its expiry, a
@@ -92,7 +92,7 @@ fn a_restart_with_an_old_clock_revives_expired_keys() {
         redis.at(1_340).await;
         assert_eq!(redis.impatient(100).pttl("key").await, 3_599_660);
     };
-    let stage = Stage::new("no").fault(What::Kill, 500, 1_300).fault(step(-3_600_000), 1_200, 1_200);
+    let stage = Stage::new("no").fault(FaultKind::Kill, 500, 1_300).fault(step(-3_600_000), 1_200, 1_200);
     stage.client(client).run();
 }
 
@@ -113,7 +113,7 @@ fn a_killed_server_has_nothing_newer_than_its_snapshot() {
         assert_eq!(redis.pttl("late").await, GONE);
         assert!(redis.pttl("in time").await > 0 && redis.pttl("old-99").await > 0);
     };
-    Stage::new("rdb").fault(What::Kill, 303_000, 303_050).client(client).run();
+    Stage::new("rdb").fault(FaultKind::Kill, 303_000, 303_050).client(client).run();
 }
 
 /// Measured: on SIGTERM, a server first saves a snapshot if snapshots are enabled.
@@ -127,9 +127,9 @@ fn sigterm_saves_a_snapshot() {
         };
         Stage::new(persistence).fault(what, 300, 900).client(client).run().told.take()[0]
     };
-    assert!(left("rdb", What::Terminate) > 58_000);
-    assert_eq!(left("rdb", What::Kill), GONE);
-    assert_eq!(left("none", What::Terminate), GONE);
+    assert!(left("rdb", FaultKind::Terminate) > 58_000);
+    assert_eq!(left("rdb", FaultKind::Kill), GONE);
+    assert_eq!(left("none", FaultKind::Terminate), GONE);
 }
 
 /// `prepareForShutdown` writes and syncs the AOF regardless of `appendfsync`, so even an immediate power loss
@@ -142,10 +142,15 @@ fn shutdown_makes_data_durable_before_exit() {
         redis.tell(redis.impatient(100).pttl("key").await);
     };
     for persistence in ["no", "everysec", "always"] {
-        let stage = Stage::new(persistence).fault(What::Terminate, 300, 900).fault(What::PowerOff, 400, 500);
+        let stage = Stage::new(persistence).fault(FaultKind::Terminate, 300, 900).fault(
+            FaultKind::PowerOff,
+            400,
+            500,
+        );
         assert!(stage.client(client).run().told.take()[0] > 58_000, "{persistence}");
     }
-    let full = || Stage::new("rdb").fault(What::FullDisk, 200, 2_000).fault(What::Terminate, 300, 300);
+    let full =
+        || Stage::new("rdb").fault(FaultKind::FullDisk, 200, 2_000).fault(FaultKind::Terminate, 300, 300);
     assert!(full().client(client).run().told.take()[0] > 58_000);
     let is_gone = async |redis: Client| {
         redis.at(3_000).await;
@@ -154,7 +159,7 @@ fn shutdown_makes_data_durable_before_exit() {
             "asked once more, it ends"
         );
     };
-    full().fault(What::Terminate, 2_500, 2_500).client(is_gone).run();
+    full().fault(FaultKind::Terminate, 2_500, 2_500).client(is_gone).run();
 }
 
 /// Sets keys until the server is killed. Reports how many were acknowledged, and how many of those are
@@ -176,7 +181,8 @@ async fn acknowledged_and_lost(redis: &Client) -> (usize, usize) {
 /// all 40, although the disk and kernel are healthy. `always` and `no` lose none.
 #[test]
 fn a_kill_during_an_fsync_loses_writes_acknowledged_meanwhile() {
-    let slow = |persistence| Stage::new(persistence).fault(What::SlowDisk { by_ns: 4 * SECOND }, 0, 60_000);
+    let slow =
+        |persistence| Stage::new(persistence).fault(FaultKind::SlowDisk { by_ns: 4 * SECOND }, 0, 60_000);
     let everysec = async |redis: Client| {
         // This one is written, and the fsync begins.
         redis.at(1_500).await;
@@ -184,14 +190,14 @@ fn a_kill_during_an_fsync_loses_writes_acknowledged_meanwhile() {
         assert_eq!(acknowledged_and_lost(&redis).await, (40, 40));
         assert!(redis.pttl("first").await > 0);
     };
-    slow("everysec").fault(What::Kill, 2_490, 2_600).client(everysec).run();
+    slow("everysec").fault(FaultKind::Kill, 2_490, 2_600).client(everysec).run();
     let no = async |redis: Client| assert_eq!(acknowledged_and_lost(&redis).await, (40, 0));
-    slow("no").fault(What::Kill, 990, 1_100).client(no).run();
+    slow("no").fault(FaultKind::Kill, 990, 1_100).client(no).run();
     let always = async |redis: Client| {
         // One takes 4 s.
         assert_eq!(acknowledged_and_lost(&redis).await, (4, 0));
     };
-    slow("always").fault(What::Kill, 17_000, 17_100).client(always).run();
+    slow("always").fault(FaultKind::Kill, 17_000, 17_100).client(always).run();
 }
 
 /// Measured at 160 writes and one fsync per second: after a 20 s step back, there is no fsync for 20.73 s.
@@ -229,7 +235,7 @@ fn a_buffered_command_executes_after_its_client_is_gone() {
         }
     };
     let stage = Stage::new("none").fault(STOP, 100, 3_000).client(gives_up).client(is_killed);
-    stage.fault_of("client-2", What::Kill, 300, 1_000).run();
+    stage.fault_of("client-2", FaultKind::Kill, 300, 1_000).run();
 }
 
 /// Measured: a release on another connection overtook its acquire in 3 of 20 runs, orphaning the lock. In the
@@ -269,11 +275,11 @@ fn harm(persistence: &str, faults: &[Fault]) -> (u64, u64) {
 }
 
 /// Takes the server down for 0.1 s, some time after the third grant.
-fn gone(what: What, after_ms: i64) -> Fault {
+fn gone(what: FaultKind, after_ms: i64) -> Fault {
     Fault {
         what,
         target: Target::Node("redis".to_owned()),
-        when: When::Event { name: "grant".to_owned(), occurrence: 3, after_ns: after_ms * 1_000_000 },
+        when: Trigger::Event { name: "grant".to_owned(), occurrence: 3, after_ns: after_ms * 1_000_000 },
         lasts_ns: Some(SECOND / 10),
     }
 }
@@ -282,10 +288,10 @@ fn gone(what: What, after_ms: i64) -> Fault {
 /// with an AOF.
 #[test]
 fn a_log_keeps_the_lock_over_a_restart() {
-    let (holders, token_faults) = harm("none", &[gone(What::Kill, 250)]);
+    let (holders, token_faults) = harm("none", &[gone(FaultKind::Kill, 250)]);
     assert!(holders > 0 && token_faults > 0, "{holders} and {token_faults}");
     for persistence in ["no", "everysec", "always"] {
-        assert_eq!(harm(persistence, &[gone(What::Kill, 250)]), (0, 0), "{persistence}");
+        assert_eq!(harm(persistence, &[gone(FaultKind::Kill, 250)]), (0, 0), "{persistence}");
     }
 }
 
@@ -296,13 +302,13 @@ fn everysec_loses_locks_and_always_keeps_them() {
     let from_the_start = |what| Fault {
         what,
         target: Target::Node("redis".to_owned()),
-        when: When::Time { ns: SECOND },
+        when: Trigger::Time { ns: SECOND },
         lasts_ns: None,
     };
-    let busy_disk = from_the_start(What::SlowDisk { by_ns: 3 * SECOND / 2 });
+    let busy_disk = from_the_start(FaultKind::SlowDisk { by_ns: 3 * SECOND / 2 });
     let clock_back = from_the_start(step(-60_000));
-    let killed = [busy_disk, gone(What::Kill, 250)];
-    let without_power = [clock_back, gone(What::PowerOff, 2_500)];
+    let killed = [busy_disk, gone(FaultKind::Kill, 250)];
+    let without_power = [clock_back, gone(FaultKind::PowerOff, 2_500)];
     for faults in [&killed, &without_power] {
         assert!(harm("everysec", faults).0 > 0);
         assert_eq!(harm("always", faults), (0, 0));
@@ -355,7 +361,7 @@ fn a_restart_keeps_keys_but_not_scripts() {
         assert_eq!(redis.ask(Command::EvalSha(release())).await, Reply::Error(RedisError::NoScript));
         assert_eq!(redis.ask(Command::Eval(release())).await, Reply::Integer(1));
     };
-    Stage::new("everysec").fault(What::Kill, 100, 150).client(client).run();
+    Stage::new("everysec").fault(FaultKind::Kill, 100, 150).client(client).run();
 }
 
 /// A power loss discards unsynced writes: the last second's under `everysec`, and none under `always` unless
@@ -377,8 +383,8 @@ fn the_fsync_policy_determines_what_a_power_loss_discards() {
         let mut lost = [0, 0];
         for seed in 0..30 {
             let stage = Stage::of(&config(seed, "redis", &[("redis_persistence", persistence)]));
-            let stage = if lies { stage.fault(What::LyingFsync, 0, 10_000) } else { stage };
-            let told = stage.fault(What::PowerOff, 1_800, 1_900).client(client).run().told.take();
+            let stage = if lies { stage.fault(FaultKind::LyingFsync, 0, 10_000) } else { stage };
+            let told = stage.fault(FaultKind::PowerOff, 1_800, 1_900).client(client).run().told.take();
             (0..2).for_each(|key| lost[key] += i32::from(told[key] == GONE));
         }
         lost
@@ -440,7 +446,7 @@ fn a_full_disk_stops_the_writers() {
         redis.at(1_200).await;
         assert!(redis.acquires("after", 60_000).await);
     };
-    Stage::new("everysec").fault(What::FullDisk, 100, 1_000).client(client).run();
+    Stage::new("everysec").fault(FaultKind::FullDisk, 100, 1_000).client(client).run();
     let client = async |redis: Client| {
         assert!(redis.acquires("before", 60_000).await);
         redis.at(200).await;
@@ -449,7 +455,7 @@ fn a_full_disk_stops_the_writers() {
         assert!(redis.pttl("before").await > 0);
         assert!(redis.acquires("key", 60_000).await);
     };
-    Stage::new("always").fault(What::FullDisk, 100, 1_000).client(client).run();
+    Stage::new("always").fault(FaultKind::FullDisk, 100, 1_000).client(client).run();
 }
 
 #[test]
@@ -466,7 +472,7 @@ fn a_loading_server_returns_an_error() {
         redis.at(2_300).await;
         assert_eq!(redis.ask(get()).await, Reply::Bulk("x".into()));
     };
-    Stage::of(&config).fault(What::Kill, 100, 200).client(client).run();
+    Stage::of(&config).fault(FaultKind::Kill, 100, 200).client(client).run();
 }
 
 /// Creates a server with this eviction policy, whose memory other clients fill every 10 s.

@@ -11,7 +11,7 @@ use fencepost_models::client::lock::Service;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::recording::recorder::Recorder;
 use fencepost_models::systems::redis::{Command, Redis, Reply};
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use fencepost_sim::{DiskStep, Latency, Node, Trace, World};
 
 const LATENCY: Duration = Duration::from_micros(50);
@@ -68,12 +68,12 @@ impl Stage {
     }
 
     /// Injects a server fault between two times in milliseconds. Equal times make it permanent.
-    pub fn fault(self, what: What, from_ms: i64, to_ms: i64) -> Self {
+    pub fn fault(self, what: FaultKind, from_ms: i64, to_ms: i64) -> Self {
         self.fault_of("redis", what, from_ms, to_ms)
     }
 
-    pub fn fault_of(mut self, node: &str, what: What, from_ms: i64, to_ms: i64) -> Self {
-        let (target, when) = (Target::Node(node.to_owned()), When::Time { ns: from_ms * 1_000_000 });
+    pub fn fault_of(mut self, node: &str, what: FaultKind, from_ms: i64, to_ms: i64) -> Self {
+        let (target, when) = (Target::Node(node.to_owned()), Trigger::Time { ns: from_ms * 1_000_000 });
         let lasts_ns = (to_ms > from_ms).then_some((to_ms - from_ms) * 1_000_000);
         self.faults.push(Fault { what, target, when, lasts_ns });
         self

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fencepost_checker::finding::FindingKind;
-use fencepost_models::harness::config::{RunConfig, Turn};
+use fencepost_models::harness::config::{Reseed, RunConfig};
 use fencepost_scenarios::runner;
 
 use crate::story::wording::instant;
@@ -71,7 +71,7 @@ pub(super) fn moments(
             let last = steps.clone().rfind(|step| step.time_ns / 1_000_000 == ms)?;
             let at = Duration::from_nanos(last.time_ns + 1);
             let failures =
-                (1..=tries).filter(|luck| reproduces(config, Turn { at, luck: *luck }, kind)).count();
+                (1..=tries).filter(|luck| reproduces(config, Reseed { at, luck: *luck }, kind)).count();
             let after = format!("{} {}", last.actor, last.text).replace('\u{a0}', " ");
             Some(Moment {
                 time: instant(last.time_ns).replace('\u{a0}', " "),
@@ -91,7 +91,7 @@ pub(super) fn moments(
     moments
 }
 
-fn reproduces(config: &RunConfig, turn: Turn, kind: FindingKind) -> bool {
+fn reproduces(config: &RunConfig, turn: Reseed, kind: FindingKind) -> bool {
     let config = RunConfig { turn: Some(turn), ..config.clone() };
     runner::run_seed(&config).is_ok_and(|judged| judged.analysis.findings.iter().any(|it| it.kind == kind))
 }

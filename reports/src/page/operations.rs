@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use fencepost_linear::judge::{Impossible, Why};
-use fencepost_linear::monitor::{Hold, Violation, Wrong};
+use fencepost_linear::monitor::{Hold, Violation, ViolationKind};
 use fencepost_linear::operation::Moment;
 
 use super::picture::escaped;
@@ -105,7 +105,7 @@ fn bars(why: &Why) -> Vec<Bar> {
                 is_violation: it == operation,
             })
             .collect(),
-        Why::Lock(Violation { wrong: Wrong::Overlap { had, got }, .. }) => {
+        Why::Lock(Violation { wrong: ViolationKind::Overlap { had, got }, .. }) => {
             vec![hold(had, false), hold(got, true)]
         }
         Why::Lease(grants) => grants

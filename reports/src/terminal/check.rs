@@ -8,7 +8,7 @@ use fencepost_linear::data::{Account, Elements};
 use fencepost_linear::event::Value;
 use fencepost_linear::judge::{Impossible, Judgement, Verdict, Why};
 use fencepost_linear::lease::Grant;
-use fencepost_linear::monitor::{Violation, Wrong};
+use fencepost_linear::monitor::{Violation, ViolationKind};
 use fencepost_linear::operation::Operation;
 use fencepost_scenarios::quantity::written_duration;
 
@@ -124,7 +124,7 @@ fn lease(grant: &Grant) -> String {
 
 fn explain_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
     match wrong {
-        Wrong::Overlap { had, got } => vec![
+        ViolationKind::Overlap { had, got } => vec![
             format!(
                 "client {}: acquire invoked on line {}, completed on line {}",
                 had.client, had.invoked.line, had.granted.line
@@ -138,13 +138,15 @@ fn explain_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
                 had.granted.line, got.granted.line
             ),
         ],
-        Wrong::NotHeld { released, .. } => {
+        ViolationKind::NotHeld { released, .. } => {
             vec![format!(
                 "the release was invoked on line {} and completed on line {}",
                 released[0].line, released[1].line
             )]
         }
-        Wrong::Token { .. } => vec!["each grant must have a larger token than the one before it".to_owned()],
+        ViolationKind::Token { .. } => {
+            vec!["each grant must have a larger token than the one before it".to_owned()]
+        }
     }
 }
 

@@ -10,7 +10,7 @@ mod fit;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
-use fencepost_models::client::lock::{Data, LockInfo};
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use thiserror::Error;
 
 use crate::definition::scenario::{Row, Scenario, applies};
@@ -182,7 +182,7 @@ fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockI
 
 /// Returns the typical lock whose faults `lock` gets: itself, or one with the same service and data placement.
 fn representative(lock: &LockInfo, typical: &[&'static LockInfo]) -> Option<&'static LockInfo> {
-    let is_elsewhere = |lock: &LockInfo| lock.data == Data::Elsewhere;
+    let is_elsewhere = |lock: &LockInfo| lock.data == DataPlacement::Elsewhere;
     let of_family = || typical.iter().copied().filter(|it| it.family == lock.family);
     let itself = of_family().find(|it| *it == lock);
     let same_placement = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::{Concern, Stream};
+use fencepost_sim::{RngDomain, RngStream};
 
 use crate::definition::fault::{self, Number, Template};
 use crate::definition::parameters::{Drawn, KNOWN, Parameters};
@@ -59,7 +59,7 @@ impl Scenario {
 }
 
 fn drawn_parameters(parameters: &Parameters, settings: &[Setting], seed: u64) -> BTreeMap<String, i64> {
-    let mut stream = Stream::new(seed, Concern::Workload, PARAMETERS);
+    let mut stream = RngStream::new(seed, RngDomain::Workload, PARAMETERS);
     let once = KNOWN.iter().filter(|known| known.drawn == Drawn::OncePerRun);
     let spans = once.filter_map(|known| parameters.get(known.name));
     let mut drawn: BTreeMap<_, _> = spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect();
@@ -76,7 +76,7 @@ fn schedule(
     seed: u64,
     mut drawn: BTreeMap<String, i64>,
 ) -> Vec<fencepost_sim::fault::Fault> {
-    let mut stream = Stream::new(seed, Concern::Faults, 0);
+    let mut stream = RngStream::new(seed, RngDomain::Faults, 0);
     let mut number = |number: &Number| match &number.parameter {
         None => draw_one(&mut stream, &number.spans),
         Some(name) => *drawn.entry(name.clone()).or_insert_with(|| draw_one(&mut stream, &number.spans)),
@@ -84,12 +84,12 @@ fn schedule(
     faults.iter().map(|template| fault::drawn(template, &mut number)).collect()
 }
 
-fn draw(stream: &mut Stream, span: Span) -> i64 {
+fn draw(stream: &mut RngStream, span: Span) -> i64 {
     stream.between_signed(span.low, span.high)
 }
 
 /// Draws a value from one of the spans. With a single span, the choice consumes no randomness.
-fn draw_one(stream: &mut Stream, spans: &[Span]) -> i64 {
+fn draw_one(stream: &mut RngStream, spans: &[Span]) -> i64 {
     let index = match spans.len() {
         1 => 0,
         many => draw(stream, Span { low: 0, high: many as i64 - 1 }) as usize,

@@ -12,7 +12,7 @@ pub mod scene;
 pub mod strike;
 pub mod telling;
 
-use fencepost_sim::fault::{Fault, When};
+use fencepost_sim::fault::{Fault, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
 
@@ -58,7 +58,7 @@ impl Number {
 
 /// Returns `true` if two time-triggered faults differ only in their time.
 pub fn is_again(fault: &Template, other: &Template) -> bool {
-    let is_timed = |it: &Template| matches!(it.when, When::Time { .. });
+    let is_timed = |it: &Template| matches!(it.when, Trigger::Time { .. });
     let is_same = Template { when: other.when.clone(), ..fault.clone() } == *other;
     is_same && fault.when != other.when && is_timed(fault) && is_timed(other)
 }

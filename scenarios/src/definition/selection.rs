@@ -12,9 +12,11 @@ use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name, rows};
 use crate::syntax::lock_names;
 use crate::syntax::nearest::did_you_mean;
 
+pub use crate::compat::selection::*;
+
 /// The row and seed filters from the command line. An empty list means the scenario's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct RowFilter {
     /// Names of locks, or of families with a `*` (`redis*`).
     pub locks: Vec<String>,
     /// Names of fence modes.
@@ -98,7 +100,7 @@ impl Selection {
     ///
     /// # Errors
     /// [`SelectionError`] if a name is unknown or the filters leave nothing to run.
-    pub fn of(scenario: &Scenario, wanted: &Wanted) -> Result<Selection, SelectionError> {
+    pub fn of(scenario: &Scenario, wanted: &RowFilter) -> Result<Selection, SelectionError> {
         let locks = locks(scenario, &wanted.locks)?;
         let workloads = workloads(scenario, &wanted.workloads)?;
         let fences = fences(scenario, &wanted.fences)?;
@@ -155,7 +157,7 @@ impl Selection {
 }
 
 /// Rejects a requested name that would otherwise be silently ignored.
-fn each_has_a_row(scenario: &Scenario, wanted: &Wanted, rows: &[Row]) -> Result<(), SelectionError> {
+fn each_has_a_row(scenario: &Scenario, wanted: &RowFilter, rows: &[Row]) -> Result<(), SelectionError> {
     let absent = |what, names: &[String], is_in: &dyn Fn(&str, &Row) -> bool| {
         let name = names.iter().find(|name| !rows.iter().any(|row| is_in(name, row)));
         name.map_or(Ok(()), |name| Err(SelectionError::InNoRow { what, name: name.clone() }))

@@ -9,6 +9,8 @@ use crate::execution::runner::Results;
 
 pub use crate::execution::requirement::{Requirement, RequirementError};
 
+pub use crate::compat::judge::*;
+
 /// An expectation or requirement that failed or is undecided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
@@ -25,14 +27,14 @@ pub struct Failure {
     /// Safety or liveness.
     pub property: Property,
     /// The source of the expectation.
-    pub by: Expecter,
+    pub by: ExpectationSource,
     /// `true` if it failed, `false` if there are too few seeds to decide.
     pub is_broken: bool,
 }
 
 /// The source of an expectation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expecter {
+pub enum ExpectationSource {
     /// The scenario's file.
     File,
     /// `--require`.
@@ -45,7 +47,7 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
     for row in &results.rows {
         for expectation in scenario.expectations_of(row.row) {
             for check in &expectation.checks {
-                failures.extend(failure(row, check, Expecter::File));
+                failures.extend(failure(row, check, ExpectationSource::File));
             }
         }
     }
@@ -75,7 +77,7 @@ fn unmet(row: &RowResult, requirement: &Requirement) -> Option<Failure> {
         found,
         example: tally.first,
         property: requirement.count.property(),
-        by: Expecter::Requirement,
+        by: ExpectationSource::Requirement,
         is_broken: outcome == Outcome::Broken,
     })
 }
@@ -98,7 +100,7 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     }
 }
 
-fn failure(row: &RowResult, check: &Check, by: Expecter) -> Option<Failure> {
+fn failure(row: &RowResult, check: &Check, by: ExpectationSource) -> Option<Failure> {
     let (holds, found, example) = match check {
         Check::Count(count, comparison) => {
             let tally = row.tally(*count);

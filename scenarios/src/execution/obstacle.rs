@@ -158,7 +158,7 @@ mod tests {
     use fencepost_checker::history::FenceMode;
     use fencepost_models::catalogue;
     use fencepost_models::harness::run::run;
-    use fencepost_sim::fault::{Fault, Target, What, When};
+    use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
     use super::*;
 
@@ -190,19 +190,19 @@ mod tests {
 
     #[test]
     fn permanent_faults_are_obstacles() {
-        let with = |what: What, lasts_ns: Option<i64>| {
+        let with = |what: FaultKind, lasts_ns: Option<i64>| {
             let target = Target::Node("client-2".to_owned());
-            let fault = Fault { what, target, when: When::Time { ns: 1_000_000_000 }, lasts_ns };
+            let fault = Fault { what, target, when: Trigger::Time { ns: 1_000_000_000 }, lasts_ns };
             messages(&RunConfig { faults: vec![fault], ..config("redis") })
         };
-        let has = |what: What, expected: &str| {
+        let has = |what: FaultKind, expected: &str| {
             let messages = with(what, None);
             assert!(messages.iter().any(|it| it == expected), "{messages:?}");
         };
-        has(What::Kill, "client-2 died and did not restart");
-        has(What::Isolate, "client-2 stayed partitioned");
+        has(FaultKind::Kill, "client-2 died and did not restart");
+        has(FaultKind::Isolate, "client-2 stayed partitioned");
         let to = Target::Node("redis".to_owned());
-        has(What::Cut { to, both_ways: false }, "the link from client-2 to redis never healed");
-        assert_eq!(with(What::Kill, Some(1_000_000_000)), [""; 0]);
+        has(FaultKind::Cut { to, both_ways: false }, "the link from client-2 to redis never healed");
+        assert_eq!(with(FaultKind::Kill, Some(1_000_000_000)), [""; 0]);
     }
 }

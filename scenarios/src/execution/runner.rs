@@ -12,7 +12,7 @@ use fencepost_checker::{Contradiction, Digest, analyse, digest, linearizability}
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
-use fencepost_sim::{Concern, EngineKind, Stream};
+use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::Selection;
@@ -125,7 +125,7 @@ pub fn run_scenario(
     for batch in batches(selection) {
         let mut order: Vec<usize> = (0..batch.len()).collect();
         if let Some(seed) = options.shuffle {
-            Stream::new(seed, Concern::Schedule, 0).shuffle(&mut order);
+            RngStream::new(seed, RngDomain::Schedule, 0).shuffle(&mut order);
         }
         let run_one = |index: usize| {
             let (row, seed) = batch[index];

@@ -7,6 +7,8 @@ use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::runner::Results;
 
+pub use crate::compat::second::*;
+
 /// The number of seeds on the second engine. With fewer, even frequent events could be missed.
 pub const SEEDS: u64 = 30;
 /// An event in a smaller percentage of runs could be missed by chance.
@@ -14,7 +16,7 @@ const FREQUENT_PERCENT: u64 = 25;
 
 /// The result of comparing two engines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Opinion {
+pub struct EngineComparison {
     /// The number of verdicts compared.
     pub compared: u64,
     /// The number skipped because the event is rare or too few seeds were run.
@@ -26,11 +28,11 @@ pub struct Opinion {
     pub different: Vec<String>,
 }
 
-impl Opinion {
+impl EngineComparison {
     /// Compares the results of one engine with those of another, which ran the same rows.
-    pub fn of(own: &Results, other: &Results) -> Opinion {
+    pub fn of(own: &Results, other: &Results) -> EngineComparison {
         let same_histories = own.runs() == other.runs() && own.digest() == other.digest();
-        let mut comparison = Opinion { same_histories, ..Opinion::default() };
+        let mut comparison = EngineComparison { same_histories, ..EngineComparison::default() };
         for (own, other) in own.rows.iter().zip(&other.rows) {
             for count in Count::ALL {
                 let (here, there) = (own.tally(*count).seeds, other.tally(*count).seeds);

@@ -10,7 +10,7 @@ use toml_edit::{Array, DocumentMut, Item, TableLike, Value};
 
 use crate::definition::expectation::Expectation;
 use crate::definition::scenario::{Row, Scenario, fence_name};
-use crate::definition::selection::{Selection, SelectionError, Wanted};
+use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::ScenarioError;
 use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names::locks_named;
@@ -37,11 +37,11 @@ impl Scenario {
     ///
     /// # Errors
     /// [`NarrowError`].
-    pub fn narrowed(&self, wanted: &Wanted) -> Result<String, NarrowError> {
+    pub fn narrowed(&self, wanted: &RowFilter) -> Result<String, NarrowError> {
         if let Some(seed) = wanted.seed {
             return Err(NarrowError::OneSeed(seed));
         }
-        if *wanted == Wanted::default() {
+        if *wanted == RowFilter::default() {
             return Ok(self.text.clone());
         }
         let selection = Selection::of(self, wanted)?;
@@ -59,7 +59,7 @@ impl Scenario {
     }
 }
 
-fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &Wanted, rows: &[Row]) {
+fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &RowFilter, rows: &[Row]) {
     let locks: Vec<&LockInfo> = distinct(rows.iter().map(|row| row.lock));
     if locks != scenario.locks {
         set_names(file, "locks", locks.iter().map(|lock| lock.name));

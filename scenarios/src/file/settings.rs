@@ -9,7 +9,7 @@ use crate::definition::fault::{kinds, presets};
 use crate::definition::keys::{Absent, Key, canonical_name};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
-use crate::definition::selection::{Selection, SelectionError, Wanted};
+use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::line_of;
 
 /// A value and its origin.
@@ -35,7 +35,7 @@ impl Scenario {
     ///
     /// # Errors
     /// Those of [`Selection::of`].
-    pub fn settings(&self, wanted: &Wanted) -> Result<Vec<Section>, SelectionError> {
+    pub fn settings(&self, wanted: &RowFilter) -> Result<Vec<Section>, SelectionError> {
         let selection = Selection::of(self, wanted)?;
         let file = DeTable::parse(&self.source).expect("the text has already been parsed");
         let file = File { text: &self.source, table: file.get_ref() };
@@ -103,7 +103,7 @@ fn at_line(text: &str, at: usize) -> String {
     format!("line {}", line_of(text, at))
 }
 
-fn head(scenario: &Scenario, file: &File<'_>, wanted: &Wanted, selection: &Selection) -> Vec<Setting> {
+fn head(scenario: &Scenario, file: &File<'_>, wanted: &RowFilter, selection: &Selection) -> Vec<Setting> {
     let rows = || selection.rows.iter().map(|(row, _)| *row);
     let setting = |key: &str, value: String, flag: Option<&str>| {
         let origin = flag.map_or_else(|| file.origin(Some(file.table), key), str::to_owned);

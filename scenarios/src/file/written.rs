@@ -6,7 +6,7 @@
 use std::fmt::Write;
 
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::fault::{Fault, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
@@ -36,7 +36,7 @@ pub fn lines(fault: &Fault) -> String {
     text
 }
 
-fn what(what: &What) -> Vec<(Key, String)> {
+fn what(what: &FaultKind) -> Vec<(Key, String)> {
     let kind = kinds::of(what);
     let mut numbers = kind.numbers().into_iter();
     let mut lines = Vec::new();
@@ -45,24 +45,24 @@ fn what(what: &What) -> Vec<(Key, String)> {
         lines.push((key, number(&key, *value)));
     });
     let words = match what {
-        What::Pause { cause } => vec![named(CAUSES, *cause)],
-        What::Partition { shape } => vec![named(SHAPES, *shape)],
-        What::HoldMessage { to } => vec![quoted(&scene::written(to))],
-        What::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
+        FaultKind::Pause { cause } => vec![named(CAUSES, *cause)],
+        FaultKind::Partition { shape } => vec![named(SHAPES, *shape)],
+        FaultKind::HoldMessage { to } => vec![quoted(&scene::written(to))],
+        FaultKind::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
         _ => Vec::new(),
     };
     lines.extend(kind.words.iter().copied().zip(words));
     lines
 }
 
-fn when(when: &When) -> String {
+fn when(when: &Trigger) -> String {
     let part = |key: &Key, value: i64| format!("{} = {}", key.name, number(key, value));
     match when {
-        When::Time { ns } => quoted(&Kind::Duration.written(*ns)),
-        When::Point { name, passing } => {
+        Trigger::Time { ns } => quoted(&Kind::Duration.written(*ns)),
+        Trigger::Point { name, passing } => {
             format!("{{ {} = {}, {} }}", POINT.name, quoted(name), part(&PASSING, *passing))
         }
-        When::Event { name, occurrence, after_ns } => {
+        Trigger::Event { name, occurrence, after_ns } => {
             let (occurrence, after) = (part(&OCCURRENCE, *occurrence), part(&AFTER, *after_ns));
             format!("{{ {} = {}, {occurrence}, {after} }}", EVENT.name, quoted(name))
         }
@@ -137,8 +137,8 @@ mod tests {
         let ledger = || Target::Node("ledger".to_owned());
         for kind in kinds::all() {
             let what = match kind.what.map(&mut example) {
-                What::HoldMessage { .. } => What::HoldMessage { to: ledger() },
-                What::Cut { .. } => What::Cut { to: ledger(), both_ways: false },
+                FaultKind::HoldMessage { .. } => FaultKind::HoldMessage { to: ledger() },
+                FaultKind::Cut { .. } => FaultKind::Cut { to: ledger(), both_ways: false },
                 what => what,
             };
             let target = match kind.needs {
@@ -146,7 +146,7 @@ mod tests {
                 Needs::ADisk => ledger(),
                 Needs::AGroup => Target::Some { role: "node".to_owned(), share: Share::All },
             };
-            let when = When::Event { name: "grant".to_owned(), occurrence: 2, after_ns: 123_456_789 };
+            let when = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: 123_456_789 };
             let lasts_ns = kind.end.lasts().map(|_| 9_876_543_210);
             let fault = Fault { what, target, when, lasts_ns };
             assert_eq!(check(&fault, &config()), Ok(()), "{}", lines(&fault));
@@ -156,9 +156,9 @@ mod tests {
     #[test]
     fn a_role_name_is_rejected_as_a_node() {
         let fault = Fault {
-            what: What::Kill,
+            what: FaultKind::Kill,
             target: Target::Node("holder".to_owned()),
-            when: When::Time { ns: 0 },
+            when: Trigger::Time { ns: 0 },
             lasts_ns: None,
         };
         assert_eq!(

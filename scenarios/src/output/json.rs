@@ -22,7 +22,7 @@ use crate::definition::parameters::{Parameter, Parameters};
 use crate::definition::scenario::{Scenario, fence_name};
 use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
-use crate::execution::judge::{Expecter, Failure};
+use crate::execution::judge::{ExpectationSource, Failure};
 use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
 use crate::execution::runner::Results;
 use crate::output::command_line::{self, Program};
@@ -245,6 +245,6 @@ fn failed_document(failure: &Failure) -> FailedDocument {
         count: failure.key.clone(),
         expected: failure.expected.clone(),
         found: failure.found.clone(),
-        required: failure.by == Expecter::Requirement,
+        required: failure.by == ExpectationSource::Requirement,
     }
 }

@@ -10,7 +10,7 @@ use fencepost_scenarios::expectation::{Contract, Party};
 use fencepost_scenarios::fault::keys::{
     AFTER, AT, EVENT_KEYS, LASTS, POINT_KEYS, PRESET, TARGET, TIME, WHAT,
 };
-use fencepost_scenarios::fault::kinds::{self, CAUSES, FaultKind, SHAPES};
+use fencepost_scenarios::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
 use fencepost_scenarios::fault::presets;
 use fencepost_scenarios::fault::scene::Scene;
 use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
@@ -248,7 +248,7 @@ fn defined(name: &str) -> Value {
 
 /// Returns the schema of a fault, with one alternative per kind.
 fn fault() -> Value {
-    let kind = |kind: &FaultKind| {
+    let kind = |kind: &FaultKindInfo| {
         let mut section = section(&kind.keys());
         for name in WHAT.spellings() {
             section["properties"][name]["enum"] = json!([kind.name]);
@@ -267,7 +267,7 @@ fn fault() -> Value {
 fn preset() -> Map<String, Value> {
     let optional = |key: &Key| Key { absent: Absent::Means("as in the preset"), ..*key };
     let mut section = section(&[PRESET, AT, optional(&TARGET), optional(&LASTS)]);
-    for name in kinds::all().flat_map(FaultKind::own_keys).flat_map(|key| key.spellings()) {
+    for name in kinds::all().flat_map(FaultKindInfo::own_keys).flat_map(|key| key.spellings()) {
         if let Some(properties) = section["properties"].as_object_mut() {
             properties.entry(name).or_insert(json!({}));
         }

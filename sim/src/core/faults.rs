@@ -10,10 +10,10 @@ use super::Core;
 use crate::disk;
 use crate::engine::Activity;
 use crate::event;
-use crate::fault::{PauseCause, What};
+use crate::fault::{FaultKind, PauseCause};
 use crate::hosts::{Gain, Halt, Termination};
 use crate::ids::{HostId, NodeId};
-use crate::nemesis::{Injection, Notice, non_negative};
+use crate::nemesis::{FaultEvent, Injection, non_negative};
 use crate::net;
 
 /// Number of equal rate increments in a clock ramp.
@@ -71,8 +71,8 @@ impl Core {
         let active = self.active.borrow();
         let Some(active) = active.get(&index) else { return };
         let every_ns = match &active.injection.fault.what {
-            What::ClockStrobe { every_ns, .. } | What::Flap { every_ns } => non_negative(*every_ns),
-            What::ClockRamp { over_ns, .. } if active.ticks + 1 < RAMP_STEPS => {
+            FaultKind::ClockStrobe { every_ns, .. } | FaultKind::Flap { every_ns } => non_negative(*every_ns),
+            FaultKind::ClockRamp { over_ns, .. } if active.ticks + 1 < RAMP_STEPS => {
                 non_negative(*over_ns) / RAMP_STEPS.unsigned_abs()
             }
             _ => return,
@@ -87,7 +87,7 @@ impl Core {
         // The fault may have ended since this tick was scheduled.
         let Some(mut active) = active else { return };
         active.ticks += 1;
-        if let What::ClockRamp { to_ppm, .. } = active.injection.fault.what {
+        if let FaultKind::ClockRamp { to_ppm, .. } = active.injection.fault.what {
             let gain_ppm = to_ppm * (active.ticks + 1) / RAMP_STEPS;
             self.each_host(&active.injection.victims, |host| self.gain(index, host, gain_ppm, gain_ppm));
         } else if active.undo.is_empty() {
@@ -109,52 +109,57 @@ impl Core {
     fn apply(self: &Rc<Self>, index: u32, injection: &Injection) -> Vec<Undo> {
         let victims = &injection.victims;
         match &injection.fault.what {
-            What::Pause { cause: PauseCause::VmSteal } => {
+            FaultKind::Pause { cause: PauseCause::VmSteal } => {
                 let all = self.each_host(victims, |host| self.hosts.borrow().nodes_of(host)).concat();
                 all.into_iter().filter_map(|node| self.pause(node, PauseCause::VmSteal)).collect()
             }
-            What::Pause { cause } => victims.iter().filter_map(|node| self.pause(*node, *cause)).collect(),
-            What::Busy => {
-                let busy = |node: &NodeId| self.halt(*node, Halt::Busy, Notice::Busy { node: *node });
+            FaultKind::Pause { cause } => {
+                victims.iter().filter_map(|node| self.pause(*node, *cause)).collect()
+            }
+            FaultKind::Busy => {
+                let busy = |node: &NodeId| self.halt(*node, Halt::Busy, FaultEvent::Busy { node: *node });
                 victims.iter().filter_map(busy).collect()
             }
-            What::Terminate => victims.iter().filter_map(|node| self.terminate(*node)).collect(),
-            What::Kill => victims.iter().filter_map(|node| self.kill(*node)).collect(),
-            What::PowerOff => self.each_host(victims, |host| self.power_off(host)),
-            What::ClockStep { by_ns } | What::ClockStrobe { by_ns, .. } => {
+            FaultKind::Terminate => victims.iter().filter_map(|node| self.terminate(*node)).collect(),
+            FaultKind::Kill => victims.iter().filter_map(|node| self.kill(*node)).collect(),
+            FaultKind::PowerOff => self.each_host(victims, |host| self.power_off(host)),
+            FaultKind::ClockStep { by_ns } | FaultKind::ClockStrobe { by_ns, .. } => {
                 self.each_host(victims, |host| self.step_clock(host, *by_ns))
             }
-            What::ClockRate { wall_ppm, monotonic_ppm } => {
+            FaultKind::ClockRate { wall_ppm, monotonic_ppm } => {
                 self.each_host(victims, |host| self.gain(index, host, *wall_ppm, *monotonic_ppm))
             }
-            What::ClockRamp { to_ppm, .. } => {
+            FaultKind::ClockRamp { to_ppm, .. } => {
                 let gain_ppm = to_ppm / RAMP_STEPS;
                 self.each_host(victims, |host| self.gain(index, host, gain_ppm, gain_ppm))
             }
-            What::ClockSlew { by_ns, at_ppm } => {
+            FaultKind::ClockSlew { by_ns, at_ppm } => {
                 self.each_host(victims, |host| self.gain(index, host, by_ns.signum() * at_ppm, 0))
             }
-            What::Cut { both_ways, .. } => self.cut(&pairs(victims, &injection.others, *both_ways)),
-            What::Isolate | What::Flap { .. } => {
+            FaultKind::Cut { both_ways, .. } => self.cut(&pairs(victims, &injection.others, *both_ways)),
+            FaultKind::Isolate | FaultKind::Flap { .. } => {
                 let all: Vec<NodeId> = self.hosts.borrow().nodes().collect();
                 self.cut(&pairs(victims, &all, true))
             }
-            What::Partition { .. } => {
+            FaultKind::Partition { .. } => {
                 self.cut(&self.nemesis(|nemesis, _| nemesis.partition(index, injection)))
             }
-            What::HoldMessage { .. } => unreachable!("messages are held at send time"),
-            What::SlowLink { .. }
-            | What::LosePackets { .. }
-            | What::DuplicatePackets { .. }
-            | What::ReorderPackets { .. } => {
+            FaultKind::HoldMessage { .. } => unreachable!("messages are held at send time"),
+            FaultKind::SlowLink { .. }
+            | FaultKind::LosePackets { .. }
+            | FaultKind::DuplicatePackets { .. }
+            | FaultKind::ReorderPackets { .. } => {
                 let fault = link_fault(&injection.fault.what);
                 self.each_host(victims, |host| self.add_link_fault(host, fault))
             }
-            What::SlowDisk { .. } | What::FullDisk | What::LyingFsync | What::FailingFsync => {
+            FaultKind::SlowDisk { .. }
+            | FaultKind::FullDisk
+            | FaultKind::LyingFsync
+            | FaultKind::FailingFsync => {
                 let fault = disk_fault(index, &injection.fault.what);
                 self.each_host(victims, |host| self.add_disk_fault(host, fault))
             }
-            What::RestoreBackup => self.each_host(victims, |host| self.back_up(index, host)),
+            FaultKind::RestoreBackup => self.each_host(victims, |host| self.back_up(index, host)),
         }
     }
 
@@ -167,7 +172,7 @@ impl Core {
             Undo::OwnRate { host } => drop(self.gain(index, host, 0, 0)),
             Undo::Heal { from, to } => {
                 if self.net(|net, agenda| net.heal(agenda, from, to)) {
-                    self.notify_link(from, to, |from, to| Notice::Heal { from, to });
+                    self.notify_link(from, to, |from, to| FaultEvent::Heal { from, to });
                 }
             }
             Undo::Links { host, fault } => {
@@ -194,10 +199,10 @@ impl Core {
 /// Processes and power.
 impl Core {
     fn pause(&self, node: NodeId, cause: PauseCause) -> Option<Undo> {
-        self.halt(node, Halt::Paused, Notice::Stop { node, cause })
+        self.halt(node, Halt::Paused, FaultEvent::Stop { node, cause })
     }
 
-    fn halt(&self, node: NodeId, reason: Halt, notice: Notice) -> Option<Undo> {
+    fn halt(&self, node: NodeId, reason: Halt, notice: FaultEvent) -> Option<Undo> {
         let halted = self.hosts.borrow_mut().halt(node, reason)?;
         if halted.was_running {
             self.timers(|timers| timers.freeze(self.agenda.now_ns(), node));
@@ -214,8 +219,8 @@ impl Core {
         let Some(is_over) = self.hosts.borrow_mut().end_halt(node, incarnation, from) else { return };
         if is_over {
             self.notify(match from {
-                Halt::Paused => Notice::Resume { node },
-                Halt::Busy => Notice::Yield { node },
+                Halt::Paused => FaultEvent::Resume { node },
+                Halt::Busy => FaultEvent::Yield { node },
             });
         }
         let Some(mut waiting) = self.hosts.borrow_mut().unpark(node) else { return };
@@ -232,7 +237,7 @@ impl Core {
             return None;
         }
         let incarnation = self.hosts.borrow().incarnation(node);
-        self.notify(Notice::Terminate { node });
+        self.notify(FaultEvent::Terminate { node });
         let termination = self.hosts.borrow_mut().terminate(node);
         match termination {
             Termination::Unhandled => self.exit(node),
@@ -244,7 +249,7 @@ impl Core {
 
     /// Handles a voluntary process exit.
     pub(crate) fn exit(&self, node: NodeId) {
-        self.end_process(node, Notice::Exit { node });
+        self.end_process(node, FaultEvent::Exit { node });
         self.net(|net, agenda| net.end_process(agenda, node));
     }
 
@@ -253,7 +258,7 @@ impl Core {
             return None;
         }
         let incarnation = self.hosts.borrow().incarnation(node);
-        self.end_process(node, Notice::Kill { node });
+        self.end_process(node, FaultEvent::Kill { node });
         self.net(|net, agenda| net.end_process(agenda, node));
         Some(Undo::Restart { node, incarnation })
     }
@@ -287,9 +292,9 @@ impl Core {
             let nodes = self.hosts.borrow().nodes_of(host);
             for node in nodes {
                 if self.hosts.borrow().is_alive(node) {
-                    self.end_process(node, Notice::PowerOff { node });
+                    self.end_process(node, FaultEvent::PowerOff { node });
                 } else {
-                    self.notify(Notice::PowerOff { node });
+                    self.notify(FaultEvent::PowerOff { node });
                 }
             }
             self.net(|net, agenda| net.power_off(agenda, host));
@@ -311,7 +316,7 @@ impl Core {
 impl Core {
     fn step_clock(&self, host: HostId, by_ns: i64) -> Undo {
         self.hosts.borrow_mut().step_wall(self.agenda.now_ns(), host, by_ns);
-        self.notify_host(host, |node| Notice::ClockStep { node, by_ns });
+        self.notify_host(host, |node| FaultEvent::ClockStep { node, by_ns });
         self.clocks_changed(host);
         Undo::StepBack { host, by_ns }
     }
@@ -320,7 +325,7 @@ impl Core {
         let gain = Gain { wall_ppm, monotonic_ppm };
         let sum = self.hosts.borrow_mut().set_gain(self.agenda.now_ns(), host, fault, gain);
         let Gain { wall_ppm, monotonic_ppm } = sum;
-        self.notify_host(host, |node| Notice::ClockRate { node, wall_ppm, monotonic_ppm });
+        self.notify_host(host, |node| FaultEvent::ClockRate { node, wall_ppm, monotonic_ppm });
         self.clocks_changed(host);
         Undo::OwnRate { host }
     }
@@ -339,13 +344,13 @@ impl Core {
         }
         for (from, to) in links.iter().copied() {
             if self.net(|net, agenda| net.cut(agenda, from, to)) {
-                self.notify_link(from, to, |from, to| Notice::Cut { from, to });
+                self.notify_link(from, to, |from, to| FaultEvent::Cut { from, to });
             }
         }
         links.into_iter().map(|(from, to)| Undo::Heal { from, to }).collect()
     }
 
-    fn notify_link(&self, from: HostId, to: HostId, notice: impl Fn(NodeId, NodeId) -> Notice) {
+    fn notify_link(&self, from: HostId, to: HostId, notice: impl Fn(NodeId, NodeId) -> FaultEvent) {
         let (senders, receivers) = (self.hosts.borrow().nodes_of(from), self.hosts.borrow().nodes_of(to));
         for from in senders {
             receivers.iter().for_each(|to| self.notify(notice(from, *to)));
@@ -361,7 +366,7 @@ impl Core {
     fn notify_link_faults(&self, host: HostId) {
         let sum = self.net(|net, _| net.total_fault(host));
         let percent = |sum: u64| sum.min(100) as u32;
-        self.notify_host(host, |node| Notice::Links {
+        self.notify_host(host, |node| FaultEvent::Links {
             node,
             slower_by_ns: sum.slow_ns,
             lost_percent: percent(sum.loss_percent),
@@ -385,20 +390,20 @@ impl Core {
         // Restore first, so that observers of the outage see the disk that the host will boot from.
         let age_ns = self.disks(|disks, agenda| disks.of(host).restore(agenda.now_ns(), fault));
         self.power_off(host);
-        self.notify_host(host, |node| Notice::Restore { node, age_ns });
+        self.notify_host(host, |node| FaultEvent::Restore { node, age_ns });
         self.power_on(host);
     }
 
     fn notify_disk_faults(&self, host: HostId) {
         let (slower_by_ns, full, lies) = self.disks(|disks, _| disks.of(host).faults());
-        self.notify_host(host, |node| Notice::Disk { node, slower_by_ns, full, lies });
+        self.notify_host(host, |node| FaultEvent::Disk { node, slower_by_ns, full, lies });
     }
 }
 
 /// Returns the duration of a fault, or `None` if it is permanent.
 fn duration_ns(injection: &Injection) -> Option<u64> {
     match injection.fault.what {
-        What::ClockSlew { by_ns, at_ppm } => {
+        FaultKind::ClockSlew { by_ns, at_ppm } => {
             let ns = u128::from(by_ns.unsigned_abs()) * 1_000_000 / u128::from(non_negative(at_ppm).max(1));
             Some(u64::try_from(ns).unwrap_or(u64::MAX))
         }
@@ -415,15 +420,17 @@ fn pairs(some: &[NodeId], others: &[NodeId], both_ways: bool) -> Vec<(NodeId, No
     some.iter().flat_map(|one| each(*one)).collect()
 }
 
-fn link_fault(what: &What) -> net::LinkFault {
+fn link_fault(what: &FaultKind) -> net::LinkFault {
     let usual = net::LinkFault::default();
     match what {
-        What::SlowLink { by_ns } => net::LinkFault { slow_ns: non_negative(*by_ns), ..usual },
-        What::LosePackets { percent } => net::LinkFault { loss_percent: non_negative(*percent), ..usual },
-        What::DuplicatePackets { percent } => {
+        FaultKind::SlowLink { by_ns } => net::LinkFault { slow_ns: non_negative(*by_ns), ..usual },
+        FaultKind::LosePackets { percent } => {
+            net::LinkFault { loss_percent: non_negative(*percent), ..usual }
+        }
+        FaultKind::DuplicatePackets { percent } => {
             net::LinkFault { duplicate_percent: non_negative(*percent), ..usual }
         }
-        What::ReorderPackets { percent, by_ns } => net::LinkFault {
+        FaultKind::ReorderPackets { percent, by_ns } => net::LinkFault {
             reorder_percent: non_negative(*percent),
             reorder_ns: non_negative(*by_ns),
             ..usual
@@ -432,12 +439,12 @@ fn link_fault(what: &What) -> net::LinkFault {
     }
 }
 
-fn disk_fault(index: u32, what: &What) -> disk::DiskFault {
+fn disk_fault(index: u32, what: &FaultKind) -> disk::DiskFault {
     match what {
-        What::SlowDisk { by_ns } => disk::DiskFault::Slow { by_ns: non_negative(*by_ns) },
-        What::FullDisk => disk::DiskFault::Full,
-        What::LyingFsync => disk::DiskFault::Lying,
-        What::FailingFsync => disk::DiskFault::Failing { index },
+        FaultKind::SlowDisk { by_ns } => disk::DiskFault::Slow { by_ns: non_negative(*by_ns) },
+        FaultKind::FullDisk => disk::DiskFault::Full,
+        FaultKind::LyingFsync => disk::DiskFault::Lying,
+        FaultKind::FailingFsync => disk::DiskFault::Failing { index },
         _ => unreachable!("not a disk fault: {what:?}"),
     }
 }

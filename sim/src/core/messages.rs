@@ -2,7 +2,7 @@
 
 use super::Core;
 use crate::ids::NodeId;
-use crate::nemesis::Notice;
+use crate::nemesis::FaultEvent;
 use crate::net::{Message, MessageInfo, NEVER};
 
 impl Core {
@@ -22,7 +22,7 @@ impl Core {
         let operation = info.operation;
         let held = self.nemesis(|nemesis, _| nemesis.take_hold(from, to, operation));
         if held.is_some() {
-            self.notify(Notice::HoldMessage { from, to, operation });
+            self.notify(FaultEvent::HoldMessage { from, to, operation });
         }
         MessageInfo { held: held.map(|held| (held.fault, held.lasts_ns.unwrap_or(NEVER))), ..info }
     }

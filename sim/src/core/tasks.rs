@@ -11,7 +11,7 @@ use std::task::Poll;
 use super::Core;
 use crate::engine::TaskId;
 use crate::ids::NodeId;
-use crate::nemesis::Notice;
+use crate::nemesis::FaultEvent;
 
 impl Core {
     /// Spawns a task and returns its slot in the process and its ID, or `None` if the incarnation is dead.
@@ -48,13 +48,13 @@ impl Core {
     }
 
     pub(super) fn reboot(self: &Rc<Self>, node: NodeId) {
-        self.notify(Notice::Restart { node });
+        self.notify(FaultEvent::Restart { node });
         self.boot(node);
     }
 
     /// Ends a process. It is marked dead before its tasks are dropped, so that their destructors have no
     /// effect.
-    pub(super) fn end_process(&self, node: NodeId, notice: Notice) {
+    pub(super) fn end_process(&self, node: NodeId, notice: FaultEvent) {
         let tasks = self.hosts.borrow_mut().end(node);
         self.nemesis(|nemesis, _| nemesis.leave_all_roles(node));
         self.notify(notice);

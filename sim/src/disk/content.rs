@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::journal::Journal;
-use crate::rng::Stream;
+use crate::rng::RngStream;
 
 /// A file's data, independent of its name.
 #[derive(Default)]
@@ -113,7 +113,7 @@ impl Content {
     }
 
     /// Simulates a power loss: keeps a random prefix of the unsynced changes and may tear the last of them.
-    pub(super) fn lose_power(&mut self, rng: &mut Stream) {
+    pub(super) fn lose_power(&mut self, rng: &mut RngStream) {
         let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
             && let Some(change) = self.journal.pop_latest()

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::content::Content;
 use super::journal::Journal;
 use super::{DiskError, Result};
-use crate::rng::Stream;
+use crate::rng::RngStream;
 
 /// A file's identity, stable across renames and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -118,7 +118,7 @@ impl Directory {
 
     /// Simulates a power loss: keeps a random prefix of the unsynced directory changes, then does likewise
     /// within each file.
-    pub(super) fn lose_power(&mut self, rng: &mut Stream) {
+    pub(super) fn lose_power(&mut self, rng: &mut RngStream) {
         let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
             && let Some(change) = self.journal.pop_latest()

@@ -10,7 +10,7 @@ use super::fsync::{Fsync, FsyncOutcome, FsyncScope, Fsyncs};
 use super::{DiskError, Result};
 use crate::agenda::Agenda;
 use crate::ids::HostId;
-use crate::rng::{Concern, SeedSource, Stream};
+use crate::rng::{RngDomain, RngStream, SeedSource};
 use crate::trace::{DiskStep, Trace};
 
 /// The directory's name in traces.
@@ -28,7 +28,7 @@ pub(crate) struct Drive {
     backups: BTreeMap<u32, Backup>,
     /// Random stream that decides what survives a power loss. It is separate so that a fault does not shift
     /// later fsync latencies.
-    survival: Stream,
+    survival: RngStream,
 }
 
 /// A copy of all files.
@@ -45,10 +45,10 @@ impl Drive {
             directory: Directory::default(),
             used: 0,
             capacity: u64::MAX,
-            fsyncs: Fsyncs::new(host, seeds.stream(Concern::Disks, 2 * host.0)),
+            fsyncs: Fsyncs::new(host, seeds.stream(RngDomain::Disks, 2 * host.0)),
             faults: DiskFaults::default(),
             backups: BTreeMap::new(),
-            survival: seeds.stream(Concern::Disks, 2 * host.0 + 1),
+            survival: seeds.stream(RngDomain::Disks, 2 * host.0 + 1),
         }
     }
 

@@ -12,7 +12,7 @@ use super::directory::FileId;
 use super::{DiskError, Event, Result};
 use crate::agenda::Agenda;
 use crate::ids::HostId;
-use crate::rng::Stream;
+use crate::rng::RngStream;
 use crate::waiting::Waiter;
 
 /// Default fsync latency: the range from an idle SSD to a busy one.
@@ -22,7 +22,7 @@ const LATENCY_NS: RangeInclusive<u64> = 200_000..=1_000_000;
 pub(super) struct Fsyncs {
     host: HostId,
     latency_ns: RangeInclusive<u64>,
-    latencies: Stream,
+    latencies: RngStream,
     in_progress: BTreeMap<u32, (FsyncScope, FsyncOutcome, Rc<Completion>)>,
     begun: u32,
 }
@@ -51,7 +51,7 @@ pub(crate) struct Fsync(Rc<Completion>);
 struct Completion(RefCell<(Option<Result>, Option<Waker>)>);
 
 impl Fsyncs {
-    pub(super) fn new(host: HostId, latencies: Stream) -> Self {
+    pub(super) fn new(host: HostId, latencies: RngStream) -> Self {
         Fsyncs { host, latency_ns: LATENCY_NS, latencies, in_progress: BTreeMap::new(), begun: 0 }
     }
 

@@ -11,7 +11,7 @@ use crate::ids::NodeId;
 /// host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
-pub enum Notice {
+pub enum FaultEvent {
     /// A process was paused.
     Stop {
         node: NodeId,

@@ -4,10 +4,10 @@
 
 use crate::fault::Shape;
 use crate::ids::NodeId;
-use crate::rng::Stream;
+use crate::rng::RngStream;
 
 /// Returns the directed links that a partition cuts.
-pub(super) fn cuts(shape: Shape, group: &[NodeId], stream: &mut Stream) -> Vec<(NodeId, NodeId)> {
+pub(super) fn cuts(shape: Shape, group: &[NodeId], stream: &mut RngStream) -> Vec<(NodeId, NodeId)> {
     let mut order = group.to_vec();
     stream.shuffle(&mut order);
     match shape {
@@ -46,14 +46,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::rng::Concern;
+    use crate::rng::RngDomain;
 
     const SHAPES: [Shape; 4] = [Shape::One, Shape::Halves, Shape::Bridge, Shape::Ring];
 
     /// Returns, for each node, the nodes it can still receive from, including itself.
     fn heard(shape: Shape, size: u32, seed: u64) -> Vec<BTreeSet<u32>> {
         let group: Vec<NodeId> = (0..size).map(NodeId).collect();
-        let cuts = &cuts(shape, &group, &mut Stream::new(seed, Concern::Victims, 0));
+        let cuts = &cuts(shape, &group, &mut RngStream::new(seed, RngDomain::Victims, 0));
         let hears = |to: u32| (0..size).filter(move |from| !cuts.contains(&(NodeId(*from), NodeId(to))));
         (0..size).map(|to| hears(to).collect()).collect()
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::lognormal;
 use crate::clock::nanos;
-use crate::rng::Stream;
+use crate::rng::RngStream;
 
 /// A distribution of one-way latencies.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl Sampler {
 
     /// Draws a latency in nanoseconds. A constant latency consumes no randomness.
     #[inline]
-    pub(super) fn draw(&self, stream: &mut Stream) -> u64 {
+    pub(super) fn draw(&self, stream: &mut RngStream) -> u64 {
         match self {
             Sampler::Constant(latency) => *latency,
             Sampler::Uniform(low, number) => low + stream.below(*number),

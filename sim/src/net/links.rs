@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::latency::{Latency, Sampler};
 use crate::ids::HostId;
-use crate::rng::{Concern, SeedSource, Stream};
+use crate::rng::{RngDomain, RngStream, SeedSource};
 
 /// Latency between processes on the same host.
 const LOOPBACK: Latency = Latency::Constant(Duration::from_micros(20));
@@ -59,9 +59,9 @@ struct Link {
     latency: Option<Sampler>,
     /// Number of active cuts.
     cuts: u32,
-    latencies: Stream,
+    latencies: RngStream,
     /// Random stream for faults, created on first use. It is separate so that faults do not shift latencies.
-    fault_rng: Option<Stream>,
+    fault_rng: Option<RngStream>,
     /// Connection ends that send over this link.
     ends: Vec<u32>,
 }
@@ -98,7 +98,7 @@ impl Links {
             return link;
         }
         assert!(from.0 < 1 << 15 && to.0 < 1 << 15, "too many hosts");
-        let latencies = self.seeds.stream(Concern::Network, stream_number(from, to));
+        let latencies = self.seeds.stream(RngDomain::Network, stream_number(from, to));
         let latency = (from == to).then(|| self.loopback.clone());
         let link = LinkId(self.links.len() as u32);
         self.links.push(Link { from, to, latency, cuts: 0, latencies, fault_rng: None, ends: Vec::new() });
@@ -244,9 +244,9 @@ impl Links {
 }
 
 impl Link {
-    fn fault_rng(&mut self, seeds: &SeedSource) -> &mut Stream {
+    fn fault_rng(&mut self, seeds: &SeedSource) -> &mut RngStream {
         let part = stream_number(self.from, self.to) | 1;
-        self.fault_rng.get_or_insert_with(|| seeds.stream(Concern::Network, part))
+        self.fault_rng.get_or_insert_with(|| seeds.stream(RngDomain::Network, part))
     }
 }
 

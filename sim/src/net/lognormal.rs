@@ -4,7 +4,7 @@
 //! scaled to be 1 at the 99th percentile. The quantiles of `t` are tabulated and the powers are precomputed
 //! in fixed point, so a draw costs one random number and one interpolation.
 
-use crate::rng::Stream;
+use crate::rng::RngStream;
 
 /// Number of quantiles per octave. Each octave halves the remaining tail probability.
 const STEPS: usize = 4;
@@ -37,7 +37,7 @@ pub(super) fn table(median: u64, p99: u64) -> Table {
     [std::array::from_fn(below), std::array::from_fn(above)]
 }
 
-pub(super) fn draw(table: &Table, stream: &mut Stream) -> u64 {
+pub(super) fn draw(table: &Table, stream: &mut RngStream) -> u64 {
     let random = stream.between(0, u64::MAX);
     let side = &table[(random >> 63) as usize];
     // Treat the remaining bits as a tail probability: leading zeros select the octave, the rest a position in
@@ -81,12 +81,12 @@ fn exp2(number: u128) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Concern;
+    use crate::rng::RngDomain;
 
     #[test]
     fn half_are_below_the_median_and_one_of_a_hundred_above_the_99th_percentile() {
         let table = table(1_000_000, 20_000_000);
-        let mut stream = Stream::new(1, Concern::Network, 0);
+        let mut stream = RngStream::new(1, RngDomain::Network, 0);
         let mut draws: Vec<u64> = (0..100_000).map(|_| draw(&table, &mut stream)).collect();
         draws.sort_unstable();
         let share = |limit| draws.partition_point(|draw| *draw <= limit);
@@ -101,7 +101,7 @@ mod tests {
     fn the_same_on_every_machine() {
         let table = table(1_000_000, 20_000_000);
         assert_eq!([table[0][24], table[1][24], table[1][64]], [44_458, 22_493_135, 262_268_003]);
-        let mut stream = Stream::new(7, Concern::Network, 3);
+        let mut stream = RngStream::new(7, RngDomain::Network, 3);
         let draws: Vec<u64> = (0..4).map(|_| draw(&table, &mut stream)).collect();
         assert_eq!(draws, [1_948_314, 1_398_047, 2_283_652, 170_001]);
     }

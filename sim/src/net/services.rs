@@ -11,7 +11,7 @@ use std::task::Poll;
 use super::{Disconnected, Endpoint, NO_INDEX, Network};
 use crate::agenda::Agenda;
 use crate::ids::NodeId;
-use crate::rng::Stream;
+use crate::rng::RngStream;
 use crate::waiting::{Caller, Waiter};
 
 /// A handle to a bound service.
@@ -110,7 +110,7 @@ impl Services {
         self.services[place as usize].ignores_endings
     }
 
-    pub(super) fn shuffle(&mut self, node: NodeId, stream: &mut Stream) {
+    pub(super) fn shuffle(&mut self, node: NodeId, stream: &mut RngStream) {
         for place in self.of(node) {
             let service = &mut self.services[place as usize];
             if service.is_inbox {

@@ -34,7 +34,7 @@ const NAMES: [&str; 2] = ["client", "server"];
 const ADDRESSES: [&str; 2] = ["10.9.0.1", "10.9.0.2"];
 /// The MAC addresses of both interfaces, and an unused one.
 const CARDS: [&str; 2] = ["02:00:00:00:00:0a", "02:00:00:00:00:0b"];
-const NOBODY: &str = "02:00:00:00:00:0f";
+const UNUSED_MAC: &str = "02:00:00:00:00:0f";
 
 /// A pair of namespaces, removed on drop.
 struct Cable {
@@ -147,7 +147,7 @@ impl Hosts for Namespaces {
             Cut::Back(lasts) => (1, lasts),
         };
         let namespace = self.cable.namespaces[side].clone();
-        assert!(aim(&namespace, side, NOBODY), "a cable can be cut");
+        assert!(aim(&namespace, side, UNUSED_MAC), "a cable can be cut");
         if lasts < FOR_EVER {
             thread::spawn(move || {
                 thread::sleep(lasts);

@@ -6,7 +6,7 @@ use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::fault::{Fault, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use fencepost_sim::{ConnectError, Connection, Disconnected, Keepalive, Message, Node, NodeId, Probe, World};
 
 use super::{Cut, Hosts, Later, Socket, ms};
@@ -70,9 +70,9 @@ fn fault(cut: Cut) -> Fault {
         Cut::Back(lasts) => ("server", "client", lasts),
     };
     Fault {
-        what: What::Cut { to: Target::Node(to.to_owned()), both_ways: false },
+        what: FaultKind::Cut { to: Target::Node(to.to_owned()), both_ways: false },
         target: Target::Node(from.to_owned()),
-        when: When::Event { name: "mishap".to_owned(), occurrence: 1, after_ns: 0 },
+        when: Trigger::Event { name: "mishap".to_owned(), occurrence: 1, after_ns: 0 },
         lasts_ns: Some(lasts.as_nanos() as i64),
     }
 }

@@ -9,7 +9,7 @@ use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::fault::{Fault, PauseCause, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use fencepost_sim::{Connection, Inbox, Incoming, Latency, Message, Node, NodeId, Probe, World};
 
 /// A message.
@@ -95,7 +95,7 @@ impl Stage {
         })
     }
 
-    pub fn fault(mut self, what: What, target: Target, when: When, lasts: Option<Duration>) -> Self {
+    pub fn fault(mut self, what: FaultKind, target: Target, when: Trigger, lasts: Option<Duration>) -> Self {
         self.world.add_faults(&[fault(what, target, when, lasts)]);
         self
     }
@@ -140,16 +140,16 @@ pub fn ns(duration: Duration) -> i64 {
     duration.as_nanos() as i64
 }
 
-pub fn fault(what: What, target: Target, when: When, lasts: Option<Duration>) -> Fault {
+pub fn fault(what: FaultKind, target: Target, when: Trigger, lasts: Option<Duration>) -> Fault {
     Fault { what, target, when, lasts_ns: lasts.map(ns) }
 }
 
-pub fn pause() -> What {
-    What::Pause { cause: PauseCause::Gc }
+pub fn pause() -> FaultKind {
+    FaultKind::Pause { cause: PauseCause::Gc }
 }
 
-pub fn cut(to: &str) -> What {
-    What::Cut { to: node(to), both_ways: false }
+pub fn cut(to: &str) -> FaultKind {
+    FaultKind::Cut { to: node(to), both_ways: false }
 }
 
 pub fn node(name: &str) -> Target {
@@ -160,16 +160,16 @@ pub fn role(name: &str) -> Target {
     Target::Role(name.to_owned())
 }
 
-pub fn at(time: Duration) -> When {
-    When::Time { ns: ns(time) }
+pub fn at(time: Duration) -> Trigger {
+    Trigger::Time { ns: ns(time) }
 }
 
-pub fn point(name: &str, passing: i64) -> When {
-    When::Point { name: name.to_owned(), passing }
+pub fn point(name: &str, passing: i64) -> Trigger {
+    Trigger::Point { name: name.to_owned(), passing }
 }
 
-pub fn event(name: &str, occurrence: i64, after: Duration) -> When {
-    When::Event { name: name.to_owned(), occurrence, after_ns: ns(after) }
+pub fn event(name: &str, occurrence: i64, after: Duration) -> Trigger {
+    Trigger::Event { name: name.to_owned(), occurrence, after_ns: ns(after) }
 }
 
 pub fn for_ms(time: u64) -> Option<Duration> {

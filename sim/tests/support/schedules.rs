@@ -2,59 +2,59 @@
 
 use std::ops::Range;
 
-use fencepost_sim::fault::{Fault, PauseCause, Shape, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Shape, Share, Target, Trigger};
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::{ms, ns, secs};
 
 /// Every kind of fault, with a range for each parameter.
-pub fn kinds() -> Vec<What<Range<i64>>> {
+pub fn kinds() -> Vec<FaultKind<Range<i64>>> {
     let (step, rate) = (-ns(secs(10))..ns(secs(10)), -900_000..900_000);
     let (short, percent) = (ns(ms(1))..ns(ms(300)), 0..101);
-    let somebody = || Target::Role("replaced by one that is drawn".to_owned());
+    let placeholder = || Target::Role("replaced by one that is drawn".to_owned());
     vec![
-        What::Pause { cause: PauseCause::Gc },
-        What::Pause { cause: PauseCause::VmSteal },
-        What::Busy,
-        What::Terminate,
-        What::Kill,
-        What::PowerOff,
-        What::ClockStep { by_ns: step.clone() },
-        What::ClockRate { wall_ppm: rate.clone(), monotonic_ppm: rate.clone() },
-        What::ClockRamp { to_ppm: rate, over_ns: short.clone() },
-        What::ClockSlew { by_ns: -ns(ms(200))..ns(ms(200)), at_ppm: 1..500_000 },
-        What::ClockStrobe { by_ns: step, every_ns: short.clone() },
-        What::HoldMessage { to: somebody() },
-        What::Cut { to: somebody(), both_ways: true },
-        What::Cut { to: somebody(), both_ways: false },
-        What::Isolate,
-        What::Flap { every_ns: short.clone() },
-        What::Partition { shape: Shape::One },
-        What::Partition { shape: Shape::Halves },
-        What::Partition { shape: Shape::Bridge },
-        What::Partition { shape: Shape::Ring },
-        What::SlowLink { by_ns: short.clone() },
-        What::LosePackets { percent: percent.clone() },
-        What::DuplicatePackets { percent: percent.clone() },
-        What::ReorderPackets { percent, by_ns: short.clone() },
-        What::SlowDisk { by_ns: short },
-        What::FullDisk,
-        What::LyingFsync,
-        What::FailingFsync,
-        What::RestoreBackup,
+        FaultKind::Pause { cause: PauseCause::Gc },
+        FaultKind::Pause { cause: PauseCause::VmSteal },
+        FaultKind::Busy,
+        FaultKind::Terminate,
+        FaultKind::Kill,
+        FaultKind::PowerOff,
+        FaultKind::ClockStep { by_ns: step.clone() },
+        FaultKind::ClockRate { wall_ppm: rate.clone(), monotonic_ppm: rate.clone() },
+        FaultKind::ClockRamp { to_ppm: rate, over_ns: short.clone() },
+        FaultKind::ClockSlew { by_ns: -ns(ms(200))..ns(ms(200)), at_ppm: 1..500_000 },
+        FaultKind::ClockStrobe { by_ns: step, every_ns: short.clone() },
+        FaultKind::HoldMessage { to: placeholder() },
+        FaultKind::Cut { to: placeholder(), both_ways: true },
+        FaultKind::Cut { to: placeholder(), both_ways: false },
+        FaultKind::Isolate,
+        FaultKind::Flap { every_ns: short.clone() },
+        FaultKind::Partition { shape: Shape::One },
+        FaultKind::Partition { shape: Shape::Halves },
+        FaultKind::Partition { shape: Shape::Bridge },
+        FaultKind::Partition { shape: Shape::Ring },
+        FaultKind::SlowLink { by_ns: short.clone() },
+        FaultKind::LosePackets { percent: percent.clone() },
+        FaultKind::DuplicatePackets { percent: percent.clone() },
+        FaultKind::ReorderPackets { percent, by_ns: short.clone() },
+        FaultKind::SlowDisk { by_ns: short },
+        FaultKind::FullDisk,
+        FaultKind::LyingFsync,
+        FaultKind::FailingFsync,
+        FaultKind::RestoreBackup,
     ]
 }
 
 /// Generates one of these kinds with concrete parameters.
-pub fn whats(kinds: Vec<What<Range<i64>>>) -> impl Strategy<Value = What> {
+pub fn whats(kinds: Vec<FaultKind<Range<i64>>>) -> impl Strategy<Value = FaultKind> {
     (select(kinds), targets()).prop_flat_map(|(kind, other)| {
         let mut ranges = Vec::new();
         kind.map(&mut |range| ranges.push(range.clone()));
         ranges.prop_map(move |numbers| {
             let mut numbers = numbers.into_iter();
             let mut what = kind.map(&mut |_| numbers.next().expect("a number for each range"));
-            if let What::HoldMessage { to } | What::Cut { to, .. } = &mut what {
+            if let FaultKind::HoldMessage { to } | FaultKind::Cut { to, .. } = &mut what {
                 *to = other.clone();
             }
             what
@@ -75,12 +75,12 @@ pub fn targets() -> impl Strategy<Value = Target> {
     ]
 }
 
-fn whens() -> impl Strategy<Value = When> {
+fn whens() -> impl Strategy<Value = Trigger> {
     let points = prop_oneof![Just("ask"), Just("serve")];
     prop_oneof![
-        2 => (0..3_000u64).prop_map(|time| When::Time { ns: ns(ms(time)) }),
-        1 => (points, 1..10i64).prop_map(|(name, passing)| When::Point { name: name.to_owned(), passing }),
-        1 => (1..10i64, 0..200u64).prop_map(|(occurrence, after)| When::Event {
+        2 => (0..3_000u64).prop_map(|time| Trigger::Time { ns: ns(ms(time)) }),
+        1 => (points, 1..10i64).prop_map(|(name, passing)| Trigger::Point { name: name.to_owned(), passing }),
+        1 => (1..10i64, 0..200u64).prop_map(|(occurrence, after)| Trigger::Event {
             name: "round".to_owned(),
             occurrence,
             after_ns: ns(ms(after)),
@@ -89,7 +89,7 @@ fn whens() -> impl Strategy<Value = When> {
 }
 
 /// Generates a bounded number of faults of these kinds.
-pub fn schedules(kinds: Vec<What<Range<i64>>>, most: usize) -> impl Strategy<Value = Vec<Fault>> {
+pub fn schedules(kinds: Vec<FaultKind<Range<i64>>>, most: usize) -> impl Strategy<Value = Vec<Fault>> {
     let lasts = proptest::option::weighted(0.9, (0..1_500u64).prop_map(|time| ns(ms(time))));
     let fault = (whats(kinds), targets(), whens(), lasts);
     let fault = fault.prop_map(|(what, target, when, lasts_ns)| Fault { what, target, when, lasts_ns });

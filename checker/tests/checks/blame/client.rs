@@ -21,7 +21,7 @@ fn rule_7_no_check() {
 fn rule_7_no_check_since_the_read_despite_a_pause() {
     let mut story = Story::new();
     story.checks(5, A, 1, true);
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.late_write();
     assert_eq!(
         verdict(&story, FindingKind::LostDebit),
@@ -33,7 +33,7 @@ fn rule_7_no_check_since_the_read_despite_a_pause() {
 #[test]
 fn rule_7_a_failed_check_is_ignored() {
     let mut story = Story::new();
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.checks(12_900, A, 1, false);
     story.late_write();
     assert_eq!(verdict(&story, FindingKind::LostDebit), bug(A, ClientBug::IgnoredCheck));
@@ -60,7 +60,7 @@ fn rule_7_a_computation_of_its_own_is_no_pause() {
 #[test]
 fn rule_7_acts_after_it_learnt_of_the_loss() {
     let mut story = Story::new();
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.checks(400, A, 1, true);
     story.learns(12_900, A, 1);
     story.late_write();
@@ -156,10 +156,10 @@ fn rule_7_no_lock_at_all() {
 fn an_older_renewal_does_not_shorten_the_deadline() {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    let old = story.is_renewing(3_000, A, 1);
+    let old = story.start_renewal(3_000, A, 1);
     story.renews(6_000, A, 1);
     // The response was delayed.
-    story.is_told(7_000, &old, 13_000, None);
+    story.acknowledge_grant(7_000, &old, 13_000, None);
     story.reads(8_000, A, 1, &[]);
     story.expires(16_002, 1);
     story.takes(16_100, B, 2);
@@ -170,9 +170,9 @@ fn an_older_renewal_does_not_shorten_the_deadline() {
     // A second later, the deadline has passed.
     let mut story = Story::new();
     story.takes(0, A, 1);
-    let old = story.is_renewing(3_000, A, 1);
+    let old = story.start_renewal(3_000, A, 1);
     story.renews(6_000, A, 1);
-    story.is_told(7_000, &old, 13_000, None);
+    story.acknowledge_grant(7_000, &old, 13_000, None);
     story.expires(16_002, 1);
     story.takes(16_100, B, 2);
     story.ceases(16_500, A, 1);
@@ -186,7 +186,7 @@ fn a_rejected_renewal_signals_the_loss_without_a_lost_entry() {
     story.reads(10, A, 1, &[]);
     story.expires(10_001, 1);
     story.checks(9_000, A, 1, true);
-    story.is_stopped(9_100, 12_000, A);
+    story.pause_between(9_100, 12_000, A);
     story.takes(11_000, B, 2);
     story.writes(11_500, B, 2, (0, 1), &[2]);
     let renewal = story.op(A, F::Renew, 1);
@@ -205,7 +205,7 @@ fn a_renewal_clears_a_failed_check() {
     story.renews(5_100, A, 1);
     story.expires(15_102, 1);
     story.checks(15_000, A, 1, true);
-    story.is_stopped(15_050, 17_900, A);
+    story.pause_between(15_050, 17_900, A);
     story.takes(16_000, B, 2);
     story.writes(17_000, B, 2, (0, 1), &[2]);
     story.writes(18_000, A, 1, (0, 2), &[1]);

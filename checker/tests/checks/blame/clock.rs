@@ -14,7 +14,7 @@ fn rule_8_a_clock_that_runs_slow() {
     let op = story.asks(0, A, 1);
     story.granted(1, &op);
     // Ten seconds of its clock are twenty of true time.
-    story.is_told(2, &op, 20_000, Some(1));
+    story.acknowledge_grant(2, &op, 20_000, Some(1));
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     story.writes(12_000, B, 2, (0, 1), &[2]);

@@ -162,7 +162,7 @@ fn a_response_after_the_deadline_excuses_until_the_first_due_check() {
         let op = story.asks(0, A, 1);
         story.granted(1, &op);
         story.expires(10_001, 1);
-        story.is_told(10_500, &op, 10_000, Some(1));
+        story.acknowledge_grant(10_500, &op, 10_000, Some(1));
         story.takes(11_000, B, 2);
         story
     };

@@ -76,7 +76,7 @@ fn an_instantaneous_request_is_not_in_flight() {
         story.checks(500, A, 1, true);
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
-        story.is_stopped(1_000, 4_000, A);
+        story.pause_between(1_000, 4_000, A);
         let read = story.op(A, F::Read, 1);
         story.tell(12_000, Event::Invoke(read.clone()));
         story.tell(answered, Event::Fail(read));

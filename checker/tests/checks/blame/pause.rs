@@ -11,7 +11,7 @@ use crate::verdict::*;
 fn rule_8_a_pause_between_check_and_write() {
     let mut story = Story::new();
     story.checks(400, A, 1, true);
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.late_write();
     let analysis = story.analyse();
     for kind in HARM {
@@ -24,7 +24,7 @@ fn rule_8_a_pause_between_check_and_write() {
 fn rule_8_a_timer_cannot_fire_while_its_process_is_paused() {
     let mut story = Story::new();
     story.habits(A).check = CheckDepth::Timer;
-    story.is_stopped(500, 12_999, A);
+    story.pause_between(500, 12_999, A);
     story.late_write();
     assert_eq!(verdict(&story, FindingKind::LostDebit), holder(PAUSE));
 }
@@ -32,7 +32,7 @@ fn rule_8_a_timer_cannot_fire_while_its_process_is_paused() {
 #[test]
 fn a_pause_before_the_deadline_excuses_nothing() {
     let mut story = overstayer(12_000);
-    story.is_stopped(100, 101, A);
+    story.pause_between(100, 101, A);
     assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
 }
 
@@ -42,7 +42,7 @@ fn a_pause_excuses_as_much_as_it_lasted() {
         [(8_000, holder(PAUSE)), (2_000, holder(PAUSE)), (1_999, bug(A, ClientBug::Overstayed))]
     {
         let mut story = overstayer(12_000);
-        story.is_stopped(1_000, 1_000 + stopped, A);
+        story.pause_between(1_000, 1_000 + stopped, A);
         assert_eq!(overlap(&story), expected, "stopped for {stopped} ms, 2 s late");
     }
 }
@@ -50,8 +50,8 @@ fn a_pause_excuses_as_much_as_it_lasted() {
 #[test]
 fn two_short_pauses_excuse_together() {
     let mut story = overstayer(12_000);
-    story.is_stopped(1_000, 2_000, A);
-    story.is_stopped(10_500, 11_500, A);
+    story.pause_between(1_000, 2_000, A);
+    story.pause_between(10_500, 11_500, A);
     assert_eq!(overlap(&story), holder(PAUSE));
 }
 
@@ -59,7 +59,7 @@ fn two_short_pauses_excuse_together() {
 fn a_pause_before_the_last_renewal_excuses_nothing() {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    story.is_stopped(100, 4_000, A);
+    story.pause_between(100, 4_000, A);
     story.renews(4_000, A, 1);
     story.expires(14_002, 1);
     story.takes(15_000, B, 2);
@@ -77,7 +77,7 @@ fn a_timer_is_excused_only_at_its_deadline() {
         for depth in [CheckDepth::Timer, CheckDepth::None] {
             let mut story = overstayer(12_000);
             story.habits(A).check = depth;
-            story.is_stopped(from, to, A);
+            story.pause_between(from, to, A);
             assert_eq!(overlap(&story), expected, "{depth:?}, stopped from {from} to {to}");
         }
     }
@@ -91,7 +91,7 @@ fn a_belief_shares_the_excuse_of_its_late_request() {
         story.takes(0, A, 1);
         story.checks(9_900, A, 1, true);
         if is_stopped {
-            story.is_stopped(9_950, 10_500, A);
+            story.pause_between(9_950, 10_500, A);
         }
         let write = story.sends(if is_stopped { 10_500 } else { 9_999 }, A, 1, 0, &[1]);
         story.expires(10_001, 1);
@@ -112,7 +112,7 @@ fn a_pause_excuses_both_the_write_and_the_release_that_follow_it() {
         story.takes(0, A, 1);
         story.reads(10, A, 1, &[]);
         story.checks(9_999, A, 1, true);
-        story.is_stopped(9_999, 13_000, A);
+        story.pause_between(9_999, 13_000, A);
         story.expires(10_001, 1);
         story.takes(11_000, B, 2);
         story.writes(12_000, B, 2, (0, 1), &[2]);
@@ -126,9 +126,9 @@ fn a_pause_excuses_both_the_write_and_the_release_that_follow_it() {
 #[test]
 fn a_response_that_does_not_extend_the_deadline_changes_nothing() {
     let mut story = overstayer(12_000);
-    story.is_stopped(1_000, 4_000, A);
+    story.pause_between(1_000, 4_000, A);
     let renewal = story.op(A, F::Renew, 1);
     story.tell(5_000, Event::Invoke(renewal.clone()));
-    story.is_told(5_002, &renewal, 10_000, None);
+    story.acknowledge_grant(5_002, &renewal, 10_000, None);
     assert_eq!(overlap(&story), holder(PAUSE), "its time still runs from 0");
 }

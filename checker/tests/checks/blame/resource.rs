@@ -17,7 +17,7 @@ fn rule_5_tokens_that_do_not_order_the_grants() {
         story.lock().tokens = origin;
         story.tokens_come_with_grants = origin == TokenOrigin::WithGrant;
         story.takes(0, A, 7);
-        story.is_stopped(500, 12_500, A);
+        story.pause_between(500, 12_500, A);
         story.expires(10_001, 7);
         story.takes(11_000, B, 2);
         story.writes(12_200, B, 2, (0, 1), &[2]);
@@ -36,7 +36,7 @@ fn rule_5_tokens_that_do_not_order_the_grants() {
 #[test]
 fn rule_6_a_fence_lets_a_smaller_token_through() {
     let mut story = Story::fenced(FenceMode::Write);
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.checks(400, A, 1, true);
     story.late_write();
     let analysis = story.analyse();

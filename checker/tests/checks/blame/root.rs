@@ -24,7 +24,7 @@ fn takes_other(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let ttl_ns = Some(LEASE_MS * MS);
     let tenure = Tenure { server: SERVER, lock, hold: Hold(hold), token: Some(hold), ttl_ns, by };
     story.tell(t + 1, Event::Grant(tenure));
-    story.is_told(t + 2, &op, t + LEASE_MS, Some(hold));
+    story.acknowledge_grant(t + 2, &op, t + LEASE_MS, Some(hold));
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_service_that_applies_a_shorter_ttl_than_it_reports_ends_a_tenure_early() {
         1,
         Event::Grant(Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: Some(1), ttl_ns, by }),
     );
-    story.is_told(2, &op, LEASE_MS, Some(1));
+    story.acknowledge_grant(2, &op, LEASE_MS, Some(1));
     story.expires(4_002, 1);
     story.takes(5_000, B, 2);
     story.ceases(6_000, A, 1);

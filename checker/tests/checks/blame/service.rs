@@ -41,7 +41,7 @@ fn rule_1_an_extension_without_owner_check_takes_anothers_lock_for_its_own() {
     let by = By { op: Some(renewal.op), hold: Some(Hold(1)) };
     let (server, lock, hold) = (SERVER, LOCK, Hold(2));
     story.tell(11_501, Event::Renew(Tenure { server, lock, hold, token: None, ttl_ns: Some(MS), by }));
-    story.is_told(11_502, &renewal, 21_500, None);
+    story.acknowledge_grant(11_502, &renewal, 21_500, None);
     story.releases(12_000, A, 1);
 
     let analysis = story.analyse();
@@ -79,7 +79,7 @@ fn a_takeover_after_expiry_is_not_a_bug() {
     let takeover = story.asks(11_000, B, 2);
     story.ends(11_001, 1, EndCause::Deleted, By { op: Some(takeover.op), hold: takeover.hold });
     story.granted(11_001, &takeover);
-    story.is_told(11_002, &takeover, 21_000, Some(2));
+    story.acknowledge_grant(11_002, &takeover, 21_000, Some(2));
     story.releases(12_000, A, 1);
     assert_eq!(verdict(&story, FindingKind::Overlap), bug(A, ClientBug::Overstayed));
 }
@@ -165,7 +165,7 @@ fn rule_3_alone_for_a_holder_that_is_in_time_by_its_own_clock() {
 #[test]
 fn rule_3_alone_for_a_holder_paused_within_its_lease() {
     let node = node_of(A);
-    let stop = |story: &mut Story| story.is_stopped(900, 1_900, A);
+    let stop = |story: &mut Story| story.pause_between(900, 1_900, A);
     let step = |story: &mut Story| story.nemesis(500, Nemesis::ClockStep { node, by_ns: -1 });
     for trouble in [&stop as &dyn Fn(&mut Story), &step] {
         let mut story = clock_step_at_the_service();
@@ -233,7 +233,7 @@ fn an_unacknowledged_lease_does_not_shorten_the_next_one() {
     story.expires(10_001, 1);
     let again = Op { hold: Some(Hold(2)), ..first };
     story.granted(10_100, &again);
-    story.is_told(10_101, &again, 20_100, Some(2));
+    story.acknowledge_grant(10_101, &again, 20_100, Some(2));
     story.ends(10_110, 2, EndCause::Forgotten, By::default());
     story.takes(11_000, B, 3);
     story.ceases(12_000, A, 2);

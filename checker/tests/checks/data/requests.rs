@@ -93,7 +93,7 @@ fn a_read_in_an_earlier_tenure_of_the_same_grant_predates_the_lock() {
     assert_eq!((found.rule, found.blame), (7, wrong), "its deadline is over");
     let renewal = story.op(A, F::Renew, 1);
     story.tell(12_010, Event::Invoke(renewal.clone()));
-    story.is_told(12_012, &renewal, 22_010, None);
+    story.acknowledge_grant(12_012, &renewal, 22_010, None);
     assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), bug(A, ClientBug::ReadBeforeLock));
 }
 
@@ -200,7 +200,7 @@ fn a_write_held_past_an_early_end_is_late_but_one_merely_in_flight_is_not() {
 fn takes_for_20_s(story: &mut Story, t: u64, worker: WorkerId, hold: u64) {
     let op = story.asks(t, worker, hold);
     story.granted(t + 1, &op);
-    story.is_told(t + 2, &op, t + 20_000, Some(hold));
+    story.acknowledge_grant(t + 2, &op, t + 20_000, Some(hold));
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
     story.releases(11_200, B, 2);
     let op = story.asks(12_000, A, 1);
     story.granted(12_001, &op);
-    story.is_told(12_002, &op, 22_000, None);
+    story.acknowledge_grant(12_002, &op, 22_000, None);
     story.applied(12_500, &write, 2);
     story.acknowledged(12_501, &write);
     let found = first(&story, FindingKind::DestroyedUpdate);

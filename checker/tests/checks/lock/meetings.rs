@@ -177,7 +177,7 @@ fn an_acknowledgement_before_its_grant_is_false() {
     for (granted, is_wrong) in [(1_000, true), (2, false)] {
         let mut story = Story::new();
         let op = story.asks(0, A, 1);
-        story.is_told(5, &op, 10_000, Some(1));
+        story.acknowledge_grant(5, &op, 10_000, Some(1));
         story.granted(granted, &op);
         story.expires(11_000, 1);
         story.takes(11_000, B, 2);

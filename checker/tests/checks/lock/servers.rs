@@ -11,7 +11,7 @@ fn a_demoted_primary_that_still_acknowledges_is_a_second_authority() {
     story.takes(0, A, 1);
     let op = story.asks(3_000, B, 2);
     story.granted_by(3_001, &op, OTHER_SERVER);
-    story.is_told(3_002, &op, 13_000, Some(2));
+    story.acknowledge_grant(3_002, &op, 13_000, Some(2));
     story.renews(4_000, A, 1);
     // The old primary learns of its demotion.
     story.authority(7_000, 1, SERVER, false);
@@ -69,13 +69,13 @@ fn recorded_availability_overrides_the_majority_rule() {
             story.tell(4_000, block(false));
         }
         story.granted_by(5_000, &op, OTHER_SERVER);
-        story.is_told(5_000, &op, 15_000, Some(2));
+        story.acknowledge_grant(5_000, &op, 15_000, Some(2));
         story.ceases(6_000, B, 2);
         let (cause, by) = (EndCause::Expired, By::default());
         story.tell(6_000, Event::End(End { server: OTHER_SERVER, lock: LOCK, hold: Hold(2), cause, by }));
         let op = story.asks(7_000, A, 3);
         story.granted_by(8_000, &op, OTHER_SERVER);
-        story.is_told(8_000, &op, 18_000, Some(3));
+        story.acknowledge_grant(8_000, &op, 18_000, Some(3));
         story.analyse().times.stuck_ns / MS
     };
     // 1 ms until A's acquire completes, plus 2 s in which the only server is dead.

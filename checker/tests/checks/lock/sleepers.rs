@@ -11,7 +11,7 @@ fn sleeper() -> Story {
     story.takes(0, A, 1);
     story.reads(10, A, 1, &[]);
     story.checks(400, A, 1, true);
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     story.releases(12_300, B, 2);
@@ -123,7 +123,7 @@ fn a_checked_request_does_not_undo_an_unchecked_one() {
     // After waking, it reads, checks and reads again, so it has acted.
     let mut story = Story::new();
     story.takes(0, A, 1);
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     story.releases(12_000, B, 2);
@@ -135,7 +135,7 @@ fn a_checked_request_does_not_undo_an_unchecked_one() {
     // In the opposite order, the check comes first.
     let mut story = Story::new();
     story.takes(0, A, 1);
-    story.is_stopped(500, 12_500, A);
+    story.pause_between(500, 12_500, A);
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     story.releases(12_000, B, 2);

@@ -69,7 +69,7 @@ fn a_takeover_is_early_until_the_lease_is_over() {
         let takeover = story.asks(taken - 1, B, 2);
         story.ends(taken, 1, EndCause::Deleted, By { op: Some(takeover.op), hold: takeover.hold });
         story.granted(taken, &takeover);
-        story.is_told(taken + 1, &takeover, 20_000, Some(2));
+        story.acknowledge_grant(taken + 1, &takeover, 20_000, Some(2));
         story.ceases(12_000, A, 1);
         assert_eq!((overlap(&story), also(&story)), (expected, beside), "taken at {taken}");
     }
@@ -130,7 +130,7 @@ fn a_token_in_the_response_identifies_a_stale_write() {
         let op = story.asks(11_000, B, 2);
         story.granted(11_001, &op);
         if is_told {
-            story.is_told(11_002, &op, 21_000, Some(2));
+            story.acknowledge_grant(11_002, &op, 21_000, Some(2));
         }
         story.writes(12_000, A, 1, (0, 1), &[1]);
         let counts = story.analyse().counts;
@@ -182,7 +182,7 @@ fn told_again(told: u64) -> Story {
     story.takes(0, A, 1);
     story.expires(10_001, 1);
     let op = takes_again(&mut story, 20_000);
-    story.is_told(told, &op, 30_000, None);
+    story.acknowledge_grant(told, &op, 30_000, None);
     story.expires(30_001, 1);
     story.takes(31_000, B, 2);
     story.ceases(32_000, A, 1);
@@ -236,7 +236,7 @@ fn a_server_that_grants_is_alive_whether_or_not_its_restart_was_recorded() {
         if is_heard {
             let other = story.asks(3_000, C, 3);
             story.granted(3_001, &other);
-            story.is_told(3_001, &other, 13_000, Some(3));
+            story.acknowledge_grant(3_001, &other, 13_000, Some(3));
             story.releases(3_100, C, 3);
         }
         story.ceases(5_000, B, 9);
@@ -279,7 +279,7 @@ fn a_revived_tenure_that_overlaps_and_ends_at_once_was_cut_short() {
     // It does not expire.
     let tenure = Tenure { server: SERVER, lock: LOCK, hold: Hold(1), token: Some(1), ttl_ns: None, by };
     story.tell(1, Event::Grant(tenure));
-    story.is_told(2, &op, 20_000, Some(1));
+    story.acknowledge_grant(2, &op, 20_000, Some(1));
     story.expires(10_001, 1);
     story.takes(10_002, B, 2);
     story.authority(10_012, 1, SERVER, true);
@@ -305,7 +305,7 @@ fn an_immediately_lost_grant_explains_only_anomalies_during_another_tenure() {
         let op = story.asks(5_000, B, 2);
         story.granted(5_001, &op);
         story.ends(5_001, 2, EndCause::Forgotten, By::default());
-        story.is_told(5_002, &op, 15_000, Some(2));
+        story.acknowledge_grant(5_002, &op, 15_000, Some(2));
         story.writes(11_000, B, 2, (0, 2), &[2]);
         assert_eq!(verdict(&story, FindingKind::DestroyedUpdate), expected, "A's write lands at {lands}");
     }

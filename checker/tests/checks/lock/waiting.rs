@@ -12,7 +12,7 @@ fn a_dead_holder_keeps_a_waiter_stuck() {
     let wait = story.asks(2_000, B, 2);
     story.expires(10_001, 1);
     story.granted(10_500, &wait);
-    story.is_told(10_502, &wait, 20_500, Some(2));
+    story.acknowledge_grant(10_502, &wait, 20_500, Some(2));
     story.asks(11_000, C, 3);
     let analysis = story.analyse();
     let times = analysis.times;
@@ -28,7 +28,7 @@ fn a_dead_holder_keeps_a_waiter_stuck() {
 fn a_paused_holder_blocks_a_waiter() {
     let mut story = Story::new();
     story.takes(0, A, 1);
-    story.is_stopped(1_000, 4_000, A);
+    story.pause_between(1_000, 4_000, A);
     let wait = story.asks(2_000, B, 2);
     story.tell(9_000, Event::Fail(wait));
     let times = story.analyse().times;
@@ -105,7 +105,7 @@ fn lock_delay_keeps_a_waiter_stuck_without_an_owner() {
     story.tell(10_001, block(true));
     story.tell(25_001, block(false));
     story.granted(26_000, &wait);
-    story.is_told(26_000, &wait, 36_000, Some(2));
+    story.acknowledge_grant(26_000, &wait, 36_000, Some(2));
     let analysis = story.analyse();
     let times = analysis.times;
     assert_eq!((times.longest_stuck_ns, times.longest_stuck_from_ns), (15_000 * MS, Some(10_001 * MS)));

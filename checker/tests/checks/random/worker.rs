@@ -265,17 +265,17 @@ impl World {
     }
 
     pub(super) fn send_read(&mut self, dice: &mut Dice) {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         self.sent_read_as(worker, dice);
     }
 
     pub(super) fn send_write(&mut self, dice: &mut Dice) {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         self.sent_write_as(worker, dice);
     }
 
     pub(super) fn send_charge(&mut self, dice: &mut Dice) {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         self.sent_charge_as(worker, dice);
     }
 
@@ -289,7 +289,7 @@ impl World {
     }
 
     pub(super) fn reads(&mut self, dice: &mut Dice) {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         self.reads_as(worker, dice);
     }
 
@@ -299,13 +299,13 @@ impl World {
     }
 
     pub(super) fn writes(&mut self, dice: &mut Dice) {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         let op = self.sent_write_as(worker, dice);
         self.whole(op, dice);
     }
 
     pub(super) fn charges(&mut self, dice: &mut Dice) {
-        let worker = self.anybody(dice);
+        let worker = self.any_worker(dice);
         let op = self.sent_charge_as(worker, dice);
         self.whole(op, dice);
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use fencepost_checker::history::{Event, F, Op};
 
 use super::Held;
-use crate::client::lock::{Lock, Renewed, Slip};
+use crate::client::lock::{ClientMisuse, Lock, Renewed};
 
 impl<L: Lock> Held<L> {
     /// Renews the lease periodically until the worker is done with the lock or loses it.
@@ -62,12 +62,15 @@ impl<L: Lock> Held<L> {
             Err(no_reply) => {
                 session.scribe.record_unknown(&op, no_reply);
                 session.has_failed_to_renew.set(true);
-                if matches!(session.slip, Some(Slip::ErrorEndsRenewal | Slip::ErrorEndsAllRenewals)) {
+                if matches!(
+                    session.slip,
+                    Some(ClientMisuse::ErrorEndsRenewal | ClientMisuse::ErrorEndsAllRenewals)
+                ) {
                     return false;
                 }
             }
         }
-        if session.slip == Some(Slip::WaitsForRenewal) && self.remaining_ns() <= 0 {
+        if session.slip == Some(ClientMisuse::WaitsForRenewal) && self.remaining_ns() <= 0 {
             self.fire_timer();
         }
         true
@@ -95,7 +98,7 @@ impl<L: Lock> Held<L> {
 
     /// Fires at the deadline, following any extensions.
     pub(super) async fn deadline_timer(self: Rc<Self>) {
-        while !self.ended.get() && self.session.slip != Some(Slip::OnlyListens) {
+        while !self.ended.get() && self.session.slip != Some(ClientMisuse::OnlyListens) {
             let left = self.deadline_ns.get().saturating_sub(self.session.node.monotonic_ns());
             if left == 0 {
                 return self.fire_timer();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{MemberId, Message, Place, Raft, Role, Rpc};
+use super::{LogPosition, MemberId, Message, Raft, Role, Rpc};
 use crate::consensus::Flaw;
 
 /// The responses to a candidate: `true` if the vote was granted.
@@ -40,7 +40,13 @@ impl<C: Clone> Raft<C> {
     }
 
     /// "If votedFor is null or candidateId, and candidate's log is at least as up-to-date as receiver's log, grant vote."
-    pub(super) fn handle_vote_request(&mut self, candidate: MemberId, term: u64, last_log: Place, pre: bool) {
+    pub(super) fn handle_vote_request(
+        &mut self,
+        candidate: MemberId,
+        term: u64,
+        last_log: LogPosition,
+        pre: bool,
+    ) {
         let has_voted_for_it = self.voted_for == Some(candidate);
         let is_free = self.voted_for.is_none() && self.leader.is_none();
         let is_up_to_date = last_log >= self.log.last();

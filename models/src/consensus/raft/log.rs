@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The position of a log entry. Positions are ordered by term, then index, so the log with the greater last
 /// position is more up to date (§5.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Place {
+pub struct LogPosition {
     /// The term in which the entry was created.
     pub term: u64,
     /// The log index, starting at 1.
@@ -26,7 +26,7 @@ pub struct Proposal {
 pub struct Entry<C> {
     /// The term and index.
     #[doc(alias = "position")]
-    pub place: Place,
+    pub place: LogPosition,
     /// The proposal ID, or `None` for a leader's no-op entry.
     pub proposal: Option<Proposal>,
     /// The command, or `None` for a leader's no-op entry.
@@ -37,7 +37,7 @@ pub struct Entry<C> {
 #[derive(Clone, Debug)]
 pub struct Log<C> {
     /// The last entry that the snapshot covers.
-    start: Place,
+    start: LogPosition,
     entries: Vec<Entry<C>>,
     /// The lowest index that changed since the last `take_change`.
     changed_from: Option<u64>,
@@ -45,17 +45,17 @@ pub struct Log<C> {
 
 impl<C> Log<C> {
     /// Creates a log whose entries follow `start`.
-    pub fn new(start: Place, entries: Vec<Entry<C>>) -> Self {
+    pub fn new(start: LogPosition, entries: Vec<Entry<C>>) -> Self {
         Log { start, entries, changed_from: None }
     }
 
     /// Returns the position of the last compacted entry, or zero if there is none.
-    pub fn start(&self) -> Place {
+    pub fn start(&self) -> LogPosition {
         self.start
     }
 
     /// Returns the position of the last entry, or [`start`](Self::start) if the log is empty.
-    pub fn last(&self) -> Place {
+    pub fn last(&self) -> LogPosition {
         self.entries.last().map_or(self.start, |entry| entry.place)
     }
 
@@ -75,7 +75,7 @@ impl<C> Log<C> {
 
     /// Returns the last position at which this log can match a log that contains `other`: the last whose
     /// index and term do not exceed those of `other`.
-    pub fn last_common_with(&self, other: Place) -> Place {
+    pub fn last_common_with(&self, other: LogPosition) -> LogPosition {
         let upto = self.entries.partition_point(|entry| entry.place.index <= other.index);
         let common = self.entries[..upto].iter().rev().find(|entry| entry.place.term <= other.term);
         common.map_or(self.start, |entry| entry.place)
@@ -97,12 +97,12 @@ impl<C> Log<C> {
     pub(crate) fn compact(&mut self, index: u64) {
         if let Some(term) = self.term_of(index) {
             self.entries.drain(..(index - self.start.index) as usize);
-            self.start = Place { term, index };
+            self.start = LogPosition { term, index };
         }
     }
 
     /// Discards all entries and continues after a snapshot that ends at `start`.
-    pub(super) fn reset(&mut self, start: Place) {
+    pub(super) fn reset(&mut self, start: LogPosition) {
         *self = Log { start, entries: Vec::new(), changed_from: Some(1) };
     }
 
@@ -123,11 +123,11 @@ mod tests {
     fn log(start: (u64, u64), terms: &[u64]) -> Log<()> {
         let (term, index) = start;
         let entry = |(place, &term): (usize, &u64)| Entry {
-            place: Place { term, index: index + 1 + place as u64 },
+            place: LogPosition { term, index: index + 1 + place as u64 },
             proposal: None,
             command: None,
         };
-        Log::new(Place { term, index }, terms.iter().enumerate().map(entry).collect())
+        Log::new(LogPosition { term, index }, terms.iter().enumerate().map(entry).collect())
     }
 
     #[test]
@@ -150,11 +150,17 @@ mod tests {
     #[test]
     fn conflict_hint_skips_entries_of_later_terms() {
         let leader_log = log((0, 0), &[1, 1, 1, 5, 5]);
-        assert_eq!(leader_log.last_common_with(Place { term: 3, index: 9 }), Place { term: 1, index: 3 });
-        assert_eq!(leader_log.last_common_with(Place { term: 5, index: 4 }), Place { term: 5, index: 4 });
         assert_eq!(
-            log((2, 7), &[3]).last_common_with(Place { term: 1, index: 8 }),
-            Place { term: 2, index: 7 }
+            leader_log.last_common_with(LogPosition { term: 3, index: 9 }),
+            LogPosition { term: 1, index: 3 }
+        );
+        assert_eq!(
+            leader_log.last_common_with(LogPosition { term: 5, index: 4 }),
+            LogPosition { term: 5, index: 4 }
+        );
+        assert_eq!(
+            log((2, 7), &[3]).last_common_with(LogPosition { term: 1, index: 8 }),
+            LogPosition { term: 2, index: 7 }
         );
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::log::{Entry, Place, Proposal};
+use super::log::{Entry, LogPosition, Proposal};
 
 /// The zero-based index of a member in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub enum Rpc<C> {
     /// A candidate's request for a vote or pre-vote.
     RequestVote {
         /// The position of the candidate's last entry.
-        last_log: Place,
+        last_log: LogPosition,
         /// Whether this is a pre-vote (thesis, §9.6).
         pre: bool,
     },
@@ -45,7 +45,7 @@ pub enum Rpc<C> {
     /// New entries or a heartbeat from the leader.
     AppendEntries {
         /// The position immediately before `entries`.
-        prev_log: Place,
+        prev_log: LogPosition,
         /// The entries to append. Empty for a heartbeat.
         entries: Vec<Entry<C>>,
         /// The leader's commit index.
@@ -63,7 +63,7 @@ pub enum Rpc<C> {
     /// The response to `AppendEntries` or `InstallSnapshot`.
     Appended {
         /// The follower's match index or, on rejection, the last position at which the logs can match.
-        outcome: Result<u64, Place>,
+        outcome: Result<u64, LogPosition>,
         /// The ReadIndex round of the request.
         round: u64,
     },
@@ -102,7 +102,7 @@ impl<C> Rpc<C> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// The position of the last included entry.
-    pub last: Place,
+    pub last: LogPosition,
     /// The serialized state machine.
     pub state: Arc<[u8]>,
 }

@@ -1,7 +1,7 @@
 //! Log replication (§5.3), the commit rule (§5.4.2) and snapshots for lagging followers (§7).
 
 use super::reads::Reads;
-use super::{Entry, MemberId, Place, Proposal, Raft, Role, Rpc, Snapshot};
+use super::{Entry, LogPosition, MemberId, Proposal, Raft, Role, Rpc, Snapshot};
 use crate::consensus::Flaw;
 
 /// "Volatile state on leaders."
@@ -62,7 +62,7 @@ impl<C: Clone> Raft<C> {
     }
 
     fn append(&mut self, proposal: Option<Proposal>, command: Option<C>) {
-        let place = Place { term: self.current_term, index: self.log.last().index + 1 };
+        let place = LogPosition { term: self.current_term, index: self.log.last().index + 1 };
         self.log.push(Entry { place, proposal, command });
         if self.rules.flaw == Some(Flaw::CountsItselfEarly) {
             self.update_own_match(place.index);
@@ -112,7 +112,7 @@ impl<C: Clone> Raft<C> {
                 let entries: Vec<_> =
                     self.log.after(prev_index).iter().take(self.rules.batch).cloned().collect();
                 progress.next_index += entries.len() as u64;
-                let (prev_log, leader_commit) = (Place { term, index: prev_index }, self.commit_index);
+                let (prev_log, leader_commit) = (LogPosition { term, index: prev_index }, self.commit_index);
                 Rpc::AppendEntries { prev_log, entries, leader_commit, round }
             }
         };
@@ -121,7 +121,12 @@ impl<C: Clone> Raft<C> {
 
     /// "If successful: update nextIndex and matchIndex for follower. If AppendEntries fails because of log inconsistency:
     /// decrement nextIndex and retry."
-    pub(super) fn handle_append_response(&mut self, from: MemberId, outcome: Result<u64, Place>, round: u64) {
+    pub(super) fn handle_append_response(
+        &mut self,
+        from: MemberId,
+        outcome: Result<u64, LogPosition>,
+        round: u64,
+    ) {
         let last_index = self.log.last().index;
         let Role::Leader(leadership) = &mut self.role else { return };
         let progress = &mut leadership.followers[from.index()];
@@ -191,10 +196,10 @@ impl<C: Clone> Raft<C> {
     /// log. If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)."
     pub(super) fn append_entries(
         &mut self,
-        prev_log: Place,
+        prev_log: LogPosition,
         entries: Vec<Entry<C>>,
         leader_commit: u64,
-    ) -> Result<u64, Place> {
+    ) -> Result<u64, LogPosition> {
         if prev_log.index < self.commit_index {
             // A stale message. The logs match up to the commit index.
             return Ok(self.commit_index);
@@ -227,7 +232,7 @@ impl<C: Clone> Raft<C> {
     /// following it and reply. Discard the entire log. Reset state machine using snapshot contents." Returns
     /// the match index.
     pub(super) fn install_snapshot(&mut self, snapshot: Snapshot) -> u64 {
-        let Place { term, index } = snapshot.last;
+        let LogPosition { term, index } = snapshot.last;
         if index <= self.commit_index {
             return self.commit_index;
         }

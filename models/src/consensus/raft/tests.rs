@@ -17,7 +17,7 @@ struct Network {
 
 impl Network {
     fn new(members: usize, flaw: Option<Flaw>) -> Self {
-        let rules = Rules {
+        let rules = Config {
             tick: Duration::from_millis(100),
             heartbeat: 1,
             election: 10,
@@ -93,11 +93,11 @@ impl Network {
 fn start(
     me: MemberId,
     members: usize,
-    rules: Rules,
+    rules: Config,
     hard_state: HardState,
     entries: Vec<Entry<&'static str>>,
 ) -> Raft<&'static str> {
-    let saved = Saved { hard_state, snapshot: None, log: Log::new(Place::default(), entries) };
+    let saved = Saved { hard_state, snapshot: None, log: Log::new(LogPosition::default(), entries) };
     Raft::new(me, members, rules, saved, Box::new(|range| *range.start()))
 }
 

@@ -14,7 +14,7 @@ use std::rc::Rc;
 
 use fencepost_checker::history::{Authority, Block, By, End, Event, Hold, LockId, NodeId, Tenure};
 
-use super::Hears;
+use super::TenureObserver;
 use crate::recording::recorder::Recorder;
 
 /// An observer that combines per-server events into majority tenures.
@@ -148,7 +148,7 @@ impl Votes {
     }
 }
 
-impl Hears for Majority {
+impl TenureObserver for Majority {
     fn hear(&self, event: Event, deadline_ms: Option<i64>) {
         let (server, lock) = match &event {
             Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) => {

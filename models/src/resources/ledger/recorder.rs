@@ -40,7 +40,7 @@ impl LedgerRecorder {
     }
 
     /// Records a recovery only if the version or highest token differs from the last one recorded.
-    pub(crate) fn go_on(&self, recovered: Event) {
+    pub(crate) fn record_recovery_if_changed(&self, recovered: Event) {
         if self.position.get() != position_after(&recovered) {
             self.begin(recovered);
         }

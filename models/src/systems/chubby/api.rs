@@ -6,7 +6,7 @@ use fencepost_sim::Message;
 
 use super::cell::{SessionId, Text};
 use crate::base::rpc::NoReply;
-use crate::client::endpoints::Answer;
+use crate::client::endpoints::ServerResponse;
 
 /// A request.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ impl Message for Request {}
 
 impl Message for Response {}
 
-impl Answer for Response {
+impl ServerResponse for Response {
     fn no_reply(&self) -> Option<NoReply> {
         match self {
             // Makes the client try another replica.

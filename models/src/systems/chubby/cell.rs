@@ -8,7 +8,7 @@ use fencepost_checker::history::{By, EndCause, Hold, LockId};
 use serde::{Deserialize, Serialize};
 
 use super::names::{file_name, lock_of};
-use crate::consensus::raft::Place;
+use crate::consensus::raft::LogPosition;
 use crate::consensus::{LeaseId, Leased, Machine};
 use crate::systems::cluster::lock_delay::LostLocks;
 use crate::systems::cluster::registry::{LockState, Ownership};
@@ -61,7 +61,7 @@ impl Machine for Cell {
     /// The lock generation for an acquire, 1 for any other command, or `None` on failure.
     type Output = Option<u64>;
 
-    fn apply(&mut self, position: Place, command: &Command) -> Option<u64> {
+    fn apply(&mut self, position: LogPosition, command: &Command) -> Option<u64> {
         match command {
             Command::OpenSession(id, lease) => {
                 self.sessions.insert(*id, *lease);

@@ -23,7 +23,7 @@ use super::lock_delay;
 use super::names::file_name;
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::Endpoints;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -82,7 +82,11 @@ impl ChubbyLock {
         self.node.sleep(self.node.draw_duration(self.retry.clone())).await;
     }
 
-    async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn lock(
+        &self,
+        ask: &mut RequestContext,
+        waits: bool,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let header = ask.header();
         let id = self.session.open(&header).await?;
         let response = self.request_lock(&header, id, waits).await;
@@ -107,18 +111,21 @@ impl Lock for ChubbyLock {
         ChubbyLock { file: file_name(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.lock(ask, false).await
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry.clone(), self.give_up_after);
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
 
     /// Sends no request, because a *KeepAlive* is already pending at the master.
-    async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, _: &RequestContext) -> Result<Renewed, NoReply> {
         let safe = self.session.wait_until_safe().await;
         Ok(safe.map_or(Renewed::NotOwner, |open| Renewed::Extended { sent_ns: open.since_ns }))
     }
@@ -131,7 +138,7 @@ impl Lock for ChubbyLock {
         self.session.abandon();
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let mut is_repeated = false;
         while let Some(OpenSession { id, .. }) = self.session.wait_until_safe().await {
             let release = Request::Release(self.file.clone(), id);

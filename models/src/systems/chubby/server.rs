@@ -16,7 +16,7 @@ use super::names::lock_of;
 use crate::base::rpc::Traced;
 use crate::client::endpoints::PROGRESS;
 use crate::consensus::server::RequestHandler;
-use crate::consensus::{Ids, Leased, Lessor, Member, Terms};
+use crate::consensus::{Ids, Leased, Lessor, LessorConfig, Member};
 use crate::systems::cluster::lock_delay::LockDelay;
 use crate::systems::cluster::registry::Registry;
 
@@ -36,7 +36,7 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) fn new(node: &Node, member: &Rc<Member<Cell>>, registry: &Rc<Registry>) -> Rc<Self> {
-        let terms = Terms {
+        let terms = LessorConfig {
             look_every: Duration::from_millis(500),
             extend: Duration::ZERO,
             round_up_to: Duration::ZERO,

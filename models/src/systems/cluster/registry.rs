@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{By, EndCause, Event, Hold, LockId};
-use fencepost_sim::{NodeId, Notice};
+use fencepost_sim::{FaultEvent, NodeId};
 
 use super::tenures::{Owner, TenureRecorder};
 use crate::base::rpc::Traced;
@@ -91,7 +91,7 @@ impl Registry {
         self.tenures().add_client(node);
     }
 
-    pub(crate) fn on_fault(&self, notice: &Notice) {
+    pub(crate) fn on_fault(&self, notice: &FaultEvent) {
         self.tenures().on_fault(notice);
     }
 
@@ -102,7 +102,11 @@ impl Registry {
         let command = applied.done.map(|(command, _)| command);
         if command.is_none() {
             self.tenures().set_leader(applied.leader);
-            applied.state.ledger_state().into_iter().for_each(|state| self.ledger_recorder.go_on(state));
+            applied
+                .state
+                .ledger_state()
+                .into_iter()
+                .for_each(|state| self.ledger_recorder.record_recovery_if_changed(state));
         }
         if let Some((begun, event)) = applied.done.and_then(|(_, output)| M::ledger_events(output)) {
             begun.into_iter().for_each(|begun| self.ledger_recorder.begin(begun.clone()));

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, Authority, Block, By, End, EndCause, Event, Hold, LockId, Tenure};
-use fencepost_sim::{NodeId, Notice};
+use fencepost_sim::{FaultEvent, NodeId};
 
 use crate::recording::availability::Reach;
 use crate::recording::recorder::Recorder;
@@ -123,9 +123,9 @@ impl TenureRecorder {
     }
 
     /// Records the start or end of a fault.
-    pub(super) fn on_fault(&self, notice: &Notice) {
-        self.reach.borrow_mut().suffer(notice);
-        if let Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node } = *notice
+    pub(super) fn on_fault(&self, notice: &FaultEvent) {
+        self.reach.borrow_mut().apply_fault(notice);
+        if let FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node } = *notice
             && node == self.leader.get()
         {
             self.is_vacant.set(true);
@@ -145,7 +145,7 @@ impl TenureRecorder {
         let reach = self.reach.borrow();
         let leader = self.leader.get();
         let has_leader = !self.is_vacant.get() && reach.can_lead(leader);
-        let blocked = self.is_delayed.get() || !has_leader || !reach.is_asked(leader);
+        let blocked = self.is_delayed.get() || !has_leader || !reach.is_reachable_by_client(leader);
         if self.is_blocked.replace(blocked) != blocked || force {
             let (server, lock) = (self.server(), LockId(0));
             self.recorder.push(Event::Block(Block { server, lock, blocked }));

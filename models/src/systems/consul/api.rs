@@ -6,7 +6,7 @@ use fencepost_sim::Message;
 
 use super::catalog::{KvPair, Session, SessionId, Text};
 use crate::base::rpc::NoReply;
-use crate::client::endpoints::Answer;
+use crate::client::endpoints::ServerResponse;
 
 /// A request. Followers forward it to the leader.
 #[derive(Clone, Debug)]
@@ -58,7 +58,7 @@ impl Message for Request {}
 
 impl Message for Response {}
 
-impl Answer for Response {
+impl ServerResponse for Response {
     fn no_reply(&self) -> Option<NoReply> {
         (*self == Response::Unknown).then_some(NoReply::TimedOut)
     }

@@ -11,7 +11,7 @@ use fencepost_sim::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::names::{lock_key, lock_of};
-use crate::consensus::raft::Place;
+use crate::consensus::raft::LogPosition;
 use crate::consensus::{LeaseId, Leased, Machine};
 use crate::systems::cluster::lock_delay::LostLocks;
 use crate::systems::cluster::registry::{LockState, Ownership};
@@ -100,7 +100,7 @@ impl Machine for Catalog {
     /// Whether the command succeeded.
     type Output = bool;
 
-    fn apply(&mut self, position: Place, command: &Command) -> bool {
+    fn apply(&mut self, position: LogPosition, command: &Command) -> bool {
         match command {
             Command::CreateSession(id, session) => {
                 self.sessions.insert(*id, *session);

@@ -29,7 +29,7 @@ use super::names::lock_key;
 use super::{LATE_INDEX, LOCK_INDEX, MONITOR_RETRY, SERVICE};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::{Endpoints, PROGRESS};
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -157,7 +157,11 @@ impl ConsulLock {
         }
     }
 
-    async fn attempt(&self, ask: &Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn attempt(
+        &self,
+        ask: &RequestContext,
+        waits: bool,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let header = ask.header();
         let id = self.session.create(&header).await?;
         let locked = self.lock(&header, id, waits).await;
@@ -178,20 +182,23 @@ impl Lock for ConsulLock {
         ConsulLock { key: lock_key(lock), session: self.session.another(), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.attempt(ask, false).await
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, RETRY_TIME..=RETRY_TIME, self.give_up_after);
         attempts.until(ask, async |ask| self.attempt(ask, true).await).await
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         self.session.renew(&ask.header()).await
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let header = ask.header();
         let Some(id) = self.session.id() else { return Ok(false) };
         let released = self.endpoints.ask(&header, Request::Release(self.key.clone(), id)).await;
@@ -199,7 +206,7 @@ impl Lock for ConsulLock {
         Ok(released?.reply == Response::Done(true))
     }
 
-    fn monitor(&self, ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
+    fn monitor(&self, ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
         self.session.id().map(|id| self.clone().monitor_lock(ask.header(), id))
     }
 

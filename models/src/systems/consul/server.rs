@@ -16,7 +16,7 @@ use super::health::Checks;
 use super::names::lock_of;
 use crate::base::rpc::Traced;
 use crate::consensus::server::{RequestHandler, forward_to_leader};
-use crate::consensus::{Ids, Leased, Lessor, Member, Terms};
+use crate::consensus::{Ids, Leased, Lessor, LessorConfig, Member};
 use crate::systems::cluster::lock_delay::LockDelay;
 use crate::systems::cluster::registry::Registry;
 
@@ -43,7 +43,7 @@ impl Server {
         registry: &Rc<Registry>,
         check_fails_after: Option<Duration>,
     ) -> Rc<Self> {
-        let terms = Terms {
+        let terms = LessorConfig {
             look_every: Duration::from_millis(100),
             extend: Duration::ZERO,
             round_up_to: Duration::ZERO,

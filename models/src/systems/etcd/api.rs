@@ -7,7 +7,7 @@ use fencepost_sim::Message;
 use super::ledger_store::Guarded;
 use super::store::{KeyValue, Output, Text, Txn};
 use crate::base::rpc::NoReply;
-use crate::client::endpoints::Answer;
+use crate::client::endpoints::ServerResponse;
 use crate::consensus::LeaseId;
 use crate::resources::ledger;
 
@@ -103,7 +103,7 @@ impl Message for Request {}
 
 impl Message for Response {}
 
-impl Answer for Response {
+impl ServerResponse for Response {
     fn no_reply(&self) -> Option<NoReply> {
         match self {
             Response::TimedOut => Some(NoReply::TimedOut),

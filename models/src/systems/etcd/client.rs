@@ -24,7 +24,7 @@ use super::store::{KeyValue, Text};
 use super::{SERVICE, Version};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::{Endpoints, PROGRESS};
-use crate::client::lock::{Ask, Data, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::consensus::LeaseId;
 use crate::harness::config::RunConfig;
@@ -75,13 +75,17 @@ impl EtcdLock {
             name,
             waits,
             deviation,
-            ledger_store: (config.lock.data == Data::WithLock).then(|| LedgerConfig::of(config)),
+            ledger_store: (config.lock.data == DataPlacement::WithLock).then(|| LedgerConfig::of(config)),
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
         }
     }
 
-    async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
+    async fn lock(
+        &self,
+        ask: &mut RequestContext,
+        waits: bool,
+    ) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
         let header = ask.header();
         let lease = self.session.open(&header).await?;
         let by_server = waits && self.deviation == Some(Deviation::Java);
@@ -151,25 +155,25 @@ impl Lock for EtcdLock {
         EtcdLock { name, mutex, ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
+    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<EtcdWay>>, NotGranted> {
         let outcome = self.lock(ask, false).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<EtcdWay>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<EtcdWay>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
         outcome.inspect_err(|_| self.session.abandon())
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         Ok(match self.session.renew(&ask.header()).await? {
             Some(sent_ns) => Renewed::Extended { sent_ns },
             None => Renewed::NotOwner,
         })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let Some(lease) = self.session.lease() else { return Ok(false) };
         let mut unlocked = self.mutex.unlock(&ask.header(), lease).await;
         if unlocked.is_err() && self.deviation == Some(Deviation::UnlockRetry) {

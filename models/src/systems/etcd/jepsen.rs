@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, CheckDepth, Decider, LockId};
-use fencepost_sim::{Node, NodeId, Notice, World};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::api::{Request, Response};
 use super::client::mutex::{Mutex, NotLocked, WaitPolicy};
@@ -27,7 +27,9 @@ use super::{AIMS, COUNT, Etcd, FSYNC, SERVICE, Version};
 use crate::base::rpc::{NoReply, Traced};
 use crate::base::setting::Setting;
 use crate::client::endpoints::Endpoints;
-use crate::client::lock::{Ask, Data, Family, Grant, Lock, LockInfo, NotGranted, Renewed, Service};
+use crate::client::lock::{
+    DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
+};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -60,7 +62,7 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::None,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
     LockInfo {
         name: V3_4_3,
@@ -70,7 +72,7 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::None,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
 ];
 
@@ -95,7 +97,7 @@ impl Service for OneServerEach {
         self.0.declaration(lock, config)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.0.on_fault(notice);
     }
 }
@@ -135,7 +137,11 @@ impl JepsenLock {
     }
 
     /// Performs steps 1 to 3. If `waits` is false, `try_lock` replaces step 3.
-    async fn lock(&self, ask: &Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn lock(
+        &self,
+        ask: &RequestContext,
+        waits: bool,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let header = ask.header();
         let lease = Lease::grant(&self.node, &self.server, &self.stream, self.ttl, &header).await?;
         if self.is_kept_alive {
@@ -179,23 +185,26 @@ impl Lock for JepsenLock {
         JepsenLock { name: lock_name(lock), mutex, lease: Rc::default(), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.lock(ask, false).await
     }
 
     /// Makes a single attempt per job.
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         Ok(self.lock(ask, true).await?.expect("a blocking acquire returns a grant or an error"))
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let lease = self.lease.borrow().clone();
         let Some(lease) = lease else { return Ok(Renewed::NotOwner) };
         let sent_ns = lease.send_keep_alive(&ask.header()).await?;
         Ok(sent_ns.map_or(Renewed::NotOwner, |sent_ns| Renewed::Extended { sent_ns }))
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let Some(lease) = self.lease.take() else { return Ok(false) };
         lease.close();
         let header = ask.header();

@@ -15,7 +15,7 @@ use super::{ELECTION, SERVICE, Version};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::{Endpoints, PROGRESS};
 use crate::consensus::server::{RequestHandler, forward_to_leader};
-use crate::consensus::{Ids, LeaseId, Lessor, Member, NotLeader, Terms};
+use crate::consensus::{Ids, LeaseId, Lessor, LessorConfig, Member, NotLeader};
 use crate::systems::cluster::registry::Registry;
 
 /// `ReqTimeout`: 5 s and two election timeouts.
@@ -43,7 +43,7 @@ impl Server {
         version: Version,
         registry: &Rc<Registry>,
     ) -> Rc<Self> {
-        let terms = Terms {
+        let terms = LessorConfig {
             look_every: Duration::from_millis(500),
             extend: ELECTION,
             round_up_to: Duration::ZERO,

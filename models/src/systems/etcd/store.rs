@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ledger_store::{Done, Guarded, LedgerStore};
 use super::names::{lock_name, lock_of};
-use crate::consensus::raft::Place;
+use crate::consensus::raft::LogPosition;
 use crate::consensus::{LeaseId, Leased, Machine};
 use crate::systems::cluster::registry::{LockState, Ownership};
 
@@ -129,7 +129,7 @@ impl Machine for Store {
     type Command = Command;
     type Output = Output;
 
-    fn apply(&mut self, _: Place, command: &Command) -> Output {
+    fn apply(&mut self, _: LogPosition, command: &Command) -> Output {
         match command {
             Command::LeaseGrant { id, ttl_s } => {
                 self.leases.insert(*id, Lease { ttl_s: *ttl_s, keys: BTreeSet::new() });

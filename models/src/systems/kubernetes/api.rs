@@ -4,7 +4,7 @@ use fencepost_sim::Message;
 
 use super::objects::{Lease, Text, Update};
 use crate::base::rpc::NoReply;
-use crate::client::endpoints::Answer;
+use crate::client::endpoints::ServerResponse;
 
 /// A request.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ impl Message for Request {}
 
 impl Message for Response {}
 
-impl Answer for Response {
+impl ServerResponse for Response {
     fn no_reply(&self) -> Option<NoReply> {
         (*self == Response::Timeout).then_some(NoReply::TimedOut)
     }

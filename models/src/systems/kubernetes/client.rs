@@ -27,7 +27,7 @@ use super::objects::{Lease, Spec, Text, Update};
 use super::{SERVICE, UNBOUNDED};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::Endpoints;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -80,7 +80,7 @@ impl LeaseLock {
     }
 
     /// `tryAcquireOrRenew` for a candidate.
-    async fn try_lead(&self, ask: &mut Ask) -> Result<Option<Written>, NoReply> {
+    async fn try_lead(&self, ask: &mut RequestContext) -> Result<Option<Written>, NoReply> {
         let lease = self.get(&ask.header()).await?;
         if let Some(Lease { spec: Spec { holder: Some(holder), duration, .. }, .. }) = lease {
             if self.observed.indeterminate.borrow().contains(&holder) {
@@ -104,7 +104,7 @@ impl LeaseLock {
     /// is no longer the holder.
     async fn rewrite(
         &self,
-        ask: &Ask,
+        ask: &RequestContext,
         holder: Option<Hold>,
         duration: Duration,
     ) -> Result<Option<Written>, NoReply> {
@@ -156,7 +156,10 @@ impl Lock for LeaseLock {
         LeaseLock { name: lease_name(lock), observed: Rc::default(), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let written = self.try_lead(ask).await?;
         Ok(written.map(|(lease, sent_ns)| {
             let (token, decided_by, way) = (Some(lease.since_version), Decider::Server, OwnConnection);
@@ -165,13 +168,13 @@ impl Lock for LeaseLock {
     }
 
     /// `wait.JitterUntil(…, RetryPeriod, JitterFactor)`: up to 2.2 times the period.
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let retry = self.retry_period..=self.retry_period * 11 / 5;
         Attempts::new(&self.node, retry, self.give_up_after).until_granted(self, ask).await
     }
 
     /// `tryAcquireOrRenew` for the leader, which treats finding another holder like any other error.
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let written = self.rewrite(ask, Some(ask.hold), self.lease_duration).await?;
         let (_, sent_ns) = written.ok_or(NoReply::Error("somebody else is its holder"))?;
         Ok(Renewed::Extended { sent_ns })
@@ -182,7 +185,7 @@ impl Lock for LeaseLock {
     }
 
     /// `tryRelease`: clears the holder and sets the duration to one second.
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         Ok(self.rewrite(ask, None, Duration::from_secs(1)).await?.is_some())
     }
 

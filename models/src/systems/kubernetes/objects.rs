@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::names::{lease_name, lock_of};
 use crate::consensus::Machine;
-use crate::consensus::raft::Place;
+use crate::consensus::raft::LogPosition;
 use crate::systems::cluster::registry::{LockState, Ownership};
 
 /// The name of an object.
@@ -61,7 +61,7 @@ impl Machine for Objects {
     /// The updated object, or `None` on a version mismatch.
     type Output = Option<Lease>;
 
-    fn apply(&mut self, position: Place, update: &Update) -> Option<Lease> {
+    fn apply(&mut self, position: LogPosition, update: &Update) -> Option<Lease> {
         let before = self.leases.get(&update.name);
         if before.map_or(0, |lease| lease.resource_version) != update.resource_version {
             return None;

@@ -14,7 +14,7 @@ use super::api::Phase;
 use super::client::{Client, Kv};
 use crate::base::rpc::NoReply;
 use crate::base::setting::Setting;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::resources::access::OwnConnection;
 
@@ -59,7 +59,7 @@ impl<L: KvLock> Adapter<L> {
         Adapter { client, key, instances: Rc::default() }
     }
 
-    fn begin(&self, ask: &Ask, phase: Phase) -> (Rc<L>, Kv<L::Value>) {
+    fn begin(&self, ask: &RequestContext, phase: Phase) -> (Rc<L>, Kv<L::Value>) {
         let lock = self.instances.borrow_mut().entry(self.key).or_default().clone();
         (lock, Kv::new(&self.client, self.key, ask, phase))
     }
@@ -72,7 +72,10 @@ impl<L: KvLock> Lock for Adapter<L> {
         Adapter { client: self.client.clone(), key, instances: self.instances.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let (lock, kv) = self.begin(ask, Phase::Acquire);
         if !lock.acquire(&kv).await? {
             return Ok(None);
@@ -88,12 +91,12 @@ impl<L: KvLock> Lock for Adapter<L> {
         }))
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let Client { node, config, .. } = &*self.client;
         Attempts::new(node, config.retry.clone(), config.give_up_after).until_granted(self, ask).await
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let (lock, kv) = self.begin(ask, Phase::Renew);
         Ok(if lock.renew(&kv).await? {
             Renewed::Extended { sent_ns: kv.confirm()? }
@@ -102,7 +105,7 @@ impl<L: KvLock> Lock for Adapter<L> {
         })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let (lock, kv) = self.begin(ask, Phase::Release);
         lock.release(&kv).await
     }

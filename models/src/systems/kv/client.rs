@@ -14,7 +14,7 @@ use super::api::{Condition, Phase, Request, Response, SERVICE, Version, Write};
 use super::observer::Observer;
 use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::base::setting::Settings;
-use crate::client::lock::Ask;
+use crate::client::lock::RequestContext;
 use crate::harness::config::RunConfig;
 
 /// The state that all operations of one client process share.
@@ -67,7 +67,7 @@ pub struct Item<V> {
 pub struct Kv<V = ()> {
     client: Rc<Client>,
     key: LockId,
-    ask: Ask,
+    ask: RequestContext,
     phase: Phase,
     started: Timestamp,
     /// The send time of the last successful put, or else of the first indeterminate one.
@@ -142,7 +142,7 @@ impl<V: Serialize + DeserializeOwned> Kv<V> {
         &self.client.config.settings
     }
 
-    pub(super) fn new(client: &Rc<Client>, key: LockId, ask: &Ask, phase: Phase) -> Self {
+    pub(super) fn new(client: &Rc<Client>, key: LockId, ask: &RequestContext, phase: Phase) -> Self {
         Kv {
             client: client.clone(),
             key,

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{By, End, EndCause, Event, Hold, LockId, NodeId, Tenure};
-use fencepost_sim::Notice;
+use fencepost_sim::FaultEvent;
 
 use super::api::{Phase, Record, Records, SERVICE, Version, Write};
 use crate::recording::recorder::Recorder;
@@ -136,8 +136,8 @@ impl Observer {
         });
     }
 
-    pub(super) fn on_fault(&self, notice: &Notice) {
-        if matches!(*notice, Notice::ClockStep { node, by_ns: 1.. } if node.0 == self.server().0) {
+    pub(super) fn on_fault(&self, notice: &FaultEvent) {
+        if matches!(*notice, FaultEvent::ClockStep { node, by_ns: 1.. } if node.0 == self.server().0) {
             self.stepped_ns.set(Some(self.now_ns()));
         }
     }

@@ -8,7 +8,7 @@ use fencepost_sim::{Incoming, Node, NodeId, World};
 
 use super::api::{Condition, Phase, Record, Records, Request, Response, SERVICE, Version, Write};
 use super::observer::Observer;
-use crate::base::aims::{Aims, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::rpc::Traced;
 use crate::systems::cluster::REQUEST;
 
@@ -16,7 +16,7 @@ use crate::systems::cluster::REQUEST;
 const LOG: &str = "kv.wal";
 const DISK_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-pub(super) const AIMS: Aims = Aims {
+pub(super) const AIMS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo {
         name: SERVICE,
         count: NodeCount::One,

@@ -61,7 +61,7 @@ impl Alarms {
     /// Fires `alarm` immediately, on behalf of another session.
     pub(super) fn trigger(&self, alarm: Alarm) {
         self.due_ns.borrow_mut().insert(0, (i64::MIN, alarm));
-        self.set_by_others.ring();
+        self.set_by_others.notify_all();
     }
 
     pub(super) fn stop(&self, alarm: Alarm) {

@@ -21,7 +21,7 @@ pub use way::PostgresWay;
 
 use super::{Value, min_session_lifetime};
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::harness::config::RunConfig;
 
 /// Any PostgreSQL lock client.
@@ -88,19 +88,19 @@ impl Lock for PostgresLock {
         }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         with!(self, lock => lock.try_acquire(ask).await)
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<PostgresWay>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
         with!(self, lock => lock.acquire(ask).await)
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         with!(self, lock => lock.renew(ask).await)
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         with!(self, lock => lock.release(ask).await)
     }
 

@@ -135,7 +135,7 @@ impl Member {
 
     fn leads(&self) {
         self.node.enter_role(PRIMARY.name);
-        self.authority.begins(self.node.id());
+        self.authority.on_promoted(self.node.id());
     }
 
     /// `pg_ctl promote`

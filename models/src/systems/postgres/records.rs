@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure};
-use fencepost_sim::{NodeId, Notice};
+use fencepost_sim::{FaultEvent, NodeId};
 
 use super::locks::{Lockable, RowId};
 use super::observer::Observer;
@@ -66,14 +66,14 @@ impl Records {
         history::NodeId(self.server.0)
     }
 
-    pub(super) fn on_fault(&self, notice: &Notice) {
+    pub(super) fn on_fault(&self, notice: &FaultEvent) {
         match *notice {
-            Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node }
+            FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node }
                 if node == self.server =>
             {
                 self.has_only_leases();
             }
-            Notice::ClockStep { node, .. } if node == self.server => {
+            FaultEvent::ClockStep { node, .. } if node == self.server => {
                 let in_row = |lock| self.leases.borrow().get(&lock).map(|lease| lease.owner);
                 self.tenures.clock_stepped(self.server(), in_row);
             }
@@ -140,7 +140,7 @@ impl Grants for Records {
         self.has_only_leases();
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         Records::on_fault(self, notice);
     }
 }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId};
-use fencepost_sim::{HostId, Node, NodeId, Notice, World};
+use fencepost_sim::{FaultEvent, HostId, Node, NodeId, World};
 
 use super::client::{self, PostgresLock};
 use super::ledger_store::DurableLedger;
@@ -17,9 +17,9 @@ use super::patroni::{self, Config, Deployment, Keys, Patroni, Synchronous};
 use super::records::Records;
 use super::wal::Wal;
 use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, ServerSetup, USER_TIMEOUT, min_session_lifetime};
-use crate::base::aims::{Aims, EVERYBODY, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
-use crate::client::lock::{Data, Family, Service};
+use crate::client::lock::{DataPlacement, Family, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
@@ -54,7 +54,7 @@ pub(super) const FAMILY: Family = Family {
 };
 
 /// The fault targets of a Patroni cluster.
-pub(super) const AIMS: Aims = Aims {
+pub(super) const AIMS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "postgres",
@@ -100,8 +100,8 @@ impl Service for PostgresPatroni {
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let tenures = Tenures::new(recorder);
         let authority = Rc::new(Authority::new(recorder, &tenures));
-        let durable_ledger =
-            (config.lock.data != Data::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)));
+        let durable_ledger = (config.lock.data != DataPlacement::Elsewhere)
+            .then(|| Rc::new(DurableLedger::new(recorder, config)));
         let hosts: Vec<HostId> = (0..SERVER_COUNT).map(|_| world.add_host()).collect();
         let mut servers = Vec::new();
         for (&host, number) in hosts.iter().zip(1..) {
@@ -136,7 +136,7 @@ impl Service for PostgresPatroni {
         client::declaration(lock, config)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.authority.on_fault(notice);
     }
 }

@@ -77,7 +77,7 @@ impl Standbys {
 
     pub(super) fn set_synchronous(&self, is_awaited: bool) {
         self.is_awaited.set(is_awaited);
-        self.change.ring();
+        self.change.notify_all();
     }
 
     /// Waits until a standby has reached `lsn` at the given level, if replication is synchronous.
@@ -121,7 +121,7 @@ impl Database {
             match select(pin!(connection.recv()), pin!(self.wal.grows.next())).await {
                 Either::Left((Ok(ToPrimary::Status(progress)), _)) => {
                     self.standbys.connected.borrow_mut().insert(standby, progress);
-                    self.standbys.change.ring();
+                    self.standbys.change.notify_all();
                 }
                 Either::Left(_) => break,
                 Either::Right(_) => {}

@@ -113,7 +113,7 @@ impl Wal {
         if self.flushed.get() < length {
             self.disk.fsync(FILE).await?;
             self.flushed.set(self.flushed.get().max(length));
-            self.grows.ring();
+            self.grows.notify_all();
         }
         Ok(())
     }

@@ -34,7 +34,7 @@ use super::command::{Command, Copies, RedisError, Reply, Script, Text, milliseco
 use super::names::{lock_key, random_value, token_key};
 use super::primary::{Primary, PrimaryLocator};
 use crate::base::rpc::{NoReply, Replied};
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -83,7 +83,7 @@ impl RedisLock {
 
     /// Sends `WAIT` or `WAITAOF`, if configured, and returns whether the grant has enough copies. A server
     /// without an AOF always rejects `WAITAOF`, so that error is not retried.
-    async fn await_copies(&self, ask: &Ask) -> Result<bool, NotGranted> {
+    async fn await_copies(&self, ask: &RequestContext) -> Result<bool, NotGranted> {
         let Some(copies) = self.copies else { return Ok(true) };
         let wait = Command::Wait { copies, timeout: self.wait };
         match self.redis.execute(ask, wait).await {
@@ -96,7 +96,7 @@ impl RedisLock {
     }
 
     /// `if SET resource_name my_random_value NX PX lease then return INCR counter end`.
-    fn set_nx_px_and_count(&self, ask: &Ask) -> Command {
+    fn set_nx_px_and_count(&self, ask: &RequestContext) -> Command {
         Command::Eval(Script::Acquire {
             key: self.resource_name.clone(),
             value: random_value(ask.hold),
@@ -106,7 +106,7 @@ impl RedisLock {
     }
 
     /// `if GET resource_name == my_random_value then return PEXPIRE resource_name lease end`.
-    fn compare_and_extend(&self, ask: &Ask) -> Command {
+    fn compare_and_extend(&self, ask: &RequestContext) -> Command {
         Command::Eval(Script::CompareAndExtend {
             key: self.resource_name.clone(),
             value: random_value(ask.hold),
@@ -115,7 +115,7 @@ impl RedisLock {
     }
 
     /// `DELEX resource_name IFEQ my_random_value`.
-    fn delex_ifeq(&self, ask: &Ask) -> Command {
+    fn delex_ifeq(&self, ask: &RequestContext) -> Command {
         Command::DelexIfeq { key: self.resource_name.clone(), value: random_value(ask.hold) }
     }
 }
@@ -127,7 +127,10 @@ impl Lock for RedisLock {
         RedisLock { resource_name: lock_key(lock), counter: token_key(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.node.point("before-acquire").await;
         match self.redis.execute(ask, self.set_nx_px_and_count(ask)).await {
             Ok(Replied { reply: Reply::Integer(token), sent_ns }) => {
@@ -151,17 +154,17 @@ impl Lock for RedisLock {
         }
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         self.attempts().until_granted(self, ask).await
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         self.node.point("before-renew").await;
         let Replied { reply, sent_ns } = self.watchdog.execute(ask, self.compare_and_extend(ask)).await?;
         Ok(if reply == Reply::Integer(1) { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         Ok(self.redis.execute(ask, self.delex_ifeq(ask)).await?.reply == Reply::Integer(1))
     }
 }

@@ -19,7 +19,7 @@ use super::SERVICE;
 use super::command::{Command, RedisError, Reply};
 use super::sentinel::{Request, Response, SENTINEL};
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
-use crate::client::lock::Ask;
+use crate::client::lock::RequestContext;
 
 const SENTINEL_TIMEOUT: Duration = Duration::from_millis(300);
 
@@ -76,7 +76,11 @@ impl Primary {
     }
 
     /// Sends a command and waits for the response, discovering the primary first if necessary.
-    pub(super) async fn execute(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
+    pub(super) async fn execute(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+    ) -> Result<Replied<Reply>, NoReply> {
         if let PrimaryLocator::Named(sentinels) = &self.locator
             && !self.server.is_connected()
         {

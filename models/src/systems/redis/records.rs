@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 
 use fencepost_checker::history::{By, EndCause, Hold, LockId, NodeId, Tenure};
-use fencepost_sim::Notice;
+use fencepost_sim::FaultEvent;
 
 use super::command::{Command, Reply, Script};
 use super::keyspace::{Change, Deletion, Keyspace};
@@ -138,12 +138,12 @@ impl Records {
         }
     }
 
-    pub(super) fn on_fault(&self, notice: &Notice) {
+    pub(super) fn on_fault(&self, notice: &FaultEvent) {
         match *notice {
-            Notice::ClockStep { node, .. } if node == self.server.get() => {
+            FaultEvent::ClockStep { node, .. } if node == self.server.get() => {
                 self.tenures.clock_stepped(self.server_id(), |lock| self.in_memory(lock));
             }
-            Notice::Exit { node } | Notice::Kill { node } | Notice::PowerOff { node }
+            FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node }
                 if node == self.server.get() =>
             {
                 self.process_ended();
@@ -168,7 +168,7 @@ impl Grants for Records {
         self.has_only(&keys.borrow());
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         Records::on_fault(self, notice);
     }
 }

@@ -40,7 +40,7 @@ use super::SERVICE;
 use super::command::{Command, Reply, Script, Text, milliseconds};
 use super::names::{lock_key, random_value};
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -71,7 +71,10 @@ impl Lock for Redlock {
         Redlock { resource_name: lock_key(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let t1 = self.time();
         let votes = self.broadcast(ask, &self.servers, self.set_nx_px(ask)).await;
         self.node.point("second-look").await;
@@ -94,7 +97,7 @@ impl Lock for Redlock {
         if quorum_responded { Ok(None) } else { Err(votes.no_reply.into()) }
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         self.failed_tries.set(Some(0));
         let outcome = attempts.until_granted(self, ask).await;
@@ -102,7 +105,7 @@ impl Lock for Redlock {
         outcome
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let t1 = self.time();
         let votes = self.broadcast(ask, &self.watchdog, self.compare_and_extend(ask)).await;
         let t2 = self.time();
@@ -114,7 +117,7 @@ impl Lock for Redlock {
         }
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         self.verdict(self.broadcast(ask, &self.servers, self.compare_and_delete(ask)).await)
     }
 
@@ -170,7 +173,7 @@ impl Redlock {
     }
 
     /// Sends a command to all servers, and waits until each has responded or timed out.
-    async fn broadcast(&self, ask: &Ask, servers: &[Redis], command: Command) -> Votes {
+    async fn broadcast(&self, ask: &RequestContext, servers: &[Redis], command: Command) -> Votes {
         let sent_ns = self.node.monotonic_ns();
         let calls = servers.iter().map(|server| ask.call(server, command.clone()));
         let replies = if self.library.is_parallel {
@@ -185,19 +188,19 @@ impl Redlock {
         Votes::count(sent_ns, replies)
     }
 
-    fn set_nx_px(&self, ask: &Ask) -> Command {
+    fn set_nx_px(&self, ask: &RequestContext) -> Command {
         let (key, value) = (self.resource_name.clone(), random_value(ask.hold));
         Command::SetNxPx { key, value, px: milliseconds(ask.lease) }
     }
 
     /// `if GET resource_name == my_random_value then return PEXPIRE resource_name ttl end`.
-    fn compare_and_extend(&self, ask: &Ask) -> Command {
+    fn compare_and_extend(&self, ask: &RequestContext) -> Command {
         let (key, value) = (self.resource_name.clone(), random_value(ask.hold));
         Command::Eval(Script::CompareAndExtend { key, value, px: milliseconds(ask.lease) })
     }
 
     /// `if GET resource_name == my_random_value then return DEL resource_name end`.
-    fn compare_and_delete(&self, ask: &Ask) -> Command {
+    fn compare_and_delete(&self, ask: &RequestContext) -> Command {
         let (key, value) = (self.resource_name.clone(), random_value(ask.hold));
         Command::Eval(Script::CompareAndDelete { key, value })
     }

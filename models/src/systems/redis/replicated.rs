@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, CheckDepth, LockId, TokenOrigin};
-use fencepost_sim::{Node, NodeId, Notice, World};
+use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
 use super::client::RedisLock;
 use super::command::Copies;
@@ -19,9 +19,9 @@ use super::replication::{self, Member, REPLICA};
 use super::sentinel::{self, Deployment};
 use super::server::Server;
 use super::{COMMAND, declaration};
-use crate::base::aims::{Aims, EVERYBODY, NodeCount, NodeInfo, PRIMARY, Point, Role, SERVERS};
+use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, Role, SERVERS};
 use crate::base::setting::Setting;
-use crate::client::lock::{Data, Family, LockInfo, Service};
+use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
@@ -87,7 +87,7 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
     LockInfo {
         name: WAIT,
@@ -97,7 +97,7 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
     LockInfo {
         name: WAITAOF,
@@ -107,7 +107,7 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
     LockInfo {
         name: STALE,
@@ -117,12 +117,12 @@ pub const LOCKS: &[LockInfo] = &[
         check: CheckDepth::BeforeWrite,
         renews: true,
         slip: None,
-        data: Data::Elsewhere,
+        data: DataPlacement::Elsewhere,
     },
 ];
 
 /// The fault targets of a Sentinel deployment.
-pub const AIMS: Aims = Aims {
+pub const AIMS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",
@@ -190,7 +190,7 @@ impl Service for RedisSentinel {
         declaration(lock, config, TokenOrigin::WithGrant)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.authority.on_fault(notice);
     }
 }

@@ -160,7 +160,7 @@ impl Member {
         self.server.schedule_cron();
         self.node.leave_role(REPLICA.name);
         self.node.enter_role(PRIMARY.name);
-        self.authority.begins(self.node.id());
+        self.authority.on_promoted(self.node.id());
     }
 
     fn become_replica(self: &Rc<Self>, primary: NodeId) {
@@ -204,9 +204,9 @@ impl Member {
             return;
         }
         if is_refused {
-            self.authority.refuses(self.node.id());
+            self.authority.on_writes_rejected(self.node.id());
         } else {
-            self.authority.begins(self.node.id());
+            self.authority.on_promoted(self.node.id());
         }
     }
 }

@@ -7,7 +7,7 @@ use fencepost_sim::Message;
 
 use super::tree::{Output, SessionId, Text, Token, Znode};
 use crate::base::rpc::NoReply;
-use crate::client::endpoints::Answer;
+use crate::client::endpoints::ServerResponse;
 
 /// A request.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ impl Message for Request {}
 
 impl Message for Response {}
 
-impl Answer for Response {
+impl ServerResponse for Response {
     fn no_reply(&self) -> Option<NoReply> {
         (*self == Response::ConnectionLoss).then_some(NoReply::Disconnected)
     }

@@ -18,7 +18,7 @@ use super::names::lock_path;
 use super::server::negotiated;
 use super::variants::deviation;
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -48,7 +48,11 @@ impl ZooKeeperLock {
         }
     }
 
-    async fn lock(&self, ask: &mut Ask, waits: bool) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn lock(
+        &self,
+        ask: &mut RequestContext,
+        waits: bool,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         match self.mutex.acquire(&ask.header(), waits).await {
             Ok(Some(Acquired { protection, node, checks })) => {
                 // The znode may come from an earlier attempt whose response was lost.
@@ -71,19 +75,22 @@ impl Lock for ZooKeeperLock {
         ZooKeeperLock { mutex: Rc::new(self.mutex.for_path(lock_path(lock))), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let outcome = self.lock(ask, false).await;
         outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
         outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
     }
 
     /// Pings to check the connection. ZooKeeper has no explicit renewal: pings keep the session alive.
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         if !self.session.ping(&ask.header()).await? {
             return Ok(Renewed::NotOwner);
         }
@@ -94,13 +101,13 @@ impl Lock for ZooKeeperLock {
         Ok(Renewed::Extended { sent_ns: self.session.last_acked_ns() })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         self.session.hold(false);
         self.mutex.release(&ask.header()).await
     }
 
     /// Listens for the LOST state.
-    fn monitor(&self, _ask: &Ask) -> Option<impl Future<Output = ()> + 'static> {
+    fn monitor(&self, _ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
         Some(self.session.ended())
     }
 

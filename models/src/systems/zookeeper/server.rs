@@ -18,7 +18,7 @@ use super::{SERVICE, TICK};
 use crate::base::rpc::Traced;
 use crate::client::endpoints::PROGRESS;
 use crate::consensus::server::{RequestHandler, forward_to_leader};
-use crate::consensus::{Ids, Leased, Lessor, Member, NotLeader, Terms};
+use crate::consensus::{Ids, Leased, Lessor, LessorConfig, Member, NotLeader};
 use crate::systems::cluster::registry::Registry;
 
 /// `syncLimit`: the timeout between servers, which also bounds client requests.
@@ -53,7 +53,7 @@ pub(super) struct Server {
 impl Server {
     pub(super) fn new(node: &Node, member: &Rc<Member<Tree>>, registry: &Rc<Registry>) -> Rc<Self> {
         // `ExpiryQueue`: sessions expire in batches, at the first tick after their timeout.
-        let terms = Terms {
+        let terms = LessorConfig {
             look_every: TICK / 20,
             extend: Duration::ZERO,
             round_up_to: TICK,

@@ -12,7 +12,7 @@ use fencepost_checker::history::{By, EndCause, Hold, LockId};
 use serde::{Deserialize, Serialize};
 
 use super::names::{lock_of, lock_path, protected};
-use crate::consensus::raft::Place;
+use crate::consensus::raft::LogPosition;
 use crate::consensus::{LeaseId, Leased, Machine};
 use crate::systems::cluster::registry::{LockState, Ownership};
 
@@ -153,7 +153,7 @@ impl Machine for Tree {
     type Command = Command;
     type Output = Output;
 
-    fn apply(&mut self, position: Place, command: &Command) -> Output {
+    fn apply(&mut self, position: LogPosition, command: &Command) -> Output {
         if let Command::Create { from, .. } | Command::Delete { from, .. } = command
             && let Some(refusal) = self.check_session(*from)
         {
@@ -206,7 +206,7 @@ impl Tree {
     }
 
     /// Returns the zxid of the entry at `place`, starting a new epoch if the term changed.
-    fn zxid(&mut self, position: Place) -> u64 {
+    fn zxid(&mut self, position: LogPosition) -> u64 {
         if position.term != self.epoch {
             (self.epoch, self.epoch_began) = (position.term, position.index - 1);
         }

@@ -3,7 +3,7 @@
 use fencepost_checker::history::CheckDepth;
 
 use super::FAMILY;
-use crate::client::lock::{Data, LockInfo, Slip};
+use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo};
 
 /// A difference from current Curator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ const HERD: &str = "zookeeper-herd";
 pub const LOCKS: &[LockInfo] = &[
     lock("zookeeper", "Curator's InterProcessMutex; the holder stops when the connection is SUSPENDED"),
     LockInfo {
-        slip: Some(Slip::OnlyListens),
+        slip: Some(ClientMisuse::OnlyListens),
         ..lock(
             "zookeeper-ignores-suspended",
             "Curator lock whose holder ignores SUSPENDED and works until the session is LOST",
@@ -46,7 +46,7 @@ pub const LOCKS: &[LockInfo] = &[
 /// LOST.
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     let (tokens, check, renews, slip) = (true, CheckDepth::Timer, true, None);
-    LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data: Data::Elsewhere }
+    LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data: DataPlacement::Elsewhere }
 }
 
 pub(super) fn deviation(lock: &LockInfo) -> Option<Deviation> {

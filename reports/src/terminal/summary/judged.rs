@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use fencepost_scenarios::judge::{Expecter, Failure, Requirement};
+use fencepost_scenarios::judge::{ExpectationSource, Failure, Requirement};
 use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, command_line};
 
 use super::View;
@@ -61,9 +61,9 @@ pub(super) fn alarms(
     }
     for failure in judgement.failures {
         let what = match (failure.by, failure.is_broken) {
-            (Expecter::File, _) => "NOT AS EXPECTED",
-            (Expecter::Requirement, true) => "NOT AS REQUIRED",
-            (Expecter::Requirement, false) => "INCONCLUSIVE (too few seeds)",
+            (ExpectationSource::File, _) => "NOT AS EXPECTED",
+            (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
+            (ExpectationSource::Requirement, false) => "INCONCLUSIVE (too few seeds)",
         };
         let seed = failure.example.map(|it| format!(", first in seed {}", it.seed)).unwrap_or_default();
         let line = format!(
@@ -88,13 +88,13 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     let is_explained = results.rows.iter().all(|row| row.first_unexplained.is_none());
     let is_conclusive = !results.rows.iter().any(RowResult::is_inconclusive);
     let mut lines = Vec::new();
-    if !required.is_empty() && !fails(Expecter::Requirement) && is_conclusive {
+    if !required.is_empty() && !fails(ExpectationSource::Requirement) && is_conclusive {
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
         lines.push(format!("All that was required holds: {}.", all.join(", ")));
     }
     let has_anomaly =
         results.rows.iter().any(|row| [row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Fail));
-    let has_alarm = fails(Expecter::Requirement) || !is_explained || !is_conclusive;
+    let has_alarm = fails(ExpectationSource::Requirement) || !is_explained || !is_conclusive;
     lines.push(
         match judged {
             false if results.interrupted => INTERRUPTED,
@@ -102,7 +102,7 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
                 "The scenario has no expectations, so there was nothing to judge."
             }
             false => "Expectations not judged: they are written for the file's own parameters and seeds.",
-            true if fails(Expecter::File) => return lines,
+            true if fails(ExpectationSource::File) => return lines,
             true if has_alarm => "Otherwise, no expectation in the scenario file is violated.",
             true if has_anomaly => "The failures above are expected: the results match the scenario file.",
             true => "The results match the expectations in the scenario file.",

@@ -3,7 +3,7 @@
 use fencepost_models::client::lock::LockInfo;
 
 use super::{CALM, DEATH, Matrix};
-use crate::definition::selection::{Selection, Wanted};
+use crate::definition::selection::{RowFilter, Selection};
 use crate::execution::runner::{Options, RunError, run_scenario};
 
 /// The costs of a lock. Times are in nanoseconds, and `None` means not measured.
@@ -56,7 +56,7 @@ fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result
     if settings.iter().any(|setting| scenario.set(setting).is_err()) {
         return Ok(None);
     }
-    let wanted = Wanted {
+    let wanted = RowFilter {
         locks: vec![lock.name.to_owned()],
         fences: vec!["off".to_owned()],
         workloads: vec!["ledger".to_owned()],

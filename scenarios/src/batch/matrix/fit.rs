@@ -1,7 +1,7 @@
 //! Rates locks for correctness and efficiency.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::{Data, LockInfo};
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
 use super::{FAMILIES, Family, Matrix};
 use crate::definition::expectation::Party;
@@ -100,7 +100,7 @@ impl Matrix {
         if any(&|row| row.data() == Verdict::Unknown) {
             return Cell::Unknown;
         }
-        let is_guaranteed = lock.data == Data::WithLock || unfenced.exclusion() != Verdict::Fail;
+        let is_guaranteed = lock.data == DataPlacement::WithLock || unfenced.exclusion() != Verdict::Fail;
         if is_guaranteed && !any(&|row| row.data() == Verdict::Fail || is_broken(row)) {
             return Cell::Held;
         }
@@ -122,8 +122,8 @@ impl Matrix {
 /// only the resource counts, because no client relies on the lock alone.
 fn is_broken(row: &RowResult) -> bool {
     let parties: &[Party] = match row.row.lock.data {
-        Data::WithLock => &[Party::Resource],
-        Data::Beside | Data::Elsewhere => &[Party::Service, Party::Token, Party::Resource],
+        DataPlacement::WithLock => &[Party::Resource],
+        DataPlacement::Beside | DataPlacement::Elsewhere => &[Party::Service, Party::Token, Party::Resource],
     };
     parties.iter().any(|party| row.blamed_seeds(*party) > 0)
 }

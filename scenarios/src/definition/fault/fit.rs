@@ -1,7 +1,7 @@
 //! Consistency checks that reject a fault which could have no effect.
 
-use fencepost_models::base::aims::{Aims, CLIENTS, EVERYBODY, NodeCount, NodeInfo, Point};
-use fencepost_sim::fault::{Fault, Share, Target, When};
+use fencepost_models::base::aims::{CLIENTS, EVERYBODY, FaultTargets, NodeCount, NodeInfo, Point};
+use fencepost_sim::fault::{Fault, Share, Target, Trigger};
 
 use super::kinds::{self, Needs};
 use super::scene::{Scene, written};
@@ -28,7 +28,7 @@ pub fn fits<N>(fault: &Fault<N>, scene: &Scene) -> Result<(), Misfit> {
     if let Some(to) = fault.what.other() {
         check_link(target, to, scene)?;
     }
-    if let When::Point { name, .. } = &fault.when
+    if let Trigger::Point { name, .. } = &fault.when
         && let Some(point) = scene.points().iter().find(|point| point.name == name)
     {
         check_point(target, point, scene)?;
@@ -72,10 +72,10 @@ fn check_link(one: &Target, other: &Target, scene: &Scene) -> Result<(), Misfit>
 
 /// Checks that a target can reach a point. A lock may also define points in its client code.
 fn check_point(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misfit> {
-    let pass = |group: &&&Aims| group.every_role().any(|role| role.name == point.by);
-    let passing: Vec<&Aims> = scene.groups.iter().filter(pass).copied().collect();
+    let pass = |group: &&&FaultTargets| group.every_role().any(|role| role.name == point.by);
+    let passing: Vec<&FaultTargets> = scene.groups.iter().filter(pass).copied().collect();
     let Some(first) = passing.first() else { return Ok(()) };
-    let can_be_one_of = |group: &Aims| match target {
+    let can_be_one_of = |group: &FaultTargets| match target {
         Target::Node(name) => scene.node(name).is_some_and(|(its, _)| its == group),
         Target::Role(role) | Target::Some { role, .. } => {
             let (role, all) = (Some(role.as_str()), group.all.map(|role| role.name));
@@ -145,11 +145,11 @@ impl Scene {
     }
 
     /// Returns the node group of a target, or `None` if it is not confined to one.
-    fn group(&self, target: &Target) -> Option<&'static Aims> {
+    fn group(&self, target: &Target) -> Option<&'static FaultTargets> {
         match target {
             Target::Node(name) => self.node(name).map(|(group, _)| group),
             Target::Role(name) | Target::Some { role: name, .. } => {
-                let plays = |group: &&&'static Aims| group.every_role().any(|role| role.name == name);
+                let plays = |group: &&&'static FaultTargets| group.every_role().any(|role| role.name == name);
                 self.groups.iter().find(plays).copied()
             }
         }

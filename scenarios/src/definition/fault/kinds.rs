@@ -7,21 +7,23 @@ mod process;
 
 use std::mem::discriminant;
 
-use fencepost_sim::fault::{PauseCause, Shape, Target, What};
+use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
 
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
 use crate::definition::keys::{Key, Value};
+
+pub use crate::compat::kinds::*;
 
 pub(crate) use network::BIDIRECTIONAL;
 
 /// A kind of fault.
 #[derive(Debug)]
-pub struct FaultKind {
+pub struct FaultKindInfo {
     /// The value of the `kind` key.
     pub name: &'static str,
     /// The fault, with a file key in place of each number.
     #[doc(alias = "kind")]
-    pub what: What<Key>,
+    pub what: Effect<Key>,
     /// The non-numeric keys: other nodes, flags and names.
     pub words: &'static [Key],
     /// Whether at least one kind-specific key is required.
@@ -82,25 +84,25 @@ impl End {
 }
 
 /// Returns all fault kinds, in display order.
-pub fn all() -> impl Iterator<Item = &'static FaultKind> + Clone {
+pub fn all() -> impl Iterator<Item = &'static FaultKindInfo> + Clone {
     [process::KINDS, clock::KINDS, network::KINDS, disk::KINDS].into_iter().flatten()
 }
 
 /// Looks up a kind by name.
-pub fn named(name: &str) -> Option<&'static FaultKind> {
+pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
     all().find(|kind| kind.name == name)
 }
 
 /// Returns the table entry for a fault.
-pub fn of<N>(what: &What<N>) -> &'static FaultKind {
-    let variant = |what: What<()>| discriminant(&what);
+pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
+    let variant = |what: Effect<()>| discriminant(&what);
     let wanted = variant(what.map(&mut |_| ()));
     let found = all().find(|kind| variant(kind.what.map(&mut |_| ())) == wanted);
     found.expect("every fault kind is in the table")
 }
 
-impl FaultKind {
-    /// Returns the numeric keys, in the order in which [`What::map`] visits them.
+impl FaultKindInfo {
+    /// Returns the numeric keys, in the order in which [`Effect::map`] visits them.
     pub fn numbers(&self) -> Vec<Key> {
         let mut keys = Vec::new();
         self.what.map(&mut |key| keys.push(*key));

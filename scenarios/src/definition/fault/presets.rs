@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use toml::de::{DeTable, DeValue};
 
 use super::keys::WHAT;
-use super::kinds::{self, FaultKind};
+use super::kinds::{self, FaultKindInfo};
 use crate::definition::keys::canonical_name;
 
 /// A predefined fault.
@@ -46,7 +46,7 @@ pub fn named(name: &str) -> Option<&'static Preset> {
 
 impl Preset {
     /// Returns the kind of fault.
-    pub fn kind(&self) -> &'static FaultKind {
+    pub fn kind(&self) -> &'static FaultKindInfo {
         let (_, what) = self.values().find(|(key, _)| *key == WHAT.name).expect("every preset has a kind");
         what.as_str().and_then(kinds::named).expect("there is such a kind")
     }

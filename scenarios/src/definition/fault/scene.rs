@@ -1,6 +1,6 @@
 //! The nodes, roles, points and events that a fault can name. Each lock and workload declares its own.
 
-use fencepost_models::base::aims::{Aims, EVERYBODY, Named, NodeCount, NodeInfo, Point, Role};
+use fencepost_models::base::aims::{EVERYBODY, FaultTargets, Named, NodeCount, NodeInfo, Point, Role};
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run::IN_EVERY_RUN;
@@ -11,6 +11,8 @@ use crate::definition::scenario::Row;
 use crate::syntax::distinct::distinct;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::Span;
+
+pub use crate::compat::scene::*;
 
 /// The syntax for a subset of a role.
 #[derive(Clone, Copy, Debug)]
@@ -54,14 +56,14 @@ pub const PARTS: &[Part] = &[
 #[derive(Clone, Debug)]
 pub struct Scene {
     /// The groups of nodes.
-    pub groups: Vec<&'static Aims>,
+    pub groups: Vec<&'static FaultTargets>,
     /// The number of clients.
     pub clients: Span,
 }
 
 /// The error for a target name that does not resolve.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Nobody {
+pub struct UnknownTarget {
     /// The error message.
     pub message: String,
     /// The annotation shown under the name.
@@ -79,7 +81,7 @@ impl Scene {
     ) -> Scene {
         let locks = locks.into_iter().map(|lock| lock.family.aims);
         let workloads = workloads.into_iter().map(|workload| workload.aims());
-        let mut groups: Vec<&'static Aims> = Vec::new();
+        let mut groups: Vec<&'static FaultTargets> = Vec::new();
         for group in IN_EVERY_RUN.into_iter().chain(locks).chain(workloads) {
             if !groups.contains(&group) {
                 groups.push(group);
@@ -120,7 +122,7 @@ impl Scene {
     }
 
     /// Looks up a node and its group by name.
-    pub fn node(&self, name: &str) -> Option<(&'static Aims, NodeInfo)> {
+    pub fn node(&self, name: &str) -> Option<(&'static FaultTargets, NodeInfo)> {
         let is_one = |node: &NodeInfo| match (node.count, number_of(node, name)) {
             (NodeCount::One, _) => node.name == name,
             (_, None) => false,
@@ -134,7 +136,7 @@ impl Scene {
     ///
     /// # Errors
     /// Fails if the name is not a role, a node or a subset of a role.
-    pub fn target(&self, name: &str) -> Result<Target, Nobody> {
+    pub fn target(&self, name: &str) -> Result<Target, UnknownTarget> {
         if self.roles().iter().any(|role| role.name == name) {
             return Ok(Target::Role(name.to_owned()));
         }
@@ -149,7 +151,7 @@ impl Scene {
             let known = self.names();
             let all = known.iter().map(String::as_str).chain(parts.iter().map(|(name, _)| name.as_str()));
             let known = known.join(", ");
-            Nobody {
+            UnknownTarget {
                 message: format!("unknown role or node `{name}`"),
                 label: did_you_mean(name, all),
                 help: Some(format!(
@@ -181,7 +183,7 @@ impl Scene {
     }
 
     /// Diagnoses a node number that is too high, such as `client-7` with three clients.
-    fn out_of_range(&self, name: &str) -> Option<Nobody> {
+    fn out_of_range(&self, name: &str) -> Option<UnknownTarget> {
         let node = self.nodes().into_iter().find(|node| number_of(node, name).is_some())?;
         let (count, is_parameter) = match node.count {
             NodeCount::One => return None,
@@ -190,7 +192,7 @@ impl Scene {
         };
         let kind = node.name;
         let in_every_run = if is_parameter && !self.clients.is_single() { " in every run" } else { "" };
-        Some(Nobody {
+        Some(UnknownTarget {
             message: format!("there is no `{name}`{in_every_run}"),
             label: Some(match count {
                 1 => format!("the only {kind} is `{kind}-1`"),
@@ -202,14 +204,14 @@ impl Scene {
 }
 
 /// Diagnoses a name that exists only with locks outside this scenario.
-fn in_other_locks(name: &str) -> Option<Nobody> {
+fn in_other_locks(name: &str) -> Option<UnknownTarget> {
     let has = |lock: &&LockInfo| {
         let scene = Scene { groups: vec![lock.family.aims], clients: Span::exactly(0) };
         let is_role = lock.family.aims.every_role().any(|role| role.name == name);
         is_role || scene.node(name).is_some() || scene.parts().iter().any(|(written, _)| written == name)
     };
     let locks: Vec<&str> = catalogue::locks().into_iter().filter(has).map(|lock| lock.name).collect();
-    (!locks.is_empty()).then(|| Nobody {
+    (!locks.is_empty()).then(|| UnknownTarget {
         message: format!("no lock of this scenario has `{name}`"),
         label: Some(format!("locks that have it: {}", locks.join(", "))),
         help: None,

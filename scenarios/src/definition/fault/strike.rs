@@ -1,7 +1,7 @@
 //! Checks that a fault can fire. A clean run without its fault proves nothing.
 
 use fencepost_models::catalogue::WORKLOADS;
-use fencepost_sim::fault::{Fault, Target, When};
+use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use super::Template;
 use super::fit::fits;
@@ -31,7 +31,7 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
             false => Err(format!("with the lock `{}` there is no `{}`", row.lock.name, written(target))),
         }
     })?;
-    if let When::Point { name, .. } = &fault.when
+    if let Trigger::Point { name, .. } = &fault.when
         && !scene.points().iter().any(|point| point.name == name)
     {
         return Err(format!("with the lock `{}` no node passes the point `{name}`", row.lock.name));

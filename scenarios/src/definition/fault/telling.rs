@@ -1,8 +1,8 @@
 //! Short descriptions of faults: `pause of the holder at before-write, occurrence 2`.
 
-use fencepost_sim::fault::{Fault, Share, Target, What, When};
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
-use super::kinds::{self, FaultKind};
+use super::kinds::{self, FaultKindInfo};
 use super::scene::Scene;
 use super::{Number, keys};
 use crate::definition::keys::Value;
@@ -40,7 +40,7 @@ pub fn in_words<N: Figure>(fault: &Fault<N>) -> String {
 pub fn in_full<N: Figure>(fault: &Fault<N>) -> String {
     let lasts = match &fault.lasts_ns {
         Some(lasts_ns) => {
-            let how = if matches!(fault.what, What::RestoreBackup) { "restored after" } else { "for" };
+            let how = if matches!(fault.what, FaultKind::RestoreBackup) { "restored after" } else { "for" };
             format!(", {how} {}", lasts_ns.said(Kind::Duration))
         }
         None if kinds::of(&fault.what).end.lasts().is_none() => String::new(),
@@ -77,7 +77,7 @@ pub fn schedule_in_words(faults: &[Fault]) -> Vec<String> {
 fn describe_kind<N: Figure>(fault: &Fault<N>) -> String {
     let kind = kinds::of(&fault.what);
     let mut said = match fault.what {
-        What::Cut { both_ways: false, .. } => "cut from {target} to {to}".to_owned(),
+        FaultKind::Cut { both_ways: false, .. } => "cut from {target} to {to}".to_owned(),
         _ => kind.said.to_owned(),
     };
     for (name, value) in values(kind, &fault.what) {
@@ -90,7 +90,7 @@ fn describe_kind<N: Figure>(fault: &Fault<N>) -> String {
 }
 
 /// Returns the formatted numbers of a fault with their key names.
-fn values<N: Figure>(kind: &FaultKind, what: &What<N>) -> Vec<(&'static str, String)> {
+fn values<N: Figure>(kind: &FaultKindInfo, what: &FaultKind<N>) -> Vec<(&'static str, String)> {
     let mut keys = kind.numbers().into_iter();
     let mut values = Vec::new();
     what.map(&mut |number| {
@@ -101,11 +101,11 @@ fn values<N: Figure>(kind: &FaultKind, what: &What<N>) -> Vec<(&'static str, Str
     values
 }
 
-fn describe_trigger<N: Figure>(when: &When<N>) -> String {
+fn describe_trigger<N: Figure>(when: &Trigger<N>) -> String {
     match when {
-        When::Time { ns } => format!("at {}", ns.said(keys::TIME.kind)),
-        When::Point { name, passing } => format!("at {name}, occurrence {}", passing.said(Kind::Count)),
-        When::Event { name, occurrence, after_ns } => {
+        Trigger::Time { ns } => format!("at {}", ns.said(keys::TIME.kind)),
+        Trigger::Point { name, passing } => format!("at {name}, occurrence {}", passing.said(Kind::Count)),
+        Trigger::Event { name, occurrence, after_ns } => {
             let event = match occurrence.said(Kind::Count) {
                 first if first == "1" => format!("first {name}"),
                 nth => format!("{name} {nth}"),

@@ -9,7 +9,7 @@ use fencepost_sim::fault::{Fault, Target};
 
 use crate::definition::fault::fit::fits;
 use crate::definition::fault::keys::{self, LASTS, PRESET, WHAT, names_of_all};
-use crate::definition::fault::kinds::{self, End, FaultKind};
+use crate::definition::fault::kinds::{self, End, FaultKindInfo};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{Number, Template, presets};
 use crate::definition::keys::{Key, Value};
@@ -81,7 +81,7 @@ impl<'t> FaultParser<'_, 't, '_> {
     }
 
     /// Reads `kind`, or `preset`, whose values become defaults for the other keys.
-    fn kind(&mut self) -> Option<&'static FaultKind> {
+    fn kind(&mut self) -> Option<&'static FaultKindInfo> {
         if let Some(entry) = self.section.take(&PRESET) {
             let piece = self.reader.string(&entry, "the name of a preset, such as \"clock-bump\"")?;
             let Some(preset) = presets::named(piece.text) else {
@@ -124,7 +124,7 @@ impl<'t> FaultParser<'_, 't, '_> {
         }
     }
 
-    fn duration(&mut self, kind: &FaultKind) -> Option<Option<Number>> {
+    fn duration(&mut self, kind: &FaultKindInfo) -> Option<Option<Number>> {
         match kind.end {
             End::IfWanted(_) => match self.section.take(&LASTS) {
                 Some(entry) => self.number_of(&entry, &LASTS).map(Some),
@@ -158,7 +158,7 @@ impl<'t> FaultParser<'_, 't, '_> {
     }
 
     /// Reports keys that belong to another fault kind. Calling them unknown would be misleading.
-    fn keys_of_other_kinds(&mut self, kind: &FaultKind) {
+    fn keys_of_other_kinds(&mut self, kind: &FaultKindInfo) {
         let own: Vec<&str> = kind.own_keys().iter().map(|key| key.name).collect();
         let mut foreign: Vec<Key> = Vec::new();
         for other in kinds::all() {

@@ -119,7 +119,7 @@ impl Session {
     pub(super) fn abandon(&self) {
         self.current.set(None);
         self.is_held.set(false);
-        self.changed.ring();
+        self.changed.notify_all();
     }
 
     async fn keep_alive(self: Rc<Self>, id: SessionId, header: Traced<()>) {
@@ -129,7 +129,7 @@ impl Session {
                 _ if !is_current() => return,
                 Ok(Replied { reply: Response::Lease(_, held), sent_ns }) => {
                     self.current.set(Some(OpenSession { id, since_ns: sent_ns + held.as_nanos() as u64 }));
-                    self.changed.ring();
+                    self.changed.notify_all();
                 }
                 Ok(_) => return self.abandon(),
                 Err(_) => self.node.idle(RETRY_DELAY).await,

@@ -92,7 +92,7 @@ impl Mutex {
         if self.waits != WaitPolicy::VerifyOwnKey {
             return Ok(true);
         }
-        let still_there = self.endpoints.ask_any(header, Request::Get(mine.key.clone())).await?;
+        let still_there = self.endpoints.call_any(header, Request::Get(mine.key.clone())).await?;
         Ok(matches!(still_there, Response::Found(Some(_), _)))
     }
 
@@ -141,7 +141,8 @@ impl Mutex {
     async fn wait_deletes(&self, header: &Traced<()>, max_create_revision: u64) -> Result<(), NoReply> {
         loop {
             let prefix = self.name.clone();
-            let last = self.endpoints.ask_any(header, Request::GetLastCreate { prefix, max_create_revision });
+            let last =
+                self.endpoints.call_any(header, Request::GetLastCreate { prefix, max_create_revision });
             let Response::Found(Some(KeyValue { key, .. }), revision) = last.await? else { return Ok(()) };
             let watch = Request::WatchDelete { key, revision };
             while self.endpoints.wait_at_any(header, watch.clone()).await? != Response::Deleted {}

@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::CheckDepth;
 
-use crate::client::lock::{Data, LockInfo};
+use crate::client::lock::{DataPlacement, LockInfo};
 use crate::systems::etcd::{FAMILY, Version};
 
 /// A catalogue entry and its behaviour.
@@ -60,8 +60,16 @@ const VARIANTS: &[Variant] = &[
 
 const fn client(name: &'static str, summary: &'static str) -> Variant {
     let (check, renews, slip) = (CheckDepth::BeforeWrite, true, None);
-    let info =
-        LockInfo { name, family: &FAMILY, summary, tokens: true, check, renews, slip, data: Data::Elsewhere };
+    let info = LockInfo {
+        name,
+        family: &FAMILY,
+        summary,
+        tokens: true,
+        check,
+        renews,
+        slip,
+        data: DataPlacement::Elsewhere,
+    };
     Variant { info, deviation: None }
 }
 
@@ -78,7 +86,7 @@ impl Variant {
 
     /// Stores the ledger in etcd and guards each transaction with `IsOwner`.
     const fn keeps_ledger(mut self) -> Self {
-        self.info.data = Data::WithLock;
+        self.info.data = DataPlacement::WithLock;
         self
     }
 

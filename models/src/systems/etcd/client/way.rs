@@ -7,7 +7,7 @@ use fencepost_checker::history::FenceMode;
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::Endpoints;
 use crate::harness::config::RunConfig;
-use crate::resources::access::{Door, OwnConnection, Way};
+use crate::resources::access::{OwnConnection, ResourceAccess, ResourceConnection};
 use crate::resources::ledger::{Request, Response};
 use crate::systems::etcd::api;
 use crate::systems::etcd::ledger_store::Guarded;
@@ -57,8 +57,8 @@ impl LedgerConfig {
     }
 }
 
-impl Way for EtcdWay {
-    async fn call(&self, own: &Door, request: Traced<Request>) -> Result<Response, NoReply> {
+impl ResourceAccess for EtcdWay {
+    async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         let EtcdWay::Guarded(Guard { endpoints, key_value, ledger_store }) = self else {
             return OwnConnection.call(own, request).await;
         };

@@ -19,7 +19,7 @@ use super::key;
 use super::variants::has_pooler;
 use super::way::{PostgresWay, Route};
 use crate::base::rpc::{NoReply, Traced};
-use crate::client::lock::{Ask, Data, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::systems::postgres::link::Link;
@@ -70,15 +70,17 @@ impl KeptLock {
     ) -> Self {
         let link = Rc::new(Link::new(node, servers, config.timeout));
         let route = match config.lock.data {
-            Data::Elsewhere => Route::Own,
+            DataPlacement::Elsewhere => Route::Own,
             _ if kind == LockKind::SessionAroundTransaction => {
                 Route::Session { link: link.clone(), is_transaction: true }
             }
-            Data::Beside if has_pooler(config.lock) => {
+            DataPlacement::Beside if has_pooler(config.lock) => {
                 Route::Session { link: link.clone(), is_transaction: false }
             }
-            Data::Beside => Route::Pool(Rc::new(Link::new(node, servers, config.timeout))),
-            Data::WithLock => Route::Session { link: link.clone(), is_transaction: kind.is_transaction() },
+            DataPlacement::Beside => Route::Pool(Rc::new(Link::new(node, servers, config.timeout))),
+            DataPlacement::WithLock => {
+                Route::Session { link: link.clone(), is_transaction: kind.is_transaction() }
+            }
         };
         KeptLock {
             node: node.clone(),
@@ -93,7 +95,11 @@ impl KeptLock {
         }
     }
 
-    async fn lock(&self, ask: &Ask, waits: bool) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+    async fn lock(
+        &self,
+        ask: &RequestContext,
+        waits: bool,
+    ) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         let header = ask.header();
         let (sent_ns, rows) = match self.request_lock(&header, waits).await.inspect_err(|_| self.link.close())
         {
@@ -153,21 +159,21 @@ impl Lock for KeptLock {
         KeptLock { key: key(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         self.lock(ask, false).await
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<PostgresWay>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         attempts.until(ask, async |ask| self.lock(ask, true).await).await
     }
 
-    async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, _: &RequestContext) -> Result<Renewed, NoReply> {
         unreachable!("row and advisory locks have no lease to renew")
     }
 
     /// Unlocks a session lock. A transaction lock is released by either commit or rollback.
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let header = ask.header();
         let outcome = match self.kind {
             LockKind::Session => self.unlock(&header).await,

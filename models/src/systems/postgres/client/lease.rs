@@ -18,7 +18,7 @@ use fencepost_sim::{Node, NodeId};
 use super::key;
 use super::way::{PostgresWay, Route};
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Data, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::systems::postgres::link::Link;
@@ -129,7 +129,7 @@ impl LeaseLock {
             node: node.clone(),
             link: link(),
             renewals: link(),
-            data: (config.lock.data == Data::WithLock).then(link),
+            data: (config.lock.data == DataPlacement::WithLock).then(link),
             key: key(lock),
             variant,
             retry_delay: config.retry.clone(),
@@ -138,11 +138,11 @@ impl LeaseLock {
     }
 
     /// Returns the value for the `owner` column.
-    fn owner(&self, ask: &Ask) -> Value {
+    fn owner(&self, ask: &RequestContext) -> Value {
         Value::Int(if self.variant == LeaseVariant::HostName { ONE_HOST } else { ask.hold.0 as i64 })
     }
 
-    fn parameters(&self, ask: &Ask) -> Vec<Value> {
+    fn parameters(&self, ask: &RequestContext) -> Vec<Value> {
         let (lease_ns, wall_ns) = (ask.lease.as_nanos() as i64, self.node.wall_ns());
         let (lease, now, then) = (Value::Interval(lease_ns), Value::Time(wall_ns), wall_ns + lease_ns);
         vec![self.key.clone(), self.owner(ask), lease, now, Value::Time(then)]
@@ -150,7 +150,7 @@ impl LeaseLock {
 
     /// Locks the row and claims the lease. Returns the token and the send time of the update, or `None` if
     /// the lease is held.
-    async fn take(&self, ask: &Ask) -> Result<Option<(u64, u64)>, NoReply> {
+    async fn take(&self, ask: &RequestContext) -> Result<Option<(u64, u64)>, NoReply> {
         // The client's clock is read before the wait (lukas-krecan/ShedLock#132).
         let (header, parameters) = (ask.header(), self.parameters(ask));
         self.link.open(&header).await?;
@@ -182,7 +182,7 @@ impl Lock for LeaseLock {
         LeaseLock { key: key(lock), ..self.clone() }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
+    async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         let taken = self.take(ask).await.inspect_err(|_| self.link.close())?;
         Ok(taken.map(|(token, sent_ns)| {
             let route = match &self.data {
@@ -196,12 +196,12 @@ impl Lock for LeaseLock {
         }))
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<PostgresWay>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<PostgresWay>, NotGranted> {
         let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
         attempts.until_granted(self, ask).await
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         self.renewals.open(&ask.header()).await?;
         let sent_ns = self.node.monotonic_ns();
         let renewed =
@@ -209,7 +209,7 @@ impl Lock for LeaseLock {
         Ok(if renewed.count == 1 { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         self.link.open(&ask.header()).await?;
         let released =
             self.link.execute(&ask.header(), self.variant.release(), &self.parameters(ask)).await?;

@@ -4,7 +4,7 @@ use fencepost_checker::history::CheckDepth;
 
 use super::kept::LockKind;
 use super::lease::LeaseVariant;
-use crate::client::lock::{Data, LockInfo, Slip};
+use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo};
 use crate::systems::postgres::{FAMILY, replicated};
 
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +16,7 @@ pub(super) enum Algorithm {
 }
 
 use Algorithm::{Kept, Lease, Pooled};
-use Data::{Beside, Elsewhere, WithLock};
+use DataPlacement::{Beside, Elsewhere, WithLock};
 use LockKind::{Row, Session, SessionAroundTransaction, Transaction};
 
 const VARIANTS: &[(LockInfo, Algorithm)] = &[
@@ -147,7 +147,7 @@ const fn kept(
     name: &'static str,
     summary: &'static str,
     kind: LockKind,
-    data: Data,
+    data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
     let (tokens, check, renews, slip) = (false, CheckDepth::BeforeWrite, false, None);
     (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Kept(kind))
@@ -157,7 +157,7 @@ const fn lease(
     name: &'static str,
     summary: &'static str,
     variant: LeaseVariant,
-    data: Data,
+    data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
     let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
     (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Lease(variant))
@@ -172,7 +172,7 @@ const fn pooled(
     name: &'static str,
     summary: &'static str,
     kind: LockKind,
-    data: Data,
+    data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
     let (info, _) = kept(name, summary, kind, data);
     (info, Pooled(kind))
@@ -190,7 +190,7 @@ const fn never_renews(name: &'static str, summary: &'static str) -> (LockInfo, A
 
 const fn reads_first(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
     let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Elsewhere);
-    (LockInfo { slip: Some(Slip::ReadsFirst), ..info }, algorithm)
+    (LockInfo { slip: Some(ClientMisuse::ReadsFirst), ..info }, algorithm)
 }
 
 const fn never_ends(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {

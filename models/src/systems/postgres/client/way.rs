@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use crate::base::rpc::{NoReply, Traced};
-use crate::resources::access::{Door, OwnConnection, Way};
+use crate::resources::access::{OwnConnection, ResourceAccess, ResourceConnection};
 use crate::resources::ledger::{Request, Response};
 use crate::systems::postgres::Value;
 use crate::systems::postgres::link::Link;
@@ -36,8 +36,8 @@ pub(super) enum Route {
     },
 }
 
-impl Way for PostgresWay {
-    async fn call(&self, own: &Door, request: Traced<Request>) -> Result<Response, NoReply> {
+impl ResourceAccess for PostgresWay {
+    async fn call(&self, own: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         match &self.0 {
             Route::Own => OwnConnection.call(own, request).await,
             Route::Session { link, .. } => link.call(request).await,

@@ -57,7 +57,7 @@ impl Keys {
 
     fn set_leader(&self, leader: Option<NodeId>) {
         if std::mem::replace(&mut self.state.borrow_mut().leader, leader) != leader {
-            self.change.ring();
+            self.change.notify_all();
         }
     }
 

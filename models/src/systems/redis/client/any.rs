@@ -10,7 +10,7 @@ use super::reentrant::ReentrantLock;
 use super::setnx::SetnxLock;
 use super::variants::{Algorithm, algorithm};
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::command::Copies;
@@ -79,19 +79,22 @@ impl Lock for AnyRedisLock {
         }
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         with!(self, lock => lock.try_acquire(ask).await)
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         with!(self, lock => lock.acquire(ask).await)
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         with!(self, lock => lock.renew(ask).await)
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         with!(self, lock => lock.release(ask).await)
     }
 }

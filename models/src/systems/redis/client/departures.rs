@@ -8,7 +8,7 @@ use fencepost_checker::history::Decider;
 use super::polling::{PollingLock, granted, renew_forever};
 use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
-use crate::client::lock::{Ask, Grant, NotGranted, Renewed};
+use crate::client::lock::{Grant, NotGranted, Renewed, RequestContext};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reply, Script, Text};
@@ -105,12 +105,12 @@ impl DepartingLock {
     }
 
     /// Returns the value that identifies this client as the owner.
-    fn value(&self, ask: &Ask) -> Text {
+    fn value(&self, ask: &RequestContext) -> Text {
         if self.departure == Departure::SharedValue { SHARED.into() } else { random_value(ask.hold) }
     }
 
     /// Sends `SET NX PX`, then `INCR`. In between, another client can get a later grant with a smaller token.
-    async fn acquire_then_incr(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn acquire_then_incr(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let Replied { reply, sent_ns } = lock.take(ask, Command::SetNxPx { key, value, px }).await?;
@@ -124,7 +124,10 @@ impl DepartingLock {
     }
 
     /// Sends `SET NX PX`, then reads the wall clock for a token.
-    async fn acquire_with_clock_token(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn acquire_with_clock_token(
+        &self,
+        ask: &RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let Replied { reply, sent_ns } =
             self.documented.take(ask, Command::SetNxPx { key, value, px }).await?;
@@ -135,7 +138,7 @@ impl DepartingLock {
     /// `if SET NX PX then return INCR end`, then `PEXPIRE` for the counter.
     async fn acquire_with_expiring_counter(
         &self,
-        ask: &Ask,
+        ask: &RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let Some(grant) = self.acquire_with_token(ask).await? else { return Ok(None) };
         let (key, px) = (self.documented.counter.clone(), milliseconds(ask.lease));
@@ -145,7 +148,10 @@ impl DepartingLock {
     }
 
     /// Acquires with a provisional TTL, then sends `PEXPIRE` without checking that the key still existed.
-    async fn acquire_provisionally(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn acquire_provisionally(
+        &self,
+        ask: &RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let mut short = ask.clone();
         short.lease = self.wait * 2;
@@ -156,7 +162,10 @@ impl DepartingLock {
     }
 
     /// `if SET NX PX then return INCR end`, as in the documented client.
-    async fn acquire_with_token(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn acquire_with_token(
+        &self,
+        ask: &RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let script = Script::Acquire { key, value, px, counter: lock.counter.clone() };
@@ -195,7 +204,7 @@ impl PollingLock for DepartingLock {
         DepartingLock { documented, ..self.clone() }
     }
 
-    async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         match self.departure {
             Departure::TokenApart => self.acquire_then_incr(ask).await,
@@ -211,7 +220,7 @@ impl PollingLock for DepartingLock {
         }
     }
 
-    async fn undo(&self, ask: &Ask) {
+    async fn undo(&self, ask: &RequestContext) {
         match self.departure {
             Departure::NoCleanup => {}
             Departure::OrphanRenewal => renew_forever(&self.documented.node, self.clone(), ask.clone()),
@@ -219,7 +228,7 @@ impl PollingLock for DepartingLock {
         }
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let node = &self.documented.node;
         let begun_ns = node.monotonic_ns();
         let grant = self.documented.attempts().until_granted(self, ask).await?;
@@ -229,7 +238,7 @@ impl PollingLock for DepartingLock {
         Ok(Grant { sent_ns, ..grant })
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let lock = &self.documented;
         let (key, value, px) = (self.key(), self.value(ask), milliseconds(ask.lease));
         let command = match self.departure {
@@ -253,7 +262,7 @@ impl PollingLock for DepartingLock {
         Ok(if is_extended { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let lock = &self.documented;
         let (key, value) = (self.key(), self.value(ask));
         let command = match self.departure {

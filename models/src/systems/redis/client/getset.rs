@@ -22,7 +22,7 @@ use fencepost_checker::history::Decider;
 use super::RedisLock;
 use super::polling::{PollingLock, granted};
 use crate::base::rpc::{NoReply, Replied};
-use crate::client::lock::{Ask, Grant, Renewed};
+use crate::client::lock::{Grant, Renewed, RequestContext};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::{deadline_of, timestamp};
 use crate::systems::redis::{Command, Reply, Text};
@@ -67,7 +67,7 @@ impl PollingLock for GetsetLock {
         GetsetLock::new(documented, self.recognises)
     }
 
-    async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let key = || lock.resource_name.clone();
         let deadline_s = self.now_s() + ask.lease.as_secs() as i64 + 1;
@@ -96,14 +96,14 @@ impl PollingLock for GetsetLock {
     }
 
     /// Leaves the lock to expire, because a deadline does not identify its owner.
-    async fn undo(&self, _: &Ask) {}
+    async fn undo(&self, _: &RequestContext) {}
 
     /// Always fails: the algorithm has no renewal.
-    async fn renew(&self, _: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, _: &RequestContext) -> Result<Renewed, NoReply> {
         Ok(Renewed::NotOwner)
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         if self.written_s.get() < self.now_s() {
             return Ok(false);
         }

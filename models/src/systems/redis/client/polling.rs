@@ -5,7 +5,7 @@ use fencepost_sim::Node;
 
 use super::RedisLock;
 use crate::base::rpc::{NoReply, Replied};
-use crate::client::lock::{Ask, Grant, Lock, NotGranted, Renewed};
+use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::{Command, Reply};
 
@@ -19,25 +19,25 @@ pub(super) trait PollingLock: Sized + 'static {
     fn with(&self, documented: RedisLock) -> Self;
 
     /// Makes one acquire attempt. Returns `None` if the lock is held.
-    async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply>;
+    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply>;
 
     /// Cleans up after an attempt with no response, which may have acquired the lock or may yet do so.
-    async fn undo(&self, ask: &Ask) {
+    async fn undo(&self, ask: &RequestContext) {
         let _ = self.release(ask).await;
     }
 
     /// [`Lock::acquire`].
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         self.documented().attempts().until_granted(self, ask).await
     }
 
     /// [`Lock::renew`].
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         self.documented().renew(ask).await
     }
 
     /// [`Lock::release`].
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         self.documented().release(ask).await
     }
 }
@@ -49,7 +49,10 @@ impl<Client: PollingLock> Lock for Client {
         self.with(self.documented().for_lock(lock))
     }
 
-    async fn try_acquire(&self, ask: &mut Ask) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
+    async fn try_acquire(
+        &self,
+        ask: &mut RequestContext,
+    ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let outcome = self.attempt(ask).await;
         if outcome.as_ref().is_err_and(|no_reply| no_reply.is_silence()) {
             self.undo(ask).await;
@@ -57,32 +60,44 @@ impl<Client: PollingLock> Lock for Client {
         outcome.map_err(NotGranted::NoReply)
     }
 
-    async fn acquire(&self, ask: &mut Ask) -> Result<Grant<OwnConnection>, NotGranted> {
+    async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         PollingLock::acquire(self, ask).await
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         PollingLock::renew(self, ask).await
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         PollingLock::release(self, ask).await
     }
 }
 
 impl RedisLock {
-    pub(super) async fn send(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
+    pub(super) async fn send(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+    ) -> Result<Replied<Reply>, NoReply> {
         self.redis.execute(ask, command).await
     }
 
     /// Sends a command that may acquire the lock.
-    pub(super) async fn take(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
+    pub(super) async fn take(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+    ) -> Result<Replied<Reply>, NoReply> {
         self.node.point("before-acquire").await;
         self.send(ask, command).await
     }
 
     /// Sends a renewal on the background connection.
-    pub(super) async fn extend(&self, ask: &Ask, command: Command) -> Result<Replied<Reply>, NoReply> {
+    pub(super) async fn extend(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+    ) -> Result<Replied<Reply>, NoReply> {
         self.node.point("before-renew").await;
         self.watchdog.execute(ask, command).await
     }
@@ -99,7 +114,7 @@ pub(super) fn granted(token: Option<u64>, sent_ns: u64) -> Grant<OwnConnection> 
 }
 
 /// Spawns an orphaned watchdog that renews the lock until ownership is lost, even if no worker uses it.
-pub(super) fn renew_forever<L: Lock>(node: &Node, lock: L, ask: Ask) {
+pub(super) fn renew_forever<L: Lock>(node: &Node, lock: L, ask: RequestContext) {
     let sleeper = node.clone();
     node.spawn(async move {
         loop {

@@ -16,7 +16,7 @@
 use super::polling::{PollingLock, granted, renew_forever};
 use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
-use crate::client::lock::{Ask, Grant, Renewed};
+use crate::client::lock::{Grant, Renewed, RequestContext};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reentrance, Reply, Script};
@@ -35,7 +35,7 @@ impl ReentrantLock {
         ReentrantLock { documented }
     }
 
-    fn script(&self, ask: &Ask, step: Reentrance) -> Command {
+    fn script(&self, ask: &RequestContext, step: Reentrance) -> Command {
         let (key, value) = (self.documented.resource_name.clone(), random_value(ask.hold));
         Command::Eval(Script::Reentrant { step, key, value, px: milliseconds(ask.lease) })
     }
@@ -50,7 +50,7 @@ impl PollingLock for ReentrantLock {
         ReentrantLock::new(documented)
     }
 
-    async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let enter = || self.documented.take(ask, self.script(ask, Reentrance::Enter));
         let mut outcome = enter().await;
         for _ in 0..RETRIES {
@@ -67,13 +67,13 @@ impl PollingLock for ReentrantLock {
         Ok(Some(granted(None, sent_ns)))
     }
 
-    async fn renew(&self, ask: &Ask) -> Result<Renewed, NoReply> {
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let Replied { reply, sent_ns } =
             self.documented.extend(ask, self.script(ask, Reentrance::Stay)).await?;
         Ok(if reply == Reply::Integer(1) { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
-    async fn release(&self, ask: &Ask) -> Result<bool, NoReply> {
+    async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let reply = self.documented.send(ask, self.script(ask, Reentrance::Leave)).await?.reply;
         if reply == Reply::Integer(0) {
             // The hold count is still positive, so the library keeps renewing.

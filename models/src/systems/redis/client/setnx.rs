@@ -14,7 +14,7 @@
 use super::polling::{PollingLock, granted};
 use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
-use crate::client::lock::{Ask, Grant};
+use crate::client::lock::{Grant, RequestContext};
 use crate::resources::access::OwnConnection;
 use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reply};
@@ -32,7 +32,7 @@ impl SetnxLock {
     }
 
     /// Step 2: overwrites the key if `PTTL` is negative.
-    async fn repair(&self, ask: &Ask) -> Result<(), NoReply> {
+    async fn repair(&self, ask: &RequestContext) -> Result<(), NoReply> {
         let (lock, key) = (&self.documented, &self.documented.resource_name);
         let pttl = lock.send(ask, Command::Pttl { key: key.clone() }).await?.reply;
         if matches!(pttl, Reply::Integer(..0)) {
@@ -52,7 +52,7 @@ impl PollingLock for SetnxLock {
         SetnxLock { documented, ..*self }
     }
 
-    async fn attempt(&self, ask: &Ask) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+    async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
         let (key, value) = (lock.resource_name.clone(), random_value(ask.hold));
         let setnx = lock.take(ask, Command::SetNx { key: key.clone(), value }).await?.reply;

@@ -3,7 +3,7 @@
 use fencepost_checker::history::{CheckDepth, TokenOrigin};
 
 use super::departures::Departure;
-use crate::client::lock::{Data, LockInfo, Slip};
+use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo};
 use crate::systems::redis::FAMILY;
 
 #[derive(Clone, Copy, Debug)]
@@ -55,13 +55,13 @@ const VARIANTS: &[Variant] = &[
         .never_renews()
         .checks(CheckDepth::None),
     documented("redis-renews-until-error", "stops renewing a grant after one failed renewal")
-        .slips(Slip::ErrorEndsRenewal)
+        .slips(ClientMisuse::ErrorEndsRenewal)
         .checks(CheckDepth::None),
     documented("redis-renews-never-again", "never renews any grant again after one failed renewal")
-        .slips(Slip::ErrorEndsAllRenewals)
+        .slips(ClientMisuse::ErrorEndsAllRenewals)
         .checks(CheckDepth::None),
-    documented("redis-wall-clock", "measures its deadline on the wall clock").slips(Slip::WallClock),
-    documented("redis-other-name", "one client uses a different lock name").slips(Slip::AnotherName),
+    documented("redis-wall-clock", "measures its deadline on the wall clock").slips(ClientMisuse::WallClock),
+    documented("redis-other-name", "one client uses a different lock name").slips(ClientMisuse::AnotherName),
     client("redis-waitaof", "waits until the grant is fsynced (WAITAOF 1 0)", Synced),
     // Release variants.
     departs("redis-script", "releases with a compare-and-delete script", Script),
@@ -126,7 +126,16 @@ const fn departs(name: &'static str, summary: &'static str, departure: Departure
 const fn client(name: &'static str, summary: &'static str, algorithm: Algorithm) -> Variant {
     let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
     Variant {
-        info: LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data: Data::Elsewhere },
+        info: LockInfo {
+            name,
+            family: &FAMILY,
+            summary,
+            tokens,
+            check,
+            renews,
+            slip,
+            data: DataPlacement::Elsewhere,
+        },
         algorithm,
     }
 }
@@ -147,7 +156,7 @@ impl Variant {
         self
     }
 
-    const fn slips(mut self, slip: Slip) -> Self {
+    const fn slips(mut self, slip: ClientMisuse) -> Self {
         self.info.slip = Some(slip);
         self
     }

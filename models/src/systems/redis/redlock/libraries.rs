@@ -15,7 +15,7 @@ use fencepost_checker::history::CheckDepth;
 use fencepost_sim::Node;
 
 use super::servers::{FAMILY, NODE_TIMEOUT};
-use crate::client::lock::{Data, LockInfo};
+use crate::client::lock::{DataPlacement, LockInfo};
 use crate::harness::config::RunConfig;
 
 /// The behaviour of one library.
@@ -89,7 +89,16 @@ const NODE_REDLOCK: Library = Library {
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);
-    LockInfo { name, family, summary, tokens: false, check, renews: true, slip: None, data: Data::Elsewhere }
+    LockInfo {
+        name,
+        family,
+        summary,
+        tokens: false,
+        check,
+        renews: true,
+        slip: None,
+        data: DataPlacement::Elsewhere,
+    }
 }
 
 const fn ms(ms: u64) -> Duration {

@@ -4,11 +4,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, LockId, TokenOrigin};
-use fencepost_sim::{Node, Notice, World};
+use fencepost_sim::{FaultEvent, Node, World};
 
 use super::Redlock;
 use crate::base::aims::PRIMARY;
-use crate::base::aims::{Aims, NodeCount, NodeInfo, Point, SERVERS};
+use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
 use crate::harness::config::RunConfig;
@@ -24,7 +24,7 @@ use crate::systems::redis::{COMMAND, declaration};
 
 pub(super) const FAMILY: Family = Family {
     name: "redlock",
-    aims: &Aims {
+    aims: &FaultTargets {
         nodes: &[NodeInfo {
             name: "redis",
             count: NodeCount::These(5),
@@ -90,7 +90,7 @@ impl Service for Servers {
         declaration(lock, config, TokenOrigin::None)
     }
 
-    fn on_fault(&self, notice: &Notice) {
+    fn on_fault(&self, notice: &FaultEvent) {
         self.servers.iter().for_each(|server| server.on_fault(notice));
         self.access.on_fault(notice);
     }

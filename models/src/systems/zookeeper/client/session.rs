@@ -60,7 +60,7 @@ struct Permit<'a> {
 impl Drop for Permit<'_> {
     fn drop(&mut self) {
         self.session.is_permit_taken.set(false);
-        self.session.permit_released.ring();
+        self.session.permit_released.notify_all();
     }
 }
 
@@ -112,7 +112,7 @@ impl Session {
     pub(super) fn abandon(&self) {
         self.id.set(None);
         self.is_held.set(false);
-        self.changed.ring();
+        self.changed.notify_all();
     }
 
     /// Waits until the current session is abandoned or replaced.
@@ -191,7 +191,7 @@ impl Session {
             self.connected_to.set(None);
         }
         if self.is_suspended.replace(!is_connected) == is_connected {
-            self.changed.ring();
+            self.changed.notify_all();
         }
     }
 

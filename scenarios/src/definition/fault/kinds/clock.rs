@@ -1,8 +1,8 @@
 //! Clock faults.
 
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 
-use super::{End, FaultKind, Needs};
+use super::{End, FaultKindInfo, Needs};
 use crate::definition::fault::keys::{duration, integer};
 use crate::definition::keys::Absent::{Default, Refused};
 use crate::definition::keys::{Key, number};
@@ -55,10 +55,10 @@ const FLICKER: Key = number(
 );
 const EVERY: Key = number(duration("every", MS), Refused, "the interval between steps", "\"100ms\"");
 
-pub(super) static KINDS: &[FaultKind] = &[
-    FaultKind {
+pub(super) static KINDS: &[FaultKindInfo] = &[
+    FaultKindInfo {
         name: "clock-step",
-        what: What::ClockStep { by_ns: STEP },
+        what: FaultKind::ClockStep { by_ns: STEP },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -66,9 +66,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the step is reverted"),
         said: "clock-step of {target} by {by}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "clock-rate",
-        what: What::ClockRate { wall_ppm: WALL_PPM, monotonic_ppm: MONOTONIC_PPM },
+        what: FaultKind::ClockRate { wall_ppm: WALL_PPM, monotonic_ppm: MONOTONIC_PPM },
         words: &[],
         needs_one: true,
         needs: Needs::ANode,
@@ -76,9 +76,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the rates are restored; the accumulated offset remains"),
         said: "clock-rate of {target} by {wall_ppm} ppm (wall) and {monotonic_ppm} ppm (monotonic)",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "clock-ramp",
-        what: What::ClockRamp { to_ppm: TO_PPM, over_ns: OVER },
+        what: FaultKind::ClockRamp { to_ppm: TO_PPM, over_ns: OVER },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -86,9 +86,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the rates are restored; the accumulated offset remains"),
         said: "clock-ramp of {target} to {to_ppm} ppm over {over}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "clock-slew",
-        what: What::ClockSlew { by_ns: SLEW, at_ppm: AT_PPM },
+        what: FaultKind::ClockSlew { by_ns: SLEW, at_ppm: AT_PPM },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -96,9 +96,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::ByItself("automatically, once the correction is complete"),
         said: "clock-slew of {target} by {by}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "clock-strobe",
-        what: What::ClockStrobe { by_ns: FLICKER, every_ns: EVERY },
+        what: FaultKind::ClockStrobe { by_ns: FLICKER, every_ns: EVERY },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,

@@ -1,18 +1,18 @@
 //! Disk faults.
 
-use fencepost_sim::fault::What;
+use fencepost_sim::fault::FaultKind;
 
-use super::{End, FaultKind, Needs};
+use super::{End, FaultKindInfo, Needs};
 use crate::definition::fault::keys::duration;
 use crate::definition::keys::Absent::Refused;
 use crate::definition::keys::{Key, number};
 
 const SLOWER: Key = number(duration("by", 0), Refused, "the latency added to each `fsync`", "\"2s\"");
 
-pub(super) static KINDS: &[FaultKind] = &[
-    FaultKind {
+pub(super) static KINDS: &[FaultKindInfo] = &[
+    FaultKindInfo {
         name: "slow-disk",
-        what: What::SlowDisk { by_ns: SLOWER },
+        what: FaultKind::SlowDisk { by_ns: SLOWER },
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
@@ -20,9 +20,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("disk latency returns to normal"),
         said: "slow-disk of {target} by {by}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "full-disk",
-        what: What::FullDisk,
+        what: FaultKind::FullDisk,
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
@@ -30,9 +30,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("space is available again"),
         said: "full-disk of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "lying-fsync",
-        what: What::LyingFsync,
+        what: FaultKind::LyingFsync,
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
@@ -40,9 +40,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("`fsync` works again; the next one also persists the earlier writes"),
         said: "lying-fsync of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "failing-fsync",
-        what: What::FailingFsync,
+        what: FaultKind::FailingFsync,
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,
@@ -50,9 +50,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::ByItself("automatically, after that `fsync`"),
         said: "failing-fsync of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "restore-backup",
-        what: What::RestoreBackup,
+        what: FaultKind::RestoreBackup,
         words: &[],
         needs_one: false,
         needs: Needs::ADisk,

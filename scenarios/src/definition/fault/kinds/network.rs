@@ -1,8 +1,8 @@
 //! Network faults.
 
-use fencepost_sim::fault::{Shape, What};
+use fencepost_sim::fault::{FaultKind, Shape};
 
-use super::{End, FaultKind, Needs, PLACEHOLDER, word};
+use super::{End, FaultKindInfo, Needs, PLACEHOLDER, word};
 use crate::definition::fault::keys::{count, duration};
 use crate::definition::keys::Absent::{Default, Refused};
 use crate::definition::keys::{Key, Names, Value, key, number};
@@ -31,10 +31,10 @@ const PERCENT: Key = number(count("percent", 100), Refused, "the percentage of p
 const LATER: Key =
     number(duration("by", 0), Default("\"50ms\""), "the delay of the affected packets", "\"10ms\"");
 
-pub(super) static KINDS: &[FaultKind] = &[
-    FaultKind {
+pub(super) static KINDS: &[FaultKindInfo] = &[
+    FaultKindInfo {
         name: "hold-message",
-        what: What::HoldMessage { to: PLACEHOLDER },
+        what: FaultKind::HoldMessage { to: PLACEHOLDER },
         words: &[TO],
         needs_one: false,
         needs: Needs::ANode,
@@ -42,9 +42,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the held messages arrive in order"),
         said: "hold-message from {target} to {to}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "cut",
-        what: What::Cut { to: PLACEHOLDER, both_ways: true },
+        what: FaultKind::Cut { to: PLACEHOLDER, both_ways: true },
         words: &[TO, BIDIRECTIONAL],
         needs_one: false,
         needs: Needs::ANode,
@@ -52,9 +52,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("connections deliver their queued messages"),
         said: "cut between {target} and {to}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "isolate",
-        what: What::Isolate,
+        what: FaultKind::Isolate,
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -62,9 +62,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("connections deliver their queued messages"),
         said: "isolation of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "flap",
-        what: What::Flap { every_ns: EVERY },
+        what: FaultKind::Flap { every_ns: EVERY },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -72,9 +72,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::Always("the target is reachable, and connections deliver their queued messages"),
         said: "flapping of {target} every {every}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "partition",
-        what: What::Partition { shape: Shape::Halves },
+        what: FaultKind::Partition { shape: Shape::Halves },
         words: &[SHAPE],
         needs_one: false,
         needs: Needs::AGroup,
@@ -82,9 +82,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("connections deliver their queued messages"),
         said: "partition of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "slow-link",
-        what: What::SlowLink { by_ns: SLOWER },
+        what: FaultKind::SlowLink { by_ns: SLOWER },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -92,9 +92,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("new messages have normal latency"),
         said: "slow-link of {target} by {by}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "lose-packets",
-        what: What::LosePackets { percent: PERCENT },
+        what: FaultKind::LosePackets { percent: PERCENT },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -102,9 +102,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("no more packets are lost"),
         said: "loss of {percent} % of the packets of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "duplicate-packets",
-        what: What::DuplicatePackets { percent: PERCENT },
+        what: FaultKind::DuplicatePackets { percent: PERCENT },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -112,9 +112,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("datagrams are no longer duplicated"),
         said: "duplication of {percent} % of the packets of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "reorder-packets",
-        what: What::ReorderPackets { percent: PERCENT, by_ns: LATER },
+        what: FaultKind::ReorderPackets { percent: PERCENT, by_ns: LATER },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,

@@ -1,8 +1,8 @@
 //! Process and host faults.
 
-use fencepost_sim::fault::{PauseCause, What};
+use fencepost_sim::fault::{FaultKind, PauseCause};
 
-use super::{End, FaultKind, Needs, word};
+use super::{End, FaultKindInfo, Needs, word};
 use crate::definition::keys::{Key, Names, Value};
 
 /// `cause` of a pause.
@@ -14,10 +14,10 @@ pub const CAUSE: Key = word(
     "\"vm-steal\"",
 );
 
-pub(super) static KINDS: &[FaultKind] = &[
-    FaultKind {
+pub(super) static KINDS: &[FaultKindInfo] = &[
+    FaultKindInfo {
         name: "pause",
-        what: What::Pause { cause: PauseCause::Gc },
+        what: FaultKind::Pause { cause: PauseCause::Gc },
         words: &[CAUSE],
         needs_one: false,
         needs: Needs::ANode,
@@ -25,9 +25,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the node resumes and receives its queued messages"),
         said: "pause of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "busy",
-        what: What::Busy,
+        what: FaultKind::Busy,
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -35,9 +35,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("all pending tasks run at once"),
         said: "busy loop of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "terminate",
-        what: What::Terminate,
+        what: FaultKind::Terminate,
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -45,9 +45,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the process restarts, after being killed if it is still running"),
         said: "termination of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "kill",
-        what: What::Kill,
+        what: FaultKind::Kill,
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
@@ -55,9 +55,9 @@ pub(super) static KINDS: &[FaultKind] = &[
         end: End::IfWanted("the process restarts"),
         said: "kill of {target}",
     },
-    FaultKind {
+    FaultKindInfo {
         name: "power-off",
-        what: What::PowerOff,
+        what: FaultKind::PowerOff,
         words: &[],
         needs_one: false,
         needs: Needs::ANode,

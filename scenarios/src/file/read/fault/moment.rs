@@ -1,6 +1,6 @@
 //! Parses the trigger of a fault: a time, an event or a code point.
 
-use fencepost_sim::fault::When;
+use fencepost_sim::fault::Trigger;
 use toml::de::DeValue;
 
 use super::FaultParser;
@@ -17,14 +17,16 @@ const AT: &str =
     "a time such as \"2s\", \"first-grant + 50ms\", or { point = \"before-write\", occurrence = 1 }";
 
 impl<'t> FaultParser<'_, 't, '_> {
-    pub(super) fn when(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
+    pub(super) fn when(&mut self, entry: &Entry<'t>) -> Option<Trigger<Number>> {
         match entry.value {
             DeValue::String(_) => {
                 let piece = self.reader.string(entry, AT)?;
                 let begin = piece.text.trim_start();
                 if begin.starts_with(|c: char| c == '$' || c == '-' || c == '.' || c.is_ascii_digit()) {
                     let whole = piece.part(0..piece.text.len());
-                    return Some(When::Time { ns: self.scope.number_in(self.reader, &whole, keys::TIME)? });
+                    return Some(Trigger::Time {
+                        ns: self.scope.number_in(self.reader, &whole, keys::TIME)?,
+                    });
                 }
                 self.first_event(&piece)
             }
@@ -43,7 +45,7 @@ impl<'t> FaultParser<'_, 't, '_> {
                 when
             }
             DeValue::Integer(_) | DeValue::Float(_) | DeValue::Array(_) => {
-                Some(When::Time { ns: self.scope.number(self.reader, entry, keys::TIME)? })
+                Some(Trigger::Time { ns: self.scope.number(self.reader, entry, keys::TIME)? })
             }
             _ => {
                 self.reader.wrong_type(entry, AT);
@@ -52,7 +54,7 @@ impl<'t> FaultParser<'_, 't, '_> {
         }
     }
 
-    fn point_or_event(&mut self, at: &Entry<'t>) -> Option<When<Number>> {
+    fn point_or_event(&mut self, at: &Entry<'t>) -> Option<Trigger<Number>> {
         match (self.section.take(&keys::POINT), self.section.take(&keys::EVENT)) {
             (Some(point), None) => self.point(&point),
             (None, Some(event)) => self.event(&event),
@@ -69,7 +71,7 @@ impl<'t> FaultParser<'_, 't, '_> {
     }
 
     /// Parses `first-grant` or `first-grant + 50ms`.
-    fn first_event(&mut self, piece: &Piece<'_>) -> Option<When<Number>> {
+    fn first_event(&mut self, piece: &Piece<'_>) -> Option<Trigger<Number>> {
         let events = self.scene.events();
         let plus = piece.text.find('+');
         let event = piece.part(0..plus.unwrap_or(piece.text.len()));
@@ -98,10 +100,10 @@ impl<'t> FaultParser<'_, 't, '_> {
             None => Number::within(Span::exactly(0)),
         };
         let occurrence = Number::within(Span::exactly(1));
-        Some(When::Event { name: (*name).to_owned(), occurrence, after_ns })
+        Some(Trigger::Event { name: (*name).to_owned(), occurrence, after_ns })
     }
 
-    fn point(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
+    fn point(&mut self, entry: &Entry<'t>) -> Option<Trigger<Number>> {
         let passing = self.number(&keys::PASSING);
         self.section.exclude(&[keys::EVENT, keys::AFTER]);
         let piece = self.reader.string(entry, "the name of a point, such as \"before-write\"")?;
@@ -112,10 +114,10 @@ impl<'t> FaultParser<'_, 't, '_> {
             return None;
         }
         self.spans.push(("point", piece.at.clone()));
-        Some(When::Point { name: piece.text.to_owned(), passing: passing? })
+        Some(Trigger::Point { name: piece.text.to_owned(), passing: passing? })
     }
 
-    fn event(&mut self, entry: &Entry<'t>) -> Option<When<Number>> {
+    fn event(&mut self, entry: &Entry<'t>) -> Option<Trigger<Number>> {
         let (occurrence, after_ns) = (self.number(&keys::OCCURRENCE), self.number(&keys::AFTER));
         self.section.exclude(&[keys::POINT]);
         let piece = self.reader.string(entry, "the name of an event, such as \"grant\"")?;
@@ -125,6 +127,6 @@ impl<'t> FaultParser<'_, 't, '_> {
             self.reader.unknown(&piece, "event", &names);
             return None;
         }
-        Some(When::Event { name: piece.text.to_owned(), occurrence: occurrence?, after_ns: after_ns? })
+        Some(Trigger::Event { name: piece.text.to_owned(), occurrence: occurrence?, after_ns: after_ns? })
     }
 }

@@ -1,16 +1,16 @@
 //! Parses the kind-specific keys of a fault. Numeric keys are driven by the table of kinds.
 
-use fencepost_sim::fault::{Target, What};
+use fencepost_sim::fault::{FaultKind, Target};
 
 use super::FaultParser;
 use crate::definition::fault::Number;
-use crate::definition::fault::kinds::{CAUSES, FaultKind, SHAPES};
+use crate::definition::fault::kinds::{CAUSES, FaultKindInfo, SHAPES};
 use crate::definition::keys::Key;
 use crate::file::diagnostic::Problem;
 use crate::syntax::quantity::Span;
 
 impl FaultParser<'_, '_, '_> {
-    pub(super) fn what(&mut self, kind: &FaultKind) -> Option<What<Number>> {
+    pub(super) fn what(&mut self, kind: &FaultKindInfo) -> Option<FaultKind<Number>> {
         let keys = kind.own_keys();
         if kind.needs_one && keys.iter().all(|key| !self.section.has(key)) {
             let names: Vec<String> = keys.iter().map(|key| format!("`{}`", key.name)).collect();
@@ -27,10 +27,12 @@ impl FaultParser<'_, '_, '_> {
         });
         let words = kind.words;
         match &mut what {
-            What::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
-            What::Partition { shape } => self.choose(&words[0], "shape of a partition", SHAPES, shape)?,
-            What::HoldMessage { to } => *to = self.other_end(&words[0])?,
-            What::Cut { to, both_ways } => {
+            FaultKind::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
+            FaultKind::Partition { shape } => {
+                self.choose(&words[0], "shape of a partition", SHAPES, shape)?
+            }
+            FaultKind::HoldMessage { to } => *to = self.other_end(&words[0])?,
+            FaultKind::Cut { to, both_ways } => {
                 if let Some(entry) = self.section.take(&words[1]) {
                     *both_ways = self.reader.boolean(&entry)?;
                 }

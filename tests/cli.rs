@@ -153,7 +153,7 @@ fn an_error_of_a_flag_shows_the_flag_and_no_line_of_the_file() {
     }
     refused(
         &["scenario", "gc-pause", "--set", "pause=-3s"],
-        &["`-3s` is too small: `duration` is at least 0s", "the scenario says: lasts = \"$pause\""],
+        &["`-3s` is too small: `duration` is at least 0s", "the scenario says: duration = \"$pause\""],
     );
 }
 
@@ -519,4 +519,11 @@ fn completions_and_manual_pages_cover_the_flags() {
     assert!(fencepost(&["man"]).stdout.contains(".TH fencepost 1"));
     assert!(fencepost(&["man", "scenario"]).stdout.contains("require"));
     refused(&["man", "scenery"], &["there is no command"]);
+}
+
+#[test]
+fn replay_picks_a_run_if_the_only_lock_is_none() {
+    let file = scratch("only-none").join("none.toml");
+    fs::write(&file, "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = 'none'\n").unwrap();
+    assert!(fencepost(&["replay", file.to_str().unwrap()]).stdout.starts_with("none, seed 0: lock none"));
 }

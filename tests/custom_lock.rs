@@ -78,6 +78,9 @@ fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
     for name in ["gc-pause", "clock-step", "failover", "lost-fsync"] {
         assert_safe(LOCK, name, "cas");
     }
+    assert!(matrix::parts(&[], 1).unwrap()[0].scenario.locks.contains(&&LOCK));
+    let typo = builtin::load("gc-pause").unwrap().set("test_takeovr=1s").unwrap_err();
+    assert!(typo.to_string().contains("did you mean `test_takeover`?"), "{typo}");
     let parts = matrix::parts(&["test-lock".to_owned()], 3).unwrap();
     let cells = matrix::run(parts, 3, &Options::default(), &|| {}).unwrap().fits().remove(0).cells;
     assert!(!cells.contains(&Cell::NotThere) && !cells.contains(&Cell::Unknown), "{cells:?}");

@@ -1,6 +1,7 @@
 //! Runs a scenario over its seeds, sums the results and judges them.
 
 pub(crate) mod exit;
+mod fired;
 pub(crate) mod interval;
 pub mod judge;
 pub mod obstacle;

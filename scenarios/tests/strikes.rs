@@ -139,3 +139,24 @@ fn fired_faults_appear_in_the_history() {
         }
     }
 }
+
+#[test]
+fn a_fault_after_all_work_is_inconclusive_unless_it_repeats_one_or_tests_durability() {
+    let kill = |target, at| {
+        format!("[[faults]]\nkind = 'kill'\ntarget = '{target}'\nat = '{at}'\nduration = '1s'\n")
+    };
+    for (faults, exit) in [
+        (kill("redis", "9min"), Exit::Inconclusive),
+        (kill("redis", "first-grant + 9min"), Exit::Inconclusive),
+        (kill("waiter", "2s") + &kill("redis", "9min"), Exit::Inconclusive),
+        (kill("redis", "2s") + &kill("redis", "9min"), Exit::AsExpected),
+        (kill("ledger", "9min"), Exit::AsExpected),
+    ] {
+        let text = format!("{HEAD}workloads = 'ledger'\nfences = 'cas'\nseeds = 3\n{faults}");
+        assert_eq!(
+            judge::exit(&results(&Scenario::parse("x", "x.toml", &text).unwrap()), &[]),
+            exit,
+            "{faults}"
+        );
+    }
+}

@@ -10,7 +10,7 @@ const ATTEMPTS_MAX: usize = 64;
 /// lock, which always fail.
 pub(super) fn default_run(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
     let with_lock = || rows.iter().copied().filter(|row| row.lock.name != "none");
-    let runs = (0..).flat_map(|seed| with_lock().map(move |row| (row, seed)));
+    let runs = (0..ATTEMPTS_MAX as u64).flat_map(|seed| with_lock().map(move |row| (row, seed)));
     let mut broken = None;
     for (row, seed) in runs.take(ATTEMPTS_MAX) {
         let Ok(SeedResult { analysis, .. }) = runner::run_seed(&scenario.run_config(row, seed)) else {

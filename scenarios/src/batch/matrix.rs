@@ -132,7 +132,8 @@ pub struct NoSuchLock {
 /// [`NoSuchLock`].
 pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
     let typical = typical();
-    let mut wanted = if names.is_empty() { typical.clone() } else { Vec::new() };
+    let installed = catalogue::locks().split_off(catalogue::LOCKS.len());
+    let mut wanted = if names.is_empty() { [typical.clone(), installed].concat() } else { Vec::new() };
     for name in names {
         let new = named(name, &typical)?.into_iter().filter(|lock| !wanted.contains(lock));
         wanted.extend(new.collect::<Vec<_>>());

@@ -101,6 +101,11 @@ impl Parameters {
         self.entries.iter().map(|parameter| parameter.name.as_str())
     }
 
+    /// Returns the [`names`](Self::names), then the settings of locks that the scenario does not list.
+    pub(crate) fn settable_names(&self) -> impl Iterator<Item = &str> {
+        self.names().chain(self.unlisted.iter().map(|parameter| parameter.name.as_str()))
+    }
+
     /// Marks the named parameters as set on the command line.
     pub(crate) fn mark_overridden(&mut self, names: &[String]) {
         for entry in &mut self.entries {

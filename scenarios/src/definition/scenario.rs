@@ -151,7 +151,7 @@ impl Scenario {
     /// fail, the explanation only points to an experiment that is known to break the lock.
     pub fn explanation_of(&self, lock: &LockInfo) -> Option<Explanation> {
         let fails_in = |counterexample| {
-            let reason = "it fails with other parameters, fences or seeds".to_owned();
+            let reason = "these settings, fences or seeds either prevent the failure or miss it".to_owned();
             Explanation { withstands: false, reason, counterexample: Some(counterexample) }
         };
         match self.explanations.iter().find(|(it, _)| *it == lock) {

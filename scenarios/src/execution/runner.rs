@@ -17,6 +17,7 @@ use fencepost_sim::{EngineKind, RngDomain, RngStream};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
+use crate::execution::fired::fired_in_time;
 use crate::execution::obstacle::Obstacle;
 use crate::execution::row::{RowResult, SeedResult};
 
@@ -212,6 +213,7 @@ pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contr
     let unrecorded = config.planned_jobs().saturating_sub(known);
     counts.jobs_unfinished += unrecorded;
     counts.jobs_missed += unrecorded;
+    let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
     // Allow for a dead holder's lease, plus the request that discovers its expiry.
     let stuck_allowed: Duration = config.lease + config.timeout + *config.retry.end();
     Ok(SeedResult {
@@ -220,7 +222,7 @@ pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contr
         engine_digest: output.engine_digest,
         end: output.end,
         obstacles: Obstacle::all(config, output),
-        struck: output.struck.clone(),
+        struck: if is_finished { fired_in_time(&config.faults, output) } else { output.struck.clone() },
         planned_jobs: config.planned_jobs(),
         analysis,
         stuck_allowed_ns: u64::try_from(stuck_allowed.as_nanos()).unwrap_or(u64::MAX),

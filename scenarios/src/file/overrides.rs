@@ -80,7 +80,7 @@ impl Scenario {
             flag: flag.to_owned(),
             key: key.to_owned(),
             scenario: self.name.clone(),
-            help: did_you_mean(key, self.parameters.names()),
+            help: did_you_mean(key, self.parameters.settable_names()),
             keys: self.parameters.names().collect::<Vec<_>>().join(", "),
         })?;
         let literal = literal_of(parameter, value).map_err(|(message, help)| SetError::BadValue {

@@ -67,7 +67,7 @@ impl Vary {
             flag: flag.to_owned(),
             key: key.to_owned(),
             scenario: scenario.name.clone(),
-            help: did_you_mean(key, scenario.parameters.names()),
+            help: did_you_mean(key, scenario.parameters.settable_names()),
             keys: scenario.parameters.names().collect::<Vec<_>>().join(", "),
         })?;
         let values = values(parameter, text.trim());

@@ -26,7 +26,7 @@ pub struct SeedResult {
     pub planned_jobs: u64,
     /// The possible causes of unfinished jobs.
     pub obstacles: BTreeSet<Obstacle>,
-    /// Whether each of the scenario's faults fired.
+    /// Whether each of the scenario's faults fired before all work was done.
     #[doc(alias = "fired")]
     pub struck: Vec<bool>,
 }

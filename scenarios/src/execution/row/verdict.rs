@@ -52,7 +52,7 @@ impl RowResult {
         }
         let faults = scenario.faults_of(self.row.lock);
         Some(if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
-            format!("the fault never fired ({})", in_words(fault))
+            format!("the fault never fired ({}) while there was work to do", in_words(fault))
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))

@@ -1,0 +1,40 @@
+//! Decides which faults tested anything: one that begins after all work is done does not count as fired.
+
+use std::mem::discriminant;
+
+use fencepost_checker::history::{Entry, Event, F};
+use fencepost_models::harness::run::RunOutput;
+use fencepost_sim::fault::{Fault, Trigger};
+
+/// Returns, for each fault of a run in which all work finished, whether it fired before the last activity of a client or
+/// the resource. A late repetition of a timely fault counts, since a periodic schedule may outlast the work.
+pub(super) fn fired_in_time(faults: &[Fault], output: &RunOutput) -> Vec<bool> {
+    let is_activity = |entry: &&Entry| {
+        use Event::{Apply, Fail, Info, Ok, Recover, Refuse};
+        matches!(entry.event, Ok(_) | Fail(_) | Info(_) | Apply(_) | Refuse(_) | Recover(_))
+    };
+    let end_ns = output.entries.iter().rfind(is_activity).map_or(0, |entry| entry.time_ns);
+    let is_timely = |fault: &&Fault| start_ns(&fault.when, &output.entries).is_none_or(|ns| ns <= end_ns);
+    let fired = || faults.iter().zip(output.struck.iter().copied());
+    let timely: Vec<&Fault> =
+        fired().filter(|(_, fired)| *fired).map(|(fault, _)| fault).filter(is_timely).collect();
+    let is_alike =
+        |a: &Fault, b: &Fault| discriminant(&a.what) == discriminant(&b.what) && a.target == b.target;
+    fired().map(|(fault, fired)| fired && timely.iter().any(|other| is_alike(fault, other))).collect()
+}
+
+/// Returns when a trigger was due, or `None` if the history does not show it.
+fn start_ns(trigger: &Trigger, entries: &[Entry]) -> Option<u64> {
+    match trigger {
+        Trigger::Time { ns } => u64::try_from(*ns).ok(),
+        Trigger::Event { name, occurrence, after_ns } => {
+            let mut events = entries.iter().filter(|entry| match &entry.event {
+                Event::Ok(op) => name == "grant" && op.f == F::Acquire,
+                Event::Invoke(op) => name == "release" && op.f == F::Release,
+                _ => false,
+            });
+            events.nth(usize::try_from(occurrence - 1).ok()?)?.time_ns.checked_add_signed(*after_ns)
+        }
+        Trigger::Point { .. } => None,
+    }
+}

@@ -12,7 +12,7 @@ use std::io::Cursor;
 use std::time::Duration;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fencepost_linear::engine::{CheckResult, Budget, check};
+use fencepost_linear::engine::{Budget, CheckResult, check};
 use fencepost_linear::event::{Event, F, Kind, Process, Value};
 use fencepost_linear::formats::{Reader, write_edn, write_jsonl};
 use fencepost_linear::models::{Locks, Register};
@@ -177,7 +177,8 @@ fn register(criterion: &mut Criterion) {
     let model = Register { initial: Value::Int(0) };
     let mut group = criterion.benchmark_group("a register, 100 operations, 5 clients");
     group.bench_function("fencepost", |bencher| {
-        bencher.iter(|| assert_eq!(check(&model, &ours, Budget::default()).unwrap(), CheckResult::Linearizable));
+        bencher
+            .iter(|| assert_eq!(check(&model, &ours, Budget::default()).unwrap(), CheckResult::Linearizable));
     });
     group.bench_function("stateright", |bencher| bencher.iter(|| assert!(theirs.is_consistent())));
     group.finish();

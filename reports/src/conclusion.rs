@@ -159,7 +159,7 @@ pub(crate) fn linearizability(rows: &[&RowResult]) -> String {
     let (lock, ledger) =
         (describe(|row| row.linearizability.lock), describe(|row| row.linearizability.ledger));
     let runs = grouped(rows.iter().map(|row| row.seeds).sum());
-    format!("the lock in {lock} and the ledger in {ledger} of all {runs} runs")
+    format!("the lock in {lock} and the ledger in {ledger} of {runs} runs")
 }
 
 /// Why some locks show no anomaly.

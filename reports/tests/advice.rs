@@ -102,9 +102,19 @@ const OTHERS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn each_flag_removes_its_finding() {
+fn each_flag_removes_its_finding_in_the_first_scenarios() {
+    verify_scenarios(&builtin::all()[..8]);
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn each_flag_removes_its_finding_in_every_scenario() {
+    verify_scenarios(builtin::all());
+}
+
+fn verify_scenarios(builtins: &[builtin::Builtin]) {
     let mut coverage = Coverage::default();
-    for builtin in builtin::all() {
+    for builtin in builtins {
         verify_advice(&builtin.scenario().unwrap(), 2, &mut coverage);
     }
     for (title, rest) in OTHERS {

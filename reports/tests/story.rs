@@ -181,7 +181,7 @@ fn mutual_exclusion_is_not_claimed_without_grants() {
 fn mutual_exclusion_is_not_claimed_for_one_client() {
     let text = printed(&story("gc-pause redis off ledger 0 clients=1 pause=3h"), 80, false);
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(text.contains("One client, client-1, books debits"), "{text}");
+    assert!(text.contains("One client, client-1, records debits"), "{text}");
     assert!(text.contains("The data is intact. But some work"), "{text}");
 }
 

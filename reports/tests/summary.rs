@@ -190,10 +190,10 @@ fn a_violated_guarantee_is_reported_without_an_anomaly() {
 fn the_description_uses_overridden_values() {
     let (scenario, results) = one_row("gc-pause", &["clients=1", "pause=3h", "lease=1500ms..2s"], 1);
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    for expected in ["Workers (here 1)", "for 3 h.", "runs out after 1.5 to 2 s unless"] {
+    for expected in ["Clients (here 1)", "for 3 h.", "expires after 1.5 to 2 s unless"] {
         assert!(text.contains(expected), "{expected}: {text}");
     }
-    for untrue in ["Three workers", "8 to 20 s", "10 s"] {
+    for untrue in ["(here 3)", "8 to 20 s", "10 s"] {
         assert!(!text.contains(untrue), "{untrue}: {text}");
     }
 }

@@ -47,19 +47,17 @@ fn comments_stay_with_their_tables() {
     let scenario = builtin::load("gc-pause").unwrap();
     let text = scenario.narrowed(&wanted(&["redis"], &["off", "read-write"], &["ledger"], None)).unwrap();
     for kept in [
-        "# The first scenario to look at",
-        "jobs = 4                  # of each client, one after the other\n",
+        "# Every lease-based lock is exposed",
+        "jobs = 4                  # per client\n",
         "\nlocks = [\"redis\"]\nworkloads = [\"ledger\"]\n",
         "\nseeds = 300\n",
         "fences = [\"off\", \"read-write\"]\n",
-        "# A fence that reads raise too stops it",
+        "# A read-write fence rejects it",
         "lock = [\"redis\"]\nblame = [\"holder\"]\n",
     ] {
         assert!(text.contains(kept), "{kept:?} is missing in\n{text}");
     }
-    for gone in
-        ["invoice", "# The same story with invoices", "none", "# A fence on writes alone", "idempotency"]
-    {
+    for gone in ["invoice", "# With invoices, both", "none", "# A write fence rejects", "idempotency"] {
         assert!(!text.contains(gone), "{gone:?} is still in\n{text}");
     }
 }

@@ -126,3 +126,16 @@ fn invalid_sweeps_are_rejected() {
         refused(&[&["scenario", "gc-pause"], arguments].concat(), &[expected]);
     }
 }
+
+#[test]
+fn the_heading_omits_a_title_that_quotes_the_varied_parameter() {
+    let file = crate::support::scratch("varied-title").join("t.toml");
+    std::fs::write(
+        &file,
+        "format = 1\ntitle = 'Lease {lease}'\ndescription = 'd'\nlocks = 'redis'\nseeds = 1\n",
+    )
+    .unwrap();
+    let sweep = |flag| fencepost(&["scenario", file.to_str().unwrap(), "--vary", flag]).stdout;
+    assert!(sweep("lease=5s,6s").starts_with("t, over lease\n"));
+    assert!(sweep("jobs=1,2").starts_with("t: Lease 10 s, over jobs\n"));
+}

@@ -31,7 +31,7 @@ const RULES: &[(u8, Rule)] = &[
     (1, service::tenure_was_tampered_with),
     (2, service::lock_was_granted_twice),
     (3, service::tenure_ended_early),
-    (4, service::acknowledgement_was_not_true),
+    (4, service::false_acknowledgement),
     (5, resource::tokens_do_not_order_the_grants),
     (6, resource::resource_broke_its_promise),
     (7, holder::client_acted_against_the_rules),

@@ -73,7 +73,7 @@ fn renewal_reacquired(entries: &[Entry]) -> bool {
     })
 }
 
-/// Returns the implication between the two checkers that their results for one history violate, if any. That
+/// Returns the cross-check invariant that the two results violate, if any. A violation
 /// indicates a bug in a checker or in what a model records.
 pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'static str> {
     let Analysis { counts, contract, .. } = analysis;

@@ -20,7 +20,7 @@ pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<RuleMatch> {
     let of_newer = of_newer.tampering.filter(|tampering| {
         let is_taken_for_its_own =
             Some(tampering.by) == older.worker && tampering.bug == ClientBug::ExtendedAnothersTenure;
-        is_taken_for_its_own || was_cut_short_beside_another(case).is_some()
+        is_taken_for_its_own || early_end_during_overlap(case).is_some()
     });
     let matched = |is_root| {
         move |tampering: crate::evidence::grants::Tampering| {
@@ -65,7 +65,7 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
     };
     let is_in_time = newer_began_within_lease(case) && case.acted_within_lease();
     let of_older = case.older.snapshot()?.early_end.map(|early| matched(early, is_in_time));
-    let early_end = of_older.or_else(|| was_cut_short_beside_another(case).map(|early| matched(early, true)));
+    let early_end = of_older.or_else(|| early_end_during_overlap(case).map(|early| matched(early, true)));
     if early_end.is_some_and(|matched| matched.is_root) {
         return early_end;
     }
@@ -83,7 +83,7 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
 
 /// Returns the early end of a newer grant that was issued during the older one, provided that its holder
 /// acted after that end and the older holder acted within its lease.
-fn was_cut_short_beside_another(case: &Case<'_>) -> Option<EarlyEnd> {
+fn early_end_during_overlap(case: &Case<'_>) -> Option<EarlyEnd> {
     let (older, newer) = (case.older.snapshot()?, case.newer.snapshot()?);
     let (before, after) = (case.older.act?.took_effect(), case.newer.act?.took_effect());
     let is_beside = newer.granted? < before && before.time_ns < older.guaranteed_until_ns;
@@ -95,7 +95,7 @@ fn was_cut_short_beside_another(case: &Case<'_>) -> Option<EarlyEnd> {
 /// Blames the service if a server declared success, and the client if its library did (no re-check, no second
 /// clock check, an old session's node). A worker that believes or acts without a grant of its own is also a
 /// client bug.
-pub(super) fn acknowledgement_was_not_true(case: &Case<'_>) -> Option<RuleMatch> {
+pub(super) fn false_acknowledgement(case: &Case<'_>) -> Option<RuleMatch> {
     let sides = || [case.older, case.newer].into_iter();
     let told = sides().find_map(|side| {
         let grant = side.grant.filter(|grant| case.has_service(grant))?;

@@ -216,7 +216,7 @@ fn service(plot: &Plot<'_>, finding: &Finding, fault: ServiceFault) -> Advice {
     let fix = match fault {
         ServiceFault::DoubleGrant | ServiceFault::EarlyEnd(EndCause::Forgotten) => {
             "Use a lock service whose grants survive crashes and failovers: it must commit them by \
-             consensus, or sync them to disk, before it responds."
+             consensus before it responds. Syncing to disk covers a restart, but not an asynchronous failover."
         }
         ServiceFault::EarlyEnd(EndCause::Clock) => {
             "Use a lock service that times leases with a monotonic clock."

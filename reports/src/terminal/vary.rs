@@ -33,7 +33,14 @@ const BAR_MAX: usize = 30;
 pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let key = &vary.key;
-    let title = format!("{}: {}, over {key}", scenario.name, scenario.title());
+    // A title that quotes the varied parameter would state a value that the runs did not use.
+    let keeps_title = |point: &Point<'_>| {
+        let mut varied = scenario.clone();
+        varied.set(&format!("{key}={}", point.value)).is_ok() && varied.title() == scenario.title()
+    };
+    let subject =
+        if points.iter().all(keeps_title) { format!(": {}", scenario.title()) } else { String::new() };
+    let title = format!("{}{subject}, over {key}", scenario.name);
     let mut text = paint.strong(&wrapped(&title, view.width, "", "  ")) + "\n\n";
     let rows = points.first().map_or(0, |point| point.results.rows.len());
     if rows > ROWS_MAX {

@@ -130,7 +130,7 @@ impl Builtin {
 
 impl Scenario {
     /// Returns `true` if the text is that of a built-in scenario, whose descriptions and explanations are tested. An
-    /// edited copy may still carry the sentences of its original.
+    /// edited copy may still have the original descriptions.
     pub fn is_builtin(&self) -> bool {
         ALL.iter().chain(MATRIX).any(|builtin| builtin.source == self.source)
     }

@@ -96,7 +96,7 @@ fn document<'t>(
             per_lock::setups(reader, entry, &inherited, &mut scope.used)?
         }
     };
-    // Only now: a fault that failed to parse may be the one that uses a parameter.
+    // Check this last: a fault that failed to parse may be the one that uses a parameter.
     numbers::unused(reader, &scope.used, &own);
     let head = head?;
     head::each_row_has_a_fault(reader, &head, &faults);

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::finding::{Assumptions, BlameSet, Finding};
 use crate::history::{Hold, LockId};
 
+pub use crate::lock::availability::{Availability, Outage};
 pub use contract::{Contract, Line, Promise};
 
 /// The result of running a [`Checker`](crate::Checker) over one history.

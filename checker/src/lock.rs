@@ -3,6 +3,7 @@
 //! Overlaps, stalled waits, token order and the status of the service's guarantees are derived from these two
 //! views.
 
+pub(crate) mod availability;
 pub(crate) mod belief;
 pub(crate) mod guarantees;
 pub(crate) mod overhead;

@@ -2,6 +2,8 @@
 //!
 //! A fence is named only if the data was wrong without it, and a row without anomalies is never called safe.
 
+pub(crate) mod availability;
+
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::DataPlacement;
@@ -35,7 +37,10 @@ pub(crate) fn anomaly_name(rows: &[&RowResult]) -> &'static str {
 /// Returns `true` if the rows of a lock are conclusive and show neither a double holder nor a data anomaly.
 pub(crate) fn is_clean(rows: &[&RowResult]) -> bool {
     rows.iter().all(|row| {
-        !row.is_inconclusive() && row.exclusion() != Verdict::Fail && Claim::of(row) < Claim::ByLuck
+        !row.is_inconclusive()
+            && !row.is_unexpectedly_stuck()
+            && row.exclusion() != Verdict::Fail
+            && Claim::of(row) < Claim::ByLuck
     })
 }
 
@@ -133,17 +138,7 @@ pub(crate) fn warnings(results: &Results) -> Vec<String> {
         .iter()
         .map(|(what, locks)| format!("{what}: {}.", locks.join(", ")))
         .collect();
-    let stalls = |(lock, rows): (&str, Vec<&RowResult>)| {
-        let worst = rows
-            .into_iter()
-            .max_by_key(|row| row.liveness_failures)
-            .filter(|row| row.liveness_failures > 0)?;
-        Some(format!("{lock} {}\u{a0}of\u{a0}{}", grouped(worst.liveness_failures), grouped(worst.seeds)))
-    };
-    let stalled: Vec<String> = by_lock(results).into_iter().filter_map(stalls).collect();
-    if !stalled.is_empty() {
-        lines.push(format!("Runs that stalled or left jobs unfinished: {}.", stalled.join(", ")));
-    }
+    lines.extend(availability::warnings(results));
     lines
 }
 
@@ -173,11 +168,13 @@ pub(crate) struct CleanNote {
 pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Program) -> Vec<CleanNote> {
     let key = |rows: &[&RowResult]| {
         let fired = rows.iter().flat_map(|row| &row.faults).any(|fault| fault.runs > 0);
-        is_clean(rows).then(|| (scenario.explanation_of(rows[0].row.lock), fired))
+        let explanation = scenario.explanation_of(rows[0].row.lock);
+        let stalled = explanation.is_none() && rows.iter().any(|row| row.liveness() == Verdict::Fail);
+        is_clean(rows).then_some((explanation, fired, stalled))
     };
     let attribution = if scenario.is_builtin() { "" } else { ", according to the file" };
     let mut notes = Vec::new();
-    for ((explanation, fired), locks) in locks_by(results, key) {
+    for ((explanation, fired, stalled), locks) in locks_by(results, key) {
         let example = explanation.as_ref().and_then(|it| it.counterexample.as_ref());
         let command = example.map(|example| command_line::counterexample(program, scenario, &locks, example));
         let verdict = match &explanation {
@@ -186,6 +183,7 @@ pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Prog
             }
             Some(it) if it.withstands => format!("withstands this fault: {}.", it.reason),
             Some(it) => format!("weak spot not reached: {}. To reach it:", it.reason),
+            None if stalled => "no double holder or wrong debit, but liveness failed.".to_owned(),
             None if fired => {
                 "no anomaly in these runs. The scenario does not say whether the design withstands the \
                               fault or these parameters miss its weak spot."

@@ -69,7 +69,8 @@ pub use definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, 
 pub use execution::exit::Exit;
 pub use execution::interval::Interval;
 pub use execution::row::{
-    Example, LinearizabilityCounts, LinearizabilityTally, RowResult, SeedResult, Share, Tally, Verdict,
+    Example, LinearizabilityCounts, LinearizabilityTally, Liveness, Reading, Recovery, RowResult, SeedResult,
+    Share, Tally, Verdict,
 };
 pub use execution::runner::Results;
 pub use file::diagnostic::{Problem, ScenarioError};

@@ -227,7 +227,7 @@ impl Faults {
         self.node(node).is_some_and(|node| is_open(&node.pauses))
     }
 
-    fn is_down(&self, node: NodeId) -> bool {
+    pub(crate) fn is_down(&self, node: NodeId) -> bool {
         self.node(node).is_some_and(|node| is_open(&node.deaths))
     }
 

@@ -11,7 +11,7 @@ use fencepost_models::workload::WorkloadInfo;
 pub struct Expectation {
     /// The rows to check.
     pub selector: Selector,
-    /// The assertions. Never empty.
+    /// The assertions, except those on a [`Measure`]: see [`Scenario::bounds_of`](crate::Scenario::bounds_of).
     pub checks: Vec<Check>,
     /// The 1-based line in the file.
     pub line: usize,
@@ -176,6 +176,20 @@ impl Count {
         }
     }
 }
+
+names! {
+    /// A measure of a row's availability. All are liveness properties.
+    #[non_exhaustive]
+    Measure {
+        OutageP50Ms "outage_p50_ms" "median over the runs of the longest time in which no client could get the lock, in milliseconds",
+        OutageMaxMs "outage_max_ms" "longest time in any run in which no client could get the lock, in milliseconds",
+        LocksLost "locks_lost" "grants that a live holder lost or had to step down from, over all runs",
+        StuckRuns "stuck_runs" "runs in which no client got the lock again after all faults had healed",
+    }
+}
+
+/// The assertions of one expectation on measures.
+pub(crate) type Bounds = Vec<(Measure, Comparison)>;
 
 names! {
     /// A party that a finding can be blamed on.

@@ -8,7 +8,9 @@ pub mod per_lock;
 use crate::definition::fault;
 use crate::syntax::bound::Bound;
 
-pub use expect::{BLAME, CONTRACT, EXPECT_FENCE, EXPECT_LOCK, EXPECT_WORKLOAD, JUDGED, SELECTING, count};
+pub use expect::{
+    BLAME, CONTRACT, EXPECT_FENCE, EXPECT_LOCK, EXPECT_WORKLOAD, JUDGED, SELECTING, count, measure,
+};
 pub use head::{
     ALSO_WITH, EXPECT, FAULTS, FENCES, FORMAT_KEY, HEAD, LOCKS, PARAMETERS, PUBLISHED, SEEDS,
     SEEDS_OF_OTHERS, STORY, TITLE, WORKLOADS,

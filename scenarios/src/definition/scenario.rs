@@ -5,7 +5,7 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
-use crate::definition::expectation::{Check, Count, Expectation};
+use crate::definition::expectation::{Bounds, Check, Comparison, Count, Expectation, Measure};
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::Template;
 use crate::definition::parameters::Parameters;
@@ -56,6 +56,8 @@ pub struct Scenario {
     pub(crate) controls: Vec<&'static LockInfo>,
     /// The expectations, in file order.
     pub expectations: Vec<Expectation>,
+    /// The assertions on availability, for each of `expectations`.
+    pub(crate) bounds: Vec<Bounds>,
     /// The original text of the file.
     pub source: String,
     /// The file name shown in messages.
@@ -179,9 +181,16 @@ impl Scenario {
         self.expectations.iter().filter(move |it| it.matches(row.lock, row.fence, row.workload))
     }
 
+    /// Returns what the file expects of a row's availability.
+    pub fn bounds_of(&self, row: Row) -> impl Iterator<Item = (Measure, Comparison)> {
+        let all = self.expectations.iter().zip(&self.bounds);
+        all.filter(move |(it, _)| it.matches(row.lock, row.fence, row.workload)).flat_map(|it| it.1).copied()
+    }
+
     /// Returns `true` if the file expects unfinished work in a row.
     pub(crate) fn expects_undone(&self, row: Row) -> bool {
         self.expects_any(row, &[Count::Unfinished, Count::JobsUnfinished])
+            || self.bounds_of(row).any(|(measure, bound)| measure == Measure::StuckRuns && !bound.holds(0))
     }
 
     /// Returns `true` if the file expects one of these counts to be above zero in a row.
@@ -213,6 +222,7 @@ impl Scenario {
             && self.setups == other.setups
             && self.explanations == other.explanations
             && self.controls == other.controls
+            && self.bounds == other.bounds
             && expectations(self) == expectations(other)
     }
 }

@@ -1,10 +1,13 @@
 //! Evaluates expectations and requirements against results.
 
-use crate::definition::expectation::{Check, Contract, Property, blame_holds};
+use crate::definition::expectation::{
+    Check, Comparison, Contract, Count, Measure, Property, Relation, blame_holds,
+};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::execution::exit::Exit;
-use crate::execution::requirement::{Limit, Outcome};
-use crate::execution::row::{Example, RowResult};
+use crate::execution::interval::Interval;
+use crate::execution::requirement::{Limit, Outcome, Subject};
+use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
 
 pub use crate::execution::requirement::{Requirement, RequirementError};
@@ -28,7 +31,7 @@ pub struct Failure {
     pub property: Property,
     /// The source of the expectation.
     pub by: ExpectationSource,
-    /// `true` if it failed, `false` if there are too few seeds to decide.
+    /// `true` if it failed, `false` if there are too few seeds to decide, or an outage outlasted its run.
     pub is_broken: bool,
 }
 
@@ -50,34 +53,60 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
                 failures.extend(failure(row, check, ExpectationSource::File));
             }
         }
+        let mut bounds: Vec<_> =
+            scenario.bounds_of(row.row).map(|(measure, bound)| Requirement::bound(measure, bound)).collect();
+        if row.is_unexpectedly_stuck() && !bounds.contains(&never_stuck()) {
+            bounds.push(never_stuck());
+        }
+        failures.extend(bounds.iter().filter_map(|bound| unmet(row, bound, ExpectationSource::File)));
     }
     failures
 }
 
 /// Returns the requirements that failed or are undecided.
+///
+/// A stuck lock satisfies any limit on anomalies, so `stuck_runs=0` is implied unless a requirement is about stuck runs
+/// or unfinished work.
 pub fn requirements(required: &[Requirement], results: &Results) -> Vec<Failure> {
-    let each = results.rows.iter().flat_map(|row| required.iter().map(move |requirement| (row, requirement)));
-    each.filter_map(|(row, requirement)| unmet(row, requirement)).collect()
+    let is_about_stalls = |it: &Requirement| {
+        matches!(
+            it.subject,
+            Subject::Measure(Measure::StuckRuns) | Subject::Count(Count::Unfinished | Count::JobsUnfinished)
+        )
+    };
+    let implied = (!required.is_empty() && !required.iter().any(is_about_stalls)).then(never_stuck);
+    let mut failures = Vec::new();
+    for row in &results.rows {
+        let unmet = |requirement| unmet(row, requirement, ExpectationSource::Requirement);
+        failures.extend(required.iter().filter_map(unmet));
+        failures.extend(implied.as_ref().and_then(unmet).filter(|failure| failure.is_broken));
+    }
+    failures
 }
 
-fn unmet(row: &RowResult, requirement: &Requirement) -> Option<Failure> {
-    let outcome = requirement.outcome(row);
-    let tally = row.tally(requirement.count);
-    let found = match requirement.limit {
-        Limit::Total(_) => tally.total.to_string(),
-        Limit::Rate(_) => {
-            let [low, high] = <[f64; 2]>::from(row.interval(requirement.count)).map(|rate| rate * 100.0);
-            format!("{} of {} seeds: {low:.1}% to {high:.1}%", tally.seeds, row.seeds)
+fn never_stuck() -> Requirement {
+    Requirement::bound(Measure::StuckRuns, Comparison { relation: Relation::Equal, number: 0 })
+}
+
+fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {
+    let reading = requirement.subject.read(row);
+    let outcome = reading.map_or(Outcome::Undecided, |reading| requirement.outcome(reading, row.seeds));
+    let found = match (reading, requirement.limit) {
+        (None, _) => "no measurement".to_owned(),
+        (Some(reading), Limit::Total(_)) => reading.to_string(),
+        (Some(Reading { runs, .. }), Limit::Rate(_)) => {
+            let [low, high] = <[f64; 2]>::from(Interval::wilson(runs, row.seeds)).map(|rate| rate * 100.0);
+            format!("{runs} of {} seeds: {low:.1}% to {high:.1}%", row.seeds)
         }
     };
     (outcome != Outcome::Held).then(|| Failure {
         row: row.row,
-        key: requirement.count.name().to_owned(),
+        key: requirement.subject.name().to_owned(),
         expected: requirement.limit.to_string(),
         found,
-        example: tally.first,
-        property: requirement.count.property(),
-        by: ExpectationSource::Requirement,
+        example: reading.and_then(|reading| reading.example),
+        property: requirement.subject.property(),
+        by,
         is_broken: outcome == Outcome::Broken,
     })
 }
@@ -91,7 +120,7 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
         Exit::OurFault
     } else if broken(Property::Safety) {
         Exit::Safety
-    } else if broken(Property::Liveness) {
+    } else if broken(Property::Liveness) || results.rows.iter().any(RowResult::is_unexpectedly_stuck) {
         Exit::Liveness
     } else if !failures.is_empty() || results.rows.iter().any(RowResult::is_inconclusive) {
         Exit::Inconclusive

@@ -4,16 +4,60 @@ use std::fmt;
 
 use thiserror::Error;
 
-use crate::definition::expectation::{Comparison, Count, Relation};
+use crate::definition::expectation::{Comparison, Count, Measure, Property, Relation};
 use crate::execution::interval::Interval;
-use crate::execution::row::RowResult;
+use crate::execution::row::{Reading, RowResult};
 use crate::syntax::nearest::did_you_mean;
 
 /// A condition that every row must satisfy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirement {
-    pub(crate) count: Count,
+    pub(crate) subject: Subject,
     pub(crate) limit: Limit,
+}
+
+/// The quantity that a requirement limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Subject {
+    Count(Count),
+    Measure(Measure),
+}
+
+impl Subject {
+    fn all() -> impl Iterator<Item = Subject> + Clone {
+        let counts = Count::ALL.iter().copied().map(Subject::Count);
+        counts.chain(Measure::ALL.iter().copied().map(Subject::Measure))
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Subject::Count(count) => count.name(),
+            Subject::Measure(measure) => measure.name(),
+        }
+    }
+
+    pub(crate) fn property(self) -> Property {
+        match self {
+            Subject::Count(count) => count.property(),
+            Subject::Measure(_) => Property::Liveness,
+        }
+    }
+
+    /// Returns the value in a row, or `None` if it was not measured.
+    pub(crate) fn read(self, row: &RowResult) -> Option<Reading> {
+        match self {
+            Subject::Count(count) => {
+                let tally = row.tally(count);
+                Some(Reading {
+                    value: tally.total,
+                    is_lower_bound: false,
+                    runs: tally.seeds,
+                    example: tally.first,
+                })
+            }
+            Subject::Measure(measure) => row.measure(measure),
+        }
+    }
 }
 
 /// A condition on a count or on its rate.
@@ -38,7 +82,7 @@ pub(crate) struct RateLimit {
 pub(crate) enum Outcome {
     Held,
     Broken,
-    /// The confidence interval contains the threshold, so more seeds are needed.
+    /// The confidence interval contains the threshold, or only a lower bound is known.
     Undecided,
 }
 
@@ -83,17 +127,23 @@ impl Requirement {
     pub fn parse(text: &str) -> Result<Requirement, RequirementError> {
         let at = text.find(['=', '<', '>']).ok_or_else(|| RequirementError::NoValue(text.to_owned()))?;
         let (key, value) = (text[..at].trim(), text[at..].trim());
-        let names = || Count::ALL.iter().map(|count| count.name());
-        let count = Count::named(key).ok_or_else(|| RequirementError::UnknownCount {
-            text: text.to_owned(),
-            key: key.to_owned(),
-            nearest: did_you_mean(key, names()),
-            all: names().collect::<Vec<_>>().join(", "),
-        })?;
+        let names = || Subject::all().map(Subject::name);
+        let subject =
+            Subject::all().find(|it| it.name() == key).ok_or_else(|| RequirementError::UnknownCount {
+                text: text.to_owned(),
+                key: key.to_owned(),
+                nearest: did_you_mean(key, names()),
+                all: names().collect::<Vec<_>>().join(", "),
+            })?;
         // `count=>0` is `count>0`.
         let value = value.strip_prefix('=').unwrap_or(value).trim();
+        let is_outage = matches!(subject, Subject::Measure(Measure::OutageP50Ms | Measure::OutageMaxMs));
         let limit = match value.strip_suffix('%') {
-            Some(rate) => RateLimit::parse(rate.trim(), count).map(Limit::Rate),
+            _ if is_outage && !value.ends_with(|c: char| c.is_ascii_digit()) => Err((
+                "an outage is a number of milliseconds".to_owned(),
+                Some(format!("write `{key}<30000` for 30 s")),
+            )),
+            Some(rate) => RateLimit::parse(rate.trim(), subject).map(Limit::Rate),
             None => Comparison::parse(value).map(Limit::Total),
         };
         let limit = limit.map_err(|(message, help)| RequirementError::BadValue {
@@ -101,15 +151,28 @@ impl Requirement {
             message,
             help: help.map(|help| format!(": {help}")).unwrap_or_default(),
         })?;
-        Ok(Requirement { count, limit })
+        Ok(Requirement { subject, limit })
     }
 
-    /// Evaluates the requirement for a row.
-    pub(crate) fn outcome(&self, row: &RowResult) -> Outcome {
-        match self.limit {
-            Limit::Total(comparison) if comparison.holds(row.tally(self.count).total) => Outcome::Held,
-            Limit::Total(_) => Outcome::Broken,
-            Limit::Rate(limit) => limit.outcome(row.interval(self.count)),
+    /// Creates a condition on a measure.
+    pub(crate) fn bound(measure: Measure, comparison: Comparison) -> Self {
+        Requirement { subject: Subject::Measure(measure), limit: Limit::Total(comparison) }
+    }
+
+    /// Evaluates the requirement for the reading of a row with `seeds` runs.
+    pub(crate) fn outcome(&self, reading: Reading, seeds: u64) -> Outcome {
+        let comparison = match self.limit {
+            Limit::Total(comparison) => comparison,
+            Limit::Rate(limit) => return limit.outcome(Interval::wilson(reading.runs, seeds)),
+        };
+        let holds = comparison.holds(reading.value);
+        let higher = [reading.value.max(comparison.number), u64::MAX];
+        if reading.is_lower_bound && higher.iter().any(|&value| comparison.holds(value) != holds) {
+            Outcome::Undecided
+        } else if holds {
+            Outcome::Held
+        } else {
+            Outcome::Broken
         }
     }
 }
@@ -117,7 +180,7 @@ impl Requirement {
 impl fmt::Display for Requirement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let equals = matches!(self.limit, Limit::Total(Comparison { relation: Relation::Equal, .. }));
-        write!(f, "{}{}{}", self.count.name(), if equals { "=" } else { "" }, self.limit)
+        write!(f, "{}{}{}", self.subject.name(), if equals { "=" } else { "" }, self.limit)
     }
 }
 
@@ -134,7 +197,7 @@ impl fmt::Display for Limit {
 }
 
 impl RateLimit {
-    fn parse(text: &str, count: Count) -> Result<RateLimit, (String, Option<String>)> {
+    fn parse(text: &str, subject: Subject) -> Result<RateLimit, (String, Option<String>)> {
         let digits = text.trim_start_matches(['<', '>', '=']);
         let below = match &text[..text.len() - digits.len()] {
             "<" | "<=" => true,
@@ -143,7 +206,7 @@ impl RateLimit {
                 let message = "a rate is a confidence interval, so it can only be below or above a limit";
                 return Err((
                     message.to_owned(),
-                    Some(format!("write `{}<{}%`", count.name(), digits.trim())),
+                    Some(format!("write `{}<{}%`", subject.name(), digits.trim())),
                 ));
             }
         };
@@ -197,10 +260,21 @@ mod tests {
             ("lost_debits>100%", "no rate can be known"),
             ("lost_debits<x%", "not a rate"),
             ("lost_debits=few", "few"),
+            ("outage_max_ms<5%", "milliseconds"),
+            ("outage_p50_ms<30s", "write `outage_p50_ms<30000`"),
         ] {
             let error = Requirement::parse(text).unwrap_err().to_string();
             assert!(error.contains(message), "{error}");
         }
+    }
+
+    #[test]
+    fn a_lower_bound_never_satisfies_an_upper_limit() {
+        use Outcome::{Broken, Held, Undecided};
+        let reading = Reading { value: 50, is_lower_bound: true, ..Reading::default() };
+        let outcome = |it| Requirement::parse(&format!("outage_max_ms{it}")).unwrap().outcome(reading, 1);
+        assert_eq!(["<40", "=40", ">40"].map(outcome), [Broken, Broken, Held]);
+        assert_eq!(["<60", "=50", "=60", ">60"].map(outcome), [Undecided; 4]);
     }
 
     #[test]

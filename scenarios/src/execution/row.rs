@@ -1,6 +1,8 @@
 //! Aggregates the runs of one row.
 
+mod availability;
 mod linearizability;
+mod liveness;
 mod seed;
 mod share;
 mod tally;
@@ -21,7 +23,10 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::interval::Interval;
 use crate::execution::obstacle::Obstacle;
 
+use availability::AvailabilityTally;
+pub use availability::Reading;
 pub use linearizability::{LinearizabilityCounts, LinearizabilityTally};
+pub use liveness::{Liveness, Recovery};
 pub use seed::SeedResult;
 pub use share::Share;
 pub use tally::{Example, Tally};
@@ -74,6 +79,9 @@ pub struct RowResult {
     pub liveness_failures: u64,
     /// Whether the file expects unfinished work.
     expects_undone: bool,
+    /// Whether the file has an expectation on availability.
+    has_bounds: bool,
+    availability: AvailabilityTally,
     /// Runs that hit the time limit.
     #[doc(alias = "timed_out")]
     pub cut_off: u64,
@@ -110,11 +118,11 @@ pub struct RowResult {
 }
 
 impl RowResult {
-    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability counts as unknown.
+    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability and availability are unknown.
     pub fn of(row: Row, faults: &[Template], runs: &[SeedResult]) -> Self {
         let mut result = RowResult::new(row, faults);
         for run in runs {
-            result.add(run, Linearizability::default());
+            result.add(run, Linearizability::default(), None);
         }
         result
     }
@@ -123,6 +131,7 @@ impl RowResult {
     pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
         RowResult {
             expects_undone: scenario.expects_undone(row),
+            has_bounds: scenario.bounds_of(row).next().is_some(),
             needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
             ..RowResult::new(row, scenario.faults_of(row.lock))
         }
@@ -151,6 +160,8 @@ impl RowResult {
             breaches: [0; Promise::ALL.len()],
             liveness_failures: 0,
             expects_undone: false,
+            has_bounds: false,
+            availability: AvailabilityTally::default(),
             cut_off: 0,
             relevant_runs: 0,
             complete_runs: 0,
@@ -173,7 +184,12 @@ impl RowResult {
     }
 
     /// Adds a run. Runs are added in seed order.
-    pub(crate) fn add(&mut self, run: &SeedResult, linearizability: Linearizability) {
+    pub(crate) fn add(
+        &mut self,
+        run: &SeedResult,
+        linearizability: Linearizability,
+        liveness: Option<&Liveness>,
+    ) {
         let analysis = &run.analysis;
         self.seeds += 1;
         self.linearizability.add(run, linearizability);
@@ -209,29 +225,39 @@ impl RowResult {
         self.simulated_ns += analysis.end_ns;
         self.digests.extend_from_slice(run.digest.as_bytes());
 
-        self.add_liveness(run);
+        let is_stuck = self.add_liveness(run, liveness);
         let harmless = [Count::StaleRejected, Count::Conflicts];
         let harmful = Count::ALL.iter().filter(|count| count.is_safety() && !harmless.contains(count));
-        if run.is_stuck() || harmful.into_iter().any(|count| count.of(analysis) > 0) {
+        if is_stuck || harmful.into_iter().any(|count| count.of(analysis) > 0) {
             self.violating_seeds += 1;
             self.first_violating_seed.get_or_insert(run.seed);
         }
     }
 
-    /// Records stalls, and whether the run hit the time limit.
-    fn add_liveness(&mut self, run: &SeedResult) {
-        let stuck = run.is_stuck();
+    /// Records stalls, and whether the run hit the time limit. Returns `true` if the run violated liveness.
+    fn add_liveness(&mut self, run: &SeedResult, liveness: Option<&Liveness>) -> bool {
+        if let Some(liveness) = liveness {
+            self.availability.add(run.seed, liveness);
+        }
+        let has_long_outage = liveness.is_some_and(|it| it.longest_outage_ns() > it.allowance_ns);
+        let stuck = run.is_stuck() || has_long_outage;
         self.liveness_failures += u64::from(stuck);
         self.cut_off += u64::from(run.is_cut_off());
         let is_relevant = run.struck.contains(&true) || !self.needs_fault;
         self.relevant_runs += u64::from(is_relevant);
         self.complete_runs += u64::from(is_relevant && !run.is_cut_off());
-        self.stuck_seeds += u64::from(run.is_lock_stuck());
+        self.stuck_seeds += u64::from(run.is_lock_stuck() || has_long_outage);
         if stuck {
             for obstacle in &run.obstacles {
                 *self.obstacles.entry(obstacle.clone()).or_default() += 1;
             }
         }
+        stuck
+    }
+
+    /// Returns `true` if the scenario exists to show this row's availability.
+    pub fn is_about_availability(&self) -> bool {
+        self.has_bounds
     }
 
     /// Records the blamed parties and root causes.

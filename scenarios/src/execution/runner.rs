@@ -19,7 +19,7 @@ use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::fired::fired_in_time;
 use crate::execution::obstacle::Obstacle;
-use crate::execution::row::{RowResult, SeedResult};
+use crate::execution::row::{Liveness, RowResult, SeedResult};
 
 /// Execution options for [`run_scenario`].
 #[derive(Clone, Copy, Debug)]
@@ -134,8 +134,13 @@ pub fn run_scenario(
             config.make_fence = options.make_fence;
             config.engine = options.engine;
             let output = run::run(&config);
-            let result = judge(&config, &output)
-                .map(|it| (it, linearizability::check(&output.header, &output.entries)));
+            let result = judge(&config, &output).map(|it| {
+                (
+                    Liveness::of(&config, &output, &it.analysis),
+                    it,
+                    linearizability::check(&output.header, &output.entries),
+                )
+            });
             progress();
             (index, result)
         };
@@ -151,11 +156,11 @@ pub fn run_scenario(
         let complete = complete_prefix(&batch, results.iter().map(|(index, _)| *index));
         for (index, result) in results.into_iter().take(complete) {
             let (row, seed) = batch[index];
-            let (result, linearizability) = result.map_err(|contradiction| {
+            let (liveness, result, linearizability) = result.map_err(|contradiction| {
                 let row = selection.rows[row].0;
                 RunError::Contradiction { row, seed, contradiction }
             })?;
-            rows[row].add(&result, linearizability);
+            rows[row].add(&result, linearizability, Some(&liveness));
         }
         if complete < batch.len() {
             interrupted = true;

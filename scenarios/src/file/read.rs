@@ -100,6 +100,7 @@ fn document<'t>(
     numbers::unused(reader, &scope.used, &own);
     let head = head?;
     head::each_row_has_a_fault(reader, &head, &faults);
+    let (expectations, bounds) = expectations?;
     Some(Scenario {
         name: name.to_owned(),
         argument: label.to_owned(),
@@ -119,7 +120,8 @@ fn document<'t>(
         setups,
         explanations: explanations?,
         controls,
-        expectations: expectations?,
+        expectations,
+        bounds,
         source: reader.text.to_owned(),
         label: label.to_owned(),
         text: reader.text.to_owned(),

@@ -14,7 +14,7 @@ use fencepost_models::catalogue::RETRIES;
 use fencepost_sim::EngineKind;
 use serde::Serialize;
 
-use crate::definition::expectation::{Count, Party};
+use crate::definition::expectation::{Count, Measure, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::Strikes;
 use crate::definition::fault::telling::in_words;
@@ -81,6 +81,10 @@ pub(crate) struct RowDocument {
     max_holders: u32,
     cut_off: u64,
     acquire_ms: Quantiles,
+    #[serde(flatten)]
+    availability: BTreeMap<&'static str, u64>,
+    lower_bounds: Vec<&'static str>,
+    uncontended_runs: u64,
     seeds_with: BTreeMap<&'static str, u64>,
     ci95: BTreeMap<&'static str, Interval>,
     contract: Contract,
@@ -191,6 +195,7 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
     let milliseconds = |quantile| row.acquire_quantile_ns(quantile).map(|ns| ns as f64 / 1e6);
     let parameters = scenario.parameters_of(row.row.lock);
     let differs = |own: &&Parameter| scenario.parameters.get(&own.name).is_none_or(|it| it.span != own.span);
+    let readings = || Measure::ALL.iter().filter_map(|&it| Some((it.name(), row.measure(it)?)));
     RowDocument {
         lock: row.row.lock.name,
         fence: fence_name(row.row.fence),
@@ -212,6 +217,9 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
         max_holders: row.max_holders,
         cut_off: row.cut_off,
         acquire_ms: Quantiles { p50: milliseconds(0.50), p99: milliseconds(0.99) },
+        availability: readings().map(|(name, it)| (name, it.value)).collect(),
+        lower_bounds: readings().filter(|(_, it)| it.is_lower_bound).map(|(name, _)| name).collect(),
+        uncontended_runs: row.uncontended_runs(),
         seeds_with: counted(&|count| row.tally(count).seeds),
         ci95: Count::ALL.iter().map(|count| (count.name(), row.interval(*count))).collect(),
         contract: row.contract,

@@ -154,6 +154,7 @@ fn blame(rows: &[&RowResult]) -> Vec<String> {
     let parties: Vec<&str> = blamed(rows).iter().map(|party| party.name()).collect();
     let text = match parties.is_empty() {
         true if rows.iter().any(|row| row.is_inconclusive()) => "inconclusive".to_owned(),
+        true if rows.iter().any(|row| row.is_unexpectedly_stuck()) => "stuck".to_owned(),
         true => "none".to_owned(),
         false => parties.join(", "),
     };

@@ -7,6 +7,7 @@ use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, comman
 
 use super::View;
 use crate::conclusion::inconclusive;
+use crate::grouping::locks_by;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 
@@ -61,9 +62,10 @@ pub(super) fn alarms(
     }
     for failure in judgement.failures {
         let what = match (failure.by, failure.is_broken) {
-            (ExpectationSource::File, _) => "NOT AS EXPECTED",
+            (ExpectationSource::File, true) => "NOT AS EXPECTED",
             (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
-            (ExpectationSource::Requirement, false) => "INCONCLUSIVE (too few seeds)",
+            (_, false) if failure.expected.ends_with('%') => "INCONCLUSIVE (too few seeds)",
+            (_, false) => "INCONCLUSIVE (a run ended during an outage)",
         };
         let seed = failure.example.map(|it| format!(", first in seed {}", it.seed)).unwrap_or_default();
         let line = format!(
@@ -74,6 +76,13 @@ pub(super) fn alarms(
             failure.found,
         );
         alarm(&line, failure.row, failure.example);
+    }
+    for ((), locks) in
+        locks_by(results, |rows| rows.iter().any(|row| row.is_unexpectedly_stuck()).then_some(()))
+    {
+        let line =
+            format!("LIVENESS FAILURE: the lock stayed stuck with no fault active: {}.", locks.join(", "));
+        let _ = writeln!(text, "{}", paint.harm(&wrapped(&line, width, "", "  ")));
     }
     for line in inconclusive(scenario, results) {
         let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
@@ -86,11 +95,18 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     let Judgement { judged, required, failures } = judgement;
     let fails = |by| failures.iter().any(|failure| failure.by == by);
     let is_explained = results.rows.iter().all(|row| row.first_unexplained.is_none());
-    let is_conclusive = !results.rows.iter().any(RowResult::is_inconclusive);
+    let is_stuck = results.rows.iter().any(RowResult::is_unexpectedly_stuck);
+    let is_conclusive = !is_stuck && !results.rows.iter().any(RowResult::is_inconclusive);
     let mut lines = Vec::new();
     if !required.is_empty() && !fails(ExpectationSource::Requirement) && is_conclusive {
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
         lines.push(format!("All that was required holds: {}.", all.join(", ")));
+        if results.rows.iter().any(|row| row.liveness() == Verdict::Fail) {
+            lines.push(
+                "Some runs stalled. To reject them, limit outage_max_ms, jobs_unfinished and jobs_given_up."
+                    .to_owned(),
+            );
+        }
     }
     let has_anomaly =
         results.rows.iter().any(|row| [row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Fail));
@@ -98,6 +114,7 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     lines.push(
         match judged {
             false if results.interrupted => INTERRUPTED,
+            _ if scenario.expectations.is_empty() && is_stuck => return lines,
             _ if scenario.expectations.is_empty() => {
                 "The scenario has no expectations, so there was nothing to judge."
             }

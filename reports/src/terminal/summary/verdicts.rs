@@ -12,7 +12,7 @@ use fencepost_scenarios::matrix::DUPLICATES;
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 
 use crate::claim::Claim;
-use crate::conclusion::linearizability;
+use crate::conclusion::{availability, linearizability};
 use crate::grouping::{blamed, by_lock};
 use crate::numbers::{grouped, interval, long_time, share, wrapped};
 use crate::terminal::paint::Paint;
@@ -38,6 +38,7 @@ fn lock_verdict(scenario: &Scenario, rows: &[&RowResult], paint: Paint) -> Vec<S
     lines.push(correctness_line(rows, paint));
     lines.push(format!("not linearizable: {}", linearizability(rows)));
     lines.extend(contract_line(rows, paint));
+    lines.extend(availability::in_full(rows));
     lines.extend(progress::liveness_line(rows, paint));
     lines.extend(progress::ticks_line(rows));
     lines.extend(progress::jobs_line(rows));
@@ -79,7 +80,8 @@ fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
         let why = match worst.grants {
             0 => "no client acquired the lock",
             _ if worst.is_cut_short() => "the runs hit the time limit",
-            _ => "a fault never fired",
+            _ if worst.lacks_fault() => "a fault never fired",
+            _ => "every waiter gave up",
         };
         return format!("{}: unknown, since {why}", paint.doubt("double holders"));
     }

@@ -4,7 +4,7 @@
 
 use super::Absent::Means;
 use super::{Key, Names, Value, key};
-use crate::definition::expectation::Count;
+use crate::definition::expectation::{Count, Measure};
 
 pub const EXPECT_LOCK: Key = key(
     "lock",
@@ -49,17 +49,27 @@ const COUNTS: usize = Count::ALL.len();
 
 /// The keys that make assertions about rows.
 pub const JUDGED: &[Key] = &{
-    let mut keys = [BLAME; COUNTS + 2];
+    let mut keys = [BLAME; COUNTS + 2 + Measure::ALL.len()];
     let mut index = 0;
     while index < COUNTS {
         keys[index] = count(Count::ALL[index]);
         index += 1;
     }
     keys[COUNTS + 1] = CONTRACT;
+    index = 0;
+    while index < Measure::ALL.len() {
+        keys[COUNTS + 2 + index] = measure(Measure::ALL[index]);
+        index += 1;
+    }
     keys
 };
 
 /// Returns the key for a count.
 pub const fn count(count: Count) -> Key {
     key(count.name(), Value::Comparison, Means("not checked"), count.meaning(), "\">0\"")
+}
+
+/// Returns the key for a measure of availability.
+pub const fn measure(measure: Measure) -> Key {
+    key(measure.name(), Value::Comparison, Means("not checked"), measure.meaning(), "\">0\"")
 }

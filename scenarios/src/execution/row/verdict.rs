@@ -62,6 +62,8 @@ impl RowResult {
             let limit = scenario.parameters_of(self.row.lock).get("limit").map_or("", |it| &it.written);
             let run = if self.needs_fault { "run with a fault" } else { "run" };
             format!("every {run} hit the time limit of {limit}")
+        } else if self.is_uncontended() {
+            "every waiter gave up, so nothing contended for the lock (raise give_up_after)".to_owned()
         } else {
             "the resource left no record".to_owned()
         })
@@ -78,11 +80,25 @@ impl RowResult {
         cut_off > 0 && cut_off * 10 >= self.relevant_runs
     }
 
-    /// Returns `true` if a fault never fired or had no time to take effect, or if nothing was written. A stall that
-    /// the file expects is conclusive.
+    /// Returns `true` if a fault never fired or had no time to take effect, or if nothing was written or contended.
+    /// A stuck lock is conclusive, and so is a stall that the file expects.
     pub fn is_inconclusive(&self) -> bool {
+        self.lacks_fault() || self.is_data_untested() && !self.is_unexpectedly_stuck()
+    }
+
+    /// Returns `true` if a lock that stayed stuck left the data untested, and the file does not expect that.
+    pub fn is_unexpectedly_stuck(&self) -> bool {
+        self.availability.stuck.value > 0 && !self.lacks_fault() && self.is_data_untested()
+    }
+
+    /// Returns `true` if the waiters gave up in every run, and no two holders ever met.
+    fn is_uncontended(&self) -> bool {
+        self.availability.uncontended >= self.relevant_runs && self.tally(Count::DoubleHolders).total == 0
+    }
+
+    fn is_data_untested(&self) -> bool {
         let is_as_expected = self.expects_undone && self.liveness() == Verdict::Fail;
-        self.lacks_fault() || self.data() == Verdict::Unknown && !is_as_expected
+        self.data() == Verdict::Unknown && !is_as_expected
     }
 
     /// Returns the verdict on mutual exclusion.
@@ -116,7 +132,7 @@ impl RowResult {
     fn verdict(&self, counts: &[Count], is_known: bool) -> Verdict {
         if counts.iter().any(|count| self.tally(*count).total > 0) {
             Verdict::Fail
-        } else if is_known && !self.lacks_fault() && !self.is_cut_short() {
+        } else if is_known && !self.lacks_fault() && !self.is_cut_short() && !self.is_uncontended() {
             Verdict::Pass
         } else {
             Verdict::Unknown

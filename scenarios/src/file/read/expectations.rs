@@ -10,7 +10,7 @@ use super::head::Head;
 use super::numbers::whole;
 use super::section::{Entry, Piece, Reader, Section, tables};
 use crate::definition::expectation::{
-    Check, Comparison, Contract, Count, Expectation, Party, Relation, Selector,
+    Bounds, Check, Comparison, Contract, Count, Expectation, Measure, Party, Relation, Selector,
 };
 use crate::definition::keys::{self, JUDGED, Key, SELECTING};
 use crate::definition::scenario::{Row, fence_name};
@@ -22,7 +22,7 @@ pub(super) fn read<'t>(
     head: &Head,
     rows: &[Row],
     entry: Option<&Entry<'t>>,
-) -> Option<Vec<Expectation>> {
+) -> Option<(Vec<Expectation>, Vec<Bounds>)> {
     let all_keys = keys::names(SELECTING).chain(keys::names(JUDGED));
     let sections = tables(reader, entry, "an expectation", all_keys)?;
     let before = reader.problems.len();
@@ -35,7 +35,7 @@ fn expectation<'t>(
     head: &Head,
     rows: &[Row],
     mut section: Section<'t>,
-) -> Option<Expectation> {
+) -> Option<(Expectation, Bounds)> {
     let before = reader.problems.len();
     let at = section.at.clone();
     let selector = selector(reader, head, rows, &mut section);
@@ -52,11 +52,14 @@ fn expectation<'t>(
     if let Some(entry) = section.take(&keys::CONTRACT) {
         checks.extend(contract(reader, &entry).map(|contract| (entry, Check::Contract(contract))));
     }
+    let bound =
+        |&measure: &Measure| Some((measure, comparison(reader, &section.take(&keys::measure(measure))?)?));
+    let bounds: Bounds = Measure::ALL.iter().filter_map(bound).collect();
     section.finish(reader);
     if reader.problems.len() > before {
         return None;
     }
-    if checks.is_empty() {
+    if checks.is_empty() && bounds.is_empty() {
         reader.report(
             Problem::new(at, "this expectation expects nothing")
                 .label("add an assertion, such as `lost_debits = 0`")
@@ -70,7 +73,7 @@ fn expectation<'t>(
     // Keep the author's order.
     checks.sort_by_key(|(entry, _)| entry.key_at.start);
     let checks = checks.into_iter().map(|(_, check)| check).collect();
-    Some(Expectation { selector: selector?, checks, line: line_of(reader.text, at.start) })
+    Some((Expectation { selector: selector?, checks, line: line_of(reader.text, at.start) }, bounds))
 }
 
 fn selector<'t>(

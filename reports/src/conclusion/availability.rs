@@ -1,0 +1,88 @@
+//! States outages, lost locks and unfinished work. Rows share their seeds, so a lock is represented by its worst row.
+
+use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::{Reading, Results, RowResult};
+
+use crate::grouping::locks_by;
+use crate::numbers::{grouped, long_time};
+
+/// An outage of this many milliseconds is reported even if the lease accounts for it.
+const LONG_OUTAGE_MS: u64 = 30_000;
+
+/// Returns a sentence for each kind of problem that is notable in some lock.
+pub(super) fn warnings(results: &Results) -> Vec<String> {
+    let line = |title: &str, describe: fn(&[&RowResult]) -> Option<String>| {
+        let locks = locks_by(results, describe);
+        let parts: Vec<String> = locks
+            .iter()
+            .map(|(text, locks)| format!("{} {}", locks.join(", "), text.replace(' ', "\u{a0}")))
+            .collect();
+        (!parts.is_empty()).then(|| format!("{title}: {}.", parts.join("; ")))
+    };
+    let lines = [
+        line("Longest outage (median / max)", |rows| {
+            outage(rows).filter(|_| rows.iter().any(|it| has_notable_outage(it)))
+        }),
+        line("Runs in which the lock stayed stuck", |rows| share(rows, stuck_runs)),
+        line("Runs that stalled or left jobs unfinished", |rows| share(rows, other_failures)),
+        line("Runs in which every waiter gave up", |rows| share(rows, RowResult::uncontended_runs)),
+        line("A live holder lost the lock", |rows| losses(rows).filter(|_| has_notable_losses(rows))),
+    ];
+    lines.into_iter().flatten().collect()
+}
+
+/// Describes the availability of a lock, notable or not.
+pub(crate) fn in_full(rows: &[&RowResult]) -> Option<String> {
+    let losses = losses(rows).map(|losses| format!("; a live holder lost the lock {losses}"));
+    Some(format!("longest outage (median / max): {}{}", outage(rows)?, losses.unwrap_or_default()))
+}
+
+fn has_notable_outage(row: &RowResult) -> bool {
+    let is_long = |max: Reading| max.value >= LONG_OUTAGE_MS;
+    row.stuck_seeds > 0
+        || row.is_about_availability()
+        || row.measure(Measure::OutageMaxMs).is_some_and(is_long)
+}
+
+/// Double holders already show that a holder lost the lock.
+fn has_notable_losses(rows: &[&RowResult]) -> bool {
+    rows.iter().any(|row| row.is_about_availability())
+        || rows.iter().all(|row| row.tally(Count::DoubleHolders).total == 0 && row.stuck_seeds == 0)
+}
+
+fn stuck_runs(row: &RowResult) -> u64 {
+    row.measure(Measure::StuckRuns).map_or(0, |stuck| stuck.value)
+}
+
+/// Returns the liveness failures, unless an outage that only delayed the work, or a stuck lock, accounts for them.
+fn other_failures(row: &RowResult) -> u64 {
+    let total = |count| row.tally(count).total;
+    let is_only_late = row.measure(Measure::OutageMaxMs).is_some()
+        && total(Count::JobsUnfinished) + total(Count::Unfinished) == 0
+        && total(Count::JobsGivenUp) == total(Count::JobsUnknown);
+    if is_only_late || row.liveness_failures == stuck_runs(row) { 0 } else { row.liveness_failures }
+}
+
+fn share(rows: &[&RowResult], runs: fn(&RowResult) -> u64) -> Option<String> {
+    let worst = rows.iter().max_by_key(|row| runs(row)).filter(|row| runs(row) > 0)?;
+    Some(format!("{} of {}", grouped(runs(worst)), grouped(worst.seeds)))
+}
+
+/// Formats the median and the maximum of the longest outage per run.
+pub(crate) fn outage(rows: &[&RowResult]) -> Option<String> {
+    let highest = |measure| {
+        let readings = || rows.iter().filter_map(move |row| row.measure(measure));
+        let ms = readings().map(|it| it.value).max()?;
+        let time = if ms < 1_000 { format!("{ms} ms") } else { long_time(ms.saturating_mul(1_000_000)) };
+        Some(if readings().any(|it| it.is_lower_bound) { format!("at least {time}") } else { time })
+    };
+    Some(format!("{} / {}", highest(Measure::OutageP50Ms)?, highest(Measure::OutageMaxMs)?))
+}
+
+fn losses(rows: &[&RowResult]) -> Option<String> {
+    let readings = rows.iter().filter_map(|row| Some((row.measure(Measure::LocksLost)?, row.seeds)));
+    let (lost, seeds) = readings.max_by_key(|(lost, _)| lost.value).filter(|(lost, _)| lost.value > 0)?;
+    let times =
+        if lost.value > lost.runs { format!("{} times ", grouped(lost.value)) } else { String::new() };
+    Some(format!("{times}in {} of {} runs", grouped(lost.runs), grouped(seeds)))
+}

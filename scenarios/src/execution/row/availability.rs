@@ -1,0 +1,122 @@
+//! Aggregates the outages, lost locks and stuck runs of a row.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::{Example, Liveness, Recovery, RowResult};
+use crate::definition::expectation::Measure;
+
+/// The value of a [`Measure`] in one row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reading {
+    /// The observed value.
+    pub value: u64,
+    /// Whether the true value may be higher, because an outage was still open when its run ended.
+    pub is_lower_bound: bool,
+    /// The number of runs that contributed.
+    pub runs: u64,
+    /// A run that shows the value.
+    pub example: Option<Example>,
+}
+
+impl Reading {
+    fn add(&mut self, value: u64, seed: u64) {
+        if value > 0 {
+            self.value += value;
+            self.runs += 1;
+            self.example.get_or_insert(Example::of(seed));
+        }
+    }
+}
+
+impl fmt::Display for Reading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.is_lower_bound { "at least " } else { "" }, self.value)
+    }
+}
+
+/// The runs whose longest outage has the same duration.
+#[derive(Clone, Copy, Debug)]
+struct Bucket {
+    runs: u64,
+    /// The runs that ended with no outage open.
+    closed: u64,
+    first_seed: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct AvailabilityTally {
+    runs: u64,
+    longest_ms: BTreeMap<u64, Bucket>,
+    locks_lost: Reading,
+    pub(super) stuck: Reading,
+    /// The runs in which every waiter gave up during a grant.
+    pub(super) uncontended: u64,
+}
+
+impl AvailabilityTally {
+    pub(super) fn add(&mut self, seed: u64, run: &Liveness) {
+        self.runs += 1;
+        let bucket = self.longest_ms.entry(run.longest_outage_ns() / 1_000_000);
+        let bucket = bucket.or_insert(Bucket { runs: 0, closed: 0, first_seed: seed });
+        bucket.runs += 1;
+        bucket.closed += u64::from(run.availability.open.is_none());
+        self.locks_lost.add(run.availability.locks_lost, seed);
+        self.stuck.add(u64::from(run.recovery == Recovery::Stuck), seed);
+        self.uncontended += u64::from(run.availability.waiters_gave_up);
+    }
+
+    /// Returns the outage of a one-based rank. It is exact if it would stay the same however long the open ones last.
+    fn outage(&self, rank: u64) -> Option<Reading> {
+        let (mut runs, mut closed) = (0, 0);
+        self.longest_ms.iter().find_map(|(&value, bucket)| {
+            runs += bucket.runs;
+            closed += bucket.closed;
+            let example = Some(Example::of(bucket.first_seed));
+            (runs >= rank).then_some(Reading {
+                value,
+                is_lower_bound: closed < rank,
+                runs: self.runs,
+                example,
+            })
+        })
+    }
+}
+
+impl RowResult {
+    /// Returns a measure of availability, or `None` if the row has no runs or was summed without their histories.
+    pub fn measure(&self, measure: Measure) -> Option<Reading> {
+        let tally = &self.availability;
+        match measure {
+            _ if tally.runs == 0 => None,
+            Measure::OutageP50Ms => tally.outage(tally.runs.div_ceil(2)),
+            Measure::OutageMaxMs => tally.outage(tally.runs),
+            Measure::LocksLost => Some(tally.locks_lost),
+            Measure::StuckRuns => Some(tally.stuck),
+        }
+    }
+
+    /// Returns the number of runs in which every waiter gave up, so that nothing contended for the rest of a grant.
+    pub fn uncontended_runs(&self) -> u64 {
+        self.availability.uncontended
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quantile_is_a_lower_bound_only_if_an_open_outage_could_raise_it() {
+        let quantiles = |open_ms| {
+            let bucket = |ms| (ms, Bucket { runs: 1, closed: u64::from(ms != open_ms), first_seed: 0 });
+            let tally =
+                AvailabilityTally { longest_ms: [10, 20, 30].map(bucket).into(), ..Default::default() };
+            [2, 3].map(|rank| tally.outage(rank).unwrap().to_string())
+        };
+        assert_eq!(quantiles(0), ["20", "30"]);
+        assert_eq!(quantiles(30), ["20", "at least 30"]);
+        assert_eq!(quantiles(10), ["at least 20", "at least 30"]);
+    }
+}

@@ -258,8 +258,21 @@ impl Data {
         }
     }
 
-    /// Resets a ledger to the state that its resource recovered after a crash.
-    pub(crate) fn recover(&mut self, recover: &Recover, at: Moment, blame: &dyn AssignBlame) {
+    /// Returns the last debit of a recovered record if that is the next version and was never applied before.
+    pub(crate) fn committed_by_recovery(&self, recover: &Recover) -> Option<DebitId> {
+        let is_next = self.version(recover.resource)?.checked_add(1) == Some(recover.record.version);
+        let fate = self.fates.find(*recover.record.debits.last()?)?;
+        (is_next && fate.act.is_none()).then_some(fate.debit.id)
+    }
+
+    /// Resets a ledger to the state that its resource recovered after a crash, which `by` wrote if it is new.
+    pub(crate) fn recover(
+        &mut self,
+        recover: &Recover,
+        by: Option<&Act>,
+        at: Moment,
+        blame: &dyn AssignBlame,
+    ) {
         let Some(ledger) = self.ledgers.get_mut(recover.resource.0 as usize) else { return };
         let record: &Arc<Record> = &recover.record;
         ledger.is_recorded = true;
@@ -267,7 +280,7 @@ impl Data {
         ledger.denied.clear();
         ledger.fence.recover(recover);
         ledger.roll_back(record.version);
-        self.replace(recover.resource, (record.balance, &record.debits), None, at, blame);
+        self.replace(recover.resource, (record.balance, &record.debits), by, at, blame);
     }
 
     /// Checks the final ledgers for lost, phantom and double debits and for wrong balances.

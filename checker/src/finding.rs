@@ -208,7 +208,7 @@ impl ClientBug {
     pub fn phrase(self) -> &'static str {
         match self {
             ClientBug::EndedAnothersTenure => "ended another holder's tenure",
-            ClientBug::ExtendedAnothersTenure => "extended another holder's tenure",
+            ClientBug::ExtendedAnothersTenure => "extended or took over another holder's tenure",
             ClientBug::OverstatedLease => "its library assumes a longer lease than it acquired",
             ClientBug::WrongConclusion => "its library wrongly concluded that it holds the lock",
             ClientBug::Token(TokenOrigin::Clock) => "takes its tokens from a clock",

@@ -31,6 +31,8 @@ pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<RuleMatch> {
     let assumption = match case.anomaly {
         Anomaly::Overlap { since, .. } => excuse_in_overlap(case, since)?,
         Anomaly::Data { kind: FindingKind::PhantomDebit | FindingKind::SumMismatch, .. } => return None,
+        // No request overwrote the debit, so no delay contributed.
+        Anomaly::Data { kind: FindingKind::LostDebit, .. } if case.newer.act.is_none() => return None,
         Anomaly::Data { .. } => {
             let excuse = |side: &Side<'_>| excuse_of_act(case, side);
             excuse(&case.older).or_else(|| excuse(&case.newer))?

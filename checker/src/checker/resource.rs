@@ -72,8 +72,24 @@ impl Checker {
     }
 
     pub(super) fn recover(&mut self, recover: &Recover, at: Moment) {
+        let by = self.recovered_write(recover, at);
+        if let Some(slot) = by.and_then(|act| act.slot) {
+            self.grants[slot].debits += 1;
+        }
         let Checker { data, header, grants, faults, locks, guards, .. } = self;
-        data.recover(recover, at, &BlameContext { header, grants, faults, locks, guards });
+        data.recover(recover, by.as_ref(), at, &BlameContext { header, grants, faults, locks, guards });
+    }
+
+    /// Returns the indeterminate write that reached the resource's log before a crash, and that takes effect
+    /// only now, with the recovery.
+    fn recovered_write(&self, recover: &Recover, at: Moment) -> Option<Act> {
+        let mut act = self.operations.open_act(self.data.committed_by_recovery(recover)?)?;
+        let grant = act.slot.map(|slot| &self.grants[slot]);
+        act.is_stale = self.later_grant(grant.map(|grant| grant.hold)).is_some();
+        act.applied = Some(at);
+        act.version = Some(recover.record.version);
+        act.tenure = grant.map(|grant| grant.snapshot(act.worker));
+        Some(act)
     }
 
     /// Returns the latest grant of the lock if it supersedes `hold`.

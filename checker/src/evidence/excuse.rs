@@ -70,38 +70,72 @@ impl Overrun<'_> {
         self.by_pause().filter(|_| faults.was_paused_at(node, self.from_ns))
     }
 
-    /// Excuses a holder whose renewal, due before the deadline, was held or could not reach the lock server.
-    /// That renewal, or a chain of lost renewals starting with it, must have been enough to cover the
-    /// overrun.
+    /// Excuses a holder whose renewals a fault lost or delayed, if they would have covered the overrun.
     pub(crate) fn by_lost_renewal(&self) -> Option<Assumption> {
         let every_ns = self.holder.renew_every_ns.filter(|&every_ns| every_ns > 0)?;
-        let mut reached_ns = self.then.deadline_ns?;
-        let mut extend = |sent_ns: u64| {
-            if sent_ns < reached_ns {
-                reached_ns = reached_ns.max(sent_ns.saturating_add(self.grant.lease_ns));
+        let lease_ns = self.grant.lease_ns;
+        let mut covered_ns = self.then.deadline_ns?;
+        let is_enough = self.disrupted_requests(every_ns).any(|request| {
+            if request.from_ns < covered_ns {
+                covered_ns = covered_ns.max(request.from_ns.saturating_add(lease_ns));
+                // Waiting for a response postpones the next renewal, possibly beyond the lease.
+                if every_ns < lease_ns {
+                    let period_ns = every_ns.saturating_add(every_ns / TIMER_SLACK_DIVISOR);
+                    covered_ns = covered_ns.max(request.to_ns.saturating_add(period_ns));
+                }
+                return self.to_ns <= covered_ns;
             }
-            reached_ns
-        };
-        let is_enough = if self.grant.renewals.is_empty() {
-            // No renewals are recorded, so each one on the schedule must have been lost.
-            (1..=MAX_SCHEDULED_RENEWALS)
-                .map(|n| self.since_ns().saturating_add(every_ns.saturating_mul(n)))
-                .take_while(|&due_ns| self.cannot_reach_the_server(due_ns, due_ns))
-                .any(|due_ns| self.to_ns <= extend(due_ns))
-        } else {
-            let lost = self.grant.renewals.iter().filter(|renewal| {
-                let until_ns = renewal.given_up_ns.unwrap_or(self.to_ns);
-                self.holder.faults.was_held(renewal.op)
-                    || self.cannot_reach_the_server(renewal.sent_ns, until_ns)
-            });
-            lost.map(|renewal| renewal.sent_ns).any(|sent_ns| self.to_ns <= extend(sent_ns))
-        };
+            false
+        });
         is_enough.then_some(Assumption::BoundedDelay)
     }
 
-    fn cannot_reach_the_server(&self, from_ns: u64, to_ns: u64) -> bool {
+    /// Returns the holder's waits for the requests that a fault may have lost or delayed, oldest first.
+    fn disrupted_requests(&self, every_ns: u64) -> impl Iterator<Item = Interval> {
+        let Overrun { grant, holder, .. } = *self;
+        // A fault that has ended still counts: retransmissions, reconnections and elections outlast it.
+        let is_disrupted =
+            move |wait: &Interval| holder.was_service_disrupted(&grant.servers, self.since_ns(), wait.to_ns);
+        let acknowledged = grant.sent_ns.map(|from_ns| Interval { from_ns, to_ns: grant.extended_at_ns });
+        let postponed_the_next =
+            move |wait: &Interval| Some(wait.to_ns.saturating_add(every_ns)) > self.then.deadline_ns;
+        let unacknowledged = grant.renewals.iter().filter_map(move |renewal| {
+            let wait =
+                Interval { from_ns: renewal.sent_ns, to_ns: renewal.given_up_ns.unwrap_or(self.to_ns) };
+            (holder.faults.was_held(renewal.op) || is_disrupted(&wait)).then_some(wait)
+        });
+        // If no renewals are recorded, only those that were certain to fail count.
+        let scheduled = (1..=MAX_SCHEDULED_RENEWALS)
+            .map(move |n| self.since_ns().saturating_add(every_ns.saturating_mul(n)))
+            .take_while(move |&due_ns| grant.renewals.is_empty() && self.cannot_reach_the_server(due_ns))
+            .map(|due_ns| Interval { from_ns: due_ns, to_ns: due_ns });
+        acknowledged
+            .filter(postponed_the_next)
+            .filter(is_disrupted)
+            .into_iter()
+            .chain(unacknowledged)
+            .chain(scheduled)
+    }
+
+    fn cannot_reach_the_server(&self, at_ns: u64) -> bool {
         let Holder { node, faults, .. } = self.holder;
-        self.grant.servers.iter().any(|&server| faults.was_unreachable(node, server, from_ns, to_ns))
+        self.grant.servers.iter().any(|&server| faults.was_unreachable(node, server, at_ns, at_ns))
+    }
+
+    /// Excuses a holder that lost its lease to a fault and was still trying to renew it after the deadline.
+    /// From then on no renewal can succeed, and the holder's next duty is the check before its write.
+    fn by_lost_lease(&self) -> Option<Assumption> {
+        let Overrun { grant, holder, .. } = *self;
+        holder.renew_every_ns.filter(|&every_ns| every_ns < grant.lease_ns)?;
+        let deadline_ns = self.then.deadline_ns.filter(|&deadline_ns| deadline_ns <= self.from_ns)?;
+        let late = grant.renewals.iter().find(|it| it.given_up_ns.is_none_or(|ns| deadline_ns <= ns))?;
+        let until_sent = (deadline_ns < late.sent_ns).then_some(Overrun { to_ns: late.sent_ns, ..*self });
+        let is_paused = holder.faults.was_paused_at(holder.node, deadline_ns);
+        let is_disrupted = holder.was_service_disrupted(&grant.servers, self.since_ns(), deadline_ns);
+        is_paused
+            .then_some(Assumption::BoundedPause)
+            .or_else(|| until_sent?.by_late_timer())
+            .or(is_disrupted.then_some(Assumption::BoundedDelay))
     }
 
     /// Excuses a holder whose acquire completed after the deadline, provided that no check was due yet.
@@ -147,7 +181,8 @@ impl Overrun<'_> {
                 .or_else(|| self.by_late_renewal())
                 .or_else(|| self.by_flight())
                 .or_else(|| self.by_lost_renewal())
-                .or_else(|| self.by_late_response()),
+                .or_else(|| self.by_late_response())
+                .or_else(|| self.by_lost_lease()),
         }
     }
 
@@ -176,3 +211,6 @@ impl Overrun<'_> {
 
 /// Maximum number of scheduled renewals to examine.
 const MAX_SCHEDULED_RENEWALS: u64 = 1_000;
+
+/// The tolerated lateness of a renewal timer, as a divisor of its period.
+const TIMER_SLACK_DIVISOR: u64 = 100;

@@ -28,6 +28,10 @@ struct Node {
     deaths: Vec<Interval>,
     /// Partitions, and held messages that name no operation, each with the peer node.
     links: Vec<(NodeId, Interval)>,
+    /// Intervals in which the node's links were slow or unreliable.
+    degraded_links: Vec<Interval>,
+    /// Intervals in which the node's disk was slow or full.
+    degraded_disk: Vec<Interval>,
     clock: Vec<ClockChange>,
 }
 
@@ -148,15 +152,15 @@ impl Faults {
                 self.open.retain(|open| *open != ActiveFault::Cut(from, to));
                 self.end_link(from, to, now_ns);
             }
-            // Neither fault is an excuse: a late message is evident from its own timestamps, and data that a
-            // disk loses is blamed on the component that acknowledged it.
             Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent } => {
                 let percent = [lost_percent, duplicated_percent, reordered_percent];
                 let is_usual = slower_by_ns == 0 && percent == [0; 3];
                 self.set_degradation(ActiveFault::Links(node), is_usual);
+                self.change(node, |node| set_open(&mut node.degraded_links, !is_usual, now_ns));
             }
             Nemesis::Disk { node, slower_by_ns, full, lies } => {
                 self.set_degradation(ActiveFault::Disk(node), slower_by_ns == 0 && !full && !lies);
+                self.change(node, |node| set_open(&mut node.degraded_disk, slower_by_ns > 0 || full, now_ns));
             }
             Nemesis::Terminate { .. } | Nemesis::FsyncFailed { .. } | Nemesis::Restore { .. } => {}
         }
@@ -246,6 +250,28 @@ impl Faults {
             .node(node)
             .is_some_and(|node| node.links.iter().any(|(peer, down)| *peer == server && touches(down)));
         is_cut || self.node(server).is_some_and(|server| server.outages().flatten().any(touches))
+    }
+
+    /// Returns `true` if a fault in the interval could have kept a service from responding to `client`.
+    ///
+    /// Any node of the service counts, because a response may need a quorum, a replica or a proxy.
+    pub(crate) fn was_service_disrupted(
+        &self,
+        client: NodeId,
+        is_server: impl Fn(NodeId) -> bool,
+        from_ns: u64,
+        to_ns: u64,
+    ) -> bool {
+        let touches = |interval: &Interval| interval.touches(from_ns, to_ns);
+        let has_network_fault = |node: &Node| {
+            node.degraded_links.iter().any(touches)
+                || node.links.iter().any(|(peer, down)| touches(down) && is_server(*peer))
+        };
+        let has_fault = |node: &Node| {
+            has_network_fault(node) || node.outages().flatten().chain(&node.degraded_disk).any(touches)
+        };
+        self.node(client).is_some_and(has_network_fault)
+            || (0..).zip(&self.nodes).any(|(id, node)| has_fault(node) && is_server(NodeId(id)))
     }
 
     /// Returns `true` if any link of `node` was down at any point in the interval.
@@ -342,6 +368,13 @@ fn begin(intervals: &mut Vec<Interval>, now_ns: u64) {
 fn end(intervals: &mut [Interval], now_ns: u64) {
     if let Some(open) = intervals.last_mut().filter(|last| last.to_ns == OPEN) {
         open.to_ns = now_ns;
+    }
+}
+
+fn set_open(intervals: &mut Vec<Interval>, open: bool, now_ns: u64) {
+    end(intervals, now_ns);
+    if open {
+        begin(intervals, now_ns);
     }
 }
 

@@ -10,19 +10,38 @@ pub(crate) struct Holder<'a> {
     pub(crate) check: CheckDepth,
     pub(crate) renew_every_ns: Option<u64>,
     pub(crate) faults: &'a Faults,
+    header: &'a Header,
 }
 
 impl<'a> Holder<'a> {
     /// Looks up `worker` in the header. An undeclared worker is treated as never pausing and never checking.
-    pub(crate) fn of(header: &Header, faults: &'a Faults, worker: WorkerId) -> Self {
+    pub(crate) fn of(header: &'a Header, faults: &'a Faults, worker: WorkerId) -> Self {
         match header.workers.get(worker.0 as usize) {
             Some(worker) => Holder {
                 node: worker.node,
                 check: worker.check,
                 renew_every_ns: worker.renew_every_ns,
                 faults,
+                header,
             },
-            None => Holder { node: NodeId(u32::MAX), check: CheckDepth::None, renew_every_ns: None, faults },
+            None => Holder {
+                node: NodeId(u32::MAX),
+                check: CheckDepth::None,
+                renew_every_ns: None,
+                faults,
+                header,
+            },
         }
+    }
+
+    /// Returns `true` if a fault in the interval could have kept the lock service from responding. Besides the
+    /// known `servers`, every node that is neither a client nor a resource may be part of the service.
+    pub(crate) fn was_service_disrupted(&self, servers: &[NodeId], from_ns: u64, to_ns: u64) -> bool {
+        let Header { nodes, workers, resources, .. } = self.header;
+        let is_client = |node| workers.iter().any(|worker| worker.node == node);
+        let is_resource =
+            |node: NodeId| resources.iter().any(|it| nodes.get(node.0 as usize) == Some(&it.name));
+        let is_server = |node| servers.contains(&node) || !(is_client(node) || is_resource(node));
+        self.faults.was_service_disrupted(self.node, is_server, from_ns, to_ns)
     }
 }

@@ -63,6 +63,12 @@ impl Operations {
         self.open.get(&op).and_then(|operation| operation.act).or_else(completed)
     }
 
+    /// Returns the earliest pending or indeterminate request for `debit`.
+    pub(crate) fn open_act(&self, debit: DebitId) -> Option<Act> {
+        let requests = self.open.values().filter(|operation| operation.debit == Some(debit));
+        requests.filter_map(|operation| operation.act).min_by_key(|act| act.invoked)
+    }
+
     pub(crate) fn get(&self, op: OpId) -> Option<&Operation> {
         self.open.get(&op)
     }

@@ -174,3 +174,41 @@ fn a_response_after_the_deadline_excuses_until_the_first_due_check() {
     story.ceases(12_500, A, 1);
     assert_eq!(overlap(&story), bug(A, ClientBug::NoCheck));
 }
+
+fn packet_loss(node: NodeId) -> Nemesis {
+    Nemesis::Links { node, slower_by_ns: 0, lost_percent: 50, duplicated_percent: 0, reordered_percent: 0 }
+}
+
+#[test]
+fn any_disruption_of_the_service_excuses_renewals_that_were_sent() {
+    let peer = NodeId(4);
+    let overstayed = bug(A, ClientBug::Overstayed);
+    for (fault, expected) in [
+        (packet_loss(SERVER), holder(DELAY)),
+        (packet_loss(node_of(A)), holder(DELAY)),
+        (Nemesis::Disk { node: SERVER, slower_by_ns: 5_000 * MS, full: false, lies: false }, holder(DELAY)),
+        (Nemesis::Cut { from: SERVER, to: peer }, holder(DELAY)),
+        (Nemesis::Kill { node: peer }, holder(DELAY)),
+        (packet_loss(node_of(B)), overstayed),
+        (Nemesis::Cut { from: node_of(B), to: SERVER }, overstayed),
+    ] {
+        let mut story = overstayer(12_000);
+        story.habits(A).renew_every_ns = Some(3_000 * MS);
+        story.nemesis(1_000, fault.clone());
+        assert_eq!(overlap(&story), overstayed, "no renewal was sent: {fault:?}");
+        renewal_without_answer(&mut story, 3_000);
+        assert_eq!(overlap(&story), expected, "{fault:?}");
+    }
+}
+
+#[test]
+fn a_renewal_that_a_fault_made_too_late_excuses_until_the_next_check() {
+    let mut story = overstayer(60_000);
+    story.habits(A).renew_every_ns = Some(3_000 * MS);
+    let renewal = story.op(A, F::Renew, 1);
+    story.tell(3_000, Event::Invoke(renewal.clone()));
+    story.tell(10_500, Event::Fail(renewal));
+    assert_eq!(overlap(&story), bug(A, ClientBug::Overstayed));
+    story.nemesis(1_000, packet_loss(SERVER));
+    assert_eq!(overlap(&story), holder(DELAY));
+}

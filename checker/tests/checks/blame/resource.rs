@@ -73,3 +73,20 @@ fn rule_6_a_resource_serves_a_stale_read() {
         assert_eq!(judged(&analysis, kind), (6, past, None), "{kind:?}");
     }
 }
+
+#[test]
+fn a_stale_write_that_survives_a_crash_is_not_a_lost_write() {
+    let recovered_at = |version| {
+        let mut story = Story::new();
+        story.takes(0, A, 1);
+        story.sends(10, A, 1, 0, &[1]);
+        story.releases(20, A, 1);
+        story.takes(100, B, 2);
+        story.writes(120, B, 2, (0, 1), &[2]);
+        let record = Record { version, balance: balance(&[1]), debits: ids(&[1]) }.into();
+        story.tell(1_000, Event::Recover(Recover { resource: LEDGER, bar: None, record }));
+        verdict(&story, FindingKind::LostDebit)
+    };
+    assert_eq!(recovered_at(2), bug(A, ClientBug::ReleasedWithOpenWrite));
+    assert_eq!(recovered_at(1), (6, Blame::Resource(ResourceFault::LostWrite), None), "B's version is gone");
+}

@@ -15,7 +15,8 @@ use std::error::Error;
 use chart::Growth;
 use fencepost::checker::linearizability;
 use fencepost::models::harness::run;
-use fencepost::scenarios::runner::judge;
+use fencepost::scenarios::runner::{Options, judge, run_scenario};
+use fencepost::scenarios::selection::{RowFilter, Selection};
 use fencepost::scenarios::{Row, Scenario, builtin};
 
 const ROUNDS: usize = 5;
@@ -24,7 +25,7 @@ const ROUNDS: usize = 5;
 fn run_one(scenario: &Scenario, row: Row, seed: u64) -> [f64; 2] {
     let config = scenario.run_config(row, seed);
     let mut output = None;
-    let running = timing::seconds(|| output = Some(run::run(&config)));
+    let running = timing::seconds(|| output = Some(run::run_compact(&config)));
     let checking = timing::seconds(|| {
         let output = output.take().expect("it has just run");
         judge(&config, &output).expect("a history of ours contradicts nothing");
@@ -142,7 +143,71 @@ const GROWTHS: [Growth; 3] = [
     growth("simulated seconds", &[15, 30, 60, 120, 240], |seconds| Size { seconds, ..Size::USUAL }.cost_ms()),
 ];
 
+/// A parameter that grows, and the largest acceptable ratio of the two run times.
+struct Scale {
+    parameter: &'static str,
+    values: [u32; 2],
+    limit: f64,
+    fixed: &'static [&'static str],
+}
+
+const JOBS: Scale =
+    Scale { parameter: "jobs", values: [1_000, 10_000], limit: 15.0, fixed: &["work=1ms", "retry=1ms"] };
+/// Twice the clients wait twice as long, so four times the time is inherent where they poll or time out.
+const CLIENTS: Scale = Scale { parameter: "clients", values: [75, 150], limit: 6.0, fixed: &[] };
+
+const SCALED: &[(&str, &str, Scale)] = &[
+    ("redis", "ledger", JOBS),
+    ("none", "ledger", JOBS),
+    ("etcd-is-owner", "ledger", JOBS),
+    ("postgres-for-update", "ledger", JOBS),
+    ("redis", "batch", JOBS),
+    ("consul", "batch", JOBS),
+    ("postgres-for-update", "batch", JOBS),
+    ("postgres-for-update", "ledger", CLIENTS),
+];
+
+/// Returns a function that times one fault-free run, with its digest and both checks, in seconds.
+fn timed_run(lock: &str, workload: &str, scale: &Scale, value: u32) -> Box<dyn Fn() -> f64> {
+    let mut scenario = builtin::find("calm").expect("it is built in").scenario().expect("it is valid");
+    let size = format!("{}={value}", scale.parameter);
+    for setting in scale.fixed.iter().chain(&["limit=10h", size.as_str()]) {
+        scenario.set(setting).expect("the parameter exists");
+    }
+    let [locks, fences, workloads] = [lock, "off", workload].map(|name| vec![name.to_owned()]);
+    let filter = RowFilter { locks, fences, workloads, seeds: Some(1), seed: None };
+    let selection = Selection::of(&scenario, &filter).expect("the row exists");
+    Box::new(move || {
+        timing::seconds(|| {
+            run_scenario(&scenario, &selection, &Options::default(), &|| {}).expect("the history is valid");
+        })
+    })
+}
+
+/// Measures how the time of a run grows with its work, and fails if a ratio exceeds its limit.
+fn scaling() -> Result<(), Box<dyn Error>> {
+    let mut table =
+        "| lock | workload | growth | time | ratio | limit |\n|---|---|---|--:|--:|--:|\n".to_owned();
+    let mut is_within_limits = true;
+    for (lock, workload, scale) in SCALED {
+        let times = timing::medians(ROUNDS, &scale.values.map(|it| timed_run(lock, workload, scale, it)));
+        let Scale { parameter, values: [few, many], limit, .. } = scale;
+        let (short, long) = (times[0] * 1e3, times[1] * 1e3);
+        let ratio = long / short;
+        is_within_limits &= ratio <= *limit;
+        table += &format!(
+            "| `{lock}` | {workload} | {few} to {many} {parameter} | {short:.0} to {long:.0} ms | {ratio:.1} | {limit} |\n"
+        );
+    }
+    println!("{table}");
+    chart::write_table("scaling", &table)?;
+    if is_within_limits { Ok(()) } else { Err("a ratio exceeds its limit".into()) }
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
+    if std::env::args().any(|argument| argument == "scaling") {
+        return scaling();
+    }
     families()?;
     linearizability_overhead()?;
     etcd()?;

@@ -109,6 +109,22 @@ fn sigint_keeps_partial_results() {
     assert_eq!(document["interrupted"], true);
 }
 
+/// Two clients poll every millisecond for days, so the second scenario's only run would outlast the test by far.
+#[test]
+fn one_signal_ends_a_single_long_run_and_keeps_finished_results() {
+    let dir = scratch("long-run");
+    let text = "format = 1\ntitle = \"t\"\ndescription = \"d\"\nlocks = [\"redis\"]\nfences = [\"off\"]\n\
+                workloads = [\"ledger\"]\nseeds = 1\n[[expect]]\nlost_debits = 0\n";
+    let long = "[parameters]\nlease = \"24h\"\nwork = \"20h\"\nretry = \"1ms\"\nlimit = \"240h\"\n";
+    fs::write(dir.join("a-short.toml"), text).unwrap();
+    fs::write(dir.join("b-long.toml"), [text, long].concat()).unwrap();
+    for signal in ["INT", "TERM"] {
+        let ran = interrupted(&["suite", dir.to_str().unwrap()], "pass  a-short", &[signal]);
+        assert_eq!(ran.code, Some(130), "{}", ran.stderr);
+        assert!(ran.stdout.ends_with("1 passed, 0 failed, 1 not finished\n"), "{}", ran.stdout);
+    }
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn sighup_interrupts_unless_ignored() {

@@ -19,6 +19,7 @@ use crate::evidence::holder::Holder;
 use crate::evidence::moment::Moment;
 use crate::evidence::operations::Operations;
 use crate::evidence::reads::Reads;
+use crate::finding::Finding;
 use crate::finding::findings::Findings;
 use crate::history::{Entry, Event, Header, Hold, Lock, LockId, NodeId, WorkerId};
 use crate::lock::Views;
@@ -100,7 +101,9 @@ impl Checker {
 
     /// Processes the next entry, remembering its one-based source `line` for use in a [`Contradiction`].
     pub fn push_line(&mut self, entry: &Entry, line: Option<u64>) {
-        if self.consistency.push(entry, line) {
+        let debits = self.data.lists.observe(&entry.event).unwrap_or_default();
+        if self.consistency.push(entry, debits, line) {
+            self.jobs.push(&entry.event, debits, &self.data.lists);
             self.dispatch(entry);
         }
     }
@@ -108,7 +111,6 @@ impl Checker {
     fn dispatch(&mut self, entry: &Entry) {
         let at = Moment::of(entry);
         self.last_ns = self.last_ns.max(entry.time_ns);
-        self.jobs.push(&entry.event);
         self.overhead.push(&entry.event, entry.time_ns);
         match &entry.event {
             Event::Invoke(op) => self.invoke(op, at),
@@ -160,6 +162,11 @@ impl Checker {
         self.consistency.finish()?;
         let end_ns = end_ns.max(self.last_ns);
         Ok(self.conclude(Moment::end(end_ns)))
+    }
+
+    /// Returns the findings so far, in order of detection. Lost and phantom debits are known only at the end.
+    pub fn findings(&self) -> &[Finding] {
+        &self.findings.kept
     }
 
     /// Returns the peak number of grants retained. Used to test the memory bound.

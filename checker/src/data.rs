@@ -20,6 +20,7 @@ use crate::evidence::acts::Act;
 use crate::evidence::moment::Moment;
 use crate::finding::findings::Findings;
 use crate::finding::{Finding, FindingKind};
+use crate::history::debit_lists::{DebitLists, ListId};
 use crate::history::{
     Apply, Charged, Debit, DebitId, F, FenceMode, FencePromise, Header, Op, OpId, Record, Recover, Refuse,
     ResourceId, Value,
@@ -57,6 +58,7 @@ pub(crate) struct AnomalyCounts {
 #[derive(Debug)]
 pub(crate) struct Data {
     pub(crate) anomalies: AnomalyCounts,
+    pub(crate) lists: DebitLists,
     ledgers: Vec<Ledger>,
     fates: Fates,
     /// The debit of each destroyed version, repeated if it was destroyed more than once.
@@ -67,6 +69,7 @@ impl Data {
     pub(crate) fn new(header: &Header) -> Self {
         Data {
             anomalies: AnomalyCounts::default(),
+            lists: DebitLists::new(header),
             ledgers: header
                 .resources
                 .iter()
@@ -168,10 +171,11 @@ impl Data {
         let Some(ledger) = self.ledgers.get_mut(resource.0 as usize) else { return };
         let missing: Vec<DebitId> = match value {
             Value::Record(record) => {
-                let new = ledger.newly_seen(record);
+                let list = self.lists.intern(&record.debits);
+                let new = self.lists.difference(std::mem::replace(&mut ledger.seen, list), list).added;
                 ledger.denied.clear();
-                record.debits[new..].iter().for_each(|&debit| self.record_observed(debit, at));
-                if is_past { self.debits_missing_in(record, resource, invoked) } else { Vec::new() }
+                new.iter().for_each(|&debit| self.record_observed(debit, at));
+                if is_past { self.debits_missing_in(list, resource, invoked) } else { Vec::new() }
             }
             Value::Charged(charged) => {
                 charged.debits.iter().for_each(|debit| _ = ledger.denied.remove(debit));
@@ -190,12 +194,12 @@ impl Data {
         }
     }
 
-    /// Returns the debits that `record` omits although they were in the ledger at `invoked` and still are.
-    fn debits_missing_in(&self, record: &Record, resource: ResourceId, invoked: Moment) -> Vec<DebitId> {
-        let shown: FxHashSet<DebitId> = record.debits.iter().copied().collect();
+    /// Returns the debits that `read` omits although they were in the ledger at `invoked` and still are.
+    fn debits_missing_in(&self, read: ListId, resource: ResourceId, invoked: Moment) -> Vec<DebitId> {
+        let shown: FxHashSet<DebitId> = self.lists.to_vec(read).into_iter().collect();
         let was_there = |id: &&DebitId| self.fates.find(**id).is_some_and(|fate| fate.was_there(invoked));
-        let debits = self.ledgers[resource.0 as usize].debits.iter();
-        debits.filter(|id| !shown.contains(id)).filter(was_there).copied().collect()
+        let debits = self.lists.difference(self.debits_in(resource), read).removed;
+        debits.iter().filter(|id| !shown.contains(id)).filter(was_there).copied().collect()
     }
 
     /// Returns the invoice's debits that `charged` omits although they were in the ledger at `invoked` and
@@ -246,7 +250,7 @@ impl Data {
                 let fate = self.fates.track(charge.debit, apply.resource);
                 self.find_doubled_by_charge(fate, &act, at, blame, findings);
                 let ledger = &mut self.ledgers[apply.resource.0 as usize];
-                ledger.charge(charge.debit);
+                ledger.charge(charge.debit, &mut self.lists);
                 let fate = &mut self.fates[fate];
                 fate.is_present = true;
                 fate.is_charge = true;
@@ -334,7 +338,7 @@ impl Data {
     fn commit(&mut self, apply: &Apply, debit: DebitId, act: Act) {
         let ledger = &mut self.ledgers[apply.resource.0 as usize];
         ledger.version = apply.version;
-        ledger.versions.insert(apply.version, Commit { debit, act });
+        ledger.versions.insert(apply.version, Box::new(Commit { debit, act }));
     }
 
     /// Reports the versions after a write's base version as destroyed. A resent write does not destroy its

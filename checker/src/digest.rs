@@ -18,26 +18,19 @@ pub struct Digest([u8; 32]);
 #[error("expected a digest of 64 hexadecimal digits, found {0:?}")]
 pub struct NotADigest(String);
 
-/// Number of bytes to buffer before hashing. BLAKE3 is fastest on large inputs.
-const CHUNK_SIZE: usize = 64 * 1024;
-
 /// Computes the digest of a history without writing it out.
 pub fn digest(header: &Header, entries: &[Entry]) -> Digest {
-    let mut hasher = blake3::Hasher::new();
-    let mut text = Vec::with_capacity(CHUNK_SIZE + 4096);
-    jsonl::push_header(&mut text, header);
-    for entry in entries {
-        jsonl::push_entry(&mut text, entry);
-        if text.len() >= CHUNK_SIZE {
-            hasher.update(&text);
-            text.clear();
-        }
-    }
-    hasher.update(&text);
-    Digest(*hasher.finalize().as_bytes())
+    Digest::of_history(header, entries)
 }
 
 impl Digest {
+    /// Computes the digest of a history from a stream of entries.
+    pub fn of_history<'a>(header: &Header, entries: impl IntoIterator<Item = &'a Entry>) -> Self {
+        let mut hasher = blake3::Hasher::new();
+        jsonl::write(header, entries, &mut hasher).expect("hashing cannot fail");
+        Digest(*hasher.finalize().as_bytes())
+    }
+
     /// Computes the digest of arbitrary bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Digest(*blake3::hash(bytes).as_bytes())

@@ -6,6 +6,8 @@
 //! refused requests, and the nemesis records faults.
 
 mod client;
+pub mod compact;
+pub(crate) mod debit_lists;
 mod fence;
 mod header;
 mod id;

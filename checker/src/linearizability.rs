@@ -52,7 +52,7 @@ impl Linearizability {
 
 /// Checks the lock and ledger operations of a history.
 pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
-    let registers = ledger::Registers::of(entries);
+    let registers = ledger::Registers::of(header, entries);
     Linearizability {
         lock: lock::check(header, entries),
         ledger: registers.check(),

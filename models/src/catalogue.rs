@@ -60,7 +60,8 @@ pub fn canonical_name(name: &str) -> &str {
 /// Returns the built-in or installed lock with this name or alias.
 pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     let name = canonical_name(name);
-    locks().into_iter().find(|lock| lock.name == name)
+    let is_named = |lock: &&lock::LockInfo| lock.name == name;
+    LOCKS.iter().find(is_named).or_else(|| custom::installed().iter().copied().find(is_named))
 }
 
 /// Looks up a workload by name.

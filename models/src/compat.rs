@@ -116,7 +116,7 @@ impl LedgerClient {
     #[doc(hidden)]
     #[deprecated = "the harness creates the ledger client of each worker"]
     pub fn new(node: &Node, scribe: &WorkerRecorder, config: &RunConfig) -> Self {
-        Self::with_journal(node, scribe, config, &Rc::new(Journal::new(Vec::new())))
+        Self::with_journal(node, scribe, config, &Rc::new(Journal::new(Vec::new(), Rc::default())))
     }
 
     #[doc(hidden)]

@@ -29,12 +29,19 @@ impl Clock {
     }
 
     /// Returns the reading at `true_ns`, which must not precede the current segment.
+    #[inline]
     pub(crate) fn read(&self, true_ns: u64) -> i64 {
         assert!(true_ns >= self.true_ns, "time precedes the current clock segment");
         let elapsed = true_ns - self.true_ns;
         if self.gain_ppb == 0 {
             return self.local_ns.saturating_add_unsigned(elapsed);
         }
+        self.read_drifting(elapsed)
+    }
+
+    /// Kept out of line, because the wide division is bulky.
+    #[inline(never)]
+    fn read_drifting(&self, elapsed: u64) -> i64 {
         let gained = (i128::from(elapsed) * i128::from(self.gain_ppb)).div_euclid(BILLION);
         let local = i128::from(self.local_ns) + i128::from(elapsed) + gained;
         i64::try_from(local).unwrap_or(if local < 0 { i64::MIN } else { i64::MAX })
@@ -42,6 +49,7 @@ impl Clock {
 
     /// Returns the earliest true time at which the clock reads at least `local_ns`, extrapolating the current
     /// segment in both directions.
+    #[inline(never)]
     pub(crate) fn time_of(&self, local_ns: i64) -> u64 {
         let missing = i128::from(local_ns) - i128::from(self.local_ns);
         let elapsed = if self.gain_ppb == 0 {
@@ -54,8 +62,12 @@ impl Clock {
     }
 
     /// Returns the earliest true time from `now_ns` on at which the clock reads at least `local_ns`.
+    #[inline]
     pub(crate) fn when(&self, local_ns: i64, now_ns: u64) -> u64 {
-        self.time_of(local_ns).max(now_ns)
+        match local_ns.checked_sub(self.local_ns) {
+            Some(missing) if self.gain_ppb == 0 => self.true_ns.saturating_add_signed(missing).max(now_ns),
+            _ => self.time_of(local_ns).max(now_ns),
+        }
     }
 
     /// Steps the clock by `by_ns` at true time `now_ns`.
@@ -76,6 +88,7 @@ impl Clock {
 }
 
 /// Converts a duration to nanoseconds, saturating at `u64::MAX`.
+#[inline]
 pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
@@ -104,7 +117,7 @@ mod tests {
     proptest! {
         #[test]
         fn when_is_the_first_instant_that_shows_the_reading(
-            rate in -900_000i64..900_000, start in 0u64..1_000_000_000, wait in 0i64..1_000_000_000_000,
+            rate in prop_oneof![Just(0), -900_000i64..900_000], start in 0u64..1_000_000_000, wait in 0i64..1_000_000_000_000,
         ) {
             let mut clock = Clock::starting_at(0, EPOCH_NS);
             clock.set_rate(start, rate);

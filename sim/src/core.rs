@@ -120,6 +120,7 @@ impl Core {
     }
 
     /// Wakes `waiter`. No subsystem may be borrowed, because a waker can run arbitrary code.
+    #[inline]
     pub(crate) fn wake(&self, waiter: Waiter) {
         match waiter {
             Waiter::Task(task) => self.agenda.engine.wake(task),
@@ -134,11 +135,12 @@ impl Core {
         match event {
             Event::Net(Net::Connection(to, Step::Arrive))
                 if self.net(|net, agenda| net.try_fast_arrival(agenda, to)) => {}
+            Event::Timer(event) => self.fire_timer(event),
             _ => self.fire_slow(event),
         }
     }
 
-    /// Dispatches any event. Kept out of line to keep the message arrival path small.
+    /// Dispatches any event. Kept out of line to keep the paths of messages and timers small.
     #[inline(never)]
     fn fire_slow(self: &Rc<Self>, event: Event) {
         match event {

@@ -77,7 +77,7 @@ impl EngineKind {
 pub enum RunEnd {
     /// No events remain other than idle ones, such as heartbeats.
     Quiescent,
-    /// [`Probe::stop`](crate::Probe::stop) was called.
+    /// [`Probe::stop`](crate::Probe::stop) was called, or the condition of [`run_while`](crate::World::run_while) failed.
     Stopped,
     /// The time limit was reached.
     TimeLimit,

@@ -204,11 +204,11 @@ impl Nemesis {
         let mut begins = false;
         for (index, state) in self.faults.iter_mut().enumerate() {
             let Trigger::Point { name, passing } = &state.fault.when else { continue };
-            let is_targeted = match &state.fault.target {
+            let is_targeted = || match &state.fault.target {
                 Target::Node(_) => state.named == Some(node),
                 Target::Role(role) | Target::Some { role, .. } => self.roles.has_role(node, role),
             };
-            if state.phase != Phase::Waiting || name != point || !is_targeted {
+            if state.phase != Phase::Waiting || name != point || !is_targeted() {
                 continue;
             }
             state.passes += 1;
@@ -277,7 +277,16 @@ impl Nemesis {
         let state = &self.faults[index as usize];
         match state.fault.what.other() {
             Some(Target::Node(_)) => state.other_named.into_iter().collect(),
-            Some(Target::Role(role) | Target::Some { role, .. }) => {
+            Some(Target::Some { role, share }) => {
+                let mut members = self.roles.members(role);
+                self.rng(index).shuffle(&mut members);
+                // The victims come from the other end of the same order, so two shares of a role overlap least.
+                members.reverse();
+                members.truncate(share.of(members.len()));
+                members.sort_unstable();
+                members
+            }
+            Some(Target::Role(role)) => {
                 state.other_trigger.map_or_else(|| self.roles.members(role), |node| vec![node])
             }
             None => Vec::new(),
@@ -315,15 +324,11 @@ impl Nemesis {
         if self.pending_holds == 0 {
             return None;
         }
-        let wants = |state: &State| {
-            let is_other = || match (state.other_trigger, state.fault.what.other()) {
-                (Some(other), _) => other == to,
-                (None, Some(Target::Role(role) | Target::Some { role, .. })) => self.roles.has_role(to, role),
-                (None, _) => state.other_named == Some(to),
-            };
+        let wants = |(index, state): (u32, &State)| {
+            let is_other = || self.others(index).contains(&to);
             state.phase == Phase::AwaitingMessage && state.victims.contains(&from) && is_other()
         };
-        let index = self.faults.iter().position(wants)?;
+        let index = (0..).zip(&self.faults).position(wants)?;
         self.pending_holds -= 1;
         let state = &mut self.faults[index];
         (state.phase, state.fired, state.operation) = (Phase::Finished, true, operation);

@@ -89,6 +89,7 @@ impl Node {
 /// Local time.
 impl Node {
     /// Reads the host's wall clock, in nanoseconds since the Unix epoch.
+    #[inline]
     pub fn wall_ns(&self) -> i64 {
         let hosts = self.core.hosts.borrow();
         hosts.wall(hosts.host_of(self.id)).read(self.core.agenda.now_ns())
@@ -100,6 +101,7 @@ impl Node {
     }
 
     /// Reads the host's monotonic clock, in nanoseconds since the host last booted.
+    #[inline]
     pub fn monotonic_ns(&self) -> u64 {
         let hosts = self.core.hosts.borrow();
         let reading = hosts.monotonic(hosts.host_of(self.id)).read(self.core.agenda.now_ns());
@@ -124,9 +126,7 @@ impl Node {
     }
 
     fn wait(&self, activity: Activity, duration: Duration) -> impl Future<Output = ()> + use<> {
-        let target = self.monotonic_deadline(duration);
-        let (core, basis) = (self.core.clone(), Basis::Monotonic(self.id));
-        async move { Timer::at_reading(&core, basis, activity, target).await }
+        timer::Sleep::new(self, activity, duration)
     }
 
     /// Sleeps until the wall clock reaches `wall_ns`. A clock step can shorten or extend the sleep.
@@ -179,8 +179,9 @@ impl Node {
     }
 
     /// Spawns a concurrent task in this process.
+    #[inline(always)]
     pub fn spawn(&self, task: impl Future<Output = ()> + 'static) -> Task {
-        Task::new(self, self.core.spawn(self.id, self.incarnation, task))
+        Task::new(self, self.core.spawn(self.id, self.incarnation, Box::pin(task)))
     }
 
     /// Draws a uniform number from the node's random stream. A dead process gets the start of the range.

@@ -111,6 +111,7 @@ impl Timers {
     }
 
     /// Starts a timer. Returns its slot and, if one is needed, a new entry to queue.
+    #[inline(always)]
     pub(crate) fn begin(
         &mut self,
         basis: Basis,
@@ -131,6 +132,7 @@ impl Timers {
         }
     }
 
+    #[inline(always)]
     fn arm(&mut self, index: u32, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         let slot = &mut self.slots[index as usize];
         let was_counted = slot.is_pending();
@@ -146,6 +148,7 @@ impl Timers {
     }
 
     /// Allocates a slot, preferring one whose leftover entry fires no later than `due`.
+    #[inline(always)]
     fn take_slot(&mut self, activity: Activity, due: Due) -> u32 {
         let trailing = &mut self.trailing[activity as usize];
         let in_time = |entry_at: u64| matches!(due, Due::At { ns, .. } if entry_at <= ns);
@@ -204,6 +207,7 @@ impl Timers {
     }
 
     /// Handles a queue entry that has fired.
+    #[inline(always)]
     pub(crate) fn fire(&mut self, now_ns: u64, event: Event) -> Outcome {
         let slot = &mut self.slots[event.slot as usize];
         if slot.generation != event.generation {

@@ -1,5 +1,6 @@
 //! The API for building and running a simulation.
 
+use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::future::Future;
 use std::ops::RangeInclusive;
@@ -68,7 +69,7 @@ impl World {
         let id = self.core.hosts.borrow_mut().add_process(host, name, &self.core.seeds);
         self.core.net(|net, _| net.add_process(host));
         self.core.add_boot(Rc::new(move |core, incarnation| {
-            let task = boot(Node::new(core, id, incarnation));
+            let task = Box::pin(boot(Node::new(core, id, incarnation)));
             core.spawn(id, incarnation, task);
         }));
         id
@@ -181,6 +182,23 @@ impl World {
     /// Panics if node code panics, if a fault names an unknown node or starts in the past, or if the world
     /// takes ten million steps without time advancing.
     pub fn run(&mut self, limit: Duration) -> RunEnd {
+        self.run_while(limit, u32::MAX, &mut || true)
+    }
+
+    /// Runs like [`run`](World::run), and calls `may_continue` after every `interval` events. If it returns `false`,
+    /// the run ends with [`RunEnd::Stopped`].
+    pub fn run_while(
+        &mut self,
+        limit: Duration,
+        interval: u32,
+        may_continue: &mut dyn FnMut() -> bool,
+    ) -> RunEnd {
+        let (events, may_continue) = (Cell::new(0), RefCell::new(may_continue));
+        let must_stop = || {
+            let is_due = events.get() >= interval;
+            events.set(if is_due { 1 } else { events.get() + 1 });
+            self.core.after_step() || (is_due && !may_continue.borrow_mut()())
+        };
         let hosts = &self.core.hosts;
         self.core.nemesis(|nemesis, agenda| nemesis.bind(agenda, |name| hosts.borrow().node_id(name)));
         let nodes = hosts.borrow().nodes();
@@ -188,7 +206,7 @@ impl World {
             self.core.boot(node);
         }
         let Agenda { engine, queue, .. } = &self.core.agenda;
-        let end = engine.run(queue, nanos(limit), || self.core.after_step(), |event| self.core.fire(event));
+        let end = engine.run(queue, nanos(limit), must_stop, |event| self.core.fire(event));
         self.core.stop.set(false);
         end
     }

@@ -94,6 +94,15 @@ fn a_share_selects_a_random_subset_of_the_right_size() {
 }
 
 #[test]
+fn a_share_also_limits_the_other_end_of_a_cut() {
+    let cut = |share| FaultKind::Cut { to: some_servers(share), both_ways: false };
+    for seed in 0..10 {
+        assert_eq!(hit(cut(Share::Minority), |_| node("client"), Share::All, seed).len(), 2);
+        assert_eq!(hit(cut(Share::Majority), some_servers, Share::Minority, seed).len(), 2 * 3);
+    }
+}
+
+#[test]
 fn a_partition_cuts_servers_off_from_each_other_and_not_from_clients() {
     let partition = FaultKind::Partition { shape: Shape::Halves };
     let cuts = hit(partition, |_| role("server"), Share::All, 1);

@@ -196,7 +196,7 @@ fn narrate(parts: &[String], arguments: &Arguments, screen: &mut Screen) -> anyh
 
 /// Simulates the run and writes its trace, if one was requested.
 fn run_traced(config: &RunConfig, trace: Option<&Output>, screen: &mut Screen) -> anyhow::Result<RunOutput> {
-    let Some(file) = trace else { return Ok(run::run(config)) };
+    let Some(file) = trace else { return Ok(run::run_compact(config)) };
     let (output, steps) = trace::run(config);
     file.write(&steps, screen)?;
     Ok(output)

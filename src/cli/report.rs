@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         let path = history_of(run);
         let context = || path.display().to_string();
         let file = File::open(&path).with_context(context)?;
-        let (header, entries) = jsonl::read(BufReader::new(file)).with_context(context)?;
+        let (header, entries) = jsonl::read_compact(BufReader::new(file)).with_context(context)?;
         let analysis = analyse(&header, &entries).with_context(context)?;
         parts.push(Part::saved(
             (number, &name),

@@ -302,7 +302,7 @@ fn save(
         let only = (*wanted == 1 && row.seeds == 1).then_some(selection.first_seed);
         let Some(seed) = only.or_else(|| row.first_example_seed()) else { continue };
         let config = scenario.run_config(row.row, seed);
-        let output = run::run(&config);
+        let output = run::run_compact(&config);
         let digest = digest(&output.header, &output.entries);
         let written = SavedRun::new(scenario, row.row, &config, digest).write(dir, &output)?;
         screen.note(&format!("saved {}", written.display()));

@@ -26,7 +26,7 @@ pub(super) fn run(config: &RunConfig) -> (RunOutput, String) {
         let line = serde_json::to_string(&line).expect("a step is serializable");
         *lines.borrow_mut() += &(line + "\n");
     };
-    let output = run::run_watched(config, Rc::new(watcher));
+    let output = run::run_compact_watched(config, Rc::new(watcher));
     (output, text.take())
 }
 

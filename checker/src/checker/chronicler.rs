@@ -1,22 +1,27 @@
 //! Builds a [`Chronicle`] by comparing the checker's state before and after each entry.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
 
 use super::Checker;
 use crate::chronicle::{BeliefEnd, Believed, Booking, Chronicle, GrantFate, Owned};
 use crate::data::debit_of;
 use crate::evidence::grants::Slot;
 use crate::evidence::moment::Moment;
-use crate::history::{Apply, Debit, DebitId, EndCause, Entry, Event, Header, Hold, ResourceId, WorkerId};
+use crate::history::debit_lists::IndexedList;
+use crate::history::{Apply, Debit, DebitId, EndCause, Entry, Event, F, Header, Hold, ResourceId, WorkerId};
 
 /// A checker paired with a copy of its state before the current entry.
 struct Chronicler {
     checker: Checker,
     grants: FxHashMap<Hold, GrantFate>,
+    /// The indices of the locks that may have an owner or a believer. A batch has thousands of others.
+    active: BTreeSet<usize>,
     owners: Vec<Hold>,
     believers: Vec<(Hold, WorkerId)>,
     /// The previous contents of each ledger.
-    ledgers: Vec<Vec<DebitId>>,
+    ledgers: Vec<IndexedList>,
     /// The moment at which each debit was last removed from its ledger.
     gone: FxHashMap<DebitId, Moment>,
     chronicle: Chronicle,
@@ -29,9 +34,10 @@ impl Chronicle {
         let mut chronicler = Chronicler {
             checker: Checker::new(header),
             grants: FxHashMap::default(),
+            active: BTreeSet::new(),
             owners: Vec::new(),
             believers: Vec::new(),
-            ledgers: vec![Vec::new(); header.resources.len()],
+            ledgers: vec![IndexedList::default(); header.resources.len()],
             gone: FxHashMap::default(),
             chronicle: Chronicle::default(),
         };
@@ -46,6 +52,7 @@ impl Chronicler {
     fn take(&mut self, entry: &Entry) {
         self.checker.push(entry);
         let at = Moment::of(entry);
+        self.note_active(&entry.event);
         self.note_owners(at);
         self.note_believers(&entry.event, at);
         match &entry.event {
@@ -55,8 +62,25 @@ impl Chronicler {
         }
     }
 
+    fn note_active(&mut self, event: &Event) {
+        let locks = &self.checker.locks;
+        let named = match event {
+            Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) => Some(tenure.lock),
+            Event::Authority(authority) => Some(authority.lock),
+            Event::Believe(belief) => Some(belief.lock),
+            Event::Ok(op) if matches!(op.f, F::Acquire | F::Renew) => op.lock,
+            _ => return,
+        };
+        self.active.extend(named.map_or(0..locks.len(), |lock| lock.0 as usize..lock.0 as usize + 1));
+        self.active.retain(|&lock| {
+            locks
+                .get(lock)
+                .is_some_and(|it| !it.owners.current().is_empty() || !it.believers.current().is_empty())
+        });
+    }
+
     fn note_owners(&mut self, at: Moment) {
-        let owners = self.checker.locks.iter().flat_map(|views| views.owners.current());
+        let owners = self.active.iter().flat_map(|&lock| self.checker.locks[lock].owners.current());
         let now: Vec<Hold> = owners.map(|&slot| self.checker.grants[slot].hold).collect();
         for hold in self.owners.iter().filter(|hold| !now.contains(hold)) {
             let ended = self.checker.grants.find(*hold).and_then(|grant| grant.ended);
@@ -76,7 +100,7 @@ impl Chronicler {
 
     fn note_believers(&mut self, event: &Event, at: Moment) {
         let hold = |slot: Slot| self.checker.grants[slot].hold;
-        let believers = self.checker.locks.iter().flat_map(|views| views.believers.current());
+        let believers = self.active.iter().flat_map(|&lock| self.checker.locks[lock].believers.current());
         let now: Vec<(Hold, WorkerId)> = believers.map(|it| (hold(it.slot), it.worker)).collect();
         let how = match event {
             Event::Cease(cease) => BeliefEnd::Ceases(cease.reason),
@@ -122,33 +146,25 @@ impl Chronicler {
         let settled_by = self.settled_by(apply.resource, debit);
         let Some((gone, mut back)) = self.note_ledger(apply.resource, at) else { return };
         back.retain(|&id| id != debit.id);
-        let balance = self.checker.data.account(apply.resource).map_or(0, |account| account.balance);
+        let balance = self.checker.data.balance_of(apply.resource);
         self.chronicle.bookings.insert(at.index, Booking { balance, gone, back, settled_by });
     }
 
     /// Returns the first debit in the ledger that had already settled the invoice of `debit`.
     fn settled_by(&self, resource: ResourceId, debit: Debit) -> Option<DebitId> {
         let others = self.checker.data.debits_for(resource, debit.invoice).filter(|&id| id != debit.id);
-        let others: Vec<DebitId> = others.collect();
-        let before = self.ledgers.get(resource.0 as usize).filter(|_| !others.is_empty())?;
-        before.iter().copied().find(|id| others.contains(id))
+        let before = self.ledgers.get(resource.0 as usize)?;
+        others.filter(|&id| before.contains(id)).min_by_key(|&id| before.position(id))
     }
 
     /// Updates the copy of a ledger and returns the debits that were `(removed, restored)`.
     fn note_ledger(&mut self, resource: ResourceId, at: Moment) -> Option<(Vec<DebitId>, Vec<DebitId>)> {
-        let before = self.ledgers.get_mut(resource.0 as usize)?;
-        let now = self.checker.data.debits_in(resource);
-        let had_gone = |id: &DebitId| self.gone.contains_key(id);
-        let (mut gone, mut back) = (Vec::new(), Vec::new());
-        if let Some(added) = now.strip_prefix(before.as_slice()) {
-            back.extend(added.iter().copied().filter(had_gone));
-        } else {
-            let was_there: FxHashSet<DebitId> = before.iter().copied().collect();
-            let is_there: FxHashSet<DebitId> = now.iter().copied().collect();
-            back.extend(now.iter().copied().filter(|id| !was_there.contains(id) && had_gone(id)));
-            gone.extend(before.iter().copied().filter(|id| !is_there.contains(id)));
-        }
-        *before = now.to_vec();
+        let ledger = self.ledgers.get_mut(resource.0 as usize)?;
+        let (lists, now) = (&self.checker.data.lists, self.checker.data.debits_in(resource));
+        let mut back = lists.difference(ledger.id(), now).added;
+        back.retain(|&id| !ledger.contains(id) && self.gone.contains_key(&id));
+        let mut gone = ledger.change_to(now, lists).removed;
+        gone.retain(|&id| !ledger.contains(id));
         self.gone.extend(gone.iter().map(|&id| (id, at)));
         gone.sort_unstable();
         back.sort_unstable();

@@ -9,6 +9,7 @@ use super::holds::Holds;
 use super::invocations::Invocations;
 use super::versions::Versions;
 use super::{Answer, Conflict, Contradiction, Found, Place};
+use crate::history::debit_lists::ListId;
 use crate::history::{By, Entry, Event, F, Header, Lock, LockId, Op, Tenure, TokenOrigin, Value};
 
 /// The facts seen so far that a later entry could contradict.
@@ -57,12 +58,13 @@ impl Consistency {
     }
 
     /// Validates the next entry. Returns `false` if this or an earlier entry revealed a contradiction.
-    pub(crate) fn push(&mut self, entry: &Entry, line: Option<u64>) -> bool {
+    /// `debits` is the list in its record or write, if it has one.
+    pub(crate) fn push(&mut self, entry: &Entry, debits: ListId, line: Option<u64>) -> bool {
         if self.found.is_some() {
             return false;
         }
         let here = Place { index: entry.index, line };
-        if let Err((conflict, earlier)) = self.check_entry(entry, here) {
+        if let Err((conflict, earlier)) = self.check_entry(entry, debits, here) {
             self.found = Some(Contradiction { earlier, later: Some(here), conflict });
         }
         self.found.is_none()
@@ -73,7 +75,7 @@ impl Consistency {
         self.found.map_or(Ok(()), Err)
     }
 
-    fn check_entry(&mut self, entry: &Entry, here: Place) -> Result<(), Found> {
+    fn check_entry(&mut self, entry: &Entry, debits: ListId, here: Place) -> Result<(), Found> {
         let before = self.last.replace((entry.time_ns, here));
         if let Some((time_ns, before)) = before
             && (here.index <= before.index || entry.time_ns < time_ns)
@@ -85,7 +87,7 @@ impl Consistency {
                 check_ttl(op.ttl_ns)?;
                 self.invocations.invoke(op, here, self.versions.latest(op.resource))
             }
-            Event::Ok(op) => self.acknowledge(op, here),
+            Event::Ok(op) => self.acknowledge(op, debits, here),
             Event::Fail(op) => self.invocations.complete(op, Answer::Fail, here).map(drop),
             Event::Info(op) => self.invocations.complete(op, Answer::Info, here).map(drop),
 
@@ -113,7 +115,7 @@ impl Consistency {
 
             Event::Apply(apply) => {
                 self.invocations.check_execution(apply.op, (apply.worker, apply.f, apply.resource), here)?;
-                self.versions.apply(apply, here)
+                self.versions.apply(apply, debits, here)
             }
             Event::Refuse(refuse) => {
                 self.invocations.check_execution(
@@ -125,7 +127,7 @@ impl Consistency {
                 Ok(())
             }
             Event::Recover(recover) => {
-                self.versions.recover(recover, here);
+                self.versions.recover(recover, debits, here);
                 Ok(())
             }
 
@@ -142,7 +144,7 @@ impl Consistency {
         }
     }
 
-    fn acknowledge(&mut self, op: &Op, here: Place) -> Result<(), Found> {
+    fn acknowledge(&mut self, op: &Op, debits: ListId, here: Place) -> Result<(), Found> {
         check_ttl(op.ttl_ns)?;
         let invocation = self.invocations.complete(op, Answer::Ok { token: op.token }, here)?;
         if op.f == F::Acquire
@@ -152,7 +154,7 @@ impl Consistency {
         }
         match (op.resource.or(invocation.resource), &op.value) {
             (Some(resource), Some(Value::Record(record))) => {
-                self.versions.read(resource, record, &invocation, here)?;
+                self.versions.read(resource, record, debits, &invocation, here)?;
             }
             (Some(resource), Some(Value::Charged(charged))) if Some(charged.version) < invocation.version => {
                 self.versions.observe(resource, charged.version);
@@ -217,7 +219,7 @@ mod tests {
             let end = End { server, lock, hold: Hold(n), cause: EndCause::Expired, by };
             let events = [Event::Invoke(op.clone()), Event::Info(op), Event::Grant(grant), Event::End(end)];
             for (index, event) in (4 * n..).zip(events) {
-                assert!(consistency.push(&Entry { index, time_ns: n, event }, None));
+                assert!(consistency.push(&Entry { index, time_ns: n, event }, ListId::default(), None));
             }
         }
         let (invocations, holds) = (consistency.invocations.retained(), consistency.holds.retained());

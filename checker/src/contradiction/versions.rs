@@ -3,13 +3,10 @@
 //! A resource may continue from an older version after a recovery or a stale response has revealed data loss.
 //! That is blamed on the resource, but is not a contradiction.
 
-use std::hash::{Hash, Hasher};
-
-use rustc_hash::FxHasher;
-
 use super::invocations::Invocation;
 use super::{Conflict, Found, Place};
-use crate::history::{Apply, DebitId, F, OpId, Record, Recover, ResourceId, Value};
+use crate::history::debit_lists::ListId;
+use crate::history::{Apply, F, OpId, Record, Recover, ResourceId, Value};
 
 /// The latest version of each resource, if known.
 #[derive(Debug)]
@@ -21,12 +18,9 @@ struct Version {
     since: Place,
     /// The operation that wrote this version, or `None` after a recovery.
     by: Option<OpId>,
-    value: Option<Fingerprint>,
+    /// The balance and the debits, if known.
+    value: Option<(i64, ListId)>,
 }
-
-/// A hash of a balance and a list of debits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Fingerprint(u64);
 
 impl Versions {
     pub(super) fn new(resources: usize) -> Self {
@@ -39,14 +33,14 @@ impl Versions {
     }
 
     /// Validates an applied request. Only writes and charges create a version.
-    pub(super) fn apply(&mut self, apply: &Apply, here: Place) -> Result<(), Found> {
+    pub(super) fn apply(&mut self, apply: &Apply, debits: ListId, here: Place) -> Result<(), Found> {
         if apply.f == F::Read {
             self.observe(apply.resource, apply.version);
             return Ok(());
         }
         let Some(current) = self.0.get_mut(apply.resource.0 as usize) else { return Ok(()) };
         let value = match &apply.value {
-            Some(Value::Write(write)) => Some(Fingerprint::of(write.balance, &write.debits)),
+            Some(Value::Write(write)) => Some((write.balance, debits)),
             _ => None,
         };
         let (resource, now) = (apply.resource, apply.version);
@@ -80,6 +74,7 @@ impl Versions {
         &mut self,
         resource: ResourceId,
         record: &Record,
+        debits: ListId,
         invocation: &Invocation,
         here: Place,
     ) -> Result<(), Found> {
@@ -88,7 +83,7 @@ impl Versions {
             return Ok(());
         }
         let Some(current) = self.0.get_mut(resource.0 as usize) else { return Ok(()) };
-        let value = Some(Fingerprint::of(record.balance, &record.debits));
+        let value = Some((record.balance, debits));
         match current {
             Some(current) if current.number == record.version && current.since < invocation.place => {
                 if current.value.is_some() && current.value != value {
@@ -105,19 +100,11 @@ impl Versions {
         Ok(())
     }
 
-    pub(super) fn recover(&mut self, recover: &Recover, here: Place) {
+    pub(super) fn recover(&mut self, recover: &Recover, debits: ListId, here: Place) {
         if let Some(current) = self.0.get_mut(recover.resource.0 as usize) {
-            let Record { version, balance, debits } = &*recover.record;
-            let value = Some(Fingerprint::of(*balance, debits));
+            let Record { version, balance, .. } = &*recover.record;
+            let value = Some((*balance, debits));
             *current = Some(Version { number: *version, since: here, by: None, value });
         }
-    }
-}
-
-impl Fingerprint {
-    fn of(balance: i64, debits: &[DebitId]) -> Self {
-        let mut hasher = FxHasher::default();
-        (balance, debits).hash(&mut hasher);
-        Fingerprint(hasher.finish())
     }
 }

@@ -5,6 +5,7 @@ use rustc_hash::FxHashMap;
 use super::Data;
 use crate::chronicle::{Account, DebitEnd, DebitFate};
 use crate::evidence::moment::Moment;
+use crate::history::debit_lists::ListId;
 use crate::history::{DebitId, JobId, ResourceId};
 
 impl Data {
@@ -14,14 +15,19 @@ impl Data {
         Some(Account {
             start: ledger.initial,
             balance: ledger.balance,
-            debits: ledger.debits.clone(),
+            debits: self.lists.to_vec(ledger.debits.id()),
             is_recorded: ledger.is_recorded,
         })
     }
 
     /// Returns a ledger's current debits, in ledger order.
-    pub(crate) fn debits_in(&self, resource: ResourceId) -> &[DebitId] {
-        self.ledgers.get(resource.0 as usize).map_or(&[], |ledger| &ledger.debits)
+    pub(crate) fn debits_in(&self, resource: ResourceId) -> ListId {
+        self.ledgers.get(resource.0 as usize).map(|ledger| ledger.debits.id()).unwrap_or_default()
+    }
+
+    /// Returns a ledger's current balance, or 0 if the resource is undeclared.
+    pub(crate) fn balance_of(&self, resource: ResourceId) -> i128 {
+        self.ledgers.get(resource.0 as usize).map_or(0, |ledger| ledger.balance)
     }
 
     /// Returns every debit seen for `invoice`.

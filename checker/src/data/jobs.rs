@@ -5,6 +5,7 @@
 use rustc_hash::FxHashMap;
 
 use crate::analysis::Counts;
+use crate::history::debit_lists::{DebitLists, IndexedList, ListId};
 use crate::history::{DebitId, Event, F, JobId, Op, OpId, RefuseReason, Value};
 
 /// The jobs that workers started or invoked an operation for.
@@ -15,6 +16,10 @@ pub(crate) struct Jobs {
     open: FxHashMap<OpId, Request>,
     /// Indeterminate debits. A read that observes one proves that its job finished.
     unknown: FxHashMap<DebitId, JobId>,
+    /// The latest read that was searched for indeterminate debits.
+    searched: IndexedList,
+    /// The debits that have become indeterminate since that read.
+    newly_unknown: Vec<DebitId>,
     counts: Tally,
 }
 
@@ -47,12 +52,13 @@ struct Tally {
 }
 
 impl Jobs {
-    pub(crate) fn push(&mut self, event: &Event) {
+    /// Processes an event. `debits` is the list in its record or write, if it has one.
+    pub(crate) fn push(&mut self, event: &Event, debits: ListId, lists: &DebitLists) {
         match event {
             Event::Begin(begin) => self.begin(begin.job),
             Event::GiveUp(give_up) => self.change(give_up.job, |job| job.was_given_up = true),
             Event::Invoke(op) => self.invoke(op),
-            Event::Ok(op) => self.acknowledge(op),
+            Event::Ok(op) => self.acknowledge(op, debits, lists),
             Event::Fail(op) => {
                 if let Some(request) = self.open.remove(&op.op) {
                     self.change(request.job, |job| job.unknown -= 1);
@@ -62,6 +68,7 @@ impl Jobs {
             Event::Info(op) => {
                 if let Some(Request { job, debit: Some(debit) }) = self.open.remove(&op.op) {
                     self.unknown.insert(debit, job);
+                    self.newly_unknown.push(debit);
                 }
             }
             Event::Refuse(refuse) if refuse.reason == RefuseReason::DuplicateKey => {
@@ -106,7 +113,7 @@ impl Jobs {
         }
     }
 
-    fn acknowledge(&mut self, op: &Op) {
+    fn acknowledge(&mut self, op: &Op, debits: ListId, lists: &DebitLists) {
         match (op.f, &op.value) {
             (F::Write | F::Charge, _) => {
                 if let Some(Request { job, .. }) = self.open.remove(&op.op) {
@@ -116,9 +123,13 @@ impl Jobs {
             (F::Read, Some(Value::Charged(charged))) if !charged.debits.is_empty() => {
                 self.finish(charged.invoice);
             }
-            (F::Read, Some(Value::Record(record))) if !self.unknown.is_empty() => {
-                for debit in &record.debits {
-                    if let Some(job) = self.unknown.remove(debit) {
+            (F::Read, Some(Value::Record(_))) if !self.unknown.is_empty() => {
+                let mut candidates = self.searched.change_to(debits, lists).added;
+                candidates.append(&mut self.newly_unknown);
+                for debit in candidates {
+                    if self.searched.contains(debit)
+                        && let Some(job) = self.unknown.remove(&debit)
+                    {
                         self.finish(job);
                     }
                 }

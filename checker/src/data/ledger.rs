@@ -1,9 +1,8 @@
 //! A ledger reconstructed from the entries of its resource.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::fence::Fence;
 use super::{AssignBlame, Data};
@@ -11,7 +10,8 @@ use crate::evidence::acts::Act;
 use crate::evidence::moment::Moment;
 use crate::finding::findings::Findings;
 use crate::finding::{Finding, FindingKind};
-use crate::history::{Debit, DebitId, FenceMode, Record, Resource, ResourceId};
+use crate::history::debit_lists::{DebitLists, Difference, IndexedList, ListId};
+use crate::history::{Debit, DebitId, Resource, ResourceId};
 
 #[derive(Debug)]
 pub(super) struct Ledger {
@@ -27,14 +27,14 @@ pub(super) struct Ledger {
     pub(super) denied: FxHashMap<DebitId, Finding>,
     pub(super) version: u64,
     /// The request that committed each version.
-    pub(super) versions: BTreeMap<u64, Commit>,
+    pub(super) versions: BTreeMap<u64, Box<Commit>>,
     pub(super) initial: i128,
     pub(super) balance: i128,
     /// The sum of the amounts of `debits`.
     booked: i128,
-    pub(super) debits: Vec<DebitId>,
-    /// The last record that a read returned. Debits appended after it have not been observed yet.
-    seen: Option<Arc<Record>>,
+    pub(super) debits: IndexedList,
+    /// The debits that the latest read returned.
+    pub(super) seen: ListId,
     /// The request that made the balance disagree with the debits, or `None` if the resource did.
     culprit: Option<Act>,
     is_wrong: bool,
@@ -60,16 +60,16 @@ impl Ledger {
             initial: resource.balance.into(),
             balance: resource.balance.into(),
             booked: 0,
-            debits: Vec::new(),
-            seen: None,
+            debits: IndexedList::default(),
+            seen: ListId::default(),
             culprit: None,
             is_wrong: false,
             changed: None,
         }
     }
 
-    pub(super) fn charge(&mut self, debit: Debit) {
-        self.debits.push(debit.id);
+    pub(super) fn charge(&mut self, debit: Debit, lists: &mut DebitLists) {
+        self.debits.change_to(lists.append(self.debits.id(), debit.id), lists);
         self.booked += i128::from(debit.amount);
         self.balance -= i128::from(debit.amount);
     }
@@ -80,16 +80,6 @@ impl Ledger {
         if let Some(later) = version.checked_add(1) {
             self.versions.split_off(&later);
         }
-    }
-
-    /// Records a read and returns the index in `record.debits` from which debits may be newly observed.
-    pub(super) fn newly_seen(&mut self, record: &Arc<Record>) -> usize {
-        let known = match &self.seen {
-            Some(seen) if record.debits.starts_with(&seen.debits) => seen.debits.len(),
-            _ => 0,
-        };
-        self.seen = Some(Arc::clone(record));
-        known
     }
 }
 
@@ -104,16 +94,15 @@ impl Data {
         blame: &dyn AssignBlame,
     ) {
         let ledger = &mut self.ledgers[resource.0 as usize];
-        let before = std::mem::replace(&mut ledger.debits, debits.to_vec());
+        let Difference { removed, added } = ledger.debits.change_to(self.lists.intern(debits), &self.lists);
         ledger.changed = Some(at);
-        let fence = ledger.fence.mode;
-        let added = if debits.starts_with(&before) {
-            &debits[before.len()..]
-        } else {
-            self.wipe(&before, (resource, fence), by, at, blame, debits);
-            debits
-        };
-        for id in added {
+        for &id in removed.iter().filter(|&&id| !ledger.debits.contains(id)) {
+            let Some(fate) = self.fates.find_mut(id) else { continue };
+            let (resource, acts) = ((resource, ledger.fence.mode), (fate.act.as_ref(), by));
+            fate.wiped = Some(Box::new(blame.finding(FindingKind::LostDebit, at, resource, Some(id), acts)));
+            fate.is_present = false;
+        }
+        for id in &added {
             // The amount of a debit that was never invoked is unknown.
             let unknown = Debit { id: *id, invoice: Default::default(), amount: 0 };
             let fate = self.fates.track(unknown, resource);
@@ -125,9 +114,7 @@ impl Data {
                 fate.act = by.copied();
             }
         }
-        let added_sum = self.fates.sum(added);
-        let ledger = &mut self.ledgers[resource.0 as usize];
-        ledger.booked = if added.len() == debits.len() { added_sum } else { ledger.booked + added_sum };
+        ledger.booked += self.fates.sum(&added) - self.fates.sum(&removed);
         ledger.balance = balance.into();
         let is_wrong = ledger.initial - ledger.booked != ledger.balance;
         if is_wrong && !ledger.is_wrong {
@@ -136,34 +123,14 @@ impl Data {
         ledger.is_wrong = is_wrong;
     }
 
-    fn wipe(
-        &mut self,
-        before: &[DebitId],
-        resource: (ResourceId, FenceMode),
-        by: Option<&Act>,
-        at: Moment,
-        blame: &dyn AssignBlame,
-        after: &[DebitId],
-    ) {
-        for id in before {
-            if let Some(fate) = self.fates.find_mut(*id) {
-                fate.is_present = false;
-            }
-        }
-        let stays: FxHashSet<DebitId> = after.iter().copied().collect();
-        for id in before.iter().filter(|id| !stays.contains(id)) {
-            let Some(fate) = self.fates.find_mut(*id) else { continue };
-            let finding =
-                blame.finding(FindingKind::LostDebit, at, resource, Some(*id), (fate.act.as_ref(), by));
-            fate.wiped = Some(Box::new(finding));
-        }
-    }
-
     /// Reports ledgers whose balance does not match their debits.
     pub(super) fn find_wrong_sums(&mut self, end: Moment, blame: &dyn AssignBlame, findings: &mut Findings) {
         for (position, ledger) in (0..).zip(&self.ledgers) {
             let is_known = |&id: &DebitId| self.fates.find(id).is_some_and(|fate| fate.invoked > 0);
-            if !ledger.is_recorded || !ledger.is_wrong || !ledger.debits.iter().all(is_known) {
+            if !ledger.is_recorded
+                || !ledger.is_wrong
+                || !self.lists.to_vec(ledger.debits.id()).iter().all(is_known)
+            {
                 continue;
             }
             self.anomalies.phantom += 1;

@@ -8,38 +8,37 @@ use crate::history::{LockId, ResourceId, WorkerId};
 /// The locks used for each resource, and the workers that use them.
 #[derive(Debug, Default)]
 pub(crate) struct Guards {
-    /// The locks of each resource, in order of first use.
-    of: FxHashMap<ResourceId, Vec<Guard>>,
+    of: FxHashMap<(ResourceId, LockId), Guard>,
 }
 
 #[derive(Debug)]
 struct Guard {
-    lock: LockId,
+    /// The position in order of first use.
+    place: usize,
     workers: Vec<WorkerId>,
 }
 
 impl Guards {
     /// Records that `worker` accessed `resource` under `lock`.
     pub(crate) fn record_use(&mut self, resource: ResourceId, lock: LockId, worker: WorkerId) {
-        let guards = self.of.entry(resource).or_default();
-        match guards.iter_mut().find(|guard| guard.lock == lock) {
-            Some(guard) if guard.workers.contains(&worker) => {}
-            Some(guard) => guard.workers.push(worker),
-            None => guards.push(Guard { lock, workers: vec![worker] }),
+        let place = self.of.len();
+        let guard = self.of.entry((resource, lock)).or_insert(Guard { place, workers: Vec::new() });
+        if !guard.workers.contains(&worker) {
+            guard.workers.push(worker);
         }
     }
 
     /// Returns the lock that fewer workers use for `resource` or, on a tie, the one first used later. Returns
-    /// `None` if both are the same lock.
+    /// `None` if both are the same lock, or neither guards the resource.
     pub(crate) fn minority_lock(&self, resource: ResourceId, one: LockId, other: LockId) -> Option<LockId> {
         if one == other {
             return None;
         }
-        let guards = self.of.get(&resource)?;
         let weight = |lock: LockId| {
-            let place = guards.iter().position(|guard| guard.lock == lock)?;
-            Some((guards[place].workers.len(), std::cmp::Reverse(place)))
+            let guard = self.of.get(&(resource, lock))?;
+            Some((guard.workers.len(), std::cmp::Reverse(guard.place)))
         };
+        weight(one).or(weight(other))?;
         [other, one].into_iter().min_by_key(|&lock| weight(lock))
     }
 }

@@ -14,12 +14,16 @@ use serde::Deserialize;
 
 use crate::analysis::Analysis;
 use crate::checker::Checker;
-use crate::history::{Entry, Header, SCHEMA};
+use crate::history::debit_lists::DebitLists;
+use crate::history::{Entry, Event, Header, SCHEMA, compact};
 use range::Limits;
 
 pub use error::{HistoryError, Problem, ReadError};
 
-/// Writes a history.
+/// The number of bytes to buffer before writing. BLAKE3 in particular is fastest on large inputs.
+const CHUNK_SIZE: usize = 32 * 1024;
+
+/// Writes a history in the format that its header names.
 ///
 /// # Errors
 ///
@@ -29,28 +33,35 @@ pub fn write<'a>(
     entries: impl IntoIterator<Item = &'a Entry>,
     to: &mut impl Write,
 ) -> io::Result<()> {
-    let mut line = Vec::with_capacity(512);
-    push_header(&mut line, header);
-    to.write_all(&line)?;
+    let mut text = Vec::with_capacity(CHUNK_SIZE + 4096);
+    serde_json::to_writer(&mut text, header)?;
+    text.push(b'\n');
+    let mut lists = lists_of(header);
     for entry in entries {
-        line.clear();
-        push_entry(&mut line, entry);
-        to.write_all(&line)?;
+        match lists.as_mut().and_then(|lists| abbreviated(entry, lists)) {
+            Some(entry) => encode::entry(&mut text, &entry),
+            None => encode::entry(&mut text, entry),
+        }
+        while text.len() >= CHUNK_SIZE {
+            to.write_all(text.drain(..CHUNK_SIZE).as_slice())?;
+        }
     }
+    to.write_all(&text)?;
     to.flush()
 }
 
-/// Appends the header line to `text`.
-pub(crate) fn push_header(text: &mut Vec<u8>, header: &Header) {
-    // Writing to a `Vec` cannot fail, and every header is serializable.
-    let written = serde_json::to_writer(&mut *text, header);
-    assert!(written.is_ok(), "failed to serialize the header: {written:?}");
-    text.push(b'\n');
+/// Returns the state needed for abbreviations, or `None` if the format has none.
+fn lists_of(header: &Header) -> Option<DebitLists> {
+    (header.schema == compact::SCHEMA).then(|| DebitLists::new(header))
 }
 
-/// Appends the line for `entry` to `text`.
-pub(crate) fn push_entry(text: &mut Vec<u8>, entry: &Entry) {
-    encode::entry(text, entry);
+/// Returns the next entry with its debits abbreviated, or `None` if it is to be written unchanged.
+fn abbreviated(entry: &Entry, lists: &mut DebitLists) -> Option<Entry> {
+    let debits = lists.abbreviate(compact::debits_of(&entry.event)?);
+    lists.observe(&entry.event);
+    let (debits, mut entry) = (debits?, entry.clone());
+    compact::set_debits(&mut entry.event, debits);
+    Some(entry)
 }
 
 /// Reads a whole history.
@@ -64,6 +75,16 @@ pub fn read(from: impl BufRead) -> Result<(Header, Vec<Entry>), ReadError> {
     Ok((header, entries))
 }
 
+/// Reads a whole history, leaving its lists of debits [abbreviated](compact).
+///
+/// # Errors
+///
+/// Returns the first I/O or format error.
+pub fn read_compact(from: impl BufRead) -> Result<(Header, Vec<Entry>), ReadError> {
+    let (header, entries) = Reader::compact(from)?;
+    Ok((header, entries.collect::<Result<_, _>>()?))
+}
+
 /// Reads and analyses a history as a stream.
 ///
 /// The checker retains debits and open state rather than entries, so the history need not fit in memory.
@@ -72,7 +93,7 @@ pub fn read(from: impl BufRead) -> Result<(Header, Vec<Entry>), ReadError> {
 ///
 /// Returns a [`HistoryError`] for the first I/O or format error, or else for the first contradiction.
 pub fn analyse(from: impl BufRead) -> Result<Analysis, HistoryError> {
-    let (header, mut reader) = Reader::new(from)?;
+    let (header, mut reader) = Reader::compact(from)?;
     let mut checker = Checker::new(&header);
     while let Some(entry) = reader.next() {
         checker.push_line(&entry?, Some(reader.line()));
@@ -87,6 +108,9 @@ pub struct Reader<R> {
     limits: Limits,
     last: Option<(u64, u64)>,
     is_over: bool,
+    lists: Option<DebitLists>,
+    /// Whether abbreviated lists are replaced with complete ones.
+    expands: bool,
 }
 
 impl<R: BufRead> Reader<R> {
@@ -104,7 +128,17 @@ impl<R: BufRead> Reader<R> {
         let header = read_header(&lines)?;
         let limits = Limits::of(&header);
         limits.check_header(&header).map_err(|problem| ReadError::new(lines.number, 1, problem))?;
-        Ok((header, Reader { lines, limits, last: None, is_over: false }))
+        let lists = lists_of(&header);
+        Ok((header, Reader { lines, limits, last: None, is_over: false, lists, expands: true }))
+    }
+
+    /// Reads the header and returns it with an iterator that leaves lists of debits [abbreviated](compact).
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`new`](Self::new).
+    pub fn compact(from: R) -> Result<(Header, Self), ReadError> {
+        Self::new(from).map(|(header, reader)| (header, Reader { expands: false, ..reader }))
     }
 
     /// Returns the one-based number of the last line read.
@@ -121,7 +155,7 @@ impl<R: BufRead> Reader<R> {
                 break;
             }
         }
-        let entry: Entry = self.lines.parse()?;
+        let mut entry: Entry = self.lines.parse()?;
         let fault = |problem| ReadError::new(self.lines.number, 1, problem);
         self.limits.check_entry(&entry).map_err(fault)?;
         if let Some((time_ns, index)) = self.last {
@@ -133,7 +167,22 @@ impl<R: BufRead> Reader<R> {
             }
         }
         self.last = Some((entry.time_ns, entry.index));
+        self.resolve_debits(&mut entry.event)
+            .map_err(|problem| ReadError::new(self.lines.number, 1, problem))?;
         Ok(Some(entry))
+    }
+
+    fn resolve_debits(&mut self, event: &mut Event) -> Result<(), Problem> {
+        let (Some(lists), Some(debits)) = (&mut self.lists, compact::debits_of(event)) else { return Ok(()) };
+        if compact::tail(debits).is_some() && lists.resolve(debits).is_none() {
+            let message =
+                "invalid abbreviation in `debits`, expected 0 and then the debit of an earlier write";
+            return Err(Problem::Value { message: message.to_owned() });
+        }
+        if let Some(list) = lists.observe(event).filter(|_| self.expands) {
+            compact::set_debits(event, lists.to_vec(list));
+        }
+        Ok(())
     }
 }
 
@@ -161,7 +210,7 @@ fn read_header<R: BufRead>(lines: &Lines<R>) -> Result<Header, ReadError> {
     let at = |problem| ReadError::new(lines.number, 1, problem);
     let family = SCHEMA.split('/').next().unwrap_or(SCHEMA);
     match serde_json::from_str::<Schema>(text) {
-        Ok(Schema { schema }) if schema == SCHEMA => lines.parse(),
+        Ok(Schema { schema }) if schema == SCHEMA || schema == compact::SCHEMA => lines.parse(),
         Ok(Schema { schema }) if schema.split('/').next() == Some(family) => {
             Err(at(Problem::OtherVersion { found: schema }))
         }

@@ -10,7 +10,7 @@ pub const SCHEMA: &str = "fencepost.history/1";
 /// The first line of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
-    /// The format identifier, [`SCHEMA`].
+    /// The format identifier: [`SCHEMA`], or [that of format 2](super::compact::SCHEMA) for a long ledger.
     pub schema: String,
     /// Machine names, indexed by [`NodeId`].
     pub nodes: Vec<String>,

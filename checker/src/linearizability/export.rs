@@ -8,13 +8,13 @@ use fencepost_linear::formats::{Problem, ReadError};
 use crate::history::{self, Entry, Event as Recorded, Op};
 use crate::jsonl;
 
-/// Streams the lock operations of a `fencepost.history/1` file. Each operation gets its own process, because a worker
+/// Streams the lock operations of a stored history. Each operation gets its own process, because a worker
 /// can have several in flight.
 ///
 /// # Errors
 /// Fails if the header cannot be read.
 pub fn lock_events<R: BufRead>(from: R) -> io::Result<impl Iterator<Item = Result<Event, ReadError>>> {
-    let (_, entries) = jsonl::Reader::new(from)
+    let (_, entries) = jsonl::Reader::compact(from)
         .map_err(|error| io::Error::new(ErrorKind::InvalidData, error.to_string()))?;
     let read = |entry: Result<Entry, jsonl::ReadError>| match entry {
         Ok(entry) => event(&entry).map(Ok),

@@ -5,17 +5,16 @@
 //! empty to one debit.
 
 use std::collections::BTreeMap;
-use std::slice;
 use std::time::Duration;
 
 use fencepost_linear::engine::{self, Budget, CheckResult};
 use fencepost_linear::event::{self, Process};
 use fencepost_linear::models::Register;
 use fencepost_linear::operation::{Moment, Operation, Outcome};
-use rustc_hash::FxHashMap;
 
 use super::Verdict;
-use crate::history::{DebitId, Entry, Event, F, JobId, Op, OpId, ResourceId, Value};
+use crate::history::debit_lists::{DebitLists, ListId};
+use crate::history::{Entry, Event, F, Header, JobId, Op, OpId, ResourceId, Value};
 
 /// Memory is the effective limit, so that a verdict does not depend on the speed of the machine.
 const BUDGET: Budget = Budget { time: Duration::from_secs(86_400), memory: 16 << 20 };
@@ -26,36 +25,31 @@ type Key = (Option<ResourceId>, Option<JobId>);
 /// The operations that may have taken effect, by register.
 pub(super) struct Registers(BTreeMap<Key, Vec<Operation>>);
 
-/// Interns lists of debits as register values. The empty list is 0.
-#[derive(Default)]
-struct Interner<'h>(FxHashMap<&'h [DebitId], i64>);
+/// Returns the register value of a list of debits. The empty list is 0.
+fn value(list: ListId) -> event::Value {
+    event::Value::Int(list.0 as i64)
+}
 
-impl<'h> Interner<'h> {
-    fn value(&mut self, debits: &'h [DebitId]) -> event::Value {
-        let next = if debits.is_empty() { 0 } else { self.0.len() as i64 + 1 };
-        event::Value::Int(*self.0.entry(debits).or_insert(next))
-    }
-
-    fn cas(&mut self, from: &'h [DebitId], to: &'h [DebitId]) -> (event::F, event::Value) {
-        (event::F::Cas, event::Value::List([self.value(from), self.value(to)].into()))
-    }
+fn cas(from: ListId, to: ListId) -> (event::F, event::Value) {
+    (event::F::Cas, event::Value::List([value(from), value(to)].into()))
 }
 
 impl Registers {
-    pub(super) fn of(entries: &[Entry]) -> Self {
-        let (mut registers, mut values) = (BTreeMap::<Key, Vec<Operation>>::new(), Interner::default());
+    pub(super) fn of(header: &Header, entries: &[Entry]) -> Self {
+        let (mut registers, mut lists) = (BTreeMap::<Key, Vec<Operation>>::new(), DebitLists::new(header));
+        entries.iter().for_each(|entry| _ = lists.observe(&entry.event));
         for Call { op, invoked, completed } in calls(entries) {
             let (invoice, (f, value)) = match &op.value {
-                Some(Value::Record(record)) => (None, (event::F::Read, values.value(&record.debits))),
+                Some(Value::Record(record)) => (None, (event::F::Read, value(lists.intern(&record.debits)))),
                 Some(Value::Charged(read)) => {
-                    (Some(read.invoice), (event::F::Read, values.value(&read.debits)))
+                    (Some(read.invoice), (event::F::Read, value(lists.intern(&read.debits))))
                 }
                 Some(Value::Write(write)) => {
-                    let read = write.debits.strip_suffix(&[write.debit.id]).unwrap_or(&write.debits);
-                    (None, values.cas(read, &write.debits))
+                    let written = lists.intern(&write.debits);
+                    (None, cas(lists.without_last(written, write.debit.id), written))
                 }
                 Some(Value::Charge(charge)) => {
-                    (Some(charge.debit.invoice), values.cas(&[], slice::from_ref(&charge.debit.id)))
+                    (Some(charge.debit.invoice), cas(ListId::default(), lists.intern(&[charge.debit.id])))
                 }
                 // A read without a response constrains nothing.
                 None => continue,

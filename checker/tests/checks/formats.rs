@@ -364,8 +364,8 @@ fn a_foreign_file() {
 
 #[test]
 fn another_version() {
-    let (line, problem, message) = fault(replace(0, "history/1", "history/2"));
-    assert!(matches!((line, problem), (1, Problem::OtherVersion { found }) if found.ends_with("/2")));
+    let (line, problem, message) = fault(replace(0, "history/1", "history/3"));
+    assert!(matches!((line, problem), (1, Problem::OtherVersion { found }) if found.ends_with("/3")));
     assert!(message.contains("the version of the program that wrote it"), "{message}");
 }
 

@@ -105,7 +105,8 @@ pub struct Rpc<Out: Message, In: Message> {
     server: Cell<NodeId>,
     service: &'static str,
     timeout: Duration,
-    connection: RefCell<Option<Connection<Out, In>>>,
+    /// Boxed, because each call takes it out and puts it back.
+    connection: RefCell<Option<Box<Connection<Out, In>>>>,
     /// Whether this is background traffic, which does not keep the run alive.
     is_idle: bool,
 }
@@ -131,7 +132,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
 
     /// Drops the connection if the server has ended it, so that the next request reconnects.
     pub fn replace_ended(&self) {
-        if self.connection.borrow().as_ref().is_some_and(Connection::has_ended) {
+        if self.connection.borrow().as_deref().is_some_and(Connection::has_ended) {
             self.disconnect();
         }
     }
@@ -156,7 +157,8 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         let sent_ns = self.node.monotonic_ns();
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.connect().await?,
+            // Connecting is rare, and its state would enlarge the future of every call.
+            None => Box::new(Box::pin(self.connect()).await?),
         };
         if connection.is_reset() {
             return Err(NoReply::NotSent);

@@ -1,8 +1,14 @@
 //! Worker state that survives a restart: the current job and its indeterminate writes.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
 
-use fencepost_checker::history::{DebitId, JobId, Op, OpId};
+use fencepost_checker::history::{DebitId, JobId, Op, OpId, Value, compact};
+
+/// The debit that precedes each debit in the record that added it. It stands in for the omitted part of an
+/// [abbreviated](compact) record, so all workers of a run share it.
+pub(crate) type Predecessors = Rc<RefCell<BTreeMap<DebitId, DebitId>>>;
 
 /// The journal of one worker.
 #[derive(Debug)]
@@ -10,6 +16,7 @@ pub(crate) struct Journal {
     jobs: Vec<JobId>,
     next: Cell<usize>,
     pending: RefCell<Vec<PendingOp>>,
+    predecessors: Predecessors,
 }
 
 /// A write or charge whose outcome the worker does not know.
@@ -20,8 +27,8 @@ struct PendingOp {
 }
 
 impl Journal {
-    pub(crate) fn new(jobs: Vec<JobId>) -> Self {
-        Journal { jobs, next: Cell::new(0), pending: RefCell::default() }
+    pub(crate) fn new(jobs: Vec<JobId>, predecessors: Predecessors) -> Self {
+        Journal { jobs, next: Cell::new(0), pending: RefCell::default(), predecessors }
     }
 
     /// Returns the current job, or `None` after the last one.
@@ -38,6 +45,11 @@ impl Journal {
     /// Records a write or charge that is about to be sent.
     pub(crate) fn add_pending(&self, op: &Op, debit: DebitId) {
         self.pending.borrow_mut().push(PendingOp { op: op.op, debit });
+        if let Some(Value::Write(write)) = &op.value
+            && let [.., previous, _] = write.debits[..]
+        {
+            self.predecessors.borrow_mut().insert(debit, previous);
+        }
     }
 
     /// Stops tracking the pending operations.
@@ -57,6 +69,38 @@ impl Journal {
 
     /// Returns `true` if `debits` contains the debit of a pending operation.
     pub(crate) fn is_done(&self, debits: &[DebitId]) -> bool {
-        self.pending.borrow().iter().any(|sent| debits.contains(&sent.debit))
+        let predecessors = self.predecessors.borrow();
+        let omitted =
+            || std::iter::successors(compact::tail(debits).and_then(<[_]>::first), |it| predecessors.get(it));
+        // IDs increase along a record.
+        let contains =
+            |debit: &DebitId| debits.contains(debit) || omitted().find(|it| *it <= debit) == Some(debit);
+        self.pending.borrow().iter().any(|sent| contains(&sent.debit))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_checker::history::{Debit, F, WorkerId, Write};
+
+    use super::*;
+
+    #[test]
+    fn a_debit_is_found_in_the_omitted_part_of_a_record_unless_it_was_overwritten() {
+        let (predecessors, mut record) = (Predecessors::default(), Vec::new());
+        let send = |id: u64| {
+            let debit = Debit { id: DebitId(id), invoice: JobId(id), amount: 0 };
+            let debits = compact::appended(&record, debit.id);
+            if !id.is_multiple_of(7) {
+                record.clone_from(&debits);
+            }
+            let value = Some(Value::Write(Write { base_version: None, debit, balance: 0, debits }));
+            let journal = Journal::new(Vec::new(), predecessors.clone());
+            journal.add_pending(&Op { value, ..Op::new(OpId(id), WorkerId(0), F::Write) }, debit.id);
+            (id, journal)
+        };
+        for (id, journal) in (1..400).map(send).collect::<Vec<_>>() {
+            assert_eq!(journal.is_done(&record), !id.is_multiple_of(7), "debit {id} in {record:?}");
+        }
     }
 }

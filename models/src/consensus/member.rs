@@ -7,8 +7,10 @@
 use std::cell::{Cell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use fencepost_sim::{Datagrams, Disconnected, DiskError, Inbox, Node, NodeId};
@@ -65,8 +67,10 @@ pub struct Member<M: Machine> {
     serial: Cell<u64>,
     proposals: RefCell<BTreeMap<Proposal, oneshot::Sender<M::Output>>>,
     reads: RefCell<BTreeMap<u64, oneshot::Sender<u64>>>,
-    /// Signalled after each Raft step, which may have produced a `Ready`.
-    stepped: Signal,
+    /// Whether the driver is waiting for a Raft step, which may produce a `Ready`.
+    is_driver_idle: Cell<bool>,
+    /// The waker of the task that drives and receives.
+    driver: RefCell<Waker>,
     /// Signalled when the applied state or the leader status changes.
     changed: Signal,
 }
@@ -113,7 +117,8 @@ impl<M: Machine> Member<M> {
             serial: Cell::new(0),
             proposals: RefCell::default(),
             reads: RefCell::default(),
-            stepped: Signal::default(),
+            is_driver_idle: Cell::new(false),
+            driver: RefCell::new(Waker::noop().clone()),
             changed: Signal::default(),
         }))
     }
@@ -127,10 +132,24 @@ impl<M: Machine> Member<M> {
                 self.listen().await;
             }
         };
-        match select(pin!(self.drive()), pin!(others)).await {
-            Either::Left((error, _)) => error,
-            Either::Right(_) => unreachable!("the receive loop never returns"),
-        }
+        let (mut drive, mut others) = (pin!(self.drive()), pin!(others));
+        poll_fn(|cx| {
+            self.driver.borrow_mut().clone_from(cx.waker());
+            if let Poll::Ready(error) = drive.as_mut().poll(cx) {
+                return Poll::Ready(error);
+            }
+            let was_idle = self.is_driver_idle.get();
+            assert!(others.as_mut().poll(cx).is_pending(), "the receive loop never returns");
+            if was_idle && !self.is_driver_idle.get() {
+                if self.raft.borrow().term() == self.standing.get().term {
+                    return drive.as_mut().poll(cx);
+                }
+                // Other ready tasks run first, and act on the old leader status.
+                cx.waker().wake_by_ref();
+            }
+            Poll::Pending
+        })
+        .await
     }
 
     /// Keeps a connection to the leader and campaigns early if it closes, as connection-based servers do.
@@ -165,6 +184,8 @@ impl<M: Machine> Member<M> {
             let (from, message) = self.datagrams.recv().await;
             let from =
                 self.nodes.iter().position(|node| *node == from).expect("only members send to the Raft port");
+            // `run` polls the driver next, so it needs no wake-up.
+            self.is_driver_idle.set(false);
             self.step(|raft| raft.receive(MemberId(from as u8), message));
         }
     }
@@ -178,35 +199,38 @@ impl<M: Machine> Member<M> {
             self.step(Raft::campaign);
         }
         let mut next_tick = self.node.monotonic_ns();
+        let mut ticker = pin!(self.node.idle(Duration::ZERO));
         loop {
-            let next_step = self.stepped.next();
             let now = self.node.monotonic_ns();
             if now >= next_tick {
                 self.ticked_ns.set(now);
                 next_tick = now.max(next_tick + tick.as_nanos() as u64);
+                ticker.set(self.node.idle(Duration::from_nanos(next_tick - now)));
                 self.step(Raft::tick);
             }
-            let ready = self.raft.borrow_mut().ready();
             self.update_leader_status();
-            match ready {
-                Some(ready) => {
-                    if let Err(error) = self.handle_ready(ready).await {
-                        return error;
-                    }
-                }
-                None => {
-                    let left = Duration::from_nanos(next_tick.saturating_sub(now));
-                    select(pin!(next_step), pin!(self.node.idle(left))).await;
+            if self.raft.borrow().is_settled() {
+                self.send(self.raft.borrow_mut().drain_messages());
+            } else if let Some(ready) = self.ready() {
+                match self.handle_ready(ready).await {
+                    Ok(()) => continue,
+                    Err(error) => return error,
                 }
             }
+            self.is_driver_idle.set(now < next_tick);
+            poll_fn(|cx| if self.is_driver_idle.get() { ticker.as_mut().poll(cx) } else { Poll::Ready(()) })
+                .await;
+            self.is_driver_idle.set(false);
         }
     }
 
+    fn ready(&self) -> Option<Ready<M::Command>> {
+        self.raft.borrow_mut().ready()
+    }
+
     async fn handle_ready(&self, ready: Ready<M::Command>) -> Result<(), DiskError> {
-        let Ready { messages, snapshot, committed, hard_state, entries, reads } = ready;
-        let (immediate, after_writing): (Vec<_>, Vec<_>) =
-            messages.into_iter().partition(|(_, message)| message.rpc.may_overtake_the_disk());
-        self.send(immediate);
+        let Ready { mut messages, snapshot, committed, hard_state, entries, reads } = ready;
+        self.send(messages.extract_if(.., |(_, message)| message.rpc.may_overtake_the_disk()));
         if let Some(snapshot) = snapshot {
             self.install(&snapshot).await?;
         }
@@ -216,7 +240,7 @@ impl<M: Machine> Member<M> {
             self.storage.save(hard_state, entries).await?;
             self.record_durable(hard_state, last.map(|place| place.index));
         }
-        self.send(after_writing);
+        self.send(messages);
         if let Some(last) = last {
             self.step(|raft| raft.saved(last));
         }
@@ -228,7 +252,7 @@ impl<M: Machine> Member<M> {
         self.compact().await
     }
 
-    fn send(&self, messages: Vec<(MemberId, Message<M::Command>)>) {
+    fn send(&self, messages: impl IntoIterator<Item = (MemberId, Message<M::Command>)>) {
         for (to, message) in messages {
             self.datagrams.send(self.nodes[usize::from(to.0)], message);
         }
@@ -295,7 +319,9 @@ impl<M: Machine> Member<M> {
         let mut raft = self.raft.borrow_mut();
         let result = step(&mut raft);
         self.group.invariants.borrow_mut().watch(self.me, &mut raft);
-        self.stepped.notify_all();
+        if self.is_driver_idle.take() {
+            self.driver.borrow().wake_by_ref();
+        }
         result
     }
 

@@ -314,6 +314,18 @@ impl<C: Clone> Raft<C> {
 
 /// Pending work and accessors.
 impl<C: Clone> Raft<C> {
+    /// Returns `true` if nothing but messages can be pending, as for a heartbeat. The caller can then
+    /// [drain](Self::drain_messages) them instead of building a [`Ready`].
+    pub(super) fn is_settled(&self) -> bool {
+        let ReadyCursor { hard_state, written, applied, must_install, .. } = self.cursor;
+        let is_saved = hard_state == self.hard_state() && written == self.log.last().index;
+        is_saved && applied >= self.commit_index && !must_install && self.reads.is_empty()
+    }
+
+    pub(super) fn drain_messages(&mut self) -> impl Iterator<Item = (MemberId, Message<C>)> {
+        self.messages.drain(..)
+    }
+
     /// Returns the pending work, if any. The caller must finish each batch before requesting the next.
     pub fn ready(&mut self) -> Option<Ready<C>> {
         let hard_state = self.hard_state();

@@ -101,7 +101,8 @@ impl Storage {
 }
 
 fn line<C: Serialize>(record: &Record<C>) -> Vec<u8> {
-    let mut line = serde_json::to_vec(record).expect("serializable as JSON");
+    let mut line = Vec::with_capacity(512);
+    serde_json::to_writer(&mut line, record).expect("serializable as JSON");
     line.push(b'\n');
     line
 }

@@ -1,13 +1,15 @@
 //! One run: a world, a lock, a resource, a workload and a fault schedule, from one seed.
 
+use std::cell::Cell;
+use std::ops::ControlFlow;
 use std::rc::Rc;
 
-use fencepost_checker::history::{self, Entry, Header, LockId, NodeId, Resource, SCHEMA, WorkerId};
+use fencepost_checker::history::{self, Entry, Header, LockId, NodeId, Resource, WorkerId, compact};
 use fencepost_sim::fault::{Fault, Target};
 use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
 use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
-use crate::client::journal::Journal;
+use crate::client::journal::{Journal, Predecessors};
 use crate::client::lock::{ClientMisuse, DataPlacement, Service};
 use crate::client::session::Session;
 use crate::harness::config::{Reseed, RunConfig};
@@ -45,6 +47,8 @@ pub struct RunOutput {
 pub type Watcher = Rc<dyn Fn(&Probe, &Trace)>;
 
 /// Runs `config` until it finishes or hits its time limit.
+///
+/// Every read and write in the result lists all debits. For a ledger of thousands, use [`run_compact`].
 pub fn run(config: &RunConfig) -> RunOutput {
     (config.lock.family.run)(config, None)
 }
@@ -52,6 +56,42 @@ pub fn run(config: &RunConfig) -> RunOutput {
 /// Runs `config` and passes every trace event to `watcher`.
 pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
     (config.lock.family.run)(config, Some(watcher))
+}
+
+/// Runs `config`, leaving long lists of debits [abbreviated](compact), so that memory is linear in the work.
+pub fn run_compact(config: &RunConfig) -> RunOutput {
+    run_as_compact(config, None, Box::new(|_, _| ControlFlow::Continue(())))
+}
+
+/// Runs `config` like [`run_compact`], and passes every trace event to `watcher`.
+pub fn run_compact_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
+    run_as_compact(config, Some(watcher), Box::new(|_, _| ControlFlow::Continue(())))
+}
+
+/// Runs `config` like [`run_compact`], and shows `supervisor` the history so far at a fixed interval of simulation
+/// steps. If it breaks, the run ends with [`RunEnd::Stopped`].
+pub fn run_compact_supervised(
+    config: &RunConfig,
+    supervisor: impl FnMut(&Header, &[Entry]) -> ControlFlow<()> + 'static,
+) -> RunOutput {
+    run_as_compact(config, None, Box::new(supervisor))
+}
+
+fn run_as_compact(config: &RunConfig, watcher: Option<Watcher>, supervisor: Supervisor) -> RunOutput {
+    SUPERVISOR.set(Some(supervisor));
+    let output = (config.lock.family.run)(config, watcher);
+    SUPERVISOR.set(None);
+    output
+}
+
+type Supervisor = Box<dyn FnMut(&Header, &[Entry]) -> ControlFlow<()>>;
+
+/// The number of simulation steps between calls to the supervisor.
+const SUPERVISION_INTERVAL: u32 = 256;
+
+thread_local! {
+    /// The supervisor of the compact run that is starting. The public signature of a family's `run` has no place for it.
+    static SUPERVISOR: Cell<Option<Supervisor>> = const { Cell::new(None) };
 }
 
 /// Runs `config` against the service `S`. Use it as the `run` function of a lock family.
@@ -63,6 +103,7 @@ pub fn run_with<S: Service>(config: &RunConfig, watcher: Option<Watcher>) -> Run
 type StartService = fn(&mut World, &Rc<Recorder>, &RunConfig) -> Rc<dyn DynService>;
 
 fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService) -> RunOutput {
+    let mut supervisor = SUPERVISOR.take();
     let mut world = World::on(config.engine, config.seed);
     if let Some(watcher) = watcher {
         let probe = world.probe();
@@ -70,6 +111,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     }
     world.set_latency(Latency::Uniform(config.latency.clone()));
     let recorder = Recorder::new(world.probe());
+    recorder.reserve_for(config.planned_jobs());
     let config = Rc::new(config.clone());
     let service = start(&mut world, &recorder, &config);
     match config.lock.data {
@@ -78,9 +120,10 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     }
     downstream::start(&mut world);
     let backlog = Rc::new(Backlog::new(config.jobs_of(0)));
+    let predecessors = Predecessors::default();
     let mut workers = Vec::new();
     for client in 0..config.clients {
-        let node = add_client(&mut world, &recorder, &service, &config, &backlog, client);
+        let node = add_client(&mut world, &recorder, &service, &config, (&backlog, &predecessors), client);
         workers.push(history::Worker {
             name: format!("client-{}", client + 1),
             node: NodeId(node.0),
@@ -97,16 +140,13 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         fault_recorder.nemesis(notice);
         fault_service.on_fault(notice);
     });
-    if let Some(Reseed { at, luck }) = config.turn {
-        world.run(at.min(config.limit));
-        world.reseed(luck);
-    }
-    let end = world.run(config.limit);
-    let header = Header {
-        schema: SCHEMA.to_owned(),
+    let declarations =
+        || (0..locks(&config)).map(|lock| service.declaration(LockId(lock), &config)).collect();
+    let mut header = Header {
+        schema: compact::SCHEMA.to_owned(),
         nodes: world.node_names(),
         workers,
-        locks: (0..locks(&config)).map(|lock| service.declaration(LockId(lock), &config)).collect(),
+        locks: declarations(),
         resources: vec![Resource {
             name: "ledger".to_owned(),
             fence: config.fence,
@@ -114,10 +154,31 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
             balance: config.balance,
         }],
     };
+    let end = simulate(&mut world, &config, || {
+        supervisor.as_mut().is_none_or(|supervise| supervise(&header, &recorder.entries()).is_continue())
+    });
+    let mut entries = recorder.take();
+    // A service may base its declaration on what happened in the run.
+    (header.schema, header.locks) = (compact::schema_for(&entries).to_owned(), declarations());
+    if supervisor.is_none() {
+        compact::expand(&header, &mut entries);
+    }
     let mut struck = world.faults_fired().into_iter();
     let struck = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false)).collect();
     let (workload, engine_digest) = (config.workload, world.digest());
-    RunOutput { workload, header, entries: recorder.take(), end, struck, engine_digest }
+    RunOutput { workload, header, entries, end, struck, engine_digest }
+}
+
+/// Runs the world to its end, or until `may_continue` returns `false`.
+fn simulate(world: &mut World, config: &RunConfig, mut may_continue: impl FnMut() -> bool) -> RunEnd {
+    if let Some(Reseed { at, luck }) = config.turn {
+        world.run_while(at.min(config.limit), SUPERVISION_INTERVAL, &mut may_continue);
+        if !may_continue() {
+            return RunEnd::Stopped;
+        }
+        world.reseed(luck);
+    }
+    world.run_while(config.limit, SUPERVISION_INTERVAL, &mut may_continue)
 }
 
 /// Schedules the faults whose targets exist. Returns whether each fault was scheduled.
@@ -157,11 +218,12 @@ fn add_client(
     recorder: &Rc<Recorder>,
     service: &Rc<dyn DynService>,
     config: &Rc<RunConfig>,
-    backlog: &Rc<Backlog>,
+    (backlog, predecessors): (&Rc<Backlog>, &Predecessors),
     client: u32,
 ) -> fencepost_sim::NodeId {
     let (recorder, service, config) = (recorder.clone(), service.clone(), config.clone());
-    let (journal, backlog) = (Rc::new(Journal::new(config.jobs_of(client))), backlog.clone());
+    let (journal, backlog) =
+        (Rc::new(Journal::new(config.jobs_of(client), predecessors.clone())), backlog.clone());
     world.add_node(&format!("client-{}", client + 1), move |node| {
         CLIENTS.join(&node);
         let worker = WorkerId(client);

@@ -3,7 +3,7 @@
 //! The recorder sees true time, but simulated code does not. Workers record through a [`WorkerRecorder`], which
 //! discards anything that a killed process does before it is dropped.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 use std::rc::Rc;
 
 use fencepost_checker::history::{
@@ -46,6 +46,16 @@ impl Recorder {
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
         entries.push(Entry { index, time_ns: self.probe.now_ns(), event });
+    }
+
+    /// Reserves space for the typical entries of `jobs` jobs, because growing a long history briefly doubles it.
+    pub(crate) fn reserve_for(&self, jobs: u64) {
+        self.entries.borrow_mut().reserve(16 * jobs.min(1 << 16) as usize);
+    }
+
+    /// Returns the entries so far.
+    pub(crate) fn entries(&self) -> Ref<'_, Vec<Entry>> {
+        self.entries.borrow()
     }
 
     /// Removes and returns all entries.

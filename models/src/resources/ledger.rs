@@ -4,6 +4,7 @@
 //! are durable before the response is sent, unless the fence is flawed. A crash may lose unacknowledged
 //! changes. On restart, the ledger makes the recovered state durable and then records it in the history.
 
+mod change;
 mod log;
 mod recorder;
 
@@ -18,7 +19,8 @@ use fencepost_checker::history::{
 use fencepost_sim::{Incoming, Message, Node, World};
 use serde::{Deserialize, Serialize};
 
-use log::{Change, Log};
+pub(crate) use change::Change;
+use log::Log;
 pub(crate) use recorder::LedgerRecorder;
 
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
@@ -56,7 +58,8 @@ pub enum Request {
         token: Option<u64>,
         /// See [`Proof::serial`].
         serial: u64,
-        /// The new record.
+        /// The new record. A store returns its debits unchanged, because a long list is
+        /// [abbreviated](fencepost_checker::history::compact).
         write: Write,
         /// Whether to require that `write` is based on the current version, regardless of the fence.
         only_if_unchanged: bool,
@@ -138,6 +141,10 @@ impl Ledger {
 
     pub(crate) fn state(&self) -> &State {
         &self.state
+    }
+
+    pub(crate) fn into_state(self) -> State {
+        self.state
     }
 
     pub(crate) fn set_state(&mut self, state: State) {

@@ -1,7 +1,7 @@
 //! `ledger`: lock → read → work → write the new record → release. An overlap *loses* debits: a write replaces
 //! the whole record, so one based on a stale read overwrites the updates since that read.
 
-use fencepost_checker::history::{Debit, Value, Write};
+use fencepost_checker::history::{Debit, Value, Write, compact};
 
 use super::{Harm, Pace, Steps, Words, WorkloadInfo};
 use crate::client::journal::Journal;
@@ -41,8 +41,7 @@ impl Steps for Ledger {
 
     fn change(&self, response: Option<&Value>, debit: Debit) -> Value {
         let Some(Value::Record(record)) = response else { unreachable!("each job reads the record") };
-        let mut debits = record.debits.clone();
-        debits.push(debit.id);
+        let debits = compact::appended(&record.debits, debit.id);
         let balance = record.balance - debit.amount;
         Value::Write(Write { base_version: Some(record.version), debit, balance, debits })
     }

@@ -124,7 +124,7 @@ fn investigate(scenario: &Scenario, row: Row, seed: u64) -> (Vec<Moment>, String
 impl Exhibit {
     pub(super) fn of(scenario: &Scenario, row: Row, seed: u64, id: &str, program: &Program) -> Exhibit {
         let config = scenario.run_config(row, seed);
-        let RunOutput { workload, header, entries, .. } = run::run(&config);
+        let RunOutput { workload, header, entries, .. } = run::run_compact(&config);
         let analysis = analyse(&header, &entries).expect("the scenario run already checked this history");
         let (lock, fence) = (row.lock.name, fence_name(row.fence));
         let run = Run { lock, fence, workload, seed, header: &header, entries: &entries, analysis };

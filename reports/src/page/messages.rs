@@ -125,7 +125,7 @@ fn operation_name(entries: &[Entry], operation: u64) -> Option<String> {
 pub(super) fn exchanged(config: &RunConfig) -> (RunOutput, Vec<Message>) {
     let seen = Rc::new(RefCell::new((Vec::<Message>::new(), BTreeMap::<(u32, u32), VecDeque<usize>>::new())));
     let notes = seen.clone();
-    let output = run::run_watched(
+    let output = run::run_compact_watched(
         config,
         Rc::new(move |probe, step| {
             let Trace::Packet { from, to, step, operation } = step else { return };

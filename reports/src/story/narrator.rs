@@ -148,10 +148,10 @@ impl<'a> Narrator<'a> {
         for (position, entry) in plot.entries.iter().enumerate() {
             // Describe a fault's target in its state before the fault.
             let is_fault = matches!(entry.event, Event::Nemesis(_));
-            narrator.state.now = if is_fault { entry.index } else { entry.index.saturating_add(1) };
+            narrator.state.advance(if is_fault { entry.index } else { entry.index.saturating_add(1) });
             narrator.narrate(position, entry);
         }
-        narrator.state.now = u64::MAX;
+        narrator.state.advance(u64::MAX);
         narrator.drop_merged();
         narrator
     }

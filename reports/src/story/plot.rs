@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use fencepost_checker::Chronicle;
 use fencepost_checker::history::{
     DebitId, EndCause, Entry, Event, F, Header, Hold, LockId, Nemesis, NodeId, Op, OpId, Value, WorkerId,
+    compact,
 };
 use fencepost_models::workload::{Words, WorkloadInfo};
 
 use super::cast::Cast;
+use super::wording::debits;
 
 /// A response within this time shares a line with its request.
 pub(super) const AT_ONCE_NS: u64 = 50_000_000;
@@ -17,6 +19,7 @@ pub(super) const AT_ONCE_NS: u64 = 50_000_000;
 pub(super) struct Plot<'a> {
     pub(super) cast: Cast<'a>,
     pub(super) workload: &'a WorkloadInfo,
+    header: &'a Header,
     pub(super) chronicle: Chronicle,
     pub(super) entries: &'a [Entry],
     lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
@@ -92,7 +95,15 @@ impl<'a> Plot<'a> {
             }
         }
         let cast = Cast::new(header, entries);
-        Plot { cast, workload, chronicle: Chronicle::of(header, entries), entries, lifecycles }
+        Plot { cast, workload, header, chronicle: Chronicle::of(header, entries), entries, lifecycles }
+    }
+
+    /// Formats the debits of a record or write. A long list shows only its end.
+    pub(super) fn listed(&self, ids: &[DebitId]) -> String {
+        match compact::tail(ids).filter(|_| self.header.schema == compact::SCHEMA) {
+            Some(tail) => format!("ending with {}", debits(tail)),
+            None => debits(ids),
+        }
     }
 
     /// Returns the workload's vocabulary.

@@ -84,12 +84,26 @@ pub(super) struct HighestToken {
     pub(super) time_ns: u64,
 }
 
+/// The grants of one lock.
+#[derive(Clone, Debug, Default)]
+struct LockGrants<'a> {
+    /// Oldest first.
+    all: Vec<&'a GrantFate>,
+    /// For each prefix of `all`, the highest token that it ever has, and the position of that grant.
+    highest: Vec<(Option<u64>, usize)>,
+}
+
 /// The state of the run at one point in its history.
 #[derive(Clone, Debug)]
 pub(super) struct RunState<'a> {
     chronicle: &'a Chronicle,
     /// Entries below this index have happened.
-    pub(super) now: u64,
+    now: u64,
+    by_lock: BTreeMap<LockId, LockGrants<'a>>,
+    /// The number of grants that have begun.
+    begun: usize,
+    /// The places in the chronicle of the grants that may still have a believer, or a token in flight.
+    open: BTreeSet<usize>,
     works: BTreeMap<Hold, Work>,
     /// The entry index at which each reissued grant was last issued.
     reissued: BTreeMap<Hold, u64>,
@@ -108,9 +122,19 @@ pub(super) struct RunState<'a> {
 
 impl<'a> RunState<'a> {
     pub(super) fn new(chronicle: &'a Chronicle) -> Self {
+        let mut by_lock = BTreeMap::<LockId, LockGrants<'a>>::new();
+        for grant in &chronicle.grants {
+            let LockGrants { all, highest } = by_lock.entry(grant.lock).or_default();
+            let own = (grant.tokens.iter().map(|(_, token)| *token).max(), all.len());
+            highest.push(highest.last().map_or(own, |before| own.max(*before)));
+            all.push(grant);
+        }
         RunState {
             chronicle,
             now: 0,
+            by_lock,
+            begun: 0,
+            open: BTreeSet::new(),
             works: BTreeMap::new(),
             reissued: BTreeMap::new(),
             confirming: BTreeMap::new(),
@@ -122,7 +146,25 @@ impl<'a> RunState<'a> {
         }
     }
 
+    /// Moves forward to just before the entry with index `now`.
+    pub(super) fn advance(&mut self, now: u64) {
+        self.now = now;
+        let (all, mut open) = (&self.chronicle.grants, std::mem::take(&mut self.open));
+        while all.get(self.begun).is_some_and(|grant| grant.began().index < now) {
+            open.insert(self.begun);
+            self.begun += 1;
+        }
+        open.retain(|&place| {
+            let has_token_in_flight =
+                |it: GrantState| it.token.is_some() && it.is_in_flight() && it.learnt.is_none();
+            all[place].believed.iter().any(|believed| believed.to.is_none_or(|(to, _)| to.index >= now))
+                || has_token_in_flight(self.grant_state(&all[place]))
+        });
+        self.open = open;
+    }
+
     pub(super) fn work(&mut self, hold: Hold) -> &mut Work {
+        self.open.extend(self.chronicle.place(hold).filter(|place| *place < self.begun));
         self.works.entry(hold).or_default()
     }
 
@@ -169,13 +211,30 @@ impl<'a> RunState<'a> {
 
     /// Returns the grants so far, oldest first.
     fn grants(&self) -> &'a [GrantFate] {
-        let all = &self.chronicle.grants;
-        &all[..all.partition_point(|grant| grant.began().index < self.now)]
+        &self.chronicle.grants[..self.begun]
     }
 
-    /// Returns the state of each grant so far, oldest first.
-    pub(super) fn grant_states(&self) -> impl DoubleEndedIterator<Item = GrantState> {
-        self.grants().iter().map(|grant| self.grant_state(grant))
+    /// Returns the grants of `lock` that began before entry `index`, oldest first.
+    fn grants_of(&self, lock: LockId, index: u64) -> &[&'a GrantFate] {
+        let all = self.by_lock.get(&lock).map_or(&[][..], |grants| &grants.all);
+        &all[..all.partition_point(|grant| grant.began().index < index)]
+    }
+
+    /// Returns the state of at least each grant that has a believer or a token in flight, oldest first.
+    pub(super) fn open_grants(&self) -> impl Iterator<Item = GrantState> {
+        self.open.iter().map(|&place| self.grant_state(&self.chronicle.grants[place]))
+    }
+
+    /// Returns the highest token among the earlier grants of the same lock.
+    pub(super) fn highest_token_before(&self, hold: Option<Hold>) -> Option<u64> {
+        let grant = self.chronicle.grant(hold?)?;
+        let last = self.grants_of(grant.lock, self.rank(grant)).len().checked_sub(1)?;
+        let LockGrants { all, highest } = &self.by_lock[&grant.lock];
+        let (token, position) = highest[last];
+        if all[position].token_before(self.now) == token && self.rank(all[position]) < self.rank(grant) {
+            return token;
+        }
+        self.others(hold, false).filter_map(|other| other.token).max()
     }
 
     /// Returns the grants of the same lock after `hold` if `are_later`, otherwise those before it.
@@ -207,10 +266,11 @@ impl<'a> RunState<'a> {
         self.reissued.get(&grant.hold).copied().unwrap_or_else(|| grant.began().index)
     }
 
-    /// Returns the latest matching grant.
-    fn latest(&self, predicate: impl Fn(&GrantFate) -> bool) -> Option<&'a GrantFate> {
+    /// Returns the latest grant of `lock`, ignoring `besides`.
+    fn latest(&self, lock: LockId, besides: Option<Hold>) -> Option<&'a GrantFate> {
+        let predicate = |grant: &GrantFate| grant.lock == lock && Some(grant.hold) != besides;
         let reissued = self.reissued.keys().filter_map(|&hold| self.chronicle.grant(hold));
-        let last = self.grants().iter().rfind(|grant| predicate(grant));
+        let last = self.grants_of(lock, self.now).iter().copied().rfind(|grant| predicate(grant));
         last.into_iter().chain(reissued.filter(|grant| predicate(grant))).max_by_key(|grant| self.rank(grant))
     }
 
@@ -234,7 +294,7 @@ impl<'a> RunState<'a> {
     /// Returns the latest grant of the same lock, or `None` if that is `hold` itself.
     pub(super) fn successor(&self, hold: Option<Hold>) -> Option<Hold> {
         let grant = self.chronicle.grant(hold?).filter(|grant| grant.began().index < self.now)?;
-        let latest = self.latest(|other| other.lock == grant.lock)?;
+        let latest = self.latest(grant.lock, None)?;
         (latest.hold != grant.hold).then_some(latest.hold)
     }
 
@@ -245,13 +305,13 @@ impl<'a> RunState<'a> {
 
     /// Returns the grant that currently owns `lock`, ignoring `hold`.
     pub(super) fn owner_besides(&self, lock: LockId, hold: Option<Hold>) -> Option<Hold> {
-        let latest = self.latest(|grant| grant.lock == lock && Some(grant.hold) != hold)?;
+        let latest = self.latest(lock, hold)?;
         self.grant_state(latest).ended.is_none().then_some(latest.hold)
     }
 
     /// Returns the other workers that believe that they hold `lock`, in grant order.
     pub(super) fn other_believers(&self, worker: WorkerId, lock: LockId) -> Vec<WorkerId> {
-        let believing = self.grant_states().filter(|status| status.believes && status.lock == Some(lock));
+        let believing = self.open_grants().filter(|status| status.believes && status.lock == Some(lock));
         let mut others: Vec<WorkerId> = Vec::new();
         for other in believing.filter_map(|status| status.worker) {
             if other != worker && !others.contains(&other) {

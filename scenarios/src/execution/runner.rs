@@ -4,11 +4,14 @@
 //! execution order affects them. All rows advance through the seeds together, so an interrupted run still has
 //! comparable rows.
 
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use fencepost_checker::history::FenceMode;
-use fencepost_checker::{Contradiction, Digest, analyse, digest, linearizability};
+use fencepost_checker::history::{Entry, FenceMode};
+use fencepost_checker::{
+    Analysis, Checker, Contradiction, Digest, Finding, analyse, digest, linearizability,
+};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
@@ -32,7 +35,7 @@ pub struct Options {
     pub engine: EngineKind,
     /// The fence constructor. Tests substitute faulty fences.
     pub make_fence: fn(FenceMode) -> Box<dyn Fence>,
-    /// A cancellation flag. Once it is set, no new run starts and the completed seeds are returned.
+    /// A cancellation flag. Once it is set, runs in progress are abandoned and the completed seeds are returned.
     pub stop: Option<&'static AtomicBool>,
 }
 
@@ -133,23 +136,17 @@ pub fn run_scenario(
             let mut config = scenario.run_config(selection.rows[row].0, seed);
             config.make_fence = options.make_fence;
             config.engine = options.engine;
-            let output = run::run(&config);
-            let result = judge(&config, &output).map(|it| {
-                (
-                    Liveness::of(&config, &output, &it.analysis),
-                    it,
-                    linearizability::check(&output.header, &output.entries),
-                )
-            });
+            let result = run_and_cross_check(&config, options.stop).transpose()?;
             progress();
-            (index, result)
+            Some((index, result))
         };
         // Threads take one run at a time from a shared queue, so that an interruption discards little work.
         let next = AtomicUsize::new(0);
-        let is_stopped = || options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
         let next_index = || order.get(next.fetch_add(1, Ordering::Relaxed)).copied();
         let work = || -> Vec<_> {
-            std::iter::from_fn(|| if is_stopped() { None } else { next_index() }).map(run_one).collect()
+            std::iter::from_fn(|| if is_set(options.stop) { None } else { next_index() })
+                .map_while(run_one)
+                .collect()
         };
         let mut results: Vec<_> = pool.broadcast(|_| work()).into_iter().flatten().collect();
         results.sort_by_key(|(index, _)| *index);
@@ -202,8 +199,72 @@ fn complete_prefix(batch: &[RunId], finished: impl Iterator<Item = usize>) -> us
 /// # Errors
 /// Fails if the history contradicts itself, which is a bug in a model.
 pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
-    let output = run::run(config);
-    judge(config, &output)
+    judge(config, &run::run_compact(config))
+}
+
+/// Runs once and checks the history for a search, which needs no digest: that field holds the digest of no bytes.
+/// Returns `None` if `stop` is set before the result is complete.
+///
+/// The run ends soon after `stop_at` matches one of its [findings so far](Checker::findings). The result then has
+/// [`RunEnd::Stopped`](fencepost_sim::RunEnd::Stopped) and describes only that prefix.
+///
+/// # Errors
+/// Fails if the history contradicts itself, which is a bug in a model.
+pub fn search_seed(
+    config: &RunConfig,
+    stop: Option<&'static AtomicBool>,
+    stop_at: Option<fn(&Finding) -> bool>,
+) -> Result<Option<SeedResult>, Contradiction> {
+    judge_until(config, &simulate(config, stop, stop_at), Digest::of(&[]), stop)
+}
+
+/// Runs once with both checkers. Returns `None` if `stop` is set before the result is complete.
+fn run_and_cross_check(
+    config: &RunConfig,
+    stop: Option<&'static AtomicBool>,
+) -> Result<Option<(Liveness, SeedResult, linearizability::Linearizability)>, Contradiction> {
+    let output = simulate(config, stop, None);
+    let digest = Digest::of_history(&output.header, entries_until(&output, stop));
+    let result = judge_until(config, &output, digest, stop)?;
+    Ok(result.map(|result| {
+        let liveness = Liveness::of(config, &output, &result.analysis);
+        (liveness, result, linearizability::check(&output.header, &output.entries))
+    }))
+}
+
+fn simulate(
+    config: &RunConfig,
+    stop: Option<&'static AtomicBool>,
+    stop_at: Option<fn(&Finding) -> bool>,
+) -> RunOutput {
+    let (mut checker, mut checked) = (None, 0);
+    run::run_compact_supervised(config, move |header, entries| {
+        let is_found = stop_at.is_some_and(|matches| {
+            let checker = checker.get_or_insert_with(|| Checker::new(header));
+            entries[checked..].iter().for_each(|entry| checker.push(entry));
+            checked = entries.len();
+            checker.findings().iter().any(matches)
+        });
+        if is_found || is_set(stop) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })
+}
+
+fn judge_until(
+    config: &RunConfig,
+    output: &RunOutput,
+    digest: Digest,
+    stop: Option<&AtomicBool>,
+) -> Result<Option<SeedResult>, Contradiction> {
+    let analysis = analyse(&output.header, entries_until(output, stop))?;
+    Ok((!is_set(stop)).then(|| summarise(config, output, analysis, digest)))
+}
+
+fn entries_until<'a>(output: &'a RunOutput, stop: Option<&AtomicBool>) -> impl Iterator<Item = &'a Entry> {
+    output.entries.iter().take_while(move |_| !is_set(stop))
+}
+
+fn is_set(stop: Option<&AtomicBool>) -> bool {
+    stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
 }
 
 /// Checks the history of a run.
@@ -211,7 +272,11 @@ pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
 /// # Errors
 /// Fails if the history contradicts itself, which is a bug in a model.
 pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contradiction> {
-    let mut analysis = analyse(&output.header, &output.entries)?;
+    let analysis = analyse(&output.header, &output.entries)?;
+    Ok(summarise(config, output, analysis, digest(&output.header, &output.entries)))
+}
+
+fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, digest: Digest) -> SeedResult {
     // Jobs that no client attempted do not appear in the history.
     let counts = &mut analysis.counts;
     let known = counts.jobs_finished + counts.jobs_given_up + counts.jobs_unfinished;
@@ -221,9 +286,9 @@ pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contr
     let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
     // Allow for a dead holder's lease, plus the request that discovers its expiry.
     let stuck_allowed: Duration = config.lease + config.timeout + *config.retry.end();
-    Ok(SeedResult {
+    SeedResult {
         seed: config.seed,
-        digest: digest(&output.header, &output.entries),
+        digest,
         engine_digest: output.engine_digest,
         end: output.end,
         obstacles: Obstacle::all(config, output),
@@ -231,7 +296,7 @@ pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contr
         planned_jobs: config.planned_jobs(),
         analysis,
         stuck_allowed_ns: u64::try_from(stuck_allowed.as_nanos()).unwrap_or(u64::MAX),
-    })
+    }
 }
 
 impl Results {
@@ -333,6 +398,27 @@ mod tests {
         let again = run_scenario(&scenario, &fewer, &Options::default(), &|| {}).unwrap();
         assert!(!again.interrupted);
         assert_eq!(results.digest(), again.digest(), "equals a complete run with fewer seeds");
+    }
+
+    #[test]
+    fn a_search_gives_the_same_analysis_and_can_end_early() {
+        static STOP: AtomicBool = AtomicBool::new(true);
+        let (mut scenario, _) = three_rows();
+        scenario.set("pause=15s").unwrap();
+        scenario.set("jobs=20").unwrap();
+        let config = scenario.run_config(scenario.rows()[0], 0);
+        let search = |stop_at| search_seed(&config, None, stop_at).unwrap().unwrap();
+        let whole = run_seed(&config).unwrap().analysis;
+        assert_eq!(search(None).analysis, whole);
+        assert_eq!(search(Some(|_| false)).analysis, whole);
+
+        let prefix = search(Some(|_| true));
+        assert_eq!(prefix.end, fencepost_sim::RunEnd::Stopped);
+        assert_eq!(prefix.analysis.findings[0], whole.findings[0]);
+        assert!(prefix.analysis.end_ns < whole.end_ns / 2);
+
+        assert!(search_seed(&config, Some(&STOP), None).unwrap().is_none());
+        assert_eq!(simulate(&config, Some(&STOP), None).end, fencepost_sim::RunEnd::Stopped);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use crate::net::{Message, MessageInfo, NEVER};
 impl Core {
     /// Builds the network's metadata for an outgoing message. A pending hold applies only if `is_accepted`
     /// confirms that the kernel will take the message.
+    #[inline]
     pub(crate) fn message_info(
         &self,
         (from, to): (NodeId, NodeId),

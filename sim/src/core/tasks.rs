@@ -4,9 +4,9 @@
 //! process.
 
 use std::future::{Future, poll_fn};
-use std::pin::pin;
+use std::pin::Pin;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Poll, ready};
 
 use super::Core;
 use crate::engine::TaskId;
@@ -19,7 +19,7 @@ impl Core {
         self: &Rc<Self>,
         node: NodeId,
         incarnation: u32,
-        task: impl Future<Output = ()> + 'static,
+        task: Pin<Box<impl Future<Output = ()> + 'static>>,
     ) -> Option<(u32, TaskId)> {
         if !self.is_live(node, incarnation) {
             return None;
@@ -67,14 +67,19 @@ impl Core {
     }
 }
 
-async fn run_gated(core: Rc<Core>, node: NodeId, slot: u32, task: impl Future<Output = ()>) {
-    let mut task = pin!(task);
-    let (me, status) = {
-        let hosts = core.hosts.borrow();
-        (hosts.task(node, slot), hosts.status(node).clone())
-    };
-    let mut parked_at = None;
-    poll_fn(|cx| {
+/// Wraps a task in its gate. The task is boxed by its creator, because futures are too large to move repeatedly.
+fn run_gated(
+    core: Rc<Core>,
+    node: NodeId,
+    slot: u32,
+    mut task: Pin<Box<impl Future<Output = ()>>>,
+) -> impl Future<Output = ()> {
+    let status = core.hosts.borrow().status(node).clone();
+    let (mut me, mut parked_at) = (None, None);
+    poll_fn(move |cx| {
+        if me.is_none() {
+            me = core.hosts.borrow().task(node, slot);
+        }
         let halt_id = status.halt_id();
         if halt_id.is_some() {
             // Park once per halt, or the task would be woken twice.
@@ -84,11 +89,11 @@ async fn run_gated(core: Rc<Core>, node: NodeId, slot: u32, task: impl Future<Ou
             }
             return Poll::Pending;
         }
-        task.as_mut().poll(cx)
+        ready!(task.as_mut().poll(cx));
+        // The task may have aborted itself.
+        if core.hosts.borrow().task(node, slot) == me {
+            core.hosts.borrow_mut().take_task(node, slot);
+        }
+        Poll::Ready(())
     })
-    .await;
-    // The task may have aborted itself.
-    if core.hosts.borrow().task(node, slot) == me {
-        core.hosts.borrow_mut().take_task(node, slot);
-    }
 }

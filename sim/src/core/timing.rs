@@ -30,6 +30,7 @@ impl Core {
         self.begin(Basis::Running(node), Activity::Foreground, 0, due)
     }
 
+    #[inline(always)]
     fn begin(&self, basis: Basis, activity: Activity, target: i64, due: Due) -> u32 {
         let (slot, entry) = self.timers(|timers| timers.begin(basis, activity, target, due));
         self.put(entry);
@@ -42,6 +43,7 @@ impl Core {
         self.put(self.timers(|timers| timers.set(slot, target, at_ns, self.agenda.reserve())));
     }
 
+    #[inline(always)]
     fn put(&self, entries: impl IntoIterator<Item = Entry>) {
         for Entry { at_ns, sequence, event } in entries {
             // `Timers` maintains the pending count itself, so its queue entries are idle.
@@ -54,6 +56,7 @@ impl Core {
         due_ns(&self.hosts.borrow(), self.agenda.now_ns(), basis, target)
     }
 
+    #[inline(always)]
     pub(super) fn fire_timer(&self, event: event::Timer) {
         match self.timers(|timers| timers.fire(self.agenda.now_ns(), event)) {
             Outcome::Stale => {}
@@ -90,6 +93,7 @@ impl Core {
     }
 }
 
+#[inline(always)]
 fn due_ns(hosts: &Hosts, now_ns: u64, basis: Basis, target: i64) -> u64 {
     match basis {
         Basis::True | Basis::Running(_) => u64::try_from(target).unwrap_or(0).max(now_ns),

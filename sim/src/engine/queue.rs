@@ -1,7 +1,7 @@
 //! The event queue, totally ordered by true time and then by sequence number.
 //!
-//! Most events schedule exactly one successor. The heap's root therefore stays in place while it fires, and
-//! the next event scheduled overwrites it. This moves half as many entries as a pop followed by a push.
+//! Most new events are message arrivals, which precede almost everything else. The earliest events are therefore kept
+//! in a short sorted list, where such an event is a push and a pop. A heap takes the rest.
 
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
@@ -13,6 +13,9 @@ use super::RunEnd;
 
 /// Number of steps at one instant beyond which the run is considered livelocked.
 const STEPS_PER_INSTANT_MAX: u64 = 10_000_000;
+
+/// Maximum length of the sorted list, which bounds the cost of an insertion.
+const FRONT_MAX: usize = 48;
 
 /// A sequence number that orders simultaneous events. It can be reserved before the event's time is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,9 +61,9 @@ pub(crate) struct EventQueue<E> {
 }
 
 struct Events<E> {
+    /// The earliest events, latest first. All of them precede those in `heap`.
+    front: Vec<Scheduled<E>>,
     heap: BinaryHeap<Scheduled<E>>,
-    /// Whether the heap's root has already fired and may be overwritten.
-    is_root_consumed: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -78,7 +81,7 @@ impl<E: Copy + Debug> EventQueue<E> {
             next_sequence: Cell::new(0),
             steps: Cell::new(0),
             pending: PendingCount::default(),
-            events: RefCell::new(Events { heap: BinaryHeap::with_capacity(64), is_root_consumed: false }),
+            events: RefCell::new(Events { front: Vec::with_capacity(FRONT_MAX), heap: BinaryHeap::new() }),
             #[cfg(all(feature = "madsim", madsim))]
             is_in_wrong_order: false,
         }
@@ -107,7 +110,7 @@ impl<E: Copy + Debug> EventQueue<E> {
     /// Schedules `event` at `at_ns` with a previously reserved sequence number.
     #[inline(always)]
     pub(crate) fn schedule(&self, at_ns: u64, sequence: Sequence, activity: Activity, event: E) {
-        assert!(at_ns >= self.now_ns.get(), "event scheduled in the past: {event:?} at {at_ns} ns");
+        assert!(at_ns >= self.now_ns.get(), "event scheduled in the past");
         self.pending.add(usize::from(activity == Activity::Foreground));
         #[cfg(all(feature = "madsim", madsim))]
         let sequence = if self.is_in_wrong_order { Sequence(!sequence.0) } else { sequence };
@@ -141,9 +144,8 @@ impl<E: Copy + Debug> EventQueue<E> {
     /// Returns the time of the next event, or `None` if the queue is empty.
     #[cfg(test)]
     pub(crate) fn next_at(&self) -> Option<u64> {
-        let mut events = self.events.borrow_mut();
-        events.pop_consumed();
-        events.heap.peek().map(Scheduled::at_ns)
+        let events = self.events.borrow();
+        events.front.last().or(events.heap.peek()).map(Scheduled::at_ns)
     }
 
     /// Counts a step at the current instant, and panics on livelock.
@@ -157,25 +159,39 @@ impl<E: Copy + Debug> EventQueue<E> {
 impl<E: Copy> Events<E> {
     #[inline(always)]
     fn put(&mut self, event: Scheduled<E>) {
-        if !std::mem::take(&mut self.is_root_consumed) {
-            self.heap.push(event);
-        } else if let Some(mut first) = self.heap.peek_mut() {
-            *first = event;
+        if self.front.len() == FRONT_MAX {
+            self.spill();
         }
+        if self.heap.peek().is_some_and(|first| first.key < event.key) {
+            return self.heap.push(event);
+        }
+        let mut position = self.front.len();
+        self.front.push(event);
+        let front = &mut self.front[..];
+        while position > 0 && front[position - 1].key < event.key {
+            front[position] = front[position - 1];
+            position -= 1;
+        }
+        front[position] = event;
     }
 
-    fn pop_consumed(&mut self) {
-        if std::mem::take(&mut self.is_root_consumed) {
-            self.heap.pop();
-        }
+    /// Moves the later half of the list to the heap.
+    #[cold]
+    fn spill(&mut self) {
+        self.heap.extend(self.front.drain(..FRONT_MAX / 2));
     }
 
     #[inline(always)]
     fn take_until(&mut self, until_ns: u64) -> Option<Scheduled<E>> {
-        self.pop_consumed();
-        let next = self.heap.peek().filter(|next| next.at_ns() <= until_ns).copied();
-        self.is_root_consumed = next.is_some();
-        next
+        if self.front.is_empty() {
+            self.refill();
+        }
+        self.front.pop_if(|next| next.at_ns() <= until_ns)
+    }
+
+    #[inline(never)]
+    fn refill(&mut self) {
+        self.front.extend(self.heap.pop());
     }
 }
 
@@ -226,7 +242,7 @@ mod tests {
     proptest! {
         /// `None` pops the next event; `Some(delay)` schedules one.
         #[test]
-        fn events_are_ordered_by_time_then_sequence(actions in proptest::collection::vec(proptest::option::of(0u64..6), 0..200)) {
+        fn events_are_ordered_by_time_then_sequence(actions in proptest::collection::vec(proptest::option::weighted(0.75, 0u64..6), 0..200)) {
             let (queue, mut expected) = (EventQueue::new(), BTreeMap::new());
             let actions = actions.into_iter().enumerate().chain((0..200).map(|_| (0, None)));
             for (number, action) in actions {

@@ -131,6 +131,7 @@ impl Network {
         self.schedule_datagram(agenda, datagram, latency);
     }
 
+    #[inline(always)]
     fn schedule_datagram(&mut self, agenda: &Agenda, datagram: Datagram, latency: u64) {
         let late = self.links.delays(datagram.link);
         let at = agenda.now_ns().saturating_add(latency).saturating_add(late);
@@ -146,7 +147,9 @@ impl Network {
         let Datagram { link, to, port, operation, fault, payload } = datagram;
         let (from, is_through) = (payload.from, self.links.lets_through(link));
         let sockets = self.processes[to.index()].sockets.iter_mut();
-        let socket = sockets.filter(|_| is_through).find(|socket| socket.port == port);
+        let socket = sockets
+            .filter(|_| is_through)
+            .find(|socket| std::ptr::eq(socket.port, port) || socket.port == port);
         let step = match socket {
             Some(socket) if socket.bytes < BUFFER => {
                 socket.bytes += u64::from(payload.size);

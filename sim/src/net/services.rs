@@ -184,6 +184,14 @@ impl Network {
         Poll::Pending
     }
 
+    /// Returns `false` if an inbox definitely has nothing to read.
+    #[inline]
+    pub(crate) fn may_be_readable(&self, service: ServiceId) -> bool {
+        self.services
+            .held(service)
+            .is_some_and(|(place, _)| !self.services.services[place as usize].ready.is_empty())
+    }
+
     /// Takes the payload queues that the client supplied. Returns `None` if they were already taken or the
     /// end was released.
     pub(crate) fn take_offer(&mut self, connection: Endpoint) -> Option<Box<dyn Any>> {

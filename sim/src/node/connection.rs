@@ -137,7 +137,7 @@ impl<Out: Message, In: Message> Connection<Out, In> {
     /// # Errors
     /// Returns [`Disconnected`] once the connection has ended and all delivered messages have been read.
     pub async fn recv(&self) -> Result<In, Disconnected> {
-        poll_fn(|cx| self.poll_recv(cx)).await
+        poll_fn(|cx| self.poll_read(cx)).await.map(|()| self.pop())
     }
 
     /// Receives the next message, waiting at most `timeout` on the monotonic clock. If both are ready when
@@ -156,21 +156,25 @@ impl<Out: Message, In: Message> Connection<Out, In> {
             }
             None => Timer::at_reading(&node.core, Basis::Monotonic(node.id), Activity::Foreground, target),
         };
-        let result = poll_fn(|cx| match self.poll_recv(cx) {
-            Poll::Ready(received) => Poll::Ready(received.map_err(NoMessage::Disconnected)),
+        let read = poll_fn(|cx| match self.poll_read(cx) {
+            Poll::Ready(read) => Poll::Ready(read.map_err(NoMessage::Disconnected)),
             Poll::Pending => Pin::new(&mut timer).poll(cx).map(|()| Err(NoMessage::TimedOut)),
         })
         .await;
         timer.stop();
         self.timeout.replace(Some(timer));
-        result
+        read.map(|()| self.pop())
     }
 
     #[inline(always)]
-    fn poll_recv(&self, cx: &mut Context<'_>) -> Poll<Result<In, Disconnected>> {
+    fn poll_read(&self, cx: &mut Context<'_>) -> Poll<Result<(), Disconnected>> {
         let Sender { node, end, .. } = &self.sender;
-        let read = node.core.net(|net, agenda| net.poll_read(agenda, *end, node.core.caller(cx)));
-        read.map_ok(|()| self.incoming.borrow_mut().pop_front().expect("a delivered message is queued"))
+        node.core.net(|net, agenda| net.poll_read(agenda, *end, node.core.caller(cx)))
+    }
+
+    #[inline(always)]
+    fn pop(&self) -> In {
+        self.incoming.borrow_mut().pop_front().expect("a delivered message is queued")
     }
 }
 

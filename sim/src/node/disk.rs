@@ -1,6 +1,7 @@
 //! The disk API for node code.
 
 use std::future::{Future, pending};
+use std::ops::Range;
 
 use super::Node;
 use crate::agenda::Agenda;
@@ -58,6 +59,11 @@ impl Disk {
     /// Returns a file's content, or an empty vector if the file does not exist.
     pub fn read(&self, file: &str) -> Vec<u8> {
         self.with_drive(|drive, _| drive.read(file).map(<[u8]>::to_vec)).unwrap_or_default()
+    }
+
+    /// Returns a range of a file's bytes, or `None` if the file does not exist or is too short.
+    pub fn read_range(&self, file: &str, range: Range<usize>) -> Option<Vec<u8>> {
+        self.with_drive(|drive, _| drive.read(file)?.get(range).map(<[u8]>::to_vec))
     }
 
     /// Returns a file's length in bytes, or `None` if the file does not exist.

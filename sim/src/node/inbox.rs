@@ -141,12 +141,16 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
     /// See [`recv`](Inbox::recv).
     pub fn try_recv(&self) -> Option<(Peer<Out>, Incoming<In>)> {
         let core = &self.node.core;
+        if !core.net(|net, _| net.may_be_readable(self.service)) {
+            return None;
+        }
         match core.net(|net, agenda| net.poll_inbox(agenda, self.service, Waker::noop().into())) {
             Poll::Ready((end, read)) => Some(self.take(end, read)),
             Poll::Pending => None,
         }
     }
 
+    #[inline(always)]
     fn take(&self, end: Endpoint, read: Result<(), Disconnected>) -> (Peer<Out>, Incoming<In>) {
         let mut connections = self.connections.borrow_mut();
         if connections.len() <= end.slot() {
@@ -168,6 +172,7 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
     }
 }
 
+#[cold]
 fn accept<In: Message, Out: Message>(node: &Node, end: Endpoint) -> Accepted<In, Out> {
     let (sender, incoming) = take_offer(node, end);
     (incoming, Peer { sender: Rc::new(sender) })

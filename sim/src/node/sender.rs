@@ -45,24 +45,16 @@ impl<Out> fmt::Debug for Sender<Out> {
 }
 
 impl<Out: Message> Sender<Out> {
+    #[inline(always)]
     pub(super) fn send(&self, message: Out) {
         // Callers that care about a disconnect check for it separately.
-        let _ = self.submit(message, true);
+        if self.submit(&message, true).is_ok() {
+            self.outgoing.borrow_mut().push_back(message);
+        }
     }
 
     pub(super) fn try_send(&self, message: Out) -> Result<(), SendError<Out>> {
-        self.submit(message, false)
-    }
-
-    /// Passes a message to the kernel. With `may_buffer`, a full send buffer queues it instead of failing.
-    fn submit(&self, message: Out, may_buffer: bool) -> Result<(), SendError<Out>> {
-        let Sender { node: Node { core, id, .. }, end, peer, .. } = self;
-        if !self.node.is_alive() {
-            return Err(SendError::Disconnected(Disconnected::Closed));
-        }
-        let is_accepted = || core.net(|net, _| net.check_send(*end, may_buffer).is_ok());
-        let info = MessageInfo { may_buffer, ..core.message_info((*id, *peer), &message, is_accepted) };
-        match core.net(|net, agenda| net.send(agenda, *end, info)) {
+        match self.submit(&message, false) {
             Ok(()) => {
                 self.outgoing.borrow_mut().push_back(message);
                 Ok(())
@@ -70,6 +62,18 @@ impl<Out: Message> Sender<Out> {
             Err(NotSent::Full) => Err(SendError::Full(message)),
             Err(NotSent::Disconnected(ending)) => Err(SendError::Disconnected(ending)),
         }
+    }
+
+    /// Announces a message to the kernel. With `may_buffer`, a full send buffer queues it instead of failing.
+    #[inline(never)]
+    fn submit(&self, message: &Out, may_buffer: bool) -> Result<(), NotSent> {
+        let Sender { node: Node { core, id, .. }, end, peer, .. } = self;
+        if !self.node.is_alive() {
+            return Err(NotSent::Disconnected(Disconnected::Closed));
+        }
+        let is_accepted = || core.net(|net, _| net.check_send(*end, may_buffer).is_ok());
+        let info = MessageInfo { may_buffer, ..core.message_info((*id, *peer), message, is_accepted) };
+        core.net(|net, agenda| net.send(agenda, *end, info))
     }
 }
 

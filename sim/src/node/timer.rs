@@ -1,10 +1,12 @@
-//! The timer future.
+//! The timer futures.
 
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use super::Node;
 use crate::core::Core;
 use crate::engine::Activity;
 use crate::ids::NodeId;
@@ -49,5 +51,47 @@ impl Future for Timer {
 impl Drop for Timer {
     fn drop(&mut self) {
         self.core.timers(|timers| timers.free(self.slot));
+    }
+}
+
+/// A sleep on a node's monotonic clock. It has a timer only from its first poll to its completion.
+pub(super) struct Sleep {
+    core: Rc<Core>,
+    node: NodeId,
+    activity: Activity,
+    target: i64,
+    slot: Option<u32>,
+}
+
+impl Sleep {
+    #[inline]
+    pub(super) fn new(node: &Node, activity: Activity, duration: Duration) -> Self {
+        let target = node.monotonic_deadline(duration);
+        Sleep { core: node.core.clone(), node: node.id, activity, target, slot: None }
+    }
+
+    #[inline]
+    fn free(&mut self) {
+        if let Some(slot) = self.slot.take() {
+            self.core.timers(|timers| timers.free(slot));
+        }
+    }
+}
+
+impl Future for Sleep {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let Sleep { core, node, activity, target, slot } = &mut *self;
+        let slot = *slot.get_or_insert_with(|| core.begin_timer(Basis::Monotonic(*node), *activity, *target));
+        let poll = core.timers(|timers| timers.poll(slot, core.caller(cx)));
+        poll.map(|()| self.free())
+    }
+}
+
+impl Drop for Sleep {
+    #[inline]
+    fn drop(&mut self) {
+        self.free();
     }
 }

@@ -24,12 +24,14 @@ impl<'a> Object<'a> {
     }
 
     /// Appends a field. `name` must not need escaping.
+    #[inline(always)]
     pub(super) fn field(&mut self, name: &'static str, value: impl Field) {
         self.name(name);
         value.write(self);
     }
 
     /// Appends a field unless `value` is `None`.
+    #[inline(always)]
     pub(super) fn optional(&mut self, name: &'static str, value: Option<impl Field>) {
         if let Some(value) = value {
             self.field(name, value);
@@ -59,8 +61,13 @@ impl<'a> Object<'a> {
         self.text.push(b']');
     }
 
+    #[inline(always)]
     fn name(&mut self, name: &'static str) {
-        self.text.extend_from_slice(if self.is_first { b"\"" } else { b",\"" });
+        // Once inlined, each of these copies has a constant length and needs no call.
+        if !self.is_first {
+            self.text.push(b',');
+        }
+        self.text.push(b'"');
         self.text.extend_from_slice(name.as_bytes());
         self.text.extend_from_slice(b"\":");
         self.is_first = false;

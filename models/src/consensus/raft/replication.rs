@@ -170,13 +170,14 @@ impl<C: Clone> Raft<C> {
     fn advance_commit_index(&mut self) {
         let majority = self.majority();
         let Role::Leader(leadership) = &self.role else { return };
-        let mut copies: Vec<u64> = leadership.followers.iter().map(|it| it.match_index).collect();
-        copies.sort_unstable_by(|one, other| other.cmp(one));
-        let quorum_index = copies[majority - 1];
+        let matches = || leadership.followers.iter().map(|it| it.match_index);
+        let is_on_majority = |n: u64| matches().filter(|index| *index >= n).count() >= majority;
+        let Some(quorum_index) = matches().filter(|n| *n > self.commit_index && is_on_majority(*n)).max()
+        else {
+            return;
+        };
         let is_of_this_term = self.log.term_of(quorum_index) == Some(self.current_term);
-        if quorum_index > self.commit_index
-            && (is_of_this_term || self.rules.flaw == Some(Flaw::CommitsOldTerms))
-        {
+        if is_of_this_term || self.rules.flaw == Some(Flaw::CommitsOldTerms) {
             self.commit_index = quorum_index;
             self.broadcast_append();
         }

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use fencepost_checker::history::{Event, Value};
 use fencepost_sim::{Disk, DiskError, Node, NodeId, World};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use super::State;
-use crate::resources::fence::Memory;
+use super::{Change, State};
 
 const FILE: &str = "ledger.jsonl";
 /// The delay before retrying after an I/O error or a full disk.
@@ -16,39 +14,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub(super) struct Log {
     node: Node,
     disk: Disk,
-}
-
-/// The effect of one request.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Change {
-    /// The write or charge, if any.
-    value: Option<Value>,
-    /// The highest token seen after the request.
-    bar: Option<u64>,
-    serial: u64,
-    key: Option<u64>,
-}
-
-impl Change {
-    /// Derives the change from a request's history event and the resulting fence state.
-    pub(super) fn by(event: &Event, memory: &Memory) -> Self {
-        let (value, key) = match event {
-            Event::Apply(apply) => (apply.value.clone(), apply.idempotency_key),
-            _ => (None, None),
-        };
-        let key = key.filter(|key| memory.keys.contains(key));
-        Change { value, bar: memory.bar, serial: memory.serial, key }
-    }
-
-    fn redo(self, state: &mut State) {
-        match &self.value {
-            Some(Value::Write(write)) => state.write(write),
-            Some(Value::Charge(charge)) => state.charge(charge),
-            Some(Value::Record(_) | Value::Charged(_)) | None => {}
-        }
-        (state.memory.bar, state.memory.serial) = (self.bar, self.serial);
-        state.memory.keys.extend(self.key);
-    }
 }
 
 impl Log {

@@ -1,6 +1,6 @@
 //! The replicated state of a Chubby cell: lockable files and sessions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +22,9 @@ pub(super) type SessionId = LeaseId;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Cell {
     files: BTreeMap<Text, File>,
+    /// An index of the files that have a holder.
+    #[serde(default)]
+    held: BTreeSet<Text>,
     sessions: BTreeMap<SessionId, Duration>,
     /// Locks recently lost to session expiry, as (log index, lock, lock-delay).
     lost: Vec<(u64, LockId, Duration)>,
@@ -77,13 +80,16 @@ impl Machine for Cell {
                     None => {
                         file.holder = Some(Holder { session: *session, lock_delay: *lock_delay, by: *by });
                         file.generation += 1;
+                        self.held.insert(name.clone());
                     }
                 }
                 Some(file.generation)
             }
             Command::Release(name, session, _) => {
                 let file = self.files.get_mut(name)?;
-                file.holder.take_if(|holder| holder.session == *session).map(|_| 1)
+                file.holder.take_if(|holder| holder.session == *session)?;
+                self.held.remove(name);
+                Some(1)
             }
         }
     }
@@ -95,6 +101,7 @@ impl Cell {
         self.lost.retain(|(at, ..)| *at + 100 > index);
         for (name, file) in &mut self.files {
             if let Some(holder) = file.holder.take_if(|holder| holder.session == id) {
+                self.held.remove(name);
                 self.lost.extend(lock_of(name).map(|lock| (index, lock, holder.lock_delay)));
             }
         }
@@ -132,7 +139,7 @@ impl Leased for Cell {
 /// The file's holder owns the lock, and the generation is its sequencer.
 impl LockState for Cell {
     fn locks(&self) -> impl Iterator<Item = LockId> {
-        self.files.keys().filter_map(|name| lock_of(name))
+        self.held.iter().filter_map(|name| lock_of(name))
     }
 
     fn ownership(&self, lock: LockId) -> Option<Ownership> {

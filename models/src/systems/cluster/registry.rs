@@ -16,7 +16,7 @@ use crate::resources::ledger::LedgerRecorder;
 
 /// A state machine that determines lock ownership.
 pub(crate) trait LockState: Machine {
-    /// Returns the locks present in the state, possibly with duplicates.
+    /// Returns at least the locks that have an owner, possibly with duplicates.
     fn locks(&self) -> impl Iterator<Item = LockId>;
 
     /// Returns the ownership of `lock`, or `None` if it is free.

@@ -2,7 +2,7 @@
 //!
 //! Sources: `agent/consul/state/kvs.go` and `session.go` of hashicorp/consul.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +25,9 @@ pub(super) type SessionId = LeaseId;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Catalog {
     keys: BTreeMap<Text, KvPair>,
+    /// An index of the keys that have a session.
+    #[serde(default)]
+    held: BTreeSet<Text>,
     sessions: BTreeMap<SessionId, Session>,
     /// Locks recently lost to session invalidation, as (log index, lock, lock-delay).
     lost: Vec<(u64, LockId, Duration)>,
@@ -111,6 +114,7 @@ impl Machine for Catalog {
             Command::Release(key, session, _) => match self.keys.get_mut(key) {
                 Some(pair) if pair.session == Some(*session) => {
                     (pair.session, pair.modify_index) = (None, position.index);
+                    self.held.remove(key);
                     true
                 }
                 _ => false,
@@ -133,6 +137,7 @@ impl Catalog {
         if pair.session.is_none() {
             (pair.session, pair.by) = (Some(session), by);
             pair.lock_index += 1;
+            self.held.insert(key.clone());
         }
         pair.modify_index = index;
         true
@@ -141,13 +146,17 @@ impl Catalog {
     fn invalidate(&mut self, index: u64, id: SessionId) -> bool {
         let Some(session) = self.sessions.remove(&id) else { return false };
         self.lost.retain(|(at, ..)| *at + 100 > index);
-        for (key, pair) in self.keys.iter_mut().filter(|(_, pair)| pair.session == Some(id)) {
+        self.held.retain(|key| {
+            let Some(pair) = self.keys.get_mut(key).filter(|pair| pair.session == Some(id)) else {
+                return true;
+            };
             (pair.session, pair.modify_index) = (None, index);
             self.lost.extend(lock_of(key).map(|lock| (index, lock, session.lock_delay)));
-        }
-        if session.deletes {
-            self.keys.retain(|_, pair| pair.session.is_some() || pair.modify_index != index);
-        }
+            if session.deletes {
+                self.keys.remove(key);
+            }
+            false
+        });
         true
     }
 
@@ -185,7 +194,7 @@ impl Leased for Catalog {
 /// The session that holds the key owns the lock.
 impl LockState for Catalog {
     fn locks(&self) -> impl Iterator<Item = LockId> {
-        self.keys.keys().filter_map(|key| lock_of(key))
+        self.held.iter().filter_map(|key| lock_of(key))
     }
 
     fn ownership(&self, lock: LockId) -> Option<Ownership> {

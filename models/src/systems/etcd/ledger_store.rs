@@ -53,7 +53,7 @@ impl LedgerStore {
             None => Some(ledger.state().recovered()),
         };
         let (event, response) = ledger.handle(&guarded.request);
-        self.0 = Some(ledger.state().clone());
+        self.0 = Some(ledger.into_state());
         Done { begun, event, response }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Source: the Kubernetes API conventions, "Concurrency Control and Consistency".
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,9 @@ pub(super) type Text = Arc<str>;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Objects {
     leases: BTreeMap<Text, Lease>,
+    /// An index of the objects that have a holder.
+    #[serde(default)]
+    held: BTreeSet<Text>,
 }
 
 /// A Lease object.
@@ -74,6 +77,10 @@ impl Machine for Objects {
         let spec = Spec { by, ..update.spec.clone() };
         let lease = Lease { resource_version: position.index, spec, since_version };
         self.leases.insert(update.name.clone(), lease.clone());
+        match lease.spec.holder {
+            Some(_) => self.held.insert(update.name.clone()),
+            None => self.held.remove(&update.name),
+        };
         Some(lease)
     }
 }
@@ -87,7 +94,7 @@ impl Objects {
 /// The holder named in the Lease object owns the lock until it is replaced or cleared.
 impl LockState for Objects {
     fn locks(&self) -> impl Iterator<Item = LockId> {
-        self.leases.keys().filter_map(|name| lock_of(name))
+        self.held.iter().filter_map(|name| lock_of(name))
     }
 
     fn ownership(&self, lock: LockId) -> Option<Ownership> {

@@ -191,9 +191,9 @@ impl Database {
                 let rows = rows.into_iter().map(|(table, row, new)| (table, row, new.map(Row::from)));
                 self.commit(rows.collect());
             }
-            Record::Ledger(state) => {
+            Record::Ledger(changes) => {
                 if let Some(ledger_store) = &self.ledger_store {
-                    ledger_store.replay(state);
+                    ledger_store.replay(&changes);
                 }
             }
             Record::Prepare { name, rows, locks } => self.recover_prepared(&name, rows, locks),

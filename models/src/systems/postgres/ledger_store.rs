@@ -12,7 +12,7 @@ use crate::base::rpc::Traced;
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
 use crate::resources::fence::Fence;
-use crate::resources::ledger::{Ledger, LedgerRecorder, Request, Response, State};
+use crate::resources::ledger::{Change, Ledger, LedgerRecorder, Request, Response};
 
 /// Ledger state that outlives a server process: the initial configuration and the recorder.
 ///
@@ -41,10 +41,10 @@ pub(super) struct LedgerStore {
     ledger: Rc<RefCell<Ledger>>,
 }
 
-/// A transaction's uncommitted ledger state and events.
-#[derive(Debug)]
+/// A transaction's uncommitted changes and their events.
+#[derive(Debug, Default)]
 pub(super) struct PendingUpdate {
-    pub(super) state: State,
+    pub(super) changes: Vec<Change>,
     events: Vec<Event>,
 }
 
@@ -61,9 +61,9 @@ impl LedgerStore {
         LedgerStore { durable_ledger: durable_ledger.clone(), ledger: Rc::new(RefCell::new(ledger)) }
     }
 
-    /// Restores a state from the WAL.
-    pub(super) fn replay(&self, state: State) {
-        self.ledger.borrow_mut().set_state(state);
+    /// Replays a transaction from the WAL.
+    pub(super) fn replay(&self, changes: &[Change]) {
+        self.ledger.borrow_mut().commit(changes);
     }
 
     /// Makes this server's ledger the authoritative one.
@@ -78,32 +78,21 @@ impl LedgerStore {
         pending_update: &mut Option<PendingUpdate>,
         traced: &Traced<Request>,
     ) -> Response {
-        let committed = self.ledger.borrow().state().clone();
-        let before = pending_update
-            .as_ref()
-            .map_or_else(|| committed.clone(), |pending_update| pending_update.state.clone());
-        let (event, response, after) = {
-            let mut ledger = self.ledger.borrow_mut();
-            ledger.set_state(before.clone());
-            let (event, response) = ledger.handle(traced);
-            let after = ledger.state().clone();
-            ledger.set_state(committed);
-            (event, response, after)
-        };
-        if after == before {
-            self.record(vec![event]);
+        let uncommitted = pending_update.as_ref().map_or(&[][..], |it| &it.changes);
+        let (event, response, change) = self.ledger.borrow_mut().prepare(uncommitted, traced);
+        if let Some(change) = change {
+            let pending_update = pending_update.get_or_insert_default();
+            pending_update.changes.push(change);
+            pending_update.events.push(event);
         } else {
-            let mut events =
-                pending_update.take().map(|pending_update| pending_update.events).unwrap_or_default();
-            events.push(event);
-            *pending_update = Some(PendingUpdate { state: after, events });
+            self.record(vec![event]);
         }
         response
     }
 
     pub(super) fn commit(&self, pending_update: PendingUpdate) {
         self.record(pending_update.events);
-        self.ledger.borrow_mut().set_state(pending_update.state);
+        self.ledger.borrow_mut().commit(&pending_update.changes);
     }
 
     /// Records accepted and rejected requests against this server's copy of the ledger.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::locks::{Lockable, Strength};
 use super::value::Value;
 use crate::base::signal::Signal;
-use crate::resources::ledger::State;
+use crate::resources::ledger::Change;
 
 const FILE: &str = "pg_wal";
 
@@ -20,8 +20,8 @@ const FILE: &str = "pg_wal";
 pub(super) enum Record {
     /// A committed transaction's changes as (table, row, new value). `None` is a deletion.
     Commit(Vec<(usize, u64, Option<Vec<Value>>)>),
-    /// A committed ledger state.
-    Ledger(State),
+    /// A committed transaction's changes to the ledger.
+    Ledger(Vec<Change>),
     /// The highest value reserved for a sequence.
     Sequence(String, i64),
     /// A prepared transaction, with its changes and locks.
@@ -87,7 +87,7 @@ impl Wal {
     /// Returns the durable bytes from `lsn` on, or `None` if there are none.
     pub(super) fn flushed_since(&self, lsn: usize) -> Option<Vec<u8>> {
         let flushed = self.flushed.get();
-        (lsn < flushed).then(|| self.disk.read(FILE)[lsn..flushed].to_vec())
+        (lsn < flushed).then(|| self.disk.read_range(FILE, lsn..flushed).expect("flushed bytes exist"))
     }
 
     pub(super) fn insert(&self, record: &Record) -> Result<(), DiskError> {

@@ -5,7 +5,7 @@
 //! (`commandTimeSnapshot`). An access deletes a key when `now > deadline`, so that at the exact millisecond
 //! the key still lives with PTTL 0; the active cycle deletes it when `now >= deadline`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{Discriminant, discriminant};
 
 use serde::{Deserialize, Serialize};
@@ -71,6 +71,8 @@ pub enum Deletion {
 #[derive(Clone, Debug, Default)]
 pub struct Keyspace {
     pub(super) items: BTreeMap<Text, Item>,
+    /// The keys that have a deadline, earliest first. Only [`put`](Self::put) changes this and `items`.
+    deadlines: BTreeSet<(i64, Text)>,
     /// The script cache, which is neither persisted nor replicated.
     scripts: Vec<Discriminant<Script>>,
 }
@@ -162,9 +164,8 @@ impl Keyspace {
 
     /// Runs the active expiry cycle, which deletes keys that have reached their deadline.
     pub fn expire_cycle(&mut self, now_ms: i64, changes: &mut Vec<Change>) {
-        let due = |item: &Item| item.deadline_ms.is_some_and(|deadline| now_ms >= deadline);
-        let keys: Vec<Text> =
-            self.items.iter().filter(|(_, item)| due(item)).map(|(key, _)| key.clone()).collect();
+        let due = self.deadlines.iter().take_while(|(deadline, _)| now_ms >= *deadline);
+        let keys: BTreeSet<Text> = due.map(|(_, key)| key.clone()).collect();
         for key in keys {
             self.delete(&key, Deletion::Expired, changes);
         }
@@ -177,7 +178,27 @@ impl Keyspace {
 
     /// Returns the earliest deadline of any key.
     pub fn next_deadline_ms(&self) -> Option<i64> {
-        self.items.values().filter_map(|item| item.deadline_ms).min()
+        self.deadlines.first().map(|(deadline_ms, _)| *deadline_ms)
+    }
+
+    /// Sets or, with `None`, removes a key. Returns its previous item.
+    pub(super) fn put(&mut self, key: &Text, item: Option<Item>) -> Option<Item> {
+        let deadline = |item: &Option<Item>| Some((item.as_ref()?.deadline_ms?, key.clone()));
+        let new = deadline(&item);
+        let before = match item {
+            Some(item) => self.items.insert(key.clone(), item),
+            None => self.items.remove(key),
+        };
+        if let Some(old) = deadline(&before) {
+            self.deadlines.remove(&old);
+        }
+        self.deadlines.extend(new);
+        before
+    }
+
+    /// Replaces the keys, and keeps the script cache.
+    pub(super) fn replace_keys(&mut self, with: Keyspace) {
+        (self.items, self.deadlines) = (with.items, with.deadlines);
     }
 
     /// Returns a key's value and deadline, even if it has expired.
@@ -239,17 +260,14 @@ impl Keyspace {
     }
 
     pub(super) fn pexpire(&mut self, now_ms: i64, key: &Text, px: i64, changes: &mut Vec<Change>) -> Reply {
-        if self.get(now_ms, key, changes).is_none() {
-            return Reply::Integer(0);
-        }
-        let Some(item) = self.items.get_mut(key) else { return Reply::Integer(0) };
+        let Some(value) = self.get(now_ms, key, changes) else { return Reply::Integer(0) };
         let Some(deadline_ms) = now_ms.checked_add(px) else { return INVALID_EXPIRE };
         if px <= 0 {
             self.delete(key, Deletion::Unconditional, changes);
             return Reply::Integer(1);
         }
-        item.deadline_ms = Some(deadline_ms);
-        changes.push(Change::Extended { key: key.clone(), value: item.value.clone(), deadline_ms });
+        self.put(key, Some(Item { value: value.clone(), deadline_ms: Some(deadline_ms) }));
+        changes.push(Change::Extended { key: key.clone(), value, deadline_ms });
         Reply::Integer(1)
     }
 
@@ -272,11 +290,11 @@ impl Keyspace {
         changes: &mut Vec<Change>,
     ) {
         changes.push(Change::Stored { key: key.clone(), value: value.clone(), deadline_ms });
-        self.items.insert(key.clone(), Item { value, deadline_ms });
+        self.put(key, Some(Item { value, deadline_ms }));
     }
 
     pub(super) fn delete(&mut self, key: &Text, why: Deletion, changes: &mut Vec<Change>) {
-        if let Some(item) = self.items.remove(key) {
+        if let Some(item) = self.put(key, None) {
             changes.push(Change::Deleted { key: key.clone(), value: item.value, why });
         }
     }

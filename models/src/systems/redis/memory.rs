@@ -94,6 +94,9 @@ impl Memory {
 
     /// Returns the wall-clock time of the next eviction, if any.
     pub(super) fn next_ms(&self) -> Option<i64> {
+        if self.policy != Policy::AllkeysLru {
+            return None;
+        }
         self.touched_ms.borrow().values().min().map(|touched_ms| touched_ms + self.turnover_ms)
     }
 }

@@ -24,7 +24,11 @@ pub(super) fn token_key(lock: LockId) -> Text {
 
 /// Returns a stand-in for the documented 20 random bytes. Only its uniqueness matters.
 pub(super) fn random_value(hold: Hold) -> Text {
-    format!("{:x}", hold.0).into()
+    // Every poll needs this, and `format!` would cost more than the server's work.
+    let digits: [u8; 16] =
+        std::array::from_fn(|it| b"0123456789abcdef"[(hold.0 >> (60 - 4 * it)) as usize & 15]);
+    let first = (hold.0 | 1).leading_zeros() as usize / 4;
+    str::from_utf8(&digits[first..]).expect("hexadecimal digits are ASCII").into()
 }
 
 /// Parses the grant in a lock value, ignoring the hold count that a re-entrant lock appends.

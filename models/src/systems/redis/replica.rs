@@ -23,14 +23,14 @@ impl Keyspace {
         match change {
             Change::Stored { key, value, deadline_ms } => {
                 let item = Item { value: value.clone(), deadline_ms: *deadline_ms };
-                self.items.insert(key.clone(), item);
+                self.put(key, Some(item));
             }
             Change::Extended { key, deadline_ms, .. } => {
-                if let Some(item) = self.items.get_mut(key) {
-                    item.deadline_ms = Some(*deadline_ms);
+                if let Some(item) = self.items.get(key).cloned() {
+                    self.put(key, Some(Item { deadline_ms: Some(*deadline_ms), ..item }));
                 }
             }
-            Change::Deleted { key, .. } => drop(self.items.remove(key)),
+            Change::Deleted { key, .. } => drop(self.put(key, None)),
         }
     }
 

@@ -206,7 +206,7 @@ impl Server {
 
     /// Replaces all data with the primary's snapshot.
     pub(super) fn take_over(&self, keys: Keyspace) {
-        self.keys.borrow_mut().items = keys.items;
+        self.keys.borrow_mut().replace_keys(keys);
         self.persistence.reset_to(&self.keys.borrow());
         self.schedule_cron();
     }

@@ -5,6 +5,7 @@ use fencepost_models::workload::Words;
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator};
+use crate::story::plot::Plot;
 use crate::story::plot::noun;
 use crate::story::state::{GrantState, HighestToken};
 use crate::story::wording::{debits, instant, money, span, token};
@@ -22,9 +23,15 @@ impl Narrator<'_> {
         let mut action = None;
         let text = match &op.value {
             Some(Value::Record(record)) if fence.versions => {
-                format!("reads the {ledger}: version\u{a0}{}, {}", record.version, contents(record))
+                format!(
+                    "reads the {ledger}: version\u{a0}{}, {}",
+                    record.version,
+                    contents(record, self.plot)
+                )
             }
-            Some(Value::Record(record)) => format!("reads the {ledger}{shows}: {}", contents(record)),
+            Some(Value::Record(record)) => {
+                format!("reads the {ledger}{shows}: {}", contents(record, self.plot))
+            }
             Some(Value::Charged(charged)) if charged.debits.is_empty() => {
                 format!("checks{shows} whether {job}\u{a0}{} is {done}: no", charged.invoice)
             }
@@ -157,7 +164,8 @@ impl Narrator<'_> {
         }
         let (text, debit) = match &apply.value {
             Some(Value::Write(write)) => {
-                let record = format!("balance {}, {}", money(booking.balance), debits(&write.debits));
+                let record =
+                    format!("balance {}, {}", money(booking.balance), self.plot.listed(&write.debits));
                 let what = debits(&[write.debit.id]);
                 let text = match self.plot.commits_at(apply.hold, entry.time_ns) {
                     true => format!("commits {what}, which also releases the lock: {record}"),
@@ -205,7 +213,7 @@ impl Narrator<'_> {
             status.token.is_some_and(|older| older < number)
                 && (status.believes || (status.is_in_flight() && status.learnt.is_none()))
         };
-        self.state.grant_states().any(|status| may_come(&status)).then_some(number)
+        self.state.open_grants().any(|status| may_come(&status)).then_some(number)
     }
 
     /// Reports an acknowledgement, unless the write was routine and the response prompt.
@@ -239,7 +247,7 @@ impl Narrator<'_> {
 
     pub(in crate::story) fn on_recover(&mut self, entry: &Entry, recover: &Recover) {
         let bar = recover.bar.map(|bar| format!(" with highest {}", token(bar))).unwrap_or_default();
-        let text = format!("recovers from a crash{bar}: {}", contents(&recover.record));
+        let text = format!("recovers from a crash{bar}: {}", contents(&recover.record, self.plot));
         let forgot = self
             .state
             .highest_tokens
@@ -259,10 +267,10 @@ impl Narrator<'_> {
 }
 
 /// Formats a record's balance and debits.
-fn contents(record: &Record) -> String {
+fn contents(record: &Record, plot: &Plot<'_>) -> String {
     let balance = money(i128::from(record.balance));
     match record.debits.as_slice() {
         [] => format!("balance {balance}, no debits"),
-        ids => format!("balance {balance}, {}", debits(ids)),
+        ids => format!("balance {balance}, {}", plot.listed(ids)),
     }
 }

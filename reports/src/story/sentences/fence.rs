@@ -17,7 +17,11 @@ impl Narrator<'_> {
         let reason = self.reason_to_accept(apply, newer);
         let record = match &apply.value {
             Some(Value::Write(write)) => {
-                format!(". The record is now: balance {}, {}", money(booking.balance), debits(&write.debits))
+                format!(
+                    ". The record is now: balance {}, {}",
+                    money(booking.balance),
+                    self.plot.listed(&write.debits)
+                )
             }
             Some(Value::Charge(_)) => format!(". The balance is now {}", money(booking.balance)),
             _ => String::new(),

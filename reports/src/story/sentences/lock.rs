@@ -142,9 +142,10 @@ impl Narrator<'_> {
     /// Returns a note if the grant's token is duplicated or out of grant order.
     fn token_disorder(&self, hold: Option<Hold>) -> Option<String> {
         let number = self.state.of(hold).token?;
-        let tokens = |are_later| self.state.others(hold, are_later).filter_map(|other| other.token);
-        let (highest, is_latest) = (tokens(false).max(), self.state.successor(hold).is_none());
-        let lowest = if is_latest { None } else { tokens(true).min() };
+        let later = self.state.others(hold, true).filter_map(|other| other.token);
+        let (highest, is_latest) =
+            (self.state.highest_token_before(hold), self.state.successor(hold).is_none());
+        let lowest = if is_latest { None } else { later.min() };
         match (highest, lowest) {
             (Some(before), _) if before == number => {
                 Some(format!("an earlier grant also had {}: a fence cannot order them", token(before)))

@@ -13,7 +13,7 @@ use thiserror::Error;
 pub struct StoredHistory {
     /// The first line of the file.
     pub header: Header,
-    /// The remaining lines.
+    /// The remaining lines. Long lists of debits stay [abbreviated](fencepost_checker::history::compact).
     pub entries: Vec<Entry>,
     /// The current checker's analysis of the history.
     pub analysis: Analysis,
@@ -36,7 +36,8 @@ impl StoredHistory {
         let fail = |cause: String| StoredHistoryError { path: path.to_owned(), cause };
         // Git may convert line endings on checkout. The digest covers the original bytes.
         let text = fs::read_to_string(path).map_err(|error| fail(error.to_string()))?.replace("\r\n", "\n");
-        let (header, entries) = jsonl::read(text.as_bytes()).map_err(|error| fail(error.to_string()))?;
+        let (header, entries) =
+            jsonl::read_compact(text.as_bytes()).map_err(|error| fail(error.to_string()))?;
         let found = Digest::of(text.as_bytes());
         if found != expected {
             let (found, expected) = (found.short(), expected.short());

@@ -131,7 +131,8 @@ impl Backend {
         }
         let pending_update = self.with(|it| it.pending_update.take());
         if let Some(pending_update) = &pending_update {
-            self.exit_on_error(self.database.wal.insert(&Record::Ledger(pending_update.state.clone()))).await;
+            self.exit_on_error(self.database.wal.insert(&Record::Ledger(pending_update.changes.clone())))
+                .await;
         }
         let must_flush = !rows.is_empty() || pending_update.is_some() || self.with(|it| it.has_logged);
         let interrupted = if must_flush { self.make_durable().await } else { Ok(()) };

@@ -118,14 +118,14 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
     }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(error) => {
-            // Help, version and a closed pipe are not errors.
-            let write_failed = error.print().is_err_and(|error| error.kind() != ErrorKind::BrokenPipe);
-            return ExitCode::from(if error.use_stderr() || write_failed {
-                Exit::BadInput.code()
-            } else {
-                0
-            });
+        // A usage error quotes the arguments.
+        Err(error) if error.use_stderr() => {
+            Screen::new(ColorMode::Auto, false).error(error.render().to_string().trim_end());
+            return ExitCode::from(Exit::BadInput.code());
+        }
+        Err(help) => {
+            let write_failed = help.print().is_err_and(|error| error.kind() != ErrorKind::BrokenPipe);
+            return ExitCode::from(if write_failed { Exit::BadInput.code() } else { 0 });
         }
     };
     let threads = cli.common.threads();

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use fencepost_scenarios::escape;
 use fencepost_scenarios::suite::{Report, Status};
 
 use crate::numbers::grouped;
@@ -29,7 +30,7 @@ pub fn summary(report: &Report) -> String {
                 for (message, replay) in problems(verdict, &report.program) {
                     let _ = writeln!(details, "- **{name}**: {}", escape_markdown(&message));
                     details.extend(
-                        replay.map(|command| format!("\n  ```sh\n  {}\n  ```\n", one_line(&command))),
+                        replay.map(|command| format!("\n  ```sh\n  {}\n  ```\n", escape::name(&command))),
                     );
                 }
             }
@@ -102,11 +103,11 @@ fn escape_markdown(text: &str) -> String {
 }
 
 fn one_line(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
+    escape::name(&text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 fn escape_message(text: &str) -> String {
-    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    escape::terminal(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 fn escape_property(text: &str) -> String {

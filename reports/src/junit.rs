@@ -9,7 +9,7 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Property;
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::suite::{Outcome, Report, Trouble, Verdict};
-use fencepost_scenarios::{RowResult, fence_name};
+use fencepost_scenarios::{RowResult, escape, fence_name};
 use quick_junit::{
     NonSuccessKind, Property as JunitProperty, SerializeError, TestCase, TestCaseStatus, TestSuite,
 };
@@ -22,7 +22,7 @@ pub fn junit(report: &Report) -> Result<String, SerializeError> {
     let mut document = quick_junit::Report::new("fencepost suite");
     document.set_time(report.outcomes.iter().map(|it| it.took).sum::<Duration>());
     document.add_test_suites(report.outcomes.iter().map(|it| test_suite(it, &report.program)));
-    document.to_string()
+    Ok(escape::document(&document.to_string()?))
 }
 
 fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {

@@ -58,7 +58,7 @@ pub use definition::{expectation, keys, parameters, selection};
 pub use execution::{judge, obstacle, runner, second};
 pub use file::{builtin, folder, settings, vary};
 pub use output::{command_line, json, saved, whole_file};
-pub use syntax::{bound, nearest, quantity};
+pub use syntax::{bound, escape, nearest, quantity};
 
 pub use definition::expectation::{Check, Expectation};
 pub use definition::explanation::{Counterexample, Explanation};

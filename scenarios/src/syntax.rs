@@ -2,6 +2,7 @@
 
 pub mod bound;
 pub(crate) mod distinct;
+pub mod escape;
 pub(crate) mod lock_names;
 pub mod nearest;
 pub mod quantity;

@@ -10,7 +10,7 @@ use super::screen::Screen;
 pub(super) fn completions(mut cli: Command, shell: Shell, screen: &mut Screen) -> anyhow::Result<u8> {
     let (name, mut script) = (cli.get_name().to_owned(), Vec::new());
     clap_complete::generate(shell, &mut cli, name, &mut script);
-    screen.print(&String::from_utf8(script)?)?;
+    screen.print_verbatim(&String::from_utf8(script)?)?;
     Ok(0)
 }
 
@@ -24,6 +24,6 @@ pub(super) fn man(mut cli: Command, name: Option<&str>, screen: &mut Screen) -> 
     };
     let mut page = Vec::new();
     Man::new(command.clone()).render(&mut page)?;
-    screen.print(&String::from_utf8(page)?)?;
+    screen.print_verbatim(&String::from_utf8(page)?)?;
     Ok(0)
 }

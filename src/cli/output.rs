@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use fencepost_scenarios::{Exit, whole_file};
+use fencepost_scenarios::{Exit, escape, whole_file};
 
 use super::screen::{ClosedPipe, Screen};
 
@@ -56,7 +56,9 @@ impl Output {
         let written = match &self.target {
             Target::InsteadOfText => return screen.print(text),
             Target::Stdout => screen.print(text),
-            Target::Stderr => io::stderr().write_all(text.as_bytes()).map_err(Into::into),
+            Target::Stderr => {
+                io::stderr().write_all(escape::terminal(text, false).as_bytes()).map_err(Into::into)
+            }
             Target::File(path) => {
                 whole_file::write(path, |file| file.write_all(text.as_bytes())).map_err(Into::into)
             }
@@ -77,7 +79,7 @@ impl Output {
 
     /// Writes an HTML page and prints its path to stderr.
     pub(super) fn write_page(&self, page: &str, screen: &mut Screen) -> anyhow::Result<()> {
-        self.write(page, screen)?;
+        self.write(&escape::document(page), screen)?;
         screen.note(&format!("wrote {self}"));
         Ok(())
     }

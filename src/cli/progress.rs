@@ -7,6 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use fencepost_reports::terminal::pace::{self, Pace, Work};
+use fencepost_scenarios::escape;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;
@@ -92,7 +93,7 @@ fn reporter(mut pace: Pace, bar: &ProgressBar) -> Option<(Sender<()>, JoinHandle
             };
             if let Some(message) = message {
                 // A closed stderr cannot be reported.
-                let _ = bar.suspend(|| writeln!(io::stderr(), "{message}"));
+                let _ = bar.suspend(|| writeln!(io::stderr(), "{}", escape::terminal(&message, false)));
             }
         }
     };

@@ -7,6 +7,7 @@ use clap::ValueEnum;
 use fencepost_reports::terminal::pace::Work;
 
 use fencepost_scenarios::command_line::Program;
+use fencepost_scenarios::escape;
 
 use super::program;
 use super::progress::Progress;
@@ -69,8 +70,13 @@ impl Screen {
         }
     }
 
-    /// Writes to stdout and flushes. Fails with [`ClosedPipe`] if the reader has closed it.
+    /// Writes to stdout, with control characters and CI commands escaped.
     pub(super) fn print(&mut self, text: &str) -> anyhow::Result<()> {
+        self.print_verbatim(&escape::terminal(text, self.colour))
+    }
+
+    /// Writes to stdout and flushes. Fails with [`ClosedPipe`] if the reader has closed it.
+    pub(super) fn print_verbatim(&mut self, text: &str) -> anyhow::Result<()> {
         let mut stdout = io::stdout().lock();
         match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
             Ok(()) => Ok(()),
@@ -85,19 +91,19 @@ impl Screen {
         let message = message.replace("`fencepost ", &format!("`{} ", self.program));
         let label = if self.error_colour { "\u{1b}[1;31merror\u{1b}[0m" } else { "error" };
         // Rendered diagnostics already have a label.
-        let text = if message.trim_start().starts_with("error") {
+        let text = if anstream::adapter::strip_str(&message).to_string().trim_start().starts_with("error") {
             format!("{message}\n")
         } else {
             format!("{label}: {message}\n")
         };
         // A closed stderr cannot be reported.
-        let _ = io::stderr().write_all(text.as_bytes());
+        let _ = io::stderr().write_all(escape::terminal(&text, self.error_colour).as_bytes());
     }
 
     /// Prints a note to stderr, unless `--quiet` is set.
     pub(super) fn note(&self, message: &str) {
         if !self.quiet {
-            let _ = writeln!(io::stderr(), "{message}");
+            let _ = writeln!(io::stderr(), "{}", escape::terminal(message, false));
         }
     }
 

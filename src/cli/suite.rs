@@ -87,7 +87,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 
 /// Prints the annotations and appends to the step summary.
 fn write_github(report: &Report, screen: &mut Screen) -> anyhow::Result<()> {
-    screen.print(&annotations(report))?;
+    screen.print_verbatim(&annotations(report))?;
     let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") else {
         screen.note("--github: GITHUB_STEP_SUMMARY is not set, so there is no step to add a summary to");
         return Ok(());

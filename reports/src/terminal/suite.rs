@@ -2,7 +2,7 @@
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::suite::{Outcome, Report, Status, Verdict};
-use fencepost_scenarios::{Example, Row, fence_name};
+use fencepost_scenarios::{Example, Row, escape, fence_name};
 
 use crate::numbers::{grouped, wrapped};
 use crate::terminal::paint::Paint;
@@ -16,7 +16,7 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
         Status::Inconclusive | Status::NotJudged | Status::Unfinished => "----".to_owned(),
         Status::Error => paint.harm("ERROR"),
     };
-    let Ok(verdict) = &outcome.verdict else { return format!("{word} {}\n", outcome.file) };
+    let Ok(verdict) = &outcome.verdict else { return format!("{word} {}\n", escape::name(&outcome.file)) };
     let mut text = format!(
         "{word}{:<space$}{:20} {:>7} runs, digest {}\n",
         "",

@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
+use crate::syntax::escape;
+
 /// The maximum number of problems shown. Later ones usually follow from the first.
 const SHOWN_MAX: usize = 10;
 
@@ -62,7 +64,7 @@ impl ScenarioError {
             problem.at = within(source, problem.at.clone());
         }
         problems.sort_by_key(|problem| problem.at.start);
-        ScenarioError { label: label.to_owned(), source: source.to_owned(), problems }
+        ScenarioError { label: escape::name(label), source: source.to_owned(), problems }
     }
 
     /// Returns the problems in file order. Never empty.

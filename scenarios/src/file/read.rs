@@ -20,6 +20,7 @@ use crate::definition::parameters::Parameters;
 use crate::definition::scenario::{self, Scenario};
 use crate::file::diagnostic::{Problem, ScenarioError};
 use crate::file::read::fault::read as read_faults;
+use crate::syntax::escape;
 use per_lock::Inherited;
 use section::{Reader, Section};
 
@@ -102,7 +103,7 @@ fn document<'t>(
     head::each_row_has_a_fault(reader, &head, &faults);
     let (expectations, bounds) = expectations?;
     Some(Scenario {
-        name: name.to_owned(),
+        name: escape::name(name),
         argument: label.to_owned(),
         title: head.title,
         description: head.description,

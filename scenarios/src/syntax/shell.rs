@@ -1,5 +1,7 @@
 //! Shell conventions.
 
+use super::escape::{is_control, starts_with_inline_command};
+
 /// The file argument that stands for standard input.
 pub const STDIN: &str = "-";
 
@@ -8,6 +10,11 @@ pub(crate) fn quoted(word: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=:,+".contains(&byte);
     if !word.is_empty() && word.bytes().all(plain) {
         word.to_owned()
+    } else if word.char_indices().any(|(at, it)| is_control(it) || starts_with_inline_command(&word[at..])) {
+        // Only dollar-single-quotes can spell these characters without printing them.
+        let spelled =
+            |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("\\{byte:03o}") };
+        format!("$'{}'", word.bytes().map(spelled).collect::<String>())
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
     }

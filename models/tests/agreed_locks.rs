@@ -138,23 +138,16 @@ fn a_resumed_leader_keeps_leading_until_its_renew_deadline() {
     assert_eq!(analysis.counts.double_holders, 1);
 }
 
-/// The lock-delay blocks acquires for 15 s after the holder is lost, unless the leader's clock steps forward.
+/// The session ends at 20 s, and the lock-delay lasts another 15 s.
 #[test]
-fn a_step_of_the_leaders_clock_cuts_the_lock_delay_short() {
-    for (by_s, expected) in [(0, Line::Kept), (20, Line::Broken)] {
+fn a_step_of_the_leaders_clock_does_not_move_the_lock_delay() {
+    for by_s in [20, -20] {
         let mut config = two_clients("consul", 10, 2);
-        // Its session ends at 20 s.
-        config.faults = vec![pause("holder", "before-write", 45)];
-        if by_s > 0 {
-            config.faults.push(after_grant(
-                FaultKind::ClockStep { by_ns: by_s * SECOND },
-                role("leader"),
-                24,
-                60,
-            ));
-        }
+        let step = after_grant(FaultKind::ClockStep { by_ns: by_s * SECOND }, role("leader"), 24, 60);
+        config.faults = vec![pause("holder", "before-write", 45), step];
         let (_, analysis) = judged(&config);
-        assert_eq!((analysis.contract.delay, analysis.contract.exclusion), (expected, Line::Kept));
+        assert_eq!((analysis.contract.delay, analysis.contract.exclusion), (Line::Kept, Line::Kept));
+        assert_eq!(analysis.counts.double_holders, 1, "the next grant precedes the end of the pause");
     }
 }
 

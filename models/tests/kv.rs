@@ -174,7 +174,7 @@ fn configs(variants: &'static [&'static str]) -> impl Strategy<Value = RunConfig
         fence,
         any::<u64>(),
         2_u64..11,
-        faults(),
+        faults(&config(variants[0], &[])),
         prop::option::of(crash),
     )
         .prop_map(|(variant, workload, fence, seed, lease_s, mut faults, crash)| {

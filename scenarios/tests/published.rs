@@ -1,4 +1,4 @@
-//! Reproductions of published experiments: the results are similar, and the documented fix works.
+//! Reproductions of published experiments: the anomaly appears, and the documented fix works.
 
 use fencepost_scenarios::runner::run_seed;
 use fencepost_scenarios::{RowResult, Scenario, Share, builtin, fence_name};
@@ -23,12 +23,21 @@ fn percent(share: Share) -> f64 {
     share.part as f64 * 100.0 / share.whole as f64
 }
 
-/// Jepsen reports about 18 %. One client without keepalives is enough, with no server paused.
+/// Jepsen reports about 18 %. Its parameters reproduce the anomaly but not that rate: the documentation says
+/// "about 10 %".
 #[test]
-fn etcd_3_4_3_loses_about_as_much_as_jepsen_has_published() {
+fn jepsens_parameters_lose_fewer_updates_than_published() {
+    let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
+    let old = lost(&scenario, "etcd-jepsen-3.4.3", "off");
+    assert!((7.0..14.0).contains(&percent(old)), "{old:?}");
+}
+
+/// This is a hypothesis, not Jepsen's experiment, in which every client starts keepalives.
+#[test]
+fn one_client_without_keepalives_loses_updates_without_any_pause() {
     let scenario = jepsen("pause=0s etcd_without_keepalive=1");
     let old = lost(&scenario, "etcd-jepsen-3.4.3", "off");
-    assert!((10.0..30.0).contains(&percent(old)), "{old:?}");
+    assert!(percent(old) > 10.0, "{old:?}");
     let current = lost(&scenario, "etcd-jepsen", "off");
     assert!(current.part > 0 && percent(current) < 5.0, "{current:?}");
 }

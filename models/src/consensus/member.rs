@@ -387,8 +387,9 @@ impl<M: Machine> Member<M> {
     #[doc(alias = "read_index")]
     pub async fn catch_up(&self) {
         let index = loop {
-            let (Proposal { serial: read, .. }, (sender, receiver)) =
-                (self.next_proposal(), oneshot::channel());
+            // A response to an earlier process of this member must not match.
+            let read = self.session.wrapping_add(self.next_proposal().serial);
+            let (sender, receiver) = oneshot::channel();
             self.reads.borrow_mut().insert(read, sender);
             let change = self.changed.next();
             if !self.step(|raft| raft.read(read)) {

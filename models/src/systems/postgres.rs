@@ -149,6 +149,9 @@ const SCHEMA: &[&str] = &[
     "CREATE TABLE lease (id bigint PRIMARY KEY, owner bigint, expires timestamptz, token bigint)",
 ];
 
+/// The statement with which a client tests its session.
+const PING: &str = "SELECT 1";
+
 /// A client request.
 #[derive(Clone, Debug)]
 pub enum Command {
@@ -275,6 +278,10 @@ fn add_node(world: &mut World, name: &str, setup: &Rc<ServerSetup>) -> NodeId {
 async fn serve(node: Node, setup: Rc<ServerSetup>) {
     AIMS.join(&node);
     let database = Database::start(&node, &setup, false);
+    // The previous process may have left commits in the page cache. They must be durable before they are visible.
+    if database.wal.flush().await.is_err() {
+        return node.exit(Some(RESTART));
+    }
     accept_clients(node, database, setup.settings).await;
 }
 

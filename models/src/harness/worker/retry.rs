@@ -4,7 +4,7 @@
 //! - `identical`: resend the same request.
 //! - `recompute`: read again and, unless the job is done, send a new request. Both requests may take effect.
 //!
-//! The worker performs its lease check before every retried write.
+//! The worker performs its lease check before every retried read or write.
 
 use fencepost_checker::history::{JobId, LossReason, RefuseReason, RetryPolicy, Value};
 
@@ -56,6 +56,7 @@ impl Worker {
         change: &mut Value,
     ) -> Option<Result<(), Refusal>> {
         if self.config.retry_writes == RetryPolicy::Recompute {
+            held.check().await.then_some(())?;
             held.begin_anew();
             let steps = self.config.workload.steps;
             let response = match steps.query(false) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use fencepost_checker::history::{By, EndCause, Hold, LockId};
+use fencepost_checker::history::{By, EndCause, Hold, LockId, OpId};
 use serde::{Deserialize, Serialize};
 
 use super::names::{file_name, lock_of};
@@ -28,6 +28,10 @@ pub struct Cell {
     sessions: BTreeMap<SessionId, Duration>,
     /// Locks recently lost to session expiry, as (log index, lock, lock-delay).
     lost: Vec<(u64, LockId, Duration)>,
+    /// The latest acquire or release of each session. The operation ID stands in for the library's call
+    /// number: retries share it, and it is compared only within a session.
+    #[serde(default)]
+    latest_calls: BTreeMap<SessionId, Option<OpId>>,
 }
 
 /// The lock state of a file.
@@ -72,7 +76,7 @@ impl Machine for Cell {
             }
             Command::EndSession(id) => self.end_session(position.index, *id),
             Command::Acquire(name, session, lock_delay, by) => {
-                self.sessions.get(session)?;
+                self.admit(*session, *by)?;
                 let file = self.files.entry(name.clone()).or_default();
                 match file.holder {
                     Some(holder) if holder.session != *session => return None,
@@ -85,7 +89,8 @@ impl Machine for Cell {
                 }
                 Some(file.generation)
             }
-            Command::Release(name, session, _) => {
+            Command::Release(name, session, by) => {
+                self.admit(*session, *by)?;
                 let file = self.files.get_mut(name)?;
                 file.holder.take_if(|holder| holder.session == *session)?;
                 self.held.remove(name);
@@ -96,8 +101,21 @@ impl Machine for Cell {
 }
 
 impl Cell {
+    /// Records a call. Returns `None` if its session has ended or has made a later call.
+    fn admit(&mut self, id: SessionId, call: By) -> Option<()> {
+        self.sessions.get(&id).filter(|_| !self.is_superseded(id, call))?;
+        self.latest_calls.insert(id, call.op);
+        Some(())
+    }
+
+    /// Returns `true` for a delayed copy of a call that the client has since completed by a retry.
+    pub(super) fn is_superseded(&self, id: SessionId, call: By) -> bool {
+        self.latest_calls.get(&id).is_some_and(|latest| call.op < *latest)
+    }
+
     fn end_session(&mut self, index: u64, id: SessionId) -> Option<u64> {
         self.sessions.remove(&id)?;
+        self.latest_calls.remove(&id);
         self.lost.retain(|(at, ..)| *at + 100 > index);
         for (name, file) in &mut self.files {
             if let Some(holder) = file.holder.take_if(|holder| holder.session == id) {

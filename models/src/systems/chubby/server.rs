@@ -129,6 +129,9 @@ impl Server {
             if self.member.state().ttl(id).is_none() {
                 return Response::Expired;
             }
+            if self.member.state().is_superseded(id, header.by()) {
+                return Response::NotYet;
+            }
             if self.check_available(file, id) {
                 let acquire = Command::Acquire(file.clone(), id, delay, header.by());
                 let generation = self.member.propose(acquire).await;

@@ -1,8 +1,9 @@
 //! Lock-delay: after a holder's session fails, its lock is withheld so that its in-flight requests can drain.
 //!
 //! Sources: M. Burrows, "The Chubby lock service", §2.4; `agent/consul/state/delay.go` of hashicorp/consul.
-//! Each server tracks the deadline in memory, on its own wall clock. The deadline is not replicated, and a clock
-//! step moves it. A restart loses it, but replaying the loss from the log starts a new delay.
+//! Each server tracks the deadline in memory, on its monotonic clock: Consul's comments mention wall time, but Go
+//! compares two results of `time.Now()` monotonically. The deadline is not replicated. A restart loses it, but
+//! replaying the loss from the log starts a new delay.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -20,8 +21,8 @@ use crate::systems::cluster::registry::Registry;
 #[derive(Debug)]
 pub(crate) struct LockDelay {
     node: Node,
-    /// The end of each delay, on the wall clock.
-    until_ns: RefCell<BTreeMap<LockId, i64>>,
+    /// The end of each delay, on the monotonic clock.
+    until_ns: RefCell<BTreeMap<LockId, u64>>,
     /// The last log index processed.
     seen: Cell<u64>,
 }
@@ -55,26 +56,26 @@ impl LockDelay {
     pub(crate) fn sync(&self, state: &impl LostLocks) {
         for (index, lock, delay) in state.lost_after(self.seen.get()) {
             self.seen.set(self.seen.get().max(index));
-            let until_ns = self.node.wall_ns().saturating_add(delay.as_nanos() as i64);
+            let until_ns = self.node.monotonic_ns().saturating_add(delay.as_nanos() as u64);
             self.until_ns.borrow_mut().insert(lock, until_ns);
         }
     }
 
     pub(crate) fn is_delayed(&self, lock: LockId) -> bool {
-        self.until_ns.borrow().get(&lock).is_some_and(|until_ns| self.node.wall_ns() < *until_ns)
+        self.until_ns.borrow().get(&lock).is_some_and(|until_ns| self.node.monotonic_ns() < *until_ns)
     }
 
     fn is_any_delayed(&self) -> bool {
-        let now_ns = self.node.wall_ns();
+        let now_ns = self.node.monotonic_ns();
         self.until_ns.borrow().values().any(|until_ns| now_ns < *until_ns)
     }
 
     /// Waits until the earliest active delay ends, or forever if there is none.
     pub(crate) async fn next_end(&self) {
-        let now_ns = self.node.wall_ns();
+        let now_ns = self.node.monotonic_ns();
         let next = self.until_ns.borrow().values().copied().filter(|until_ns| *until_ns > now_ns).min();
         match next {
-            Some(until_ns) => self.node.idle_until_wall(until_ns).await,
+            Some(until_ns) => self.node.idle(Duration::from_nanos(until_ns - now_ns)).await,
             None => std::future::pending().await,
         }
     }

@@ -210,6 +210,10 @@ impl Lock for ConsulLock {
         self.session.id().map(|id| self.clone().monitor_lock(ask.header(), id))
     }
 
+    fn lease(&self, requested: Duration) -> Duration {
+        super::session_ttl(requested)
+    }
+
     fn abandon(&self) {
         self.session.abandon();
     }

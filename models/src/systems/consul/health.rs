@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use fencepost_sim::{Datagrams, Message, Node, NodeId};
 
-use super::catalog::{Catalog, Command, Reason};
+use super::catalog::{Catalog, Command, Reason, SessionId};
 use crate::consensus::Member;
 
 const PORT: &str = "consul-health";
@@ -39,20 +39,20 @@ pub(super) struct Checks {
     port: Datagrams<AreYouWell>,
     /// Time without a response after which a check fails.
     fails_after: Duration,
-    /// Monotonic time of each client's last response, or else of its first probe.
-    last_seen_ns: RefCell<BTreeMap<NodeId, u64>>,
+    /// Monotonic time of the first unanswered probe, for each session and its client.
+    silent_since_ns: RefCell<BTreeMap<(SessionId, NodeId), u64>>,
 }
 
 impl Checks {
     pub(super) fn new(node: &Node, member: &Rc<Member<Catalog>>, fails_after: Duration) -> Rc<Self> {
-        let (node, member, last_seen_ns) = (node.clone(), member.clone(), RefCell::default());
-        Rc::new(Checks { port: node.datagrams(PORT), node, member, fails_after, last_seen_ns })
+        let (node, member, silent_since_ns) = (node.clone(), member.clone(), RefCell::default());
+        Rc::new(Checks { port: node.datagrams(PORT), node, member, fails_after, silent_since_ns })
     }
 
     pub(super) async fn listen(self: Rc<Self>) {
         loop {
             let (client, _) = self.port.recv().await;
-            self.last_seen_ns.borrow_mut().insert(client, self.node.monotonic_ns());
+            self.silent_since_ns.borrow_mut().retain(|(_, probed), _| *probed != client);
         }
     }
 
@@ -60,13 +60,13 @@ impl Checks {
         loop {
             self.node.idle(PROBE_INTERVAL).await;
             if !self.member.standing().leads {
-                self.last_seen_ns.borrow_mut().clear();
+                self.silent_since_ns.borrow_mut().clear();
                 continue;
             }
             let sessions: Vec<_> = self.member.state().checked_sessions().collect();
             for (session, client) in sessions {
                 self.port.send(client, AreYouWell);
-                if self.check_timeout(client) {
+                if self.check_timeout(session, client) {
                     let (member, end) =
                         (self.member.clone(), Command::Invalidate(session, Reason::CheckFailed));
                     self.node.spawn(async move {
@@ -77,9 +77,9 @@ impl Checks {
         }
     }
 
-    fn check_timeout(&self, client: NodeId) -> bool {
+    fn check_timeout(&self, session: SessionId, client: NodeId) -> bool {
         let now_ns = self.node.monotonic_ns();
-        let last_seen_ns = *self.last_seen_ns.borrow_mut().entry(client).or_insert(now_ns);
-        now_ns - last_seen_ns > self.fails_after.as_nanos() as u64
+        let since_ns = *self.silent_since_ns.borrow_mut().entry((session, client)).or_insert(now_ns);
+        Duration::from_nanos(now_ns - since_ns) >= self.fails_after
     }
 }

@@ -11,6 +11,7 @@
 //! deletes its key and revokes the lease. It never checks whether it still holds the lock.
 
 mod lease;
+mod stream;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -108,7 +109,7 @@ pub struct JepsenLock {
     node: Node,
     server: Rc<Endpoints<Request, Response>>,
     /// The library's separate keepalive stream.
-    stream: Rc<Endpoints<Request, Response>>,
+    stream: Rc<stream::Stream>,
     name: Text,
     mutex: Rc<Mutex>,
     waits: WaitPolicy,
@@ -122,7 +123,8 @@ impl JepsenLock {
         let index = node.id().0 - node.lookup("client-1").0;
         let own = [servers[index as usize % servers.len()]];
         let server = Rc::new(Endpoints::new(node, &own, SERVICE, config.timeout));
-        let stream = Rc::new(Endpoints::new(node, &own, SERVICE, lease::max_response_wait(config.lease)));
+        let stream = Endpoints::new(node, &own, SERVICE, lease::max_response_wait(config.lease));
+        let stream = Rc::new(stream::Stream::new(node, stream));
         JepsenLock {
             node: node.clone(),
             name: lock_name(lock),

@@ -158,8 +158,9 @@ impl Server {
             Ok(Err(NotLocked::NoReply(NoReply::Error(why)))) => Response::Refused(why),
             Ok(Err(_)) => Response::TimedOut,
             Err(_) => match mutex.unlock(header, lease).await {
-                Ok(_) => Response::Progress,
-                Err(_) => Response::TimedOut,
+                Ok(true) => Response::Progress,
+                // A missing key may still be created.
+                Ok(false) | Err(_) => Response::TimedOut,
             },
         }
     }

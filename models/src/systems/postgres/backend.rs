@@ -25,7 +25,7 @@ use super::error::{
 use super::locks::{BackendId, LockRequest, Lockable, Scope, Strength};
 use super::settings::Settings;
 use super::sql::{Isolation, Statement, WaitPolicy};
-use super::{Command, Reply, Rows, Value};
+use super::{Command, PING, Reply, Rows, Value};
 use crate::base::rpc::Traced;
 use crate::resources::ledger;
 use transaction::Transaction;
@@ -118,6 +118,11 @@ impl Backend {
         let Settings { statement_timeout, client_connection_check_interval, .. } = *self.settings.borrow();
         self.alarms.set(Alarm::Statement, statement_timeout);
         self.alarms.set(Alarm::Connection, client_connection_check_interval);
+        if let Command::Sql { sql: PING, .. } = traced.request {
+            for what in self.database.locks.held_by(self.id) {
+                self.database.observer.confirmed(what, &traced.header());
+            }
+        }
         let result = match &traced.request {
             Command::Sql { sql, parameters } => self.execute(sql, parameters).await.map(Reply::Rows),
             Command::Ledger(request) => {

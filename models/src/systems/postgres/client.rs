@@ -108,6 +108,10 @@ impl Lock for PostgresLock {
         with!(self, lock => lock.abandon());
     }
 
+    fn has_grace(&self) -> bool {
+        with!(self, lock => lock.has_grace())
+    }
+
     fn is_lost(&self) -> bool {
         with!(self, lock => lock.is_lost())
     }

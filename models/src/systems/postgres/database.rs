@@ -61,6 +61,8 @@ pub(super) struct Database {
     pub(super) standbys: Standbys,
     /// Whether the server is a read-only standby.
     pub(super) is_standby: Cell<bool>,
+    /// WAL that the standby has written but not yet replayed.
+    pub(super) received: RefCell<Vec<u8>>,
     pub(super) prepared: RefCell<AllPrepared>,
     /// The alarms of each session, used to cancel or terminate it.
     pub(super) sessions: RefCell<BTreeMap<BackendId, Rc<Alarms>>>,
@@ -92,6 +94,7 @@ impl Database {
             wal: Wal::of(node),
             standbys: Standbys::default(),
             is_standby: Cell::new(true),
+            received: RefCell::default(),
             prepared: RefCell::default(),
             sessions: RefCell::default(),
             observer: setup.observer.get().expect("the observer is set before the run starts").clone(),
@@ -126,6 +129,7 @@ impl Database {
         if self.is_standby.get() {
             self.wal.insert(&Record::Timeline(self.wal.timeline() + 1))?;
             self.wal.flush().await?;
+            self.redo();
             self.lead();
         }
         Ok(())
@@ -149,8 +153,8 @@ impl Database {
     }
 
     /// Replays WAL received from the primary.
-    pub(super) fn redo(&self, log: &[u8]) {
-        wal::records(log).for_each(|record| self.replay(record));
+    pub(super) fn redo(&self) {
+        wal::records(&self.received.take()).for_each(|record| self.replay(record));
     }
 
     /// Parses a statement and caches the result. Returns `None` on a syntax error.

@@ -8,8 +8,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 
 use futures_channel::oneshot;
-use petgraph::algo::has_path_connecting;
-use petgraph::graphmap::DiGraphMap;
 use serde::{Deserialize, Serialize};
 
 /// The ID of a session's backend.
@@ -202,6 +200,11 @@ impl Locks {
         self.entries.borrow().get(&what).is_some_and(|entry| entry.held.iter().any(|held| held.by == by))
     }
 
+    /// Returns the locks that a session holds in any scope.
+    pub(super) fn held_by(&self, by: BackendId) -> Vec<Lockable> {
+        self.entries.borrow().keys().copied().filter(|what| self.holds(*what, by)).collect()
+    }
+
     fn change<R>(&self, what: Lockable, change: impl FnOnce(&mut Entry) -> R) -> R {
         let mut entries = self.entries.borrow_mut();
         let entry = entries.entry(what).or_default();
@@ -214,20 +217,31 @@ impl Locks {
     }
 
     /// Returns whether `session` is on a cycle in the wait-for graph.
+    ///
+    /// A waiter waits for every conflicting request ahead of it, so a queue has quadratically many edges. The
+    /// search avoids them by scanning each queue only once per lock mode.
     pub(super) fn is_deadlocked(&self, session: BackendId) -> bool {
-        let mut waits_for = DiGraphMap::<BackendId, ()>::new();
-        for entry in self.entries.borrow().values() {
-            for (index, waiter) in entry.queue.iter().enumerate() {
-                let ahead = entry.queue.iter().take(index).map(|other| &other.request);
-                let in_the_way = entry.held.iter().chain(ahead).filter(|other| {
-                    other.by != waiter.request.by && other.strength.conflicts_with(waiter.request.strength)
-                });
-                for other in in_the_way {
-                    waits_for.add_edge(waiter.request.by, other.by, ());
+        let entries = self.entries.borrow();
+        let mut unvisited = BTreeMap::new();
+        for entry in entries.values() {
+            unvisited
+                .extend(entry.queue.iter().enumerate().map(|(index, it)| (it.request.by, (entry, index))));
+        }
+        let mut scanned = BTreeMap::new();
+        let mut stack = Vec::from_iter(unvisited.remove(&session));
+        while let Some((entry, index)) = stack.pop() {
+            let LockRequest { what, by, strength, .. } = entry.queue[index].request;
+            let scanned = scanned.entry((what, strength)).or_insert(0);
+            let ahead = entry.queue.range(index.min(*scanned)..index).map(|other| &other.request);
+            *scanned = index.max(*scanned);
+            let blocks = |other: &&LockRequest| other.by != by && other.strength.conflicts_with(strength);
+            for blocker in entry.held.iter().chain(ahead).filter(blocks) {
+                if blocker.by == session {
+                    return true;
                 }
+                stack.extend(unvisited.remove(&blocker.by));
             }
         }
-        let is_back = |next| has_path_connecting(&waits_for, next, session, None);
-        waits_for.contains_node(session) && waits_for.neighbors(session).any(is_back)
+        false
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct ServerStatus {
     pub(super) position: (u32, usize),
     /// A connected standby, if any.
     pub(super) standby: Option<NodeId>,
+    /// Whether that standby has every acknowledged commit.
+    pub(super) is_in_sync: bool,
 }
 
 impl Message for ControlRequest {}
@@ -89,6 +91,7 @@ impl Member {
             leads: database.as_ref().is_some_and(|it| !it.is_standby.get()),
             position: database.as_ref().map_or((0, 0), position),
             standby: database.as_ref().and_then(|it| it.standbys.connected()),
+            is_in_sync: database.as_ref().is_some_and(|it| it.standbys.is_in_sync()),
         }
     }
 
@@ -104,7 +107,7 @@ impl Member {
                 if database.is_standby.get() {
                     self.promote(&database).await;
                 }
-                database.standbys.set_synchronous(waits_for_standby);
+                database.standbys.set_synchronous(waits_for_standby, database.wal.length());
             }
             // Demotion requires a restart, which ends all sessions.
             (ControlRequest::Follow(_), Some(database)) if !database.is_standby.get() => {

@@ -13,6 +13,9 @@ pub(super) trait Observer {
     /// Called when a session acquires a lock that it did not already hold.
     fn locked(&self, what: Lockable, by: &Traced<()>);
 
+    /// Called for each lock of a session that responds to a ping.
+    fn confirmed(&self, what: Lockable, by: &Traced<()>);
+
     /// Called when a session no longer holds a lock. `by` is the request responsible, or `None` if the
     /// session ended.
     fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>);
@@ -27,6 +30,8 @@ pub(super) trait Observer {
 /// The no-op observer.
 impl Observer for () {
     fn locked(&self, _: Lockable, _: &Traced<()>) {}
+    fn confirmed(&self, _: Lockable, _: &Traced<()>) {}
+
     fn freed(&self, _: Lockable, _: EndCause, _: Option<&Traced<()>>) {}
     fn written(&self, _: RowId, _: Option<&Row>, _: Option<&Traced<()>>) {}
     fn found(&self, _: &BTreeMap<RowId, Row>) {}

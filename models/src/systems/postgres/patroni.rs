@@ -12,8 +12,8 @@
 //! key.
 //!
 //! Sources: patroni.readthedocs.io, `dynamic_configuration`, `replication_modes` and `watchdog`;
-//! `patroni/ha.py` of patroni/patroni. Deviations: the store is a single server that never loses data, and
-//! `maximum_lag_on_failover` is ignored.
+//! `ha.py`, `config.py` and `postgresql/sync.py` of patroni/patroni. Deviations: the store is a single server that
+//! never loses data, and `maximum_lag_on_failover` is ignored.
 
 mod store;
 mod watchdog;
@@ -41,6 +41,9 @@ const REST: &str = "patroni";
 /// `primary_start_timeout`: the time that a leader waits for its own server before resigning.
 const START: Duration = Duration::from_secs(300);
 
+/// The timeout of a request for a peer's status.
+const REST_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// `safety_margin`: the watchdog fires this long before the leader key expires.
 const SAFETY: Duration = Duration::from_secs(5);
 
@@ -59,14 +62,19 @@ pub(super) enum Synchronous {
 pub(super) struct Config {
     /// `ttl`
     pub(super) ttl: Duration,
-    pub(super) synchronous: Synchronous,
+    loop_wait: Duration,
+    retry_timeout: Duration,
+    synchronous: Synchronous,
 }
 
 impl Config {
-    /// Returns `loop_wait` and `retry_timeout`, chosen so that a leader that cannot renew its key steps down
-    /// before it expires.
-    fn third(self) -> Duration {
-        self.ttl / 3
+    /// Adjusts the timeouts as Patroni does. The TTL is at least 20 s. First `loop_wait` and then `retry_timeout`
+    /// are reduced from 10 s until `loop_wait + 2 * retry_timeout <= ttl`.
+    pub(super) fn new(ttl: Duration, synchronous: Synchronous) -> Self {
+        let ttl_s = ttl.as_secs().max(20);
+        let (loop_wait_s, retry_timeout_s) = ((ttl_s - 20).clamp(1, 10), ((ttl_s - 1) / 2).min(10));
+        let [ttl, loop_wait, retry_timeout] = [ttl_s, loop_wait_s, retry_timeout_s].map(Duration::from_secs);
+        Config { ttl, loop_wait, retry_timeout, synchronous }
     }
 }
 
@@ -106,24 +114,24 @@ impl fmt::Debug for Patroni {
 impl Patroni {
     /// Runs a Patroni process.
     pub(super) async fn run(node: Node, config: Config, with: Deployment) {
-        let third = config.third();
+        let Config { loop_wait, retry_timeout, .. } = config;
         let patroni = Patroni {
             node: node.clone(),
             config,
             own: with.server,
-            server: Rpc::new(&node, with.server, CONTROL, third).idly(),
-            others: with.others.iter().map(|it| Rpc::new(&node, *it, REST, third / 5).idly()).collect(),
-            store: Rpc::new(&node, with.store, STORE, third / 3).idly(),
-            watch: Rpc::new(&node, with.store, STORE, third).idly(),
-            watchdog: with.watchdog.map(|it| Rpc::new(&node, it, WATCHDOG, third).idly()),
+            server: Rpc::new(&node, with.server, CONTROL, retry_timeout).idly(),
+            others: with.others.iter().map(|it| Rpc::new(&node, *it, REST, REST_TIMEOUT).idly()).collect(),
+            store: Rpc::new(&node, with.store, STORE, retry_timeout / 3).idly(),
+            watch: Rpc::new(&node, with.store, STORE, loop_wait).idly(),
+            watchdog: with.watchdog.map(|it| Rpc::new(&node, it, WATCHDOG, retry_timeout).idly()),
             leads: Cell::new(false),
             down_since_ns: Cell::new(None),
         };
-        node.spawn(serve_requests(node.clone(), with.server, third / 5));
+        node.spawn(serve_requests(node.clone(), with.server, REST_TIMEOUT));
         loop {
             let leader = patroni.decide().await;
             let news = pin!(patroni.leader_changes(leader));
-            select(news, pin!(node.idle(third))).await;
+            select(news, pin!(node.idle(loop_wait))).await;
         }
     }
 
@@ -169,8 +177,8 @@ impl Patroni {
         }
     }
 
-    /// Configures the primary so that a listed standby has every commit: commits wait for a standby before it
-    /// is listed, and until after it is unlisted.
+    /// Configures the primary so that a listed standby has every commit. A standby is listed once commits wait for
+    /// it and it has caught up, and is unlisted before they stop waiting.
     async fn lead_server(&self, state: &State) -> Result<(), NoReply> {
         let standby = self.server.call(ControlRequest::Status).await?.reply.standby;
         let waits_for_standby = match self.config.synchronous {
@@ -178,14 +186,13 @@ impl Patroni {
             Synchronous::On => standby.is_some(),
             Synchronous::Strict => true,
         };
-        let complete: Vec<NodeId> = [Some(self.own), standby].into_iter().flatten().collect();
-        let has_changed = self.config.synchronous != Synchronous::Off && state.complete != complete;
-        if has_changed && standby.is_none() {
-            self.store.call(Request::Complete(complete.clone())).await?;
+        let listed = standby.filter(|standby| state.complete.contains(standby));
+        if self.config.synchronous != Synchronous::Off && listed.is_none() && state.complete != [self.own] {
+            self.store.call(Request::Complete(vec![self.own])).await?;
         }
-        self.server.call(ControlRequest::Lead { waits_for_standby }).await?;
-        if has_changed && standby.is_some() {
-            self.store.call(Request::Complete(complete)).await?;
+        let status = self.server.call(ControlRequest::Lead { waits_for_standby }).await?.reply;
+        if let Some(standby) = status.standby.filter(|_| status.is_in_sync && listed.is_none()) {
+            self.store.call(Request::Complete(vec![self.own, standby])).await?;
         }
         Ok(())
     }
@@ -230,7 +237,7 @@ impl Patroni {
             if let Ok(replied) = self.store.call(request.clone()).await {
                 return Some(replied.reply);
             }
-            if self.node.monotonic_ns() - began_ns >= self.config.third().as_nanos() as u64 {
+            if self.node.monotonic_ns() - began_ns >= self.config.retry_timeout.as_nanos() as u64 {
                 return None;
             }
             self.node.idle(Duration::from_secs(1)).await;
@@ -255,6 +262,24 @@ async fn serve_requests(node: Node, server: NodeId, timeout: Duration) {
             && let Ok(status) = server.call(ControlRequest::Status).await
         {
             peer.send(status.reply);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timeouts_are_adjusted_as_in_patroni() {
+        for (ttl_s, expected_s) in
+            [(10, [20, 1, 9]), (21, [21, 1, 10]), (25, [25, 5, 10]), (90, [90, 10, 10])]
+        {
+            let config = Config::new(Duration::from_secs(ttl_s), Synchronous::Off);
+            assert_eq!(
+                [config.ttl, config.loop_wait, config.retry_timeout],
+                expected_s.map(Duration::from_secs)
+            );
         }
     }
 }

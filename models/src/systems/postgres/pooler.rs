@@ -10,11 +10,13 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_sim::{Connection, Node, NodeId};
 use futures_channel::oneshot;
+use futures_util::future::{Either, select};
 
 use super::{AIMS, Command, Reply, SERVICE};
 use crate::base::rpc::Traced;
@@ -25,6 +27,7 @@ const POOL_SIZE: usize = 20;
 /// `server_idle_timeout`
 const IDLE: Duration = Duration::from_secs(600);
 
+type Client = Connection<Reply, Traced<Command>>;
 type Session = Connection<Traced<Command>, Reply>;
 
 /// The sessions that all clients share.
@@ -36,8 +39,10 @@ struct Pool {
     /// Idle sessions, each with the sequence number of its last use. Reused in LIFO order
     /// (`server_round_robin = 0`).
     idle: RefCell<Vec<(u64, Session)>>,
-    waiting: RefCell<VecDeque<oneshot::Sender<Session>>>,
-    open: Cell<usize>,
+    /// Clients that wait for a slot.
+    waiting: RefCell<VecDeque<oneshot::Sender<()>>>,
+    /// The number of additional clients that can be given a session.
+    free_slots: Cell<usize>,
     uses: Cell<u64>,
 }
 
@@ -51,7 +56,7 @@ pub(super) async fn serve(node: Node, server: NodeId, by_session: bool) {
         by_session,
         idle: RefCell::default(),
         waiting: RefCell::default(),
-        open: Cell::new(0),
+        free_slots: Cell::new(POOL_SIZE),
         uses: Cell::new(0),
     });
     loop {
@@ -61,79 +66,87 @@ pub(super) async fn serve(node: Node, server: NodeId, by_session: bool) {
 }
 
 impl Pool {
-    async fn serve(self: Rc<Self>, client: Connection<Reply, Traced<Command>>) {
-        let mut kept = None;
-        let mut last = None;
+    async fn serve(self: Rc<Self>, client: Client) {
         while let Ok(command) = client.recv().await {
-            last = Some(command.header());
-            let was_in_transaction = kept.as_ref().is_some_and(|(_, in_transaction)| *in_transaction);
-            let is_in_transaction = is_in_transaction(&command.request, was_in_transaction);
-            let session = match kept.take() {
-                Some((session, _)) => session,
-                None => match self.take().await {
-                    Some(session) => session,
-                    None => return,
-                },
-            };
-            session.send(command);
-            let Ok(reply) = session.recv().await else { break };
-            client.send(reply);
-            if is_in_transaction || self.by_session {
-                kept = Some((session, is_in_transaction));
-            } else {
-                self.clone().check_in(session);
-            }
-        }
-        match (kept, last) {
-            (Some((session, false)), Some(header)) => {
-                // `server_reset_query`
-                session.send(header.before(Command::Sql { sql: "DISCARD ALL", parameters: Vec::new() }));
-                if session.recv().await.is_ok() {
-                    self.check_in(session);
-                }
-            }
-            (Some(_), _) => self.open.set(self.open.get() - 1),
-            (None, _) => {}
+            self.take_slot().await;
+            let session = self.relay(&client, command).await;
+            self.free_slot();
+            let Some(session) = session else { return };
+            self.clone().check_in(session);
         }
     }
 
-    async fn take(&self) -> Option<Session> {
-        let is_open = |(_, session): &(u64, Session)| !session.has_ended();
-        while let Some(last) = self.idle.borrow_mut().pop() {
-            if is_open(&last) {
-                return Some(last.1);
+    /// Links a client to a session, and returns the session once other clients may use it. Returns `None` if
+    /// either side disconnects before that, in which case the other is closed too.
+    async fn relay(&self, client: &Client, mut command: Traced<Command>) -> Option<Session> {
+        let session = self.check_out().await?;
+        let mut in_transaction = false;
+        loop {
+            let header = command.header();
+            in_transaction = is_in_transaction(&command.request, in_transaction);
+            session.send(command);
+            match select(pin!(session.recv()), pin!(client.closed())).await {
+                Either::Left((reply, _)) => client.send(reply.ok()?),
+                Either::Right(_) => return None,
             }
-            self.open.set(self.open.get() - 1);
+            if !in_transaction && !self.by_session {
+                return Some(session);
+            }
+            let next = match select(pin!(client.recv()), pin!(session.recv())).await {
+                Either::Left((next, _)) => next,
+                // The only unsolicited message is a fatal error.
+                Either::Right((error, _)) => {
+                    client.send(error.ok()?);
+                    return None;
+                }
+            };
+            command = match next {
+                Ok(next) => next,
+                Err(_) if in_transaction => return None,
+                Err(_) => {
+                    // `server_reset_query`
+                    session.send(header.before(Command::Sql { sql: "DISCARD ALL", parameters: Vec::new() }));
+                    return session.recv().await.is_ok().then_some(session);
+                }
+            };
         }
-        if self.open.get() < POOL_SIZE {
-            self.open.set(self.open.get() + 1);
-            let opened = self.node.connect(self.server, SERVICE).await.ok();
-            if opened.is_none() {
-                self.open.set(self.open.get() - 1);
-            }
-            return opened;
+    }
+
+    async fn take_slot(&self) {
+        if let Some(left) = self.free_slots.get().checked_sub(1) {
+            return self.free_slots.set(left);
         }
         let (sender, receiver) = oneshot::channel();
         self.waiting.borrow_mut().push_back(sender);
-        receiver.await.ok()
+        let _ = receiver.await;
     }
 
-    fn check_in(self: Rc<Self>, mut session: Session) {
-        while let Some(next) = self.waiting.borrow_mut().pop_front() {
-            match next.send(session) {
-                Ok(()) => return,
-                Err(back) => session = back,
+    fn free_slot(&self) {
+        match self.waiting.borrow_mut().pop_front() {
+            Some(next) => {
+                let _ = next.send(());
+            }
+            None => self.free_slots.set(self.free_slots.get() + 1),
+        }
+    }
+
+    async fn check_out(&self) -> Option<Session> {
+        while let Some((_, session)) = self.idle.borrow_mut().pop() {
+            if !session.has_ended() {
+                return Some(session);
             }
         }
+        self.node.connect(self.server, SERVICE).await.ok()
+    }
+
+    fn check_in(self: Rc<Self>, session: Session) {
         self.uses.set(self.uses.get() + 1);
         let use_number = self.uses.get();
         self.idle.borrow_mut().push((use_number, session));
         let node = self.node.clone();
         node.spawn(async move {
             self.node.idle(IDLE).await;
-            let before = self.idle.borrow().len();
             self.idle.borrow_mut().retain(|(number, _)| *number != use_number);
-            self.open.set(self.open.get() - (before - self.idle.borrow().len()));
         });
     }
 }

@@ -153,6 +153,15 @@ impl Observer for Records {
         }
     }
 
+    fn confirmed(&self, what: Lockable, traced: &Traced<()>) {
+        let (server, ttl_ns) = (self.server(), Some(self.ttl_ns));
+        if let (Some(lock), Some(hold)) = (lock_of(what), traced.hold)
+            && self.tenures.owner(server, lock) == Some(hold)
+        {
+            self.tenures.renew(Tenure { server, lock, hold, token: None, ttl_ns, by: traced.by() }, None);
+        }
+    }
+
     fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>) {
         let Some(lock) = lock_of(what) else { return };
         if let Some(hold) = self.tenures.owner(self.server(), lock) {

@@ -33,7 +33,7 @@ const TTL: Setting = Setting::duration(
     Duration::from_secs(30),
     "TTL of Patroni's leader key; a standby can be promoted once it expires",
 )
-.with_detail("`ttl`. `loop_wait` and `retry_timeout` are each a third of it, as in Patroni's defaults.");
+.with_detail("`ttl`. Patroni raises it to at least 20 s, and shortens `loop_wait` (10 s) below 30 s.");
 const SYNCHRONOUS: Setting = Setting::choice(
     "patroni_synchronous_mode",
     &["off", "on", "strict"],
@@ -148,7 +148,7 @@ fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], conf
         "strict" => Synchronous::Strict,
         _ => Synchronous::Off,
     };
-    let patroni_config = Config { ttl: config.settings.duration(&TTL), synchronous };
+    let patroni_config = Config::new(config.settings.duration(&TTL), synchronous);
     let keys = Rc::new(Keys::led_by(servers[0], patroni_config.ttl));
     let store = world.add_node("store", move |node| patroni::serve_store(node, keys.clone()));
     for ((&host, &server), number) in hosts.iter().zip(servers).zip(1..) {

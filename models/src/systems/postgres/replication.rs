@@ -24,6 +24,9 @@ const REPLICATION: &str = "replication";
 /// `wal_receiver_status_interval`
 const STATUS_EVERY: Duration = Duration::from_secs(10);
 
+/// `wal_sender_timeout`: the primary drops a standby that is silent for this long.
+const SENDER_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// `wal_retrieve_retry_interval`
 const RETRY: Duration = Duration::from_secs(5);
 
@@ -64,8 +67,8 @@ impl Message for ToStandby {}
 #[derive(Debug, Default)]
 pub(super) struct Standbys {
     connected: RefCell<BTreeMap<NodeId, Progress>>,
-    /// Whether commits wait for one of them (`synchronous_standby_names`).
-    is_awaited: Cell<bool>,
+    /// The LSN from which commits wait for one of them (`synchronous_standby_names`), or `None` if they do not.
+    awaited_from: Cell<Option<usize>>,
     change: Signal,
 }
 
@@ -75,8 +78,16 @@ impl Standbys {
         self.connected.borrow().keys().next().copied()
     }
 
-    pub(super) fn set_synchronous(&self, is_awaited: bool) {
-        self.is_awaited.set(is_awaited);
+    /// Returns whether commits wait for a standby that also has all earlier commits.
+    pub(super) fn is_in_sync(&self) -> bool {
+        self.awaited_from
+            .get()
+            .is_some_and(|lsn| self.connected.borrow().values().any(|it| it.flushed >= lsn))
+    }
+
+    /// Sets whether commits wait for a standby. `lsn` is the current end of the WAL.
+    pub(super) fn set_synchronous(&self, is_awaited: bool, lsn: usize) {
+        self.awaited_from.set(is_awaited.then(|| self.awaited_from.get().unwrap_or(lsn)));
         self.change.notify_all();
     }
 
@@ -89,7 +100,8 @@ impl Standbys {
             SynchronousCommit::RemoteApply => progress.applied >= lsn,
         };
         let is_local = level <= SynchronousCommit::Local;
-        while !is_local && self.is_awaited.get() && !self.connected.borrow().values().any(has_it) {
+        while !is_local && self.awaited_from.get().is_some() && !self.connected.borrow().values().any(has_it)
+        {
             self.change.next().await;
         }
     }
@@ -100,32 +112,35 @@ pub(super) async fn serve(node: Node, database: Rc<Database>) {
     let listener = node.listen::<ToPrimary, ToStandby>(REPLICATION);
     loop {
         let connection = listener.accept().await;
-        let database = database.clone();
-        node.spawn(async move { database.send_log(connection).await });
+        let (sender, database) = (node.clone(), database.clone());
+        node.spawn(async move { database.send_log(&sender, connection).await });
     }
 }
 
 impl Database {
-    async fn send_log(&self, connection: Connection<ToStandby, ToPrimary>) {
+    async fn send_log(&self, node: &Node, connection: Connection<ToStandby, ToPrimary>) {
         let Ok(ToPrimary::Start { standby, timeline, lsn }) = connection.recv().await else { return };
         let fork = self.wal.end_of(timeline);
         if lsn > fork {
             return connection.send(ToStandby::Fork(fork));
         }
         let mut sent = lsn;
+        let mut silence = pin!(node.idle(SENDER_TIMEOUT));
         loop {
             if let Some(log) = self.wal.flushed_since(sent) {
                 sent += log.len();
                 connection.send(ToStandby::Log(log));
             }
-            match select(pin!(connection.recv()), pin!(self.wal.grows.next())).await {
+            match select(pin!(connection.recv()), select(pin!(self.wal.grows.next()), silence.as_mut())).await
+            {
                 Either::Left((Ok(ToPrimary::Status(progress)), _)) => {
                     self.standbys.connected.borrow_mut().insert(standby, progress);
                     self.standbys.change.notify_all();
                 }
-                Either::Left(_) => break,
-                Either::Right(_) => {}
+                Either::Right((Either::Left(_), _)) => continue,
+                _ => break,
             }
+            silence.set(node.idle(SENDER_TIMEOUT));
         }
         self.standbys.connected.borrow_mut().remove(&standby);
     }
@@ -143,6 +158,8 @@ pub(super) async fn follow(node: Node, database: Rc<Database>, primary: NodeId) 
 
 async fn receive_log(node: &Node, database: &Database, connection: Connection<ToPrimary, ToStandby>) {
     let wal = &database.wal;
+    // An earlier receiver may have been stopped between writing and replaying.
+    flush_and_replay(node, database).await;
     let (standby, timeline, mut lsn) = (node.id(), wal.timeline(), wal.length());
     connection.send(ToPrimary::Start { standby, timeline, lsn });
     let mut progress = Progress { written: lsn, flushed: lsn, applied: lsn };
@@ -160,19 +177,23 @@ async fn receive_log(node: &Node, database: &Database, connection: Connection<To
             ToStandby::Fork(fork) => wal.truncate(*fork).await,
             ToStandby::Log(log) => wal.append(log),
         };
-        let ToStandby::Log(log) = message else {
+        let (ToStandby::Log(log), Ok(())) = (message, written) else {
             node.exit(Some(RESTART));
             return pending().await;
         };
         lsn += log.len();
+        database.received.borrow_mut().extend(log);
         progress.written = lsn;
         connection.send(ToPrimary::Status(progress));
-        if written.is_err() || wal.flush().await.is_err() {
-            node.exit(Some(RESTART));
-            return pending().await;
-        }
-        progress.flushed = lsn;
-        database.redo(&log);
-        progress.applied = lsn;
+        flush_and_replay(node, database).await;
+        (progress.flushed, progress.applied) = (lsn, lsn);
     }
+}
+
+async fn flush_and_replay(node: &Node, database: &Database) {
+    if database.wal.flush().await.is_err() {
+        node.exit(Some(RESTART));
+        return pending().await;
+    }
+    database.redo();
 }

@@ -51,9 +51,15 @@ impl Wal {
         Wal { disk: node.disk(), flushed: Cell::new(0), grows: Signal::default() }
     }
 
-    /// Reads the log up to the first torn record.
+    /// Reads the log up to the first torn record and discards the rest, which would hide later records.
     pub(super) fn load(&self) -> Vec<Record> {
-        records(&self.disk.read(FILE)).collect()
+        let content = self.disk.read(FILE);
+        let records: Vec<Record> = records(&content).collect();
+        let end = content.split_inclusive(|byte| *byte == b'\n').take(records.len()).map(<[u8]>::len).sum();
+        if end < content.len() {
+            self.disk.truncate(FILE, end).expect("shortening a file needs no space");
+        }
+        records
     }
 
     pub(super) fn length(&self) -> usize {

@@ -25,6 +25,14 @@ pub enum Request {
     In(SessionId, Call),
 }
 
+/// A request on one of a client's connections. Each `Connect` starts a new connection.
+#[derive(Clone, Debug)]
+pub(super) struct Packet {
+    /// The connection's sequence number at the client.
+    pub(super) connection: u32,
+    pub(super) request: Request,
+}
+
 /// An operation within a session.
 #[derive(Clone, Debug)]
 pub enum Call {
@@ -72,6 +80,7 @@ pub enum Response {
     ConnectionLoss,
 }
 
+impl Message for Packet {}
 impl Message for Request {}
 
 impl Message for Response {}

@@ -6,13 +6,13 @@
 //! clients for `syncLimit` ticks, during which their sessions can expire.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_sim::{Datagrams, Message, Node};
 
-use super::api::{Call, Request, Response};
+use super::api::{Call, Packet, Request, Response};
 use super::tree::{Command, Origin, Output, SessionId, Tree};
 use super::{SERVICE, TICK};
 use crate::base::rpc::Traced;
@@ -47,6 +47,8 @@ pub(super) struct Server {
     sessions: Datagrams<Touched>,
     ids: Ids,
     touched: RefCell<BTreeSet<SessionId>>,
+    /// The latest connection that each session has established with this process.
+    connections: RefCell<BTreeMap<SessionId, u32>>,
     registry: Rc<Registry>,
 }
 
@@ -67,6 +69,7 @@ impl Server {
             sessions: node.datagrams(PORT),
             ids: Ids::of(node),
             touched: RefCell::default(),
+            connections: RefCell::default(),
             registry: registry.clone(),
         })
     }
@@ -74,10 +77,11 @@ impl Server {
 
 impl RequestHandler for Server {
     type State = Tree;
-    type Request = Request;
+    type Request = Packet;
     type Response = Response;
 
-    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+    async fn handle(self: Rc<Self>, header: Traced<()>, packet: Packet) -> Response {
+        let Packet { connection, request } = packet;
         // A server without a leader rejects all clients.
         if self.member.standing().leader.is_none() {
             return Response::ConnectionLoss;
@@ -86,14 +90,17 @@ impl RequestHandler for Server {
             match request {
                 Request::Connect { session: None, timeout } => {
                     let (id, timeout) = (self.ids.next(), negotiated(timeout));
-                    let server = self.node.id().0;
-                    self.member.propose(Command::CreateSession { id, timeout, server }).await;
+                    self.member.propose(Command::CreateSession { id, timeout, server: connection }).await;
+                    self.establish(id, connection);
                     Response::Session(id, timeout)
                 }
-                Request::Connect { session: Some(id), .. } => self.reconnect(&header, id).await,
+                Request::Connect { session: Some(id), .. } => self.reconnect(&header, id, connection).await,
                 Request::Revalidate(id) => self.revalidate(&header, id).await,
+                Request::In(session, _) if self.connections.borrow().get(&session) != Some(&connection) => {
+                    Response::ConnectionLoss
+                }
                 Request::In(session, call) if self.touch(&header, session) => {
-                    self.call(&header, session, call).await
+                    self.call(&header, Origin { session, server: connection }, call).await
                 }
                 Request::In(..) => Response::Expired,
             }
@@ -116,18 +123,19 @@ impl RequestHandler for Server {
 }
 
 impl Server {
-    /// Moves a session to this server. Writes still in flight through the old server are then rejected, and
+    /// Moves a session to a new connection. Writes still in flight on an old one are then rejected, and
     /// the client reads nothing older than it has already seen.
-    async fn reconnect(&self, header: &Traced<()>, id: SessionId) -> Response {
+    async fn reconnect(&self, header: &Traced<()>, id: SessionId, connection: u32) -> Response {
         let response = match self.revalidate(header, id).await {
             Response::ConnectionLoss => {
-                let request = header.before(Request::Revalidate(id));
+                let request = header.before(Packet { connection, request: Request::Revalidate(id) });
                 forward_to_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request).await
             }
             response => Some(response),
         };
         if let Some(Response::Session(..)) = response {
-            self.member.propose(Command::MoveSession(self.origin(id))).await;
+            self.member.propose(Command::MoveSession(Origin { session: id, server: connection })).await;
+            self.establish(id, connection);
         }
         response.unwrap_or(Response::ConnectionLoss)
     }
@@ -144,8 +152,8 @@ impl Server {
         }
     }
 
-    fn origin(&self, session: SessionId) -> Origin {
-        Origin { session, server: self.node.id().0 }
+    fn establish(&self, session: SessionId, connection: u32) {
+        self.connections.borrow_mut().insert(session, connection);
     }
 
     /// Records activity on a session. Returns `false` if the session is not in the local state.
@@ -178,8 +186,8 @@ impl Server {
         }
     }
 
-    async fn call(&self, header: &Traced<()>, session: SessionId, call: Call) -> Response {
-        let (from, by) = (self.origin(session), header.by());
+    async fn call(&self, header: &Traced<()>, from: Origin, call: Call) -> Response {
+        let by = header.by();
         let change = match call {
             Call::Ping => return Response::Alive,
             Call::Create { directory, protection, token } => {

@@ -37,16 +37,16 @@ pub struct Tree {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Session {
     timeout: Duration,
-    /// The server to which its client is connected.
+    /// The server connection that owns the session.
     server: u32,
 }
 
-/// The session and server that submitted a write.
+/// The session and connection that submitted a write.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Origin {
     /// The session of the client.
     pub session: u64,
-    /// The server that received the request.
+    /// The server connection that carried the request, numbered within the session.
     pub server: u32,
 }
 
@@ -95,10 +95,10 @@ pub enum Command {
         id: u64,
         /// The negotiated session timeout.
         timeout: Duration,
-        /// The server to which its client is connected.
+        /// The server connection that owns the session.
         server: u32,
     },
-    /// `setOwner`: moves a session to another server.
+    /// `setOwner`: moves a session to another connection.
     MoveSession(Origin),
     /// Closes a session and deletes its znodes.
     CloseSession {
@@ -143,7 +143,7 @@ pub enum Output {
     NoNode,
     /// `SessionExpired`.
     SessionExpired,
-    /// `SessionMoved`: the client has reconnected to another server and abandoned this request.
+    /// `SessionMoved`: the client has reconnected and abandoned this request.
     SessionMoved,
     /// A node was created.
     Created(Znode),

@@ -31,10 +31,10 @@ const GRACE_PERIOD: Duration = Duration::from_secs(45);
 #[derive(Debug)]
 pub(super) struct Session {
     node: Node,
+    /// The connection to the master. A *KeepAlive* is always pending on it, even while the session is unused.
     endpoints: Endpoints<Request, Response>,
-    /// The connection on which a *KeepAlive* is always pending, even while the session is unused.
-    keep_alives: Endpoints<Request, Response>,
     lease: Duration,
+    timeout: Duration,
     current: Cell<Option<OpenSession>>,
     /// Whether the session holds a lock.
     is_held: Cell<bool>,
@@ -53,12 +53,11 @@ pub(super) struct OpenSession {
 impl Session {
     pub(super) fn new(node: &Node, servers: &[NodeId], config: &RunConfig) -> Rc<Self> {
         let (current, is_held, changed) = Default::default();
-        let endpoints = || Endpoints::new(node, servers, SERVICE, config.lease + config.timeout);
-        let (endpoints, keep_alives) = (endpoints(), endpoints().idly());
+        let endpoints = Endpoints::new(node, servers, SERVICE, config.lease + config.timeout).idly();
         Rc::new(Session {
             node: node.clone(),
             endpoints,
-            keep_alives,
+            timeout: config.timeout,
             lease: config.lease,
             current,
             is_held,
@@ -93,7 +92,10 @@ impl Session {
             return Ok(open.id);
         }
         self.abandon();
-        let Replied { reply, sent_ns } = self.endpoints.ask(header, Request::OpenSession(self.lease)).await?;
+        // The request is background traffic. This timer outlasts both of its timeouts and keeps the run alive.
+        let opened = self.endpoints.ask(header, Request::OpenSession(self.lease));
+        let opened = self.node.timeout(2 * (self.lease + self.timeout), opened).await;
+        let Replied { reply, sent_ns } = opened.unwrap_or(Err(NoReply::TimedOut))?;
         let Response::Lease(id, _) = reply else { return Err(NoReply::TimedOut) };
         self.current.set(Some(OpenSession { id, since_ns: sent_ns }));
         self.node.spawn(self.clone().keep_alive(id, header.clone()));
@@ -125,7 +127,7 @@ impl Session {
     async fn keep_alive(self: Rc<Self>, id: SessionId, header: Traced<()>) {
         let is_current = || self.current.get().is_some_and(|open| open.id == id);
         while is_current() {
-            match self.keep_alives.ask(&header, Request::KeepAlive(id)).await {
+            match self.endpoints.ask(&header, Request::KeepAlive(id)).await {
                 _ if !is_current() => return,
                 Ok(Replied { reply: Response::Lease(_, held), sent_ns }) => {
                     self.current.set(Some(OpenSession { id, since_ns: sent_ns + held.as_nanos() as u64 }));

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use fencepost_sim::Node;
 
+use super::stream::Stream;
 use crate::base::rpc::{NoReply, Replied, Traced};
 use crate::client::endpoints::Endpoints;
 use crate::consensus::LeaseId;
@@ -31,7 +32,7 @@ pub(super) fn max_response_wait(ttl: Duration) -> Duration {
 #[derive(Debug)]
 pub(super) struct Lease {
     node: Node,
-    stream: Rc<Endpoints<Request, Response>>,
+    stream: Rc<Stream>,
     id: LeaseId,
     ttl: Duration,
     /// Send time of the last acknowledged grant or keepalive.
@@ -49,7 +50,7 @@ impl Lease {
     pub(super) async fn grant(
         node: &Node,
         server: &Endpoints<Request, Response>,
-        stream: &Rc<Endpoints<Request, Response>>,
+        stream: &Rc<Stream>,
         ttl: Duration,
         header: &Traced<()>,
     ) -> Result<Rc<Self>, NoReply> {

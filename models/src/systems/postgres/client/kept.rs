@@ -6,7 +6,9 @@
 //!   stale, because losing the lock also aborts the write.
 //! - An advisory lock has an application-defined integer key, and is scoped to a transaction or a session.
 //!
-//! Neither is a lease. The server releases a failed client's lock only when it detects the failure.
+//! Neither is a lease. The server releases a failed client's lock only when it detects the failure. The
+//! holder's deadline is merely the earliest time at which that can happen. It runs from the grant, because a session
+//! that waits for a lock is not idle. Past the deadline, the holder pings its session before it writes.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -23,7 +25,7 @@ use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, Reque
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::systems::postgres::link::Link;
-use crate::systems::postgres::{Rows, Value, min_session_lifetime};
+use crate::systems::postgres::{PING, POOL_MODE, Rows, Value, min_session_lifetime};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LockKind {
@@ -53,7 +55,7 @@ pub struct KeptLock {
     key: Value,
     kind: LockKind,
     way: PostgresWay,
-    /// A pooler does not track lock owners, so a pooled client decides for itself that it holds the lock.
+    /// Transaction pooling shares a session lock between clients, so each only assumes that the grant is its own.
     decided_by: Decider,
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
@@ -82,13 +84,16 @@ impl KeptLock {
                 Route::Session { link: link.clone(), is_transaction: kind.is_transaction() }
             }
         };
+        let shares_session = has_pooler(config.lock)
+            && !kind.is_transaction()
+            && config.settings.choice(&POOL_MODE) == "transaction";
         KeptLock {
             node: node.clone(),
             link,
             key: key(lock),
             kind,
             way: PostgresWay(route),
-            decided_by: if has_pooler(config.lock) { Decider::Client } else { Decider::Server },
+            decided_by: if shares_session { Decider::Client } else { Decider::Server },
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
             session_lifetime: min_session_lifetime(config),
@@ -107,7 +112,7 @@ impl KeptLock {
             Err(NoReply::Error(_)) => return Ok(None),
             response => response?,
         };
-        if rows.count == 1 && rows.rows[0] != [Value::Bool(false)] {
+        if rows.count == 1 && rows.rows[0][0] != Value::Bool(false) {
             let (token, decided_by, way) = (None, self.decided_by, self.way.clone());
             return Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }));
         }
@@ -117,17 +122,25 @@ impl KeptLock {
         Ok(None)
     }
 
+    /// Returns the earliest monotonic time at which the server can have granted the lock, and its response.
     async fn request_lock(&self, header: &Traced<()>, waits: bool) -> Result<(u64, Rows), NoReply> {
         self.link.open(header).await?;
         if self.kind.is_transaction() {
             self.link.execute(header, "BEGIN", &[]).await?;
         }
         let sql = match (self.kind, waits) {
-            (LockKind::Row, true) => "SELECT id FROM account WHERE id = $1 FOR UPDATE",
+            (LockKind::Row, true) => {
+                "WITH locked AS (SELECT id FROM account WHERE id = $1 FOR UPDATE) \
+                 SELECT id, clock_timestamp() - statement_timestamp() FROM locked"
+            }
             (LockKind::Row, false) => "SELECT id FROM account WHERE id = $1 FOR UPDATE SKIP LOCKED",
-            (LockKind::Transaction, true) => "SELECT pg_advisory_xact_lock($1)",
+            (LockKind::Transaction, true) => {
+                "SELECT pg_advisory_xact_lock($1), clock_timestamp() - statement_timestamp()"
+            }
             (LockKind::Transaction, false) => "SELECT pg_try_advisory_xact_lock($1)",
-            (LockKind::Session | LockKind::SessionAroundTransaction, true) => "SELECT pg_advisory_lock($1)",
+            (LockKind::Session | LockKind::SessionAroundTransaction, true) => {
+                "SELECT pg_advisory_lock($1), clock_timestamp() - statement_timestamp()"
+            }
             (LockKind::Session | LockKind::SessionAroundTransaction, false) => {
                 "SELECT pg_try_advisory_lock($1)"
             }
@@ -135,10 +148,15 @@ impl KeptLock {
         let sent_ns = self.node.monotonic_ns();
         let rows =
             self.link.wait_for(header, sql, std::slice::from_ref(&self.key), self.give_up_after).await?;
+        let waited_ns = match rows.rows.first().map(Vec::as_slice) {
+            Some([_, Value::Interval(waited_ns)]) => u64::try_from(*waited_ns).unwrap_or(0),
+            _ => 0,
+        };
+        let granted_ns = (sent_ns + waited_ns).min(self.node.monotonic_ns());
         if self.kind == LockKind::SessionAroundTransaction {
             self.link.execute(header, "BEGIN", &[]).await?;
         }
-        Ok((sent_ns, rows))
+        Ok((granted_ns, rows))
     }
 
     async fn unlock(&self, header: &Traced<()>) -> Result<bool, NoReply> {
@@ -168,8 +186,14 @@ impl Lock for KeptLock {
         attempts.until(ask, async |ask| self.lock(ask, true).await).await
     }
 
-    async fn renew(&self, _: &RequestContext) -> Result<Renewed, NoReply> {
-        unreachable!("row and advisory locks have no lease to renew")
+    async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
+        let sent_ns = self.node.monotonic_ns();
+        self.link.execute(&ask.header(), PING, &[]).await?;
+        Ok(Renewed::Extended { sent_ns })
+    }
+
+    fn has_grace(&self) -> bool {
+        self.link.is_open()
     }
 
     /// Unlocks a session lock. A transaction lock is released by either commit or rollback.

@@ -46,7 +46,12 @@ impl Conf {
     pub(super) fn load(node: &Node) -> Self {
         let file = String::from_utf8(node.disk().read(FILE)).expect("the configuration is UTF-8");
         let whole = file.rfind('\n').map_or("", |end| &file[..end]);
-        let last = whole.lines().next_back().expect("a Sentinel starts with a configuration");
+        if whole.len() + 1 < file.len() {
+            // A torn line would corrupt the next one.
+            node.disk().truncate(FILE, whole.len() + 1).expect("shortening a file needs no space");
+        }
+        // A failed fsync leaves zeros in place of a line.
+        let last = whole.rsplit(['\n', '\0']).next().expect("a Sentinel starts with a configuration");
         let numbers: Vec<u64> =
             last.split(' ').map(|it| it.parse().expect("configuration fields are integers")).collect();
         let [epoch, vote_epoch, leader, primary, primary_epoch] = numbers[..] else {

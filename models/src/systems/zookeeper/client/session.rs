@@ -5,8 +5,10 @@
 //! - The client pings after a third of the session timeout without a response. After two thirds it reconnects
 //!   to the next server, which revalidates the session with the leader.
 //! - While the client is disconnected, the state is SUSPENDED.
-//! - Only a server can report expiry. If none is reachable for a full session timeout on the *wall* clock,
-//!   Curator reports LOST and opens a new session, although the old one may still be alive.
+//! - Curator reports LOST and opens a new session if a server reports expiry, or after a full session timeout in
+//!   SUSPENDED on the *wall* clock. The old session may still be alive.
+//! - As in ZooKeeper 3.9.3, the client also expires the session itself after four thirds of the timeout without
+//!   contact. A server that merely accepts a connection counts as contact.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -22,7 +24,7 @@ use crate::base::signal::Signal;
 use crate::client::endpoints::Endpoints;
 use crate::harness::config::RunConfig;
 use crate::systems::zookeeper::SERVICE;
-use crate::systems::zookeeper::api::{Call, Request, Response};
+use crate::systems::zookeeper::api::{Call, Packet, Request, Response};
 use crate::systems::zookeeper::server::negotiated;
 use crate::systems::zookeeper::tree::SessionId;
 
@@ -32,7 +34,7 @@ const SPIN_DELAY: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Session {
     node: Node,
-    endpoints: Endpoints<Request, Response>,
+    endpoints: Endpoints<Packet, Response>,
     servers: usize,
     timeout: Duration,
     id: Cell<Option<SessionId>>,
@@ -40,6 +42,10 @@ pub(super) struct Session {
     connected_to: Cell<Option<NodeId>>,
     /// Monotonic send time of the last acknowledged request.
     last_acked_ns: Cell<u64>,
+    /// Monotonic time of the last response or accepted connection.
+    last_heard_ns: Cell<u64>,
+    /// The sequence number of the current connection.
+    connection: Cell<u32>,
     is_suspended: Cell<bool>,
     /// Whether the session holds a lock. The holder's renewals then serve as pings.
     is_held: Cell<bool>,
@@ -75,6 +81,8 @@ impl Session {
             id: Cell::new(None),
             connected_to: Cell::new(None),
             last_acked_ns: Cell::new(0),
+            last_heard_ns: Cell::new(0),
+            connection: Cell::new(0),
             is_suspended: Cell::new(false),
             is_held: Cell::new(false),
             changed: Signal::default(),
@@ -145,6 +153,7 @@ impl Session {
             return Err(NoReply::TimedOut);
         };
         self.id.set(Some(id));
+        self.header.replace(Some(header.clone()));
         self.connected_to.set(Some(self.endpoints.server()));
         self.node.spawn(self.clone().keep_pinging(id));
         self.node.spawn(self.clone().manage_state(id));
@@ -155,6 +164,10 @@ impl Session {
     /// expired.
     async fn reconnect(self: &Rc<Self>, header: &Traced<()>, id: SessionId) -> Result<bool, NoReply> {
         self.header.replace(Some(header.clone()));
+        if Duration::from_nanos(self.node.monotonic_ns() - self.last_heard_ns.get()) >= self.timeout * 4 / 3 {
+            self.abandon();
+            return Err(NoReply::NotSent);
+        }
         let server = self.endpoints.server();
         if self.connected_to.get() == Some(server) {
             return Ok(true);
@@ -166,8 +179,10 @@ impl Session {
     }
 
     async fn send(self: &Rc<Self>, header: &Traced<()>, request: Request) -> Result<Response, NoReply> {
-        let id = self.id.get();
-        let ask = pin!(self.endpoints.ask(header, request));
+        let (id, began_ns) = (self.id.get(), self.node.monotonic_ns());
+        let is_connect = matches!(request, Request::Connect { .. });
+        self.connection.set(self.connection.get() + u32::from(is_connect));
+        let ask = pin!(self.endpoints.ask(header, self.packet(request)));
         let replied = match id {
             None => ask.await,
             // Abandoning a session closes its connection.
@@ -176,6 +191,9 @@ impl Session {
                 Either::Right(_) => return Err(NoReply::Disconnected),
             },
         };
+        if is_connect && replied != Err(NoReply::NotSent) {
+            self.last_heard_ns.set(began_ns);
+        }
         self.set_connected(replied.is_ok());
         let Replied { reply, sent_ns } = replied?;
         match (&reply, id) {
@@ -185,9 +203,15 @@ impl Session {
         Ok(reply)
     }
 
+    fn packet(&self, request: Request) -> Packet {
+        Packet { connection: self.connection.get(), request }
+    }
+
     /// Updates the connection state after a request succeeds or fails.
     fn set_connected(&self, is_connected: bool) {
-        if !is_connected {
+        if is_connected {
+            self.last_heard_ns.set(self.node.monotonic_ns());
+        } else {
             self.connected_to.set(None);
         }
         if self.is_suspended.replace(!is_connected) == is_connected {
@@ -206,7 +230,7 @@ impl Session {
         drop(permit);
         // The call may keep waiting while concurrent pings succeed.
         let sent_ns = self.node.monotonic_ns();
-        let ask = pin!(self.endpoints.wait(header, Request::In(id, call)));
+        let ask = pin!(self.endpoints.wait(header, self.packet(Request::In(id, call))));
         let reply = match select(ask, pin!(self.disconnected(id))).await {
             Either::Left((reply, _)) => reply,
             Either::Right(_) => return Err(NoReply::Disconnected),

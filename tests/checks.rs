@@ -12,6 +12,7 @@ mod determinism;
 mod hints;
 mod interrupted;
 mod json_schema;
+mod libraries;
 mod matrix;
 mod output_files;
 mod overview;

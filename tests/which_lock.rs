@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use fencepost::models::catalogue;
-use fencepost::scenarios::{builtin, parameters};
+use fencepost::scenarios::{builtin, client, parameters};
 
 const PAGE: &str = include_str!("../docs/which-lock.md");
 
@@ -31,6 +31,29 @@ fn locks_exist_and_parameter_values_are_valid() {
         }
     }
     assert!(locks >= 15 && values >= 10, "{locks} {values}");
+}
+
+#[test]
+fn the_library_table_is_up_to_date() {
+    let mut table =
+        "\n| Library | Models | Out of the box | Base lock | Not modelled | Source read |\n".to_owned();
+    table += "|---|---|---|---|---|---|\n";
+    for library in catalogue::libraries() {
+        let catalogue::Library { lock, base, omits, version, source, .. } = library;
+        let behaviour = client::out_of_the_box(library).join(", ");
+        table += &format!(
+            "| `{}` | {} | {behaviour} | `{}` | {omits} | [{version}]({source}) |\n",
+            lock.name, lock.summary, base.name
+        );
+    }
+    let marker = "<!-- libraries -->";
+    let mut parts: Vec<&str> = PAGE.split(marker).collect();
+    if std::env::var_os("FENCEPOST_WRITE_DOCS").is_some() {
+        parts[1] = &table;
+        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/which-lock.md"), parts.join(marker))
+            .unwrap();
+    }
+    assert_eq!(parts[1], table, "run `FENCEPOST_WRITE_DOCS=1 cargo test --test checks which_lock`");
 }
 
 #[test]

@@ -1,6 +1,8 @@
-//! The locks, workloads, fences and policies that a scenario or the command line can name.
+//! The locks, libraries, workloads, fences and policies that a scenario or the command line can name.
 
+pub mod behaviour;
 mod custom;
+mod library;
 
 use std::sync::LazyLock;
 
@@ -14,6 +16,7 @@ pub use crate::compat::catalogue::*;
 pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 pub use custom::{Catalogue, CatalogueError};
+pub use library::{Library, base_lock, libraries, library};
 
 /// The built-in locks, grouped by family, in display order. [`locks`] also returns the installed ones.
 pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
@@ -57,11 +60,15 @@ pub fn canonical_name(name: &str) -> &str {
     ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, canonical)| canonical)
 }
 
-/// Returns the built-in or installed lock with this name or alias.
+/// Returns the built-in or installed lock with this name or alias, or else the [`Library`] of that name.
 pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     let name = canonical_name(name);
     let is_named = |lock: &&lock::LockInfo| lock.name == name;
-    LOCKS.iter().find(is_named).or_else(|| custom::installed().iter().copied().find(is_named))
+    LOCKS
+        .iter()
+        .find(is_named)
+        .or_else(|| custom::installed().iter().copied().find(is_named))
+        .or_else(|| library(name).map(|it| &it.lock))
 }
 
 /// Looks up a workload by name.

@@ -141,6 +141,7 @@ fn a_pause_after_the_elapsed_time_check_admits_a_second_holder() {
 fn a_wall_clock_that_is_set_back_hides_the_pause() {
     let holders = |lock| {
         let mut config = two_clients(lock, 1_000, 800);
+        config.settings.choose(&fencepost_models::catalogue::behaviour::DEADLINE_CHECK, "before-write");
         let when = Trigger::Point { name: "second-look".to_owned(), passing: 1 };
         let step = FaultKind::ClockStep { by_ns: -2 * SECOND };
         let set_back = fault(step, Target::Role("waiter".to_owned()), when, None);

@@ -27,6 +27,7 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     if !overridden.is_empty() {
         lines.push(format!("Overridden: {}.", overridden.join(", ")));
     }
+    lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));
     if results.rows.iter().all(|row| scenario.parameters_of(row.row.lock).clients().high == 1) {
         lines.push("There is only one client, so the lock is never contended.".to_owned());
     }

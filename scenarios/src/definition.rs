@@ -1,6 +1,7 @@
 //! The definition of a scenario: rows, parameters, faults and expectations, and the run that a seed draws from
 //! them.
 
+pub mod client;
 mod draw;
 pub mod expectation;
 pub(crate) mod explanation;

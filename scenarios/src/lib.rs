@@ -54,7 +54,7 @@ mod output;
 mod syntax;
 
 pub use batch::{matrix, suite};
-pub use definition::{expectation, keys, parameters, selection};
+pub use definition::{client, expectation, keys, parameters, selection};
 pub use execution::{judge, obstacle, runner, second};
 pub use file::{builtin, folder, settings, vary};
 pub use output::{command_line, json, saved, whole_file};

@@ -8,7 +8,7 @@ use fencepost_scenarios::fault::kinds::{self, FaultKindInfo};
 use fencepost_scenarios::fault::presets::{self, Preset};
 use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
 use fencepost_scenarios::parameters::{KnownParameter, all_known};
-use fencepost_scenarios::{Scenario, builtin};
+use fencepost_scenarios::{Scenario, builtin, client};
 
 use super::screen::Screen;
 
@@ -25,6 +25,8 @@ enum Category {
     Scenarios,
     /// Locks and their client variants, by system
     Locks,
+    /// Lock libraries, with their behaviour out of the box
+    Libraries,
     /// Fault kinds, targets and triggers for scenario files
     Faults,
     /// Workloads and the fence modes of their resource
@@ -44,6 +46,9 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     }
     if wanted(Category::Locks) {
         locks(&mut listing, headline);
+    }
+    if wanted(Category::Libraries) {
+        libraries(&mut listing);
     }
     if wanted(Category::Fences) {
         let items = WORKLOADS.iter().map(|it| Item::new(it.name, it.summary)).collect();
@@ -93,6 +98,15 @@ fn locks(listing: &mut Listing, headline: &[Scenario]) {
         }
         listing.add(&format!("Lock family {}", family.name), items);
     }
+}
+
+fn libraries(listing: &mut Listing) {
+    let items = catalogue::libraries().iter().map(|library| {
+        let (lock, behaviour) = (library.lock, client::out_of_the_box(library).join(", "));
+        Item::new(lock.name, format!("{}: {behaviour}. Not modelled: {}.", lock.summary, library.omits))
+            .with_facts(format!("version {} of {}", library.version, library.source))
+    });
+    listing.add("Libraries: --library NAME (not on Redis Cluster, ElastiCache or MySQL)", items.collect());
 }
 
 fn faults(listing: &mut Listing) {

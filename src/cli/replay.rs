@@ -41,6 +41,9 @@ pub(super) struct Arguments {
     /// Lock [default: the scenario's first]
     #[arg(long, value_name = "LOCK")]
     lock: Option<String>,
+    /// Library, instead of a lock (see `fencepost list libraries`)
+    #[arg(long, value_name = "LIBRARY", conflicts_with = "lock", value_parser = super::scenario::library)]
+    library: Option<String>,
     /// Fence mode [default: the first in the table]
     #[arg(long, value_name = "FENCE")]
     fence: Option<String>,
@@ -255,6 +258,7 @@ fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
     let given = [
         ("--seed", seed.is_some()),
         ("--lock", lock.is_some()),
+        ("--library", arguments.library.is_some()),
         ("--fence", fence.is_some()),
         ("--workload", workload.is_some()),
         ("--set", !set.is_empty()),
@@ -277,7 +281,7 @@ fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulati
     let list = |given: &Option<String>| given.iter().cloned().collect();
     let seed = arguments.seed.unwrap_or(0);
     let wanted = RowFilter {
-        locks: list(&arguments.lock),
+        locks: arguments.lock.iter().chain(&arguments.library).cloned().collect(),
         fences: list(&arguments.fence),
         workloads: list(&arguments.workload),
         seeds: None,
@@ -296,6 +300,7 @@ fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulati
     if let (Some(lock), [_, _, ..]) = (&arguments.lock, &locks[..]) {
         bail!("--lock {lock} names several locks, but a run uses one: {}", locks.join(", "));
     }
+    super::scenario::print_notes(&scenario.client_notes(&[row.lock]), screen);
     let config = scenario.run_config(row, seed);
     Ok(Simulation { scenario, row, config, digest: None, history: None, is_current: true })
 }

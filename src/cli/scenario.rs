@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use fencepost_checker::digest;
 use fencepost_models::harness::run;
-use fencepost_reports::numbers::grouped;
+use fencepost_reports::numbers::{grouped, wrapped};
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::published::published;
@@ -20,7 +20,8 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
 use fencepost_scenarios::second::{self, EngineComparison};
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Results, Scenario, command_line, json, whole_file};
+use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::{Exit, Results, Scenario, client, command_line, json, whole_file};
 use fencepost_sim::EngineKind;
 
 use super::interrupt;
@@ -82,6 +83,9 @@ struct RowArguments {
     /// Select a lock, or a whole family (`redis*`); repeatable
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
+    /// Select a library as it behaves out of the box (see `fencepost list libraries`); repeatable
+    #[arg(long = "library", value_name = "LIBRARY", value_parser = library)]
+    libraries: Vec<String>,
     /// Select a fence mode; repeatable
     #[arg(long = "fence", value_name = "FENCE")]
     fences: Vec<String>,
@@ -102,7 +106,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let required = arguments.require.iter().map(|text| Requirement::parse(text));
     let required = required.collect::<Result<Vec<_>, _>>()?;
     let selection = Selection::of(&scenario, &wanted(arguments))?;
+    let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
+    scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
     if let Some(flag) = &arguments.vary {
+        check_sweep(&scenario, &selection, flag, screen)?;
         let request = vary::Request { flag, required: &required, csv: arguments.csv.as_deref() };
         return vary::run(&scenario, &selection, &request, threads, screen);
     }
@@ -178,6 +185,47 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         screen.note(&format!("interrupted: showing {runs} of {all} runs"));
     }
     Ok(exit.code())
+}
+
+/// Validates the argument of `--library`, which then serves as a lock name.
+pub(super) fn library(name: &str) -> Result<String, String> {
+    client::library_named(name).map(|library| library.lock.name.to_owned())
+}
+
+/// Checks that the selected rows exist at every value of a sweep, and notes how their clients behave.
+fn check_sweep(
+    scenario: &Scenario,
+    selection: &Selection,
+    flag: &str,
+    screen: &Screen,
+) -> anyhow::Result<()> {
+    let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
+    let mut notes = scenario.library_notes(&locks);
+    for note in &mut notes {
+        note.insert_str(0, "Apart from the sweep, ");
+    }
+    for point in Vary::parse(scenario, flag)?.scenarios(scenario)? {
+        if selection.rows.iter().any(|(row, _)| !point.supports(row.lock, row.fence)) {
+            bail!(
+                "--vary {flag}: some of the fences need tokens\nselect others, as with `--fence off --fence cas`"
+            );
+        }
+        point.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
+        for note in point.setting_notes(&locks) {
+            if !notes.contains(&note) {
+                notes.push(note);
+            }
+        }
+    }
+    print_notes(&notes, screen);
+    Ok(())
+}
+
+/// Prints each note as a paragraph on stderr.
+pub(super) fn print_notes(notes: &[String], screen: &Screen) {
+    for note in notes {
+        screen.note(&wrapped(note, screen.width, "", "  "));
+    }
 }
 
 /// Reruns the scenario on another engine and compares the verdicts.
@@ -281,7 +329,7 @@ pub(super) fn load(name: &str, set: &[String], screen: &Screen) -> anyhow::Resul
 
 fn wanted(arguments: &Arguments) -> RowFilter {
     RowFilter {
-        locks: arguments.rows.locks.clone(),
+        locks: arguments.rows.locks.iter().chain(&arguments.rows.libraries).cloned().collect(),
         fences: arguments.rows.fences.clone(),
         workloads: arguments.rows.workloads.clone(),
         seeds: arguments.seeds,

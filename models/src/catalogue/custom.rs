@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{error, fmt, ptr};
 
-use super::LOCKS;
+use super::{LOCKS, behaviour};
 use crate::base::setting::{Setting, SettingKind};
 use crate::client::lock::{Family, LockInfo};
 
@@ -105,7 +105,8 @@ fn validate(lock: &LockInfo) -> Result<(), CatalogueError> {
         // The prefix keeps settings apart from the parameters of scenarios, such as `lease` and `pause`.
         let rule = "use snake_case with the system as a prefix, as in `redis_fsync`";
         ensure(is_well_formed(name, &['_']) && name.contains('_'), rule)?;
-        ensure(!RESERVED_SETTINGS.contains(&name), "the name is reserved")?;
+        let is_shared = behaviour::SETTINGS.iter().any(|it| it.name == name);
+        ensure(!is_shared && !RESERVED_SETTINGS.contains(&name), "the name is reserved")?;
         ensure(settings[..index].iter().all(|other| other.name != name), "it is declared twice")?;
         let max = match kind {
             SettingKind::Choice(words) => words.len() as i64 - 1,

@@ -32,6 +32,7 @@ pub struct Session<L> {
     renew_every: Option<Duration>,
     check: CheckDepth,
     slip: Option<ClientMisuse>,
+    discards_tokens: bool,
     /// Whether a renewal of any grant has failed.
     has_failed_to_renew: Cell<bool>,
 }
@@ -50,6 +51,8 @@ pub struct Held<L: Lock> {
     wall_deadline_ns: Cell<i64>,
     /// Whether a renewal or the library has reported the lock lost. The worker may not have checked yet.
     not_owner: Cell<bool>,
+    /// Whether the library watches for the loss of the lock.
+    is_monitored: Cell<bool>,
     /// Whether the deadline timer has fired.
     timer_fired: Cell<bool>,
     /// Whether the worker has stopped acting on the lock.
@@ -67,8 +70,9 @@ impl<L: Lock> Session<L> {
             lease: lock.lease(config.lease),
             lock,
             renew_every: config.renew_every(),
-            check: config.lock.check,
-            slip: config.lock.slip,
+            check: config.check(),
+            slip: config.misuse(),
+            discards_tokens: config.discards_tokens(),
             has_failed_to_renew: Cell::new(false),
         })
     }
@@ -140,6 +144,7 @@ impl<L: Lock> Session<L> {
             wall_deadline_ns: Cell::new(self.wall_deadline_ns(grant.sent_ns)),
             grant,
             not_owner: Cell::new(false),
+            is_monitored: Cell::new(false),
             timer_fired: Cell::new(false),
             ended: Cell::new(false),
             waker: RefCell::new(None),
@@ -201,9 +206,9 @@ impl<L: Lock> Held<L> {
         self.hold
     }
 
-    /// Returns the fencing token, or `None` if the service issues none.
+    /// Returns the fencing token, or `None` if the service issues none or the client does not use it.
     pub fn token(&self) -> Option<u64> {
-        self.grant.token
+        self.grant.token.filter(|_| !self.session.discards_tokens)
     }
 
     /// Returns the sequence number that orders requests with the same token.
@@ -295,6 +300,7 @@ impl<L: Lock> Held<L> {
         match outcome {
             Ok(true) => scribe.record(Event::Ok(scribe.completion(&op))),
             Ok(false) => scribe.record_refused(&op, "not the owner"),
+            // Even `NotSent` is indeterminate: it can be the outcome of only the last of several requests.
             Err(no_reply) => scribe.record_unknown(&op, no_reply),
         }
         outcome

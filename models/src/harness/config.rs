@@ -8,6 +8,7 @@ use fencepost_sim::EngineKind;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::base::setting::Settings;
+use crate::catalogue::{Library, behaviour};
 use crate::client::lock::LockInfo;
 use crate::resources::fence::{self, Fence};
 use crate::workload::WorkloadInfo;
@@ -41,7 +42,8 @@ pub struct RunConfig {
     pub jobs: u32,
     /// The lease duration.
     pub lease: Duration,
-    /// The number of renewals per lease duration, for clients that renew.
+    /// The number of renewals per lease duration, for clients that renew. 0 stands for the client's own interval.
+    /// [`renew_every`](Self::renew_every) returns the result.
     pub renewals: u32,
     /// The duration of a job's work.
     pub work: RangeInclusive<Duration>,
@@ -80,14 +82,14 @@ pub struct RunConfig {
     pub turn: Option<Reseed>,
     /// The faults to inject. Results list them in this order.
     pub faults: Vec<Fault>,
-    /// The settings specific to the lock's family.
+    /// The settings of the lock's family, and those of the client's [`behaviour`].
     pub settings: Settings,
     /// The constructor of the ledger's fence: [`fence::fence`], except in tests that inject a broken one.
     pub make_fence: fn(FenceMode) -> Box<dyn Fence>,
 }
 
 impl RunConfig {
-    /// Creates the default configuration, with three clients and no faults.
+    /// Creates the default configuration, with three clients and no faults. A library has its own defaults.
     pub fn new(
         seed: u64,
         lock: &'static LockInfo,
@@ -95,7 +97,7 @@ impl RunConfig {
         fence: FenceMode,
     ) -> Self {
         let (ms, us) = (Duration::from_millis, Duration::from_micros);
-        RunConfig {
+        let mut config = RunConfig {
             engine: EngineKind::Native,
             seed,
             lock,
@@ -104,7 +106,7 @@ impl RunConfig {
             clients: 3,
             jobs: 4,
             lease: Duration::from_secs(10),
-            renewals: 3,
+            renewals: if behaviour::own_renewal_interval(lock).is_some() { 0 } else { 3 },
             work: ms(500)..=ms(4000),
             retry: ms(50)..=ms(150),
             latency: us(100)..=us(300),
@@ -125,7 +127,11 @@ impl RunConfig {
             faults: Vec::new(),
             settings: Settings::default(),
             make_fence: fence::fence,
+        };
+        if let Some(library) = Library::of(lock) {
+            library.apply_defaults(&mut config);
         }
+        config
     }
 
     /// Returns `true` if the schedule has no lying fsync, failing fsync or backup restore.
@@ -134,11 +140,6 @@ impl RunConfig {
             matches!(what, FaultKind::LyingFsync | FaultKind::FailingFsync | FaultKind::RestoreBackup)
         };
         !self.faults.iter().any(|fault| breaks_trust(&fault.what))
-    }
-
-    /// Returns the renewal interval, or `None` if the client does not renew.
-    pub fn renew_every(&self) -> Option<Duration> {
-        self.lock.renews.then(|| self.lease / self.renewals)
     }
 
     /// Returns the timeout of a downstream call: the longest work duration plus the request timeout.

@@ -32,7 +32,9 @@ impl<S: Service> DynService for S {
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
-        Service::declaration(self, lock, config)
+        let declared = Service::declaration(self, lock, config);
+        let tokens = if config.discards_tokens() { history::TokenOrigin::None } else { declared.tokens };
+        history::Lock { tokens, ..declared }
     }
 
     fn on_fault(&self, notice: &FaultEvent) {

@@ -112,7 +112,10 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     world.set_latency(Latency::Uniform(config.latency.clone()));
     let recorder = Recorder::new(world.probe());
     recorder.reserve_for(config.planned_jobs());
-    let config = Rc::new(config.clone());
+    let config = Rc::new(config.for_model());
+    if config.discards_tokens() {
+        recorder.discard_tokens();
+    }
     let service = start(&mut world, &recorder, &config);
     match config.lock.data {
         DataPlacement::Elsewhere => ledger::start(&mut world, &recorder, &config),
@@ -127,7 +130,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         workers.push(history::Worker {
             name: format!("client-{}", client + 1),
             node: NodeId(node.0),
-            check: config.lock.check,
+            check: config.check(),
             renew_every_ns: config.renew_every().map(|every| every.as_nanos() as u64),
             retry: config.retry_writes,
             restart: config.restart,

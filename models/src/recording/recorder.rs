@@ -22,6 +22,7 @@ pub struct Recorder {
     ops: Cell<u64>,
     holds: Cell<u64>,
     debits: Cell<u64>,
+    discards_tokens: Cell<bool>,
 }
 
 impl Recorder {
@@ -33,6 +34,7 @@ impl Recorder {
             ops: Cell::new(0),
             holds: Cell::new(0),
             debits: Cell::new(0),
+            discards_tokens: Cell::new(false),
         })
     }
 
@@ -41,8 +43,18 @@ impl Recorder {
         &self.probe
     }
 
+    /// Omits the service's tokens from the history, because no client uses them.
+    pub(crate) fn discard_tokens(&self) {
+        self.discards_tokens.set(true);
+    }
+
     /// Appends an entry at the current true time.
-    pub fn push(&self, event: Event) {
+    pub fn push(&self, mut event: Event) {
+        if let Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) = &mut event
+            && self.discards_tokens.get()
+        {
+            tenure.token = None;
+        }
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
         entries.push(Entry { index, time_ns: self.probe.now_ns(), event });

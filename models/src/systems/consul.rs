@@ -73,7 +73,7 @@ const MONITOR_RETRY: &str = "consul-monitor-retry";
 
 /// The Consul lock variants.
 pub const LOCKS: &[LockInfo] = &[
-    lock("consul", "api.Lock of Consul's Go client; the token is the key's ModifyIndex"),
+    lock("consul", "Consul's api.Lock, plus a deadline check and the key's ModifyIndex as a token"),
     lock(NO_DELAY, "Consul lock with no lock-delay"),
     lock(
         LOCK_INDEX,

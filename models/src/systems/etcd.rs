@@ -66,12 +66,13 @@ const BATCH: Setting = Setting::count(
 
 const RELEASE: Setting = Setting::choice(
     "etcd_version",
-    &["current", "3.4.3"],
+    &["current", "3.4.3", "3.5.12"],
     "etcd release of the servers and the Go client",
 )
 .with_detail(
     "`3.4.3`: a deposed leader acts as leader after a pause (etcd-io/etcd#15247), a single server responds \
-             before fsync (#14370), and a waiter can acquire with an expired lease (#11456).",
+             before fsync (#14370), and a waiter can acquire with an expired lease (#11456). `3.5.12`, the \
+             last 3.5 release with the first of these bugs, has only that one.",
 );
 
 const FAMILY: Family =
@@ -94,6 +95,8 @@ enum Version {
     /// The release of October 2019. A waiter can acquire with an expired lease. A deposed leader that resumes
     /// from a pause still renews and revokes leases. A single server responds before fsync. Pre-vote is off.
     V3_4_3,
+    /// The last 3.5 release without `ensureLeadership`: a deposed leader still renews and revokes leases.
+    V3_5_12,
     /// A release without the bugs of 3.4.3.
     Current,
     /// Not a real release: the leader commits an entry from an earlier term once a majority has it, as in
@@ -103,8 +106,15 @@ enum Version {
 
 impl Version {
     fn of(config: &RunConfig) -> Self {
-        let is_old = config.settings.choice(&RELEASE) == "3.4.3" || config.lock.name == jepsen::V3_4_3;
-        client::version(config.lock).unwrap_or(if is_old { Version::V3_4_3 } else { Version::Current })
+        client::version(config.lock).unwrap_or(match (config.settings.choice(&RELEASE), config.lock.name) {
+            ("3.4.3", _) | (_, jepsen::V3_4_3) => Version::V3_4_3,
+            ("3.5.12", _) => Version::V3_5_12,
+            _ => Version::Current,
+        })
+    }
+
+    fn confirms_leadership(self) -> bool {
+        !matches!(self, Version::V3_4_3 | Version::V3_5_12)
     }
 
     fn waits(self) -> WaitPolicy {
@@ -114,7 +124,7 @@ impl Version {
     fn rules(self, servers: u64, batch: u64) -> Config {
         let rules = Config { batch: batch as usize, ..RULES };
         match self {
-            Version::Current => rules,
+            Version::Current | Version::V3_5_12 => rules,
             Version::CountsOldTerms => Config { flaw: Some(Flaw::CommitsOldTerms), ..rules },
             // In a larger cluster, a commit waits for a follower's fsync, by which time the leader has synced
             // too.

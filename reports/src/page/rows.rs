@@ -2,6 +2,7 @@
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fence_name};
 
 use crate::claim::Claim;
@@ -66,7 +67,11 @@ pub(super) fn settings(scenario: &Scenario, results: &Results) -> Vec<String> {
 
 fn listed(parameters: &Parameters) -> String {
     let shown = ["clients", "jobs", "lease", "renewals", "work", "latency"];
-    let known = shown.iter().filter_map(|name| parameters.get(name));
+    // The default number of renewals depends on the lock.
+    let known = shown
+        .iter()
+        .filter_map(|name| parameters.get(name))
+        .filter(|it| it.name != "renewals" || it.origin != Origin::Default);
     let own = parameters.iter().filter(|it| it.known().is_none());
     known
         .chain(own)

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use fencepost_models::base::setting::Setting;
-use fencepost_models::catalogue::{RESTARTS, RETRIES};
+use fencepost_models::catalogue::{RESTARTS, RETRIES, behaviour};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::{RngDomain, RngStream};
 
@@ -29,7 +29,9 @@ impl Scenario {
         let mut config = RunConfig::new(seed, row.lock, row.workload, row.fence);
         config.clients = count("clients");
         config.jobs = count("jobs");
-        config.renewals = count("renewals");
+        if parameters.is_given("renewals") {
+            config.renewals = count("renewals");
+        }
         config.lease = duration(once("lease"));
         config.timeout = duration(once("timeout"));
         config.limit = duration(once("limit"));
@@ -47,7 +49,7 @@ impl Scenario {
         config.fsync = durations(parameters.fsync());
         config.drift_ppm = parameters.drift_ppm().low..=parameters.drift_ppm().high;
         config.clock_offset_ns = parameters.clock_offset().low..=parameters.clock_offset().high;
-        for setting in row.lock.family.settings {
+        for setting in row.lock.family.settings.iter().chain(behaviour::SETTINGS) {
             // The settings of a family that is not installed keep their defaults.
             let Some(written) = parameters.get(setting.name).map(|it| it.span) else { continue };
             let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));

@@ -2,6 +2,7 @@
 
 mod known;
 
+use fencepost_models::catalogue::{Library, behaviour};
 use fencepost_models::client::lock::LockInfo;
 use serde::ser::{Serialize, Serializer};
 
@@ -40,6 +41,19 @@ impl Parameter {
 pub(crate) fn literal(kind: Kind, span: Span, written: &str) -> String {
     let is_plain = span.is_single() && matches!(kind, Kind::Count | Kind::Integer);
     if is_plain { span.low.to_string() } else { format!("\"{written}\"") }
+}
+
+/// Returns a library's own defaults, all of which are durations.
+pub(crate) fn library_defaults(library: &Library) -> impl Iterator<Item = (&'static str, Span)> {
+    library.defaults.iter().map(|(name, range)| {
+        (*name, Span { low: range.start().as_nanos() as i64, high: range.end().as_nanos() as i64 })
+    })
+}
+
+/// Returns `true` if a lock or library replaces the general default of a parameter.
+pub(crate) fn has_own_default(lock: &LockInfo, name: &str) -> bool {
+    (name == "renewals" && behaviour::own_renewal_interval(lock).is_some())
+        || Library::of(lock).is_some_and(|library| library.defaults.iter().any(|(it, _)| *it == name))
 }
 
 /// The source of a parameter's value.
@@ -84,6 +98,27 @@ impl Parameters {
             if applies { &mut entries } else { &mut unlisted }.push(parameter);
         }
         Parameters { entries, unlisted }
+    }
+
+    /// Returns a copy in which a library's defaults replace the general ones.
+    pub(crate) fn for_library(&self, library: &'static Library) -> Parameters {
+        let mut parameters = Parameters::completed(self.entries.clone(), &[&library.lock]);
+        for entry in parameters.entries.iter_mut().filter(|it| it.origin == Origin::Default) {
+            if let Some((_, span)) = library_defaults(library).find(|(name, _)| *name == entry.name) {
+                (entry.span, entry.written) = (span, span.written(entry.kind));
+            }
+        }
+        parameters
+    }
+
+    /// Returns `true` if the file or the command line sets a parameter.
+    pub(crate) fn is_given(&self, name: &str) -> bool {
+        self.get(name).is_some_and(|it| it.origin != Origin::Default)
+    }
+
+    /// Formats a parameter as `key=value`.
+    pub(crate) fn flag(&self, name: &str) -> String {
+        format!("{name}={}", self.get(name).map_or("", |it| &it.written))
     }
 
     /// Looks up a predefined or custom parameter.

@@ -1,6 +1,9 @@
 //! A scenario: locks and workloads, faults, and what is expected of them.
 
+use std::sync::OnceLock;
+
 use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::{self, base_lock, behaviour};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
@@ -52,6 +55,8 @@ pub struct Scenario {
     pub(crate) injects: Option<String>,
     /// Each lock is in at most one setup.
     pub(crate) setups: Vec<Setup>,
+    /// The parameters of each library in catalogue order, computed on first use.
+    pub(crate) library_parameters: OnceLock<Vec<Parameters>>,
     pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
     pub(crate) controls: Vec<&'static LockInfo>,
     /// The expectations, in file order.
@@ -87,10 +92,10 @@ impl Seeds {
         Seeds { default, per_lock: Vec::new() }
     }
 
-    /// Returns the number of seeds for a lock.
+    /// Returns the number of seeds for a lock. An unlisted library gets that of its base lock.
     pub fn of(&self, lock: &LockInfo) -> u64 {
-        let listed = self.per_lock.iter().find(|(it, _)| it.name == lock.name);
-        listed.map_or(self.default, |(_, seeds)| *seeds)
+        let listed = |lock: &LockInfo| self.per_lock.iter().find(|(it, _)| it.name == lock.name);
+        listed(lock).or_else(|| listed(base_lock(lock))).map_or(self.default, |(_, seeds)| *seeds)
     }
 }
 
@@ -118,12 +123,20 @@ impl Scenario {
     }
 
     fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
-        self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
+        let own = |lock: &LockInfo| {
+            self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
+        };
+        own(lock).or_else(|| own(base_lock(lock)))
     }
 
-    /// Returns the parameters that a lock runs with.
+    /// Returns the parameters that a lock runs with. A library's defaults apply to those that the scenario does not set.
     pub fn parameters_of(&self, lock: &LockInfo) -> &Parameters {
-        self.setup_of(lock).map_or(&self.parameters, |setup| &setup.parameters)
+        let written =
+            |lock: &LockInfo| self.setup_of(lock).map_or(&self.parameters, |setup| &setup.parameters);
+        let libraries = catalogue::libraries();
+        let Some(index) = libraries.iter().position(|it| it.lock == *lock) else { return written(lock) };
+        let all = || libraries.iter().map(|it| written(&it.lock).for_library(it)).collect();
+        &self.library_parameters.get_or_init(all)[index]
     }
 
     /// Returns the faults scheduled for a lock.
@@ -173,7 +186,24 @@ impl Scenario {
 
     /// Returns the rows, ordered by lock, then workload, then applicable fence mode.
     pub fn rows(&self) -> Vec<Row> {
-        rows(&self.locks, &self.workloads, self.fences.as_deref())
+        self.rows_of(&self.locks, &self.workloads, self.fences.as_deref())
+    }
+
+    /// Returns the rows that these locks, workloads and fences have under the scenario's parameters.
+    pub(crate) fn rows_of(
+        &self,
+        locks: &[&'static LockInfo],
+        workloads: &[&'static WorkloadInfo],
+        fences: Option<&[FenceMode]>,
+    ) -> Vec<Row> {
+        rows(locks, workloads, fences).into_iter().filter(|row| self.supports(row.lock, row.fence)).collect()
+    }
+
+    /// Returns `true` if a fence mode [`applies`] to a lock, and `tokens=off` does not rule it out.
+    pub fn supports(&self, lock: &LockInfo, fence: FenceMode) -> bool {
+        let tokens = self.parameters_of(lock).get(behaviour::TOKENS.name);
+        let is_off = tokens.is_some_and(|it| it.span.written(it.kind) == "off");
+        applies(&LockInfo { tokens: lock.tokens && !is_off, ..*lock }, fence)
     }
 
     /// Returns the expectations that select a row.

@@ -8,7 +8,7 @@ use thiserror::Error;
 use fencepost_checker::history::FenceMode;
 
 use crate::definition::fault::strike::workload_fits;
-use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name, rows};
+use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name};
 use crate::syntax::lock_names;
 use crate::syntax::nearest::did_you_mean;
 
@@ -17,7 +17,7 @@ pub use crate::compat::selection::*;
 /// The row and seed filters from the command line. An empty list means the scenario's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RowFilter {
-    /// Names of locks, or of families with a `*` (`redis*`).
+    /// Names of locks or libraries, or of families with a `*` (`redis*`).
     pub locks: Vec<String>,
     /// Names of fence modes.
     pub fences: Vec<String>,
@@ -104,11 +104,11 @@ impl Selection {
         let locks = locks(scenario, &wanted.locks)?;
         let workloads = workloads(scenario, &wanted.workloads)?;
         let fences = fences(scenario, &wanted.fences)?;
-        let rows = rows(&locks, &workloads, fences.as_deref());
+        let rows = scenario.rows_of(&locks, &workloads, fences.as_deref());
         if rows.is_empty() {
             return Err(SelectionError::Nothing(format!(
                 "fence {} does not apply to lock {} with workload {} ({FENCES_NEED})",
-                wanted.fences.join(", "),
+                names(fences.iter().flatten().map(|fence| fence_name(*fence))),
                 names(locks.iter().map(|it| it.name)),
                 names(workloads.iter().map(|it| it.name)),
             )));

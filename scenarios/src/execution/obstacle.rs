@@ -75,9 +75,9 @@ fn written(duration: Duration) -> String {
 fn work_outlives_lease(config: &RunConfig, output: &RunOutput) -> Option<Obstacle> {
     let gives_up =
         |event: &Event| matches!(event, Event::Cease(it) if it.reason == CeaseReason::DeadlinePassed);
-    let checks_lease = config.lock.check != CheckDepth::None;
+    let checks_lease = config.check() != CheckDepth::None;
     let is_longer = *config.work.end() >= config.lease;
-    if config.lock.renews
+    if config.renew_every().is_some()
         || !checks_lease
         || !is_longer
         || !output.entries.iter().any(|it| gives_up(&it.event))

@@ -105,6 +105,10 @@ fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection)
     for name in names.iter().filter(|name| catalogue::lock(name).is_some_and(is_dropped)) {
         table.remove(name);
     }
+    // A library may have inherited its count from a lock that is now gone.
+    for (row, seeds) in selection.rows.iter().filter(|(row, _)| catalogue::base_lock(row.lock) != row.lock) {
+        table.insert(row.lock.name, toml_edit::value(i64::try_from(*seeds).expect("seeds are below 2^53")));
+    }
 }
 
 /// Removes the expectations that select none of the remaining original rows, and removes unselected names from the

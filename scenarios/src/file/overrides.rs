@@ -6,7 +6,7 @@
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
-use crate::definition::parameters::Parameter;
+use crate::definition::parameters::{Parameter, has_own_default};
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
 use crate::syntax::nearest::did_you_mean;
@@ -100,6 +100,7 @@ impl Scenario {
         self.parameters = read.parameters;
         self.parameters.mark_overridden(&self.overridden);
         self.faults = read.faults;
+        self.library_parameters = Default::default();
         self.setups = read.setups;
         for setup in &mut self.setups {
             setup.parameters.mark_overridden(&self.overridden);
@@ -109,7 +110,12 @@ impl Scenario {
 
     /// Returns `true` if any parameter differs from its value in the file.
     pub fn is_modified(&self) -> bool {
-        !self.parameters.same_values(&self.original) || self.setups != self.original_setups
+        let replaces_own_default = |name: &String| {
+            !self.original.is_given(name) && self.locks.iter().any(|lock| has_own_default(lock, name))
+        };
+        self.overridden.iter().any(replaces_own_default)
+            || !self.parameters.same_values(&self.original)
+            || self.setups != self.original_setups
     }
 
     /// Returns the text of the file with overrides applied. Parsing it yields this scenario.

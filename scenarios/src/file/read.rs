@@ -102,7 +102,7 @@ fn document<'t>(
     let head = head?;
     head::each_row_has_a_fault(reader, &head, &faults);
     let (expectations, bounds) = expectations?;
-    Some(Scenario {
+    let scenario = Scenario {
         name: escape::name(name),
         argument: label.to_owned(),
         title: head.title,
@@ -119,6 +119,7 @@ fn document<'t>(
         injects,
         original_setups: setups.clone(),
         setups,
+        library_parameters: Default::default(),
         explanations: explanations?,
         controls,
         expectations,
@@ -127,5 +128,13 @@ fn document<'t>(
         label: label.to_owned(),
         text: reader.text.to_owned(),
         overridden: Vec::new(),
-    })
+    };
+    if scenario.rows().is_empty() {
+        let at = table.get(keys::FENCES.name).map_or(0..0, |it| it.span());
+        reader.report(
+            Problem::new(at, "every fence checks tokens, but `tokens` is off")
+                .help("add the fence `off` or `cas`"),
+        );
+    }
+    Some(scenario)
 }

@@ -1,5 +1,6 @@
 //! The effective configuration that `--print-config` shows: every value and its origin.
 
+use fencepost_models::catalogue::base_lock;
 use fencepost_models::client::lock::LockInfo;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -7,10 +8,11 @@ use toml::de::{DeTable, DeValue};
 use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::definition::fault::{kinds, presets};
 use crate::definition::keys::{Absent, Key, canonical_name};
-use crate::definition::parameters::{Origin, Parameter, Parameters};
+use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default};
 use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::line_of;
+use crate::syntax::distinct::distinct;
 
 /// A value and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,19 +41,40 @@ impl Scenario {
         let selection = Selection::of(self, wanted)?;
         let file = DeTable::parse(&self.source).expect("the text has already been parsed");
         let file = File { text: &self.source, table: file.get_ref() };
-        let parameters = self.parameters.iter().map(|it| parameter(&file, it)).collect();
+        let locks = distinct(selection.rows.iter().map(|(row, _)| row.lock));
+        let own = locks.iter().flat_map(|lock| own_defaults(self, lock));
+        let general = |it: &Parameter| {
+            let mut setting = parameter(&file, it);
+            // Pasted into a file, this line would override a lock's own default.
+            if it.origin == Origin::Default && locks.iter().any(|lock| has_own_default(lock, &it.name)) {
+                setting.line.insert_str(0, "# ");
+            }
+            setting
+        };
+        let parameters = self.parameters.iter().map(general).chain(own).collect();
         let mut sections = vec![
             Section { heading: "", settings: head(self, &file, wanted, &selection) },
             Section { heading: "[parameters]", settings: parameters },
         ];
         sections.extend(faults(file.text, file.table, "[[faults]]"));
         for (setup, table) in self.setups.iter().zip(tables(file.table, "setups")) {
-            if selection.rows.iter().any(|(row, _)| setup.locks.contains(&row.lock)) {
+            if locks.iter().any(|lock| setup.locks.contains(lock) || setup.locks.contains(&base_lock(lock))) {
                 sections.extend(setup_sections(&File { text: file.text, table }, &setup.parameters));
             }
         }
         Ok(sections)
     }
+}
+
+/// Returns, as comments, the defaults that a lock or library replaces with its own.
+fn own_defaults(scenario: &Scenario, lock: &'static LockInfo) -> Vec<Setting> {
+    let setting = |it: &Parameter| {
+        let [renewal, ..] = scenario.client_behaviour(lock);
+        let value = if it.name == "renewals" { renewal } else { format!("{} = {}", it.name, it.literal()) };
+        Setting::new(format!("# {value}"), format!("default of {}", lock.name))
+    };
+    let is_own = |it: &&Parameter| it.origin == Origin::Default && has_own_default(lock, &it.name);
+    scenario.parameters_of(lock).iter().filter(is_own).map(setting).collect()
 }
 
 fn tables<'t>(parent: &'t DeTable<'t>, key: &str) -> impl Iterator<Item = &'t DeTable<'t>> + use<'t> {
@@ -138,8 +161,8 @@ fn seeds(scenario: &Scenario, selection: &Selection) -> String {
     if selection.rows.iter().all(|(_, seeds)| *seeds == first) {
         return first.to_string();
     }
-    let is_run = |lock: &LockInfo| selection.rows.iter().any(|(row, _)| row.lock == lock);
-    let listed = scenario.seeds.per_lock.iter().filter(|(lock, _)| is_run(lock));
+    let counts = distinct(selection.rows.iter().map(|(row, seeds)| (row.lock, *seeds)));
+    let listed = counts.iter().filter(|(_, seeds)| *seeds != scenario.seeds.default);
     let listed: String = listed.map(|(lock, seeds)| format!(", {} = {seeds}", lock.name)).collect();
     format!("{{ default = {}{listed} }}", scenario.seeds.default)
 }

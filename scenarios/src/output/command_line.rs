@@ -2,9 +2,11 @@
 
 use std::fmt;
 
+use fencepost_models::catalogue;
+
 use crate::definition::explanation::Counterexample;
 use crate::definition::parameters::{self, Origin};
-use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name, rows};
+use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::row::Example;
 use crate::execution::runner::Results;
@@ -68,16 +70,13 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
 
 /// Returns the same command as [`replay`] for a whole run, without the flags that name a default.
 pub fn short_replay(program: &Program, scenario: &Scenario, row: Row, seed: u64) -> String {
-    let default = rows(&[row.lock], &scenario.workloads, scenario.fences.as_deref()).into_iter().next();
+    let default =
+        scenario.rows_of(&[row.lock], &scenario.workloads, scenario.fences.as_deref()).into_iter().next();
     if default != Some(row) {
         return replay(program, scenario, row, Example::of(seed));
     }
-    let (name, lock) = (quoted(&scenario.argument), row.lock.name);
-    format!(
-        "{program} replay {name} --seed {seed} --lock {lock}{}{}",
-        overrides(scenario),
-        from_stdin(scenario)
-    )
+    let (name, lock) = (quoted(&scenario.argument), lock_flag(row.lock.name));
+    format!("{program} replay {name} --seed {seed} {lock}{}{}", overrides(scenario), from_stdin(scenario))
 }
 
 /// Returns the command that runs the rows and seeds of `results` again and writes an HTML report.
@@ -87,12 +86,12 @@ pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> Stri
     let workloads = distinct(ran.iter().map(|row| row.workload));
     let mut flags = String::new();
     if locks != scenario.locks {
-        flags.extend(locks.iter().map(|lock| format!(" --lock {}", lock.name)));
+        flags.extend(locks.iter().map(|lock| format!(" {}", lock_flag(lock.name))));
     }
     if workloads != scenario.workloads {
         flags.extend(workloads.iter().map(|workload| format!(" --workload {}", workload.name)));
     }
-    if ran != rows(&locks, &workloads, scenario.fences.as_deref()) {
+    if ran != scenario.rows_of(&locks, &workloads, scenario.fences.as_deref()) {
         flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_name(row.fence)))));
     }
     if results.first_seed > 0 {
@@ -113,7 +112,7 @@ pub fn counterexample(
 ) -> String {
     let (name, input) =
         example.scenario.as_ref().map_or((&scenario.argument, from_stdin(scenario)), |it| (it, ""));
-    let locks = locks.iter().map(|lock| format!(" --lock {lock}"));
+    let locks = locks.iter().map(|lock| format!(" {}", lock_flag(lock)));
     let flags: String =
         locks.chain(example.settings.iter().map(|it| format!(" --set {}", quoted(it)))).collect();
     format!("{program} scenario {}{flags}{input}", quoted(name))
@@ -130,6 +129,12 @@ pub fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> St
     )
 }
 
+/// Returns the flag that selects a lock or library by name.
+pub fn lock_flag(name: &str) -> String {
+    let is_library = catalogue::lock(name).is_some_and(|lock| catalogue::base_lock(lock) != lock);
+    format!("--{} {name}", if is_library { "library" } else { "lock" })
+}
+
 fn from_stdin(scenario: &Scenario) -> &'static str {
     if scenario.argument == STDIN { " < FILE" } else { "" }
 }
@@ -138,7 +143,7 @@ fn from_stdin(scenario: &Scenario) -> &'static str {
 fn one_row(scenario: &Scenario, row: Row) -> String {
     let Row { lock, fence, workload } = row;
     let (fence, overrides) = (fence_name(fence), overrides(scenario));
-    format!(" --lock {} --fence {fence} --workload {}{overrides}", lock.name, workload.name)
+    format!(" {} --fence {fence} --workload {}{overrides}", lock_flag(lock.name), workload.name)
 }
 
 /// Suggests flags that shorten a run, the most effective first.
@@ -158,7 +163,7 @@ pub fn smaller(scenario: &Scenario, selection: &Selection) -> Vec<String> {
     }
     let first = selection.rows.first().map(|(row, _)| row.lock);
     if let Some(first) = first.filter(|first| selection.rows.iter().any(|(row, _)| row.lock != *first)) {
-        flags.push(format!("--lock {}", first.name));
+        flags.push(lock_flag(first.name));
     }
     flags
 }

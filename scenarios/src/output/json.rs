@@ -196,11 +196,16 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
     let parameters = scenario.parameters_of(row.row.lock);
     let differs = |own: &&Parameter| scenario.parameters.get(&own.name).is_none_or(|it| it.span != own.span);
     let readings = || Measure::ALL.iter().filter_map(|&it| Some((it.name(), row.measure(it)?)));
+    let config = scenario.run_config(row.row, 0);
     RowDocument {
         lock: row.row.lock.name,
         fence: fence_name(row.row.fence),
         workload: row.row.workload.name,
-        client: Client { check: row.row.lock.check, renew: row.row.lock.renews, retry: retry(parameters) },
+        client: Client {
+            check: config.check(),
+            renew: config.renew_every().is_some(),
+            retry: retry(parameters),
+        },
         seeds: row.seeds,
         violating_seeds: row.violating_seeds,
         first_violating_seed: row.first_violating_seed,

@@ -11,7 +11,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::{Digest, jsonl};
-use fencepost_models::catalogue::LOCKS;
+use fencepost_models::catalogue::{self, LOCKS};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::fault::Fault;
@@ -88,7 +88,9 @@ impl From<SavedRun> for RunFile {
     fn from(run: SavedRun) -> Self {
         let SavedRun { schema, version, scenario, lock, fence, workload, seed, faults, digest } = run;
         // The code of an outside lock can change at any time, so no revision describes it.
-        let model_revision = LOCKS.iter().any(|it| it.name == lock).then_some(MODEL_REVISION);
+        let model_revision = catalogue::lock(&lock)
+            .is_some_and(|it| LOCKS.contains(catalogue::base_lock(it)))
+            .then_some(MODEL_REVISION);
         RunFile { schema, version, model_revision, scenario, lock, fence, workload, seed, faults, digest }
     }
 }
@@ -289,11 +291,13 @@ impl SavedRun {
         if self.seed >= SEEDS_MAX {
             return Err(SavedError::Seed { path, seed: self.seed });
         }
-        let row = self.row().ok_or_else(|| SavedError::Row {
-            path: path.clone(),
-            lock: self.lock.clone(),
-            fence: self.fence.clone(),
-            workload: self.workload.clone(),
+        let row = self.row().filter(|row| scenario.supports(row.lock, row.fence)).ok_or_else(|| {
+            SavedError::Row {
+                path: path.clone(),
+                lock: self.lock.clone(),
+                fence: self.fence.clone(),
+                workload: self.workload.clone(),
+            }
         })?;
         let mut config = scenario.run_config(row, self.seed);
         for (index, fault) in self.faults.iter().enumerate() {

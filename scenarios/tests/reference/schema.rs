@@ -3,7 +3,7 @@
 //! It uses only features common to JSON Schema draft 4 and later drafts, because TOML editors support no more.
 
 use fencepost_models::base::aims::NodeCount;
-use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS};
+use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS, libraries};
 use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::bound::Bound;
 use fencepost_scenarios::expectation::{Contract, Party};
@@ -127,7 +127,10 @@ fn value(value: ValueType) -> Value {
 fn names(names: Names) -> Vec<String> {
     let owned = |names: &mut dyn Iterator<Item = &'static str>| names.map(str::to_owned).collect();
     match names {
-        Names::Locks => owned(&mut LOCKS.iter().map(|it| it.name).chain(ALIASES.iter().map(|it| it.0))),
+        Names::Locks => {
+            let libraries = libraries().iter().map(|it| &it.lock).filter(|lock| !LOCKS.contains(lock));
+            owned(&mut LOCKS.iter().chain(libraries).map(|it| it.name).chain(ALIASES.iter().map(|it| it.0)))
+        }
         Names::LocksAndFamilies => {
             let mut all = self::names(Names::Locks);
             for family in

@@ -56,10 +56,14 @@ impl<L: Lock> Held<L> {
             }
             Ok(Renewed::NotOwner) => {
                 session.scribe.record_refused(&op, "not the owner");
-                self.mark_lost();
+                // An application that relies on the monitor never sees the result of a renewal.
+                if session.slip != Some(ClientMisuse::OnlyListens) || !self.is_monitored.get() {
+                    self.mark_lost();
+                }
                 return false;
             }
             Err(no_reply) => {
+                // Even for `NotSent`: in a history, a failed renewal means that the holder learnt of its loss.
                 session.scribe.record_unknown(&op, no_reply);
                 session.has_failed_to_renew.set(true);
                 if matches!(
@@ -78,6 +82,7 @@ impl<L: Lock> Held<L> {
 
     /// Waits for the library's loss notification.
     pub(super) async fn listen(self: Rc<Self>, monitor: impl Future<Output = ()>) {
+        self.is_monitored.set(true);
         monitor.await;
         if !self.ended.get() {
             self.mark_lost();

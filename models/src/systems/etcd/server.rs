@@ -48,9 +48,9 @@ impl Server {
             extend: ELECTION,
             round_up_to: Duration::ZERO,
             // Since 3.5.13 (etcd-io/etcd#15247).
-            is_careful: version != Version::V3_4_3,
+            is_careful: version.confirms_leadership(),
             // Real current releases still have a short window for this just after a pause.
-            passes_on: version == Version::V3_4_3,
+            passes_on: !version.confirms_leadership(),
         };
         Rc::new(Server {
             node: node.clone(),

@@ -105,6 +105,10 @@ pub struct Copies {
 }
 
 impl Copies {
+    /// `INFO`, then `WAIT` for its `connected_slaves`, as one command. The reply holds both results. As in Redisson's
+    /// `syncedEval`, it fails only if replicas are connected and none of them acknowledges.
+    pub(super) const CONNECTED: Copies = Copies::in_memory(u32::MAX);
+
     /// Returns a `WAIT` requirement.
     pub const fn in_memory(replicas: u32) -> Self {
         Copies { on_disk: false, local: 0, replicas }
@@ -117,6 +121,9 @@ impl Copies {
 
     pub(super) fn is_satisfied_by(self, reply: &Reply) -> bool {
         match *reply {
+            Reply::Integers([connected, replicas]) if self == Copies::CONNECTED => {
+                connected == 0 || replicas > 0
+            }
             Reply::Integer(replicas) => replicas >= self.replicas.into(),
             Reply::Integers([local, replicas]) => {
                 local >= self.local.into() && replicas >= self.replicas.into()

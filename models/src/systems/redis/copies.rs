@@ -26,6 +26,8 @@ struct Waiter {
     number: u64,
     client: Peer<Reply>,
     wanted: Copies,
+    /// The number of replicas to wait for, if `wanted` is [`Copies::CONNECTED`].
+    connected: Option<u32>,
     /// The replication offset that replicas must reach. `fed` is the corresponding count of local AOF
     /// changes.
     offset: u64,
@@ -57,8 +59,10 @@ impl Server {
         };
         let replication = self.replication();
         let offset = replication.as_ref().map_or(0, |it| it.offset());
+        let connected =
+            (wanted == Copies::CONNECTED).then(|| replication.as_ref().map_or(0, |it| it.connected()));
         let number = self.waiters.count.replace(self.waiters.count.get() + 1);
-        self.waiters.all.borrow_mut().push(Waiter { number, client, wanted, offset, fed });
+        self.waiters.all.borrow_mut().push(Waiter { number, client, wanted, connected, offset, fed });
         if let Some(replication) = replication {
             replication.request_acks();
         }
@@ -76,16 +80,17 @@ impl Server {
     pub(super) fn unblock_satisfied_waiters(&self) {
         self.unblock_waiters(|it| {
             let (local, replicas) = self.copies(it);
-            local >= it.wanted.local && replicas >= it.wanted.replicas
+            local >= it.wanted.local && replicas >= it.connected.unwrap_or(it.wanted.replicas)
         });
     }
 
     fn unblock_waiters(&self, predicate: impl Fn(&Waiter) -> bool) {
         for waiter in self.waiters.all.borrow_mut().extract_if(.., |it| predicate(it)) {
             let (local, replicas) = self.copies(&waiter);
-            waiter.client.send(match waiter.wanted.on_disk {
-                true => Reply::Integers([local.into(), replicas.into()]),
-                false => Reply::Integer(replicas.into()),
+            waiter.client.send(match waiter.connected {
+                Some(connected) => Reply::Integers([connected.into(), replicas.into()]),
+                None if waiter.wanted.on_disk => Reply::Integers([local.into(), replicas.into()]),
+                None => Reply::Integer(replicas.into()),
             });
         }
     }

@@ -29,6 +29,7 @@ use crate::recording::recorder::Recorder;
 use crate::recording::tenures::Tenures;
 
 const WAIT: &str = "redis-sentinel-wait";
+const WAIT_CONNECTED: &str = "redis-sentinel-wait-connected";
 const WAITAOF: &str = "redis-sentinel-waitaof";
 const STALE: &str = "redis-sentinel-stale";
 
@@ -79,47 +80,20 @@ const FAMILY: Family = Family {
 
 /// The Redis Sentinel locks.
 pub const LOCKS: &[LockInfo] = &[
-    LockInfo {
-        name: "redis-sentinel",
-        family: &FAMILY,
-        summary: "SET NX PX with renewal and Sentinel failover; checks its deadline before each write",
-        tokens: true,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    },
-    LockInfo {
-        name: WAIT,
-        family: &FAMILY,
-        summary: "Sentinel lock that waits until a replica has the grant (WAIT 1)",
-        tokens: true,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    },
-    LockInfo {
-        name: WAITAOF,
-        family: &FAMILY,
-        summary: "Sentinel lock that waits for fsync on the primary and a replica (WAITAOF 1 1)",
-        tokens: true,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    },
-    LockInfo {
-        name: STALE,
-        family: &FAMILY,
-        summary: "Sentinel lock where client-1 hard-codes the initial primary's address",
-        tokens: true,
-        check: CheckDepth::BeforeWrite,
-        renews: true,
-        slip: None,
-        data: DataPlacement::Elsewhere,
-    },
+    lock(
+        "redis-sentinel",
+        "SET NX PX with renewal and Sentinel failover; checks its deadline before each write",
+    ),
+    lock(WAIT, "Sentinel lock that waits until a replica has the grant (WAIT 1)"),
+    lock(WAITAOF, "Sentinel lock that waits for fsync on the primary and a replica (WAITAOF 1 1)"),
+    lock(STALE, "Sentinel lock where client-1 hard-codes the initial primary's address"),
+    lock(WAIT_CONNECTED, "Sentinel lock that waits for a replica only if one is connected, as Redisson does"),
 ];
+
+const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
+    let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Elsewhere);
+    LockInfo { name, family: &FAMILY, summary, tokens: true, check, renews: true, slip: None, data }
+}
 
 /// The fault targets of a Sentinel deployment.
 pub const AIMS: FaultTargets = FaultTargets {
@@ -181,6 +155,7 @@ impl Service for RedisSentinel {
         let client = RedisLock::new(node, &primary, lock, config);
         match config.lock.name {
             WAIT => client.waiting_for(Copies::in_memory(1)),
+            WAIT_CONNECTED => client.waiting_for(Copies::CONNECTED),
             WAITAOF => client.waiting_for(Copies::on_disk(1, 1)),
             _ => client,
         }

@@ -52,6 +52,9 @@ pub(super) trait Replication {
     /// Returns the replication offset.
     fn offset(&self) -> u64;
 
+    /// Returns `connected_slaves`.
+    fn connected(&self) -> u32;
+
     /// Requests an acknowledgement from every replica.
     fn request_acks(&self);
 

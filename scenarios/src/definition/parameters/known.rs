@@ -3,7 +3,7 @@
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use fencepost_models::base::setting::{Setting, SettingKind};
-use fencepost_models::catalogue::{self, RESTARTS, RETRIES};
+use fencepost_models::catalogue::{self, RESTARTS, RETRIES, behaviour};
 use fencepost_models::client::lock::Family;
 
 use crate::syntax::bound::Bound;
@@ -74,6 +74,7 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
         .filter(|family| is_builtin(family))
         .flat_map(|family| family.settings.iter().map(move |setting| of_family(family, setting)));
     let mut known = COMMON.to_vec();
+    known.extend(behaviour::SETTINGS.iter().map(of_setting));
     for parameter in of_families {
         if known.iter().all(|other| other.name != parameter.name) {
             known.push(parameter);
@@ -108,6 +109,10 @@ fn is_builtin(family: &Family) -> bool {
 }
 
 fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {
+    KnownParameter { family: Some(family), ..of_setting(setting) }
+}
+
+fn of_setting(setting: &Setting) -> KnownParameter {
     let kind = match setting.kind {
         SettingKind::Duration => Kind::Duration,
         SettingKind::Count => Kind::Count,
@@ -123,7 +128,7 @@ fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {
         detail: setting.detail,
         allowed: span(setting.allowed),
         drawn: if setting.varies { Drawn::AtEachUse } else { Drawn::OncePerRun },
-        family: Some(family),
+        family: None,
     }
 }
 
@@ -171,8 +176,8 @@ const COMMON: &[KnownParameter] = &[
         kind: Kind::Count,
         default: "3",
         meaning: "number of renewals per lease period",
-        detail: "A renewal is sent every lease / renewals; clients that do not renew (`fencepost list locks`) \
-                 send none.",
+        detail: "A client that renews does so every lease / renewals. Unless this is set, Consul renews at half \
+            of the lease, Kubernetes at 2/15 (2s of 15s), and a library at its own interval.",
         allowed: from(1, 1_000),
         drawn: Drawn::OncePerRun,
         family: None,

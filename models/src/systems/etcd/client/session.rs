@@ -33,6 +33,8 @@ pub(super) struct Session {
     /// The TTL to request.
     ttl_s: u64,
     is_kept_alive: bool,
+    /// The keepalive interval, or `None` for a third of the TTL.
+    interval_ns: Option<i64>,
     uses_wall_clock: bool,
     lease: Cell<Option<Lease>>,
     /// Whether an indeterminate request under this lease may still take effect.
@@ -72,7 +74,8 @@ impl Session {
             node: node.clone(),
             endpoints,
             ttl_s: config.lease.as_millis().div_ceil(1000) as u64,
-            is_kept_alive: config.lock.renews,
+            is_kept_alive: config.renew_every().is_some(),
+            interval_ns: config.chosen_renewal_interval().map(|every| every.as_nanos() as i64),
             uses_wall_clock,
             lease: Cell::new(None),
             is_in_doubt: Cell::new(false),
@@ -144,7 +147,7 @@ impl Session {
         let age_ns = self.clock_ns() - lease.acked_ns;
         if lease.is_over || age_ns >= lease.ttl_ns {
             LeaseAction::End
-        } else if age_ns + lookahead.as_nanos() as i64 >= lease.ttl_ns / 3 {
+        } else if age_ns + lookahead.as_nanos() as i64 >= self.interval_ns.unwrap_or(lease.ttl_ns / 3) {
             LeaseAction::Renew
         } else {
             LeaseAction::Nothing

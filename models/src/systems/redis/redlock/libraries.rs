@@ -45,7 +45,7 @@ pub(super) enum Clock {
     Wall,
 }
 
-/// The Redlock variants. Like `redis`, each renews its lease and checks its deadline before each write.
+/// The Redlock variants.
 pub const LOCKS: &[LockInfo] = &[DOCUMENTATION.lock, REDLOCK_RB.lock, REDLOCK_PY.lock, NODE_REDLOCK.lock];
 
 const LIBRARIES: &[Library] = &[DOCUMENTATION, REDLOCK_RB, REDLOCK_PY, NODE_REDLOCK];
@@ -62,7 +62,7 @@ const DOCUMENTATION: Library = Library {
 };
 
 const REDLOCK_RB: Library = Library {
-    lock: lock("redlock-rb", "Redlock with sequential requests, timed on the wall clock"),
+    lock: bare("redlock-rb", "antirez/redlock-rb: sequential Redlock on the wall clock; no renewal"),
     is_parallel: false,
     has_node_timeout: false,
     clock: Clock::Wall,
@@ -71,7 +71,10 @@ const REDLOCK_RB: Library = Library {
 };
 
 const REDLOCK_PY: Library = Library {
-    lock: lock("redlock-py", "sequential Redlock; fails and leaves its keys if one server is down"),
+    lock: bare(
+        "redlock-py",
+        "sequential Redlock, no renewal; fails and leaves its keys if one server is down",
+    ),
     raises_if_one_fails: true,
     retry_delay: Some(ms(200)..=ms(200)),
     ..REDLOCK_RB
@@ -87,6 +90,12 @@ const NODE_REDLOCK: Library = Library {
     ..DOCUMENTATION
 };
 
+/// Builds the variant of a library that can only acquire and release.
+const fn bare(name: &'static str, summary: &'static str) -> LockInfo {
+    LockInfo { check: CheckDepth::None, renews: false, ..lock(name, summary) }
+}
+
+/// Builds a variant that renews its lease and checks its deadline before each write.
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);
     LockInfo {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use fencepost_sim::{Inbox, Incoming, Peer};
 
 use super::Member;
+use super::following::TIMEOUT;
 use super::messages::{ToPrimary, ToReplica};
 use crate::systems::redis::keyspace::Change;
 use crate::systems::redis::server::Replication;
@@ -160,6 +161,12 @@ impl Replication for Member {
 
     fn offset(&self) -> u64 {
         self.position().1
+    }
+
+    /// Redis disconnects a replica that is silent for `repl-timeout`. The model only stops counting it.
+    fn connected(&self) -> u32 {
+        let oldest_s = self.wall_s() - TIMEOUT.as_secs() as i64;
+        self.followers.all.borrow().iter().filter(|it| it.last_ack_s >= oldest_s).count() as u32
     }
 
     fn request_acks(&self) {

@@ -23,7 +23,7 @@ type ToItsPrimary = Connection<ToPrimary, ToReplica>;
 /// `replicationCron`.
 const CRON: Duration = Duration::from_secs(1);
 /// `repl-timeout`.
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A replica's link to its primary.
 #[derive(Debug)]

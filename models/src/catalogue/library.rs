@@ -1,0 +1,72 @@
+//! Client libraries as data: a built-in lock, with the behaviour and defaults that a library has out of the box.
+
+mod table;
+
+use std::ops::RangeInclusive;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use crate::client::lock::LockInfo;
+use crate::harness::config::RunConfig;
+
+/// A lock library, as it behaves out of the box.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Library {
+    /// The library as a lock: its name, the modelled API, and its behaviour. Use it like any other lock.
+    pub lock: LockInfo,
+    /// The lock that models its protocol.
+    pub base: &'static LockInfo,
+    /// The parameters for which the library has its own default.
+    pub defaults: Vec<(&'static str, RangeInclusive<Duration>)>,
+    /// The URL of the source code.
+    pub source: &'static str,
+    /// The release or commit that was read.
+    pub version: &'static str,
+    /// The parts of the library that are not modelled, as a noun phrase.
+    pub omits: &'static str,
+    /// The renewal interval as a fraction of the lease, if it differs from the base lock's.
+    pub(super) renewal_interval: Option<(u32, u32)>,
+}
+
+/// Returns the libraries, grouped by system.
+pub fn libraries() -> &'static [Library] {
+    static LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(table::all);
+    &LIBRARIES
+}
+
+/// Looks up a library by name.
+pub fn library(name: &str) -> Option<&'static Library> {
+    libraries().iter().find(|library| library.lock.name == name)
+}
+
+/// Returns the lock that models a library. Returns any other lock unchanged.
+pub fn base_lock(lock: &LockInfo) -> &LockInfo {
+    Library::of(lock).map_or(lock, |library| library.base)
+}
+
+impl Library {
+    /// Returns the library that `lock` stands for, if any.
+    pub fn of(lock: &LockInfo) -> Option<&'static Library> {
+        // A custom lock may have the name of a library.
+        library(lock.name).filter(|library| library.lock == *lock)
+    }
+
+    pub(crate) fn apply_defaults(&self, config: &mut RunConfig) {
+        for (name, range) in &self.defaults {
+            match *name {
+                "lease" => config.lease = *range.start(),
+                "retry" => config.retry = range.clone(),
+                _ => {
+                    let setting = self.base.family.settings.iter().find(|setting| setting.name == *name);
+                    let [low, high] = [range.start(), range.end()].map(|it| it.as_nanos() as i64);
+                    config.settings.set(
+                        setting.expect("a default belongs to the library's family"),
+                        low,
+                        high,
+                    );
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Describes the client behaviour that a lock or library runs with, and the settings that it cannot follow.
+
+use fencepost_checker::history::{CheckDepth, FenceMode};
+use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
+use fencepost_models::client::lock::{ClientMisuse, LockInfo};
+use fencepost_models::harness::config::RunConfig;
+
+use crate::definition::parameters::{Origin, library_defaults};
+use crate::definition::scenario::{Row, Scenario};
+use crate::syntax::distinct::distinct;
+use crate::syntax::nearest::closest;
+use crate::syntax::quantity::{Kind, Span};
+
+/// Resolves the argument of `--library`.
+///
+/// # Errors
+/// A message with the nearest names, if there is no such library.
+pub fn library_named(name: &str) -> Result<&'static Library, String> {
+    let problem = match catalogue::lock(name).map(Library::of) {
+        Some(Some(library)) => return Ok(library),
+        Some(None) => format!("this is a lock: use `--lock {name}`"),
+        None => {
+            let names = closest(name, catalogue::libraries().iter().map(|it| it.lock.name).collect());
+            format!("did you mean `{}` or `{}`?", names[0], names[1])
+        }
+    };
+    Err(format!("{problem}\n`fencepost list libraries` shows all libraries"))
+}
+
+/// Describes a library's renewal, deadline check and token, followed by its defaults as `key=value`.
+pub fn out_of_the_box(library: &'static Library) -> Vec<String> {
+    let config = RunConfig::new(0, &library.lock, &WORKLOADS[0], FenceMode::Off);
+    let has_lease = library_defaults(library).any(|(name, _)| name == "lease");
+    let defaults =
+        library_defaults(library).map(|(name, span)| format!("{name}={}", span.written(Kind::Duration)));
+    describe(&config, has_lease).into_iter().chain(defaults).collect()
+}
+
+fn describe(config: &RunConfig, is_interval_known: bool) -> [String; 3] {
+    let renewal = match config.renew_every().map(|every| every.as_nanos() as i64) {
+        None => "no renewal".to_owned(),
+        Some(ns) if is_interval_known => {
+            let rounded = if ns > 1_000_000 { ns - ns % 1_000_000 } else { ns };
+            format!("renews every {}", Span::exactly(rounded).in_prose(Kind::Duration))
+        }
+        Some(_) => "renews".to_owned(),
+    };
+    let check = match (config.check(), config.misuse()) {
+        (CheckDepth::None, _) | (_, Some(ClientMisuse::FinishesFirst)) => "no deadline check",
+        (_, Some(ClientMisuse::OnlyListens)) => "stops only if notified",
+        (CheckDepth::Timer, _) => "a timer stops the job",
+        (CheckDepth::BeforeWrite, _) => "checks before each write",
+    };
+    let token = if config.has_tokens() { "fencing token" } else { "no token" };
+    [renewal, check.to_owned(), token.to_owned()]
+}
+
+impl Scenario {
+    /// Returns the [`library_notes`](Self::library_notes), followed by the [`setting_notes`](Self::setting_notes).
+    pub fn client_notes(&self, locks: &[&'static LockInfo]) -> Vec<String> {
+        [self.library_notes(locks), self.setting_notes(locks)].concat()
+    }
+
+    /// States the values that each library among `locks` runs with, and what its model omits.
+    pub fn library_notes(&self, locks: &[&'static LockInfo]) -> Vec<String> {
+        let libraries = distinct(locks.iter().copied()).into_iter().filter_map(Library::of);
+        libraries.map(|library| self.library_note(library)).collect()
+    }
+
+    /// States the client settings in the file, and the settings that a lock cannot follow.
+    pub fn setting_notes(&self, locks: &[&'static LockInfo]) -> Vec<String> {
+        let locks = distinct(locks.iter().copied());
+        let mut notes = Vec::new();
+        let is_set = |name: &&str| self.parameters.get(name).is_some_and(|it| it.origin == Origin::File);
+        let in_file: Vec<String> = behaviour::SETTINGS
+            .iter()
+            .map(|it| it.name)
+            .filter(is_set)
+            .map(|name| self.parameters.flag(name))
+            .collect();
+        if !in_file.is_empty() {
+            notes.push(format!("The scenario sets {}.", in_file.join(", ")));
+        }
+        let ineffective: Vec<_> = locks.iter().map(|lock| (lock.name, self.ineffective(lock))).collect();
+        for entry @ (flag, reason) in distinct(ineffective.iter().flat_map(|(_, entries)| entries)) {
+            let affected = ineffective.iter().filter(|(_, entries)| entries.contains(entry));
+            let names: Vec<&str> = affected.map(|(name, _)| *name).collect();
+            notes.push(format!("{flag} does not apply to {}: {reason}.", names.join(", ")));
+        }
+        notes
+    }
+
+    /// Checks that at least one of `locks` can follow each overridden client setting.
+    ///
+    /// # Errors
+    /// A message that names the setting and the reason.
+    pub fn check_client_settings(&self, locks: &[&'static LockInfo]) -> Result<(), String> {
+        let locks = distinct(locks.iter().copied());
+        for name in &self.overridden {
+            let refusal = |lock: &&'static LockInfo| {
+                let (_, reason) =
+                    self.client_config(lock).unsupported().into_iter().find(|(it, _)| it == name)?;
+                Some(format!("{} ({reason})", lock.name))
+            };
+            if let Some(refusals) = locks.iter().map(refusal).collect::<Option<Vec<_>>>() {
+                let (flag, refusals) = (self.parameters.flag(name), refusals.join(", "));
+                return Err(format!("{flag} does not apply to {refusals}\nomit it, or select another lock"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Describes the renewal, deadline check and token of a lock's clients.
+    pub fn client_behaviour(&self, lock: &'static LockInfo) -> [String; 3] {
+        let is_fixed = |name| self.parameters_of(lock).get(name).is_some_and(|it| it.span.is_single());
+        describe(&self.client_config(lock), ["lease", "renewals", "renew_every"].into_iter().all(is_fixed))
+    }
+
+    /// Returns a representative configuration. Client behaviour does not depend on the fence or workload.
+    fn client_config(&self, lock: &'static LockInfo) -> RunConfig {
+        self.run_config(Row { lock, fence: FenceMode::Off, workload: &WORKLOADS[0] }, 0)
+    }
+
+    fn library_note(&self, library: &'static Library) -> String {
+        let parameters = self.parameters_of(&library.lock);
+        let mut parts = self.client_behaviour(&library.lock).to_vec();
+        if behaviour::has_lease(&library.lock) && library_defaults(library).all(|(name, _)| name != "lease") {
+            parts.push(parameters.flag("lease"));
+        }
+        parts.extend(library_defaults(library).map(|(name, default)| {
+            if parameters.get(name).is_some_and(|it| it.span == default) {
+                parameters.flag(name)
+            } else {
+                format!(
+                    "{} instead of its default {}",
+                    parameters.flag(name),
+                    default.written(Kind::Duration)
+                )
+            }
+        }));
+        format!("{} runs with: {}. Not modelled: {}.", library.lock.name, parts.join(", "), library.omits)
+    }
+
+    /// Returns each `key=value` that does not have its usual effect on a lock, with the reason.
+    fn ineffective(&self, lock: &'static LockInfo) -> Vec<(String, &'static str)> {
+        let config = self.client_config(lock);
+        let renews = config.renew_every().is_some();
+        let has_interval = config.renew_every() == Some(config.settings.duration(&behaviour::RENEW_EVERY));
+        let overrides = [
+            ("renewals", !renews, "the client does not renew"),
+            ("renewals", has_interval, "renew_every takes precedence"),
+            (
+                "retry",
+                behaviour::has_own_retry_delay(lock),
+                "the client polls at its own pace, so only jobs are delayed",
+            ),
+        ];
+        let overrides = overrides
+            .into_iter()
+            .filter(|(name, holds, _)| *holds && self.overridden.iter().any(|it| it == name));
+        let all = config.unsupported().into_iter().chain(overrides.map(|(name, _, reason)| (name, reason)));
+        all.map(|(name, reason)| (self.parameters_of(lock).flag(name), reason)).collect()
+    }
+}

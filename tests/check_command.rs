@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use crate::support::{Ran, program};
+
 fn check(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fencepost"));
     command.arg("check").args(arguments).env("COLUMNS", "80").env_remove("NO_COLOR").output().unwrap()
@@ -208,7 +210,7 @@ fn export_round_trips_between_formats() {
     assert_eq!(output.status.code(), Some(0));
     let same = |text: &str| text.replace([',', ' '], "");
     let back = fs::read_to_string(&back).unwrap();
-    assert_eq!(same(&back.replace("\"token\"", ":token").replace("\"lock\" 0, ", "")), same(&text));
+    assert_eq!(same(&back.replace(":lock 0, ", "")), same(&text));
 }
 
 /// A simulated history can be checked against the contract or against a model.
@@ -243,4 +245,65 @@ fn saved_histories_can_be_checked() {
     // The history is valid for a lease, but not for a mutex, which never expires.
     assert_eq!(check(&[history, "--model", "lease-lock"]).status.code(), Some(0));
     assert_eq!(check(&[history, "--model", "owner-mutex"]).status.code(), Some(1));
+}
+
+/// Checks files in `tests/histories`. Those under `recorded` come from real Redis and etcd servers.
+fn check_sample(arguments: &[&str]) -> Ran {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/histories");
+    Ran::of(program(&["check"]).args(arguments).current_dir(directory).output().unwrap())
+}
+
+/// Each case is an exit code, the arguments, and a part of the output.
+#[test]
+fn sample_histories_get_the_right_verdict_and_explanation() {
+    let mut failures = String::new();
+    for case in include_str!("histories/cases.txt").lines() {
+        let (command, expected) = case.split_once(" => ").unwrap();
+        let words: Vec<&str> = command.split(' ').collect();
+        let Ran { code, stdout, stderr } = check_sample(&words[1..]);
+        let is_narrow = stdout.lines().all(|line| line.chars().count() <= 80);
+        let text = (stdout + &stderr).split_whitespace().collect::<Vec<_>>().join(" ");
+        if code.to_string() != words[0] || !text.contains(expected) || !is_narrow {
+            failures += &format!("{case}\n  exit {code}: {text}\n");
+        }
+    }
+    assert!(failures.is_empty(), "{failures}");
+}
+
+#[test]
+fn a_lock_and_its_ledger_are_reported_together() {
+    let [json, page] =
+        ["both.json", "both.html"].map(|name| scratch().join(name).to_str().unwrap().to_owned());
+    let ran = check_sample(&[
+        "recorded/pause-both.jsonl",
+        "--require=lost_debits=0",
+        "--json",
+        &json,
+        "--report",
+        &page,
+    ]);
+    insta::assert_snapshot!(ran.stdout);
+    let document: serde_json::Value = serde_json::from_slice(&fs::read(json).unwrap()).unwrap();
+    jsonschema::validate(
+        &serde_json::from_str(include_str!("../docs/check.schema.json")).unwrap(),
+        &document,
+    )
+    .unwrap();
+    let history = &document["histories"][0];
+    assert_eq!([&history["lock"], &history["data"], &history["lost_debits"][0]], ["ok", "illegal", "1"]);
+    assert_eq!(history["double_holders"][0]["duration_ns"], 1_309_206_167 - 1_040_507_763);
+    assert!(
+        fs::read_to_string(page)
+            .unwrap()
+            .contains("w0 believes that it holds the lock from 0.013 s to 1.647 s")
+    );
+}
+
+#[test]
+fn the_documented_native_history_is_valid() {
+    let manual = include_str!("../docs/history-formats.md");
+    let example = manual.rsplit_once("```json\n").unwrap().1.split_once("```").unwrap().0;
+    let (code, text) = check_edn("documented", example, &[]);
+    assert!(code == 0 && text.contains("1 completed operation, 0 findings; kept: exclusion"), "{text}");
+    assert_eq!(check_edn("header-only", example.lines().next().unwrap(), &[]).0, 5);
 }

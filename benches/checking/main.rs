@@ -67,6 +67,23 @@ fn parsers(criterion: &mut Criterion) {
     group.finish();
 }
 
+/// The whole of `fencepost check` on sorted JSON Lines, beside the reader and the monitor alone.
+fn streaming(criterion: &mut Criterion) {
+    let mut text = Vec::new();
+    write_jsonl(&Plan { operations: 100_000, ..Plan::default() }.events(), &mut text).unwrap();
+    let mut group = criterion.benchmark_group("streaming, 100,000 operations");
+    group.measurement_time(Duration::from_secs(2)).warm_up_time(Duration::from_millis(500)).sample_size(10);
+    group.bench_function("reader and monitor", |bencher| {
+        bencher
+            .iter(|| fencepost_linear::judge::judge(|| Reader::new(&text[..]), &Default::default()).unwrap());
+    });
+    group.bench_function("whole check", |bencher| {
+        let sources = [fencepost_logs::Source::bytes("history", &text)];
+        bencher.iter(|| fencepost_logs::check(&sources, &Default::default()).unwrap());
+    });
+    group.finish();
+}
+
 fn search(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("search, one mutex, 100,000 operations");
     group.measurement_time(Duration::from_secs(3)).warm_up_time(Duration::from_millis(500)).sample_size(10);
@@ -184,5 +201,5 @@ fn register(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, logs, register, monitors, parsers, search);
+criterion_group!(benches, logs, register, monitors, parsers, streaming, search);
 criterion_main!(benches);

@@ -117,6 +117,32 @@ pub struct Account {
     pub wrong_sums: Vec<(u64, i128, i64)>,
 }
 
+impl Account {
+    /// Adds the results for another key.
+    pub(crate) fn absorb(&mut self, Account { debits, wrong_sums }: Account) {
+        self.wrong_sums.extend(wrong_sums);
+        self.debits.lost.extend(debits.lost);
+        self.debits.stale.extend(debits.stale);
+        self.debits.never_read.extend(debits.never_read);
+        self.debits.duplicated.extend(debits.duplicated);
+        self.debits.unexpected.extend(debits.unexpected);
+        self.debits.latencies_ns.extend(debits.latencies_ns);
+        self.debits.stable += debits.stable;
+        self.debits.reads += debits.reads;
+    }
+}
+
+/// Returns the initial balance that the first successful read of a ledger implies, if there is such a read.
+pub fn opening_balance(operations: &[Operation]) -> Option<i64> {
+    let read = &operations.iter().filter(|it| it.f == F::Read).find_map(|it| it.outcome.as_ref())?.value;
+    let integer = |value: &Value| if let Value::Int(number) = value { Some(*number) } else { None };
+    let amounts =
+        operations.iter().filter_map(|it| Some((it.input.field("id")?, integer(it.input.field("amount")?)?)));
+    let amounts: BTreeMap<&Value, i64> = amounts.collect();
+    let mut booked = read.field("debits")?.items().iter().filter_map(|id| amounts.get(id).copied());
+    booked.try_fold(integer(read.field("balance")?)?, i64::checked_add)
+}
+
 /// Checks the debits and balances of a ledger.
 ///
 /// A `debit` takes `{:id 7, :amount 120}`, and a `read` returns `{:balance 880, :debits [7]}`.
@@ -124,12 +150,6 @@ pub struct Account {
 /// # Errors
 /// Fails on any other operation or on a malformed value.
 pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String> {
-    let field = |value: &Value, name: &str| match value {
-        Value::Map(pairs) => {
-            pairs.iter().find(|(key, _)| *key == Value::text(name)).map(|(_, value)| value.clone())
-        }
-        _ => None,
-    };
     let (mut amounts, mut reads, mut wrong_sums) = (BTreeMap::new(), Vec::new(), Vec::new());
     let mut as_set = Vec::new();
     for operation in operations {
@@ -138,7 +158,7 @@ pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String>
         if operation.f == F::Read {
             if let Some(outcome) = &mut set_operation.outcome {
                 let (Some(Value::Int(balance)), Some(debits)) =
-                    (field(&outcome.value, "balance"), field(&outcome.value, "debits"))
+                    (outcome.value.field("balance").cloned(), outcome.value.field("debits").cloned())
                 else {
                     return Err(format!(
                         "line {line}: expected a ledger such as {{:balance 880, :debits [7]}}, found {}",
@@ -153,7 +173,7 @@ pub fn ledger(operations: &[Operation], initial: i64) -> Result<Account, String>
             return Err(format!("line {line}: a ledger supports debit and read, not {name}"));
         } else {
             let (Some(id), Some(Value::Int(amount))) =
-                (field(&operation.input, "id"), field(&operation.input, "amount"))
+                (operation.input.field("id").cloned(), operation.input.field("amount").cloned())
             else {
                 return Err(format!(
                     "line {line}: expected a debit such as {{:id 7, :amount 120}}, found {}",

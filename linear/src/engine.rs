@@ -41,8 +41,7 @@ pub use crate::compat::engine::*;
 /// Histories of up to this many operations usually take less time to check than to hand to the thread pool.
 const SHORT_HISTORY: usize = 128;
 
-/// Resource limits for a check. The search enforces them in its depth-first fallback; until then, the size of
-/// the frontier is capped.
+/// Resource limits for a search, which checks them every few thousand steps.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     /// Wall-clock time limit.

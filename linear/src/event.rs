@@ -181,8 +181,17 @@ impl Value {
         if let Value::List(items) = self { items } else { &[] }
     }
 
+    /// Returns the entry `name` of a [`Value::Map`].
+    pub fn field(&self, name: &str) -> Option<&Value> {
+        let Value::Map(pairs) = self else { return None };
+        pairs
+            .iter()
+            .find(|(key, _)| matches!(key, Value::Text(key) if **key == *name))
+            .map(|(_, value)| value)
+    }
+
     /// Creates a map, or a [`Value::Lock`] if there are fields and all of them are lock fields.
-    pub(crate) fn map(pairs: Vec<(Value, Value)>) -> Self {
+    pub fn map(pairs: Vec<(Value, Value)>) -> Self {
         let mut lock = Lock::default();
         let is_lock =
             pairs.iter().all(|(name, value)| matches!(name, Value::Text(name) if lock.set(name, value)));
@@ -201,7 +210,7 @@ impl Lock {
             ("token", Value::Int(token)) => self.token = Some(*token),
             ("ttl", Value::Int(ttl_ns)) => self.ttl_ns = Some(*ttl_ns),
             ("ttl", Value::Text(text)) => {
-                let Some(ttl_ns) = parse_duration_ns(text) else { return false };
+                let Ok(ttl_ns) = crate::duration::parse(text) else { return false };
                 self.ttl_ns = Some(ttl_ns);
             }
             ("ttl_ms", Value::Int(ms)) => {
@@ -215,18 +224,18 @@ impl Lock {
     }
 }
 
-/// Parses a duration such as `10s` into nanoseconds.
-fn parse_duration_ns(text: &str) -> Option<i64> {
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
-    let unit_ns = match unit.trim_start() {
-        "ns" => 1,
-        "us" => 1_000,
-        "ms" => 1_000_000,
-        "s" => 1_000_000_000,
-        "min" => 60_000_000_000,
-        _ => return None,
-    };
-    number.parse::<i64>().ok()?.checked_mul(unit_ns)
+impl Name {
+    /// Returns the name of the lock that an event's `key` and this `lock` field identify together.
+    #[must_use]
+    pub fn under(&self, key: &Value) -> Name {
+        let key = match key {
+            Value::Nil => return self.clone(),
+            Value::Int(number) => Name::Int(*number),
+            Value::Text(text) => Name::Text(text.clone()),
+            other => Name::Text(other.to_string().into()),
+        };
+        if *self == Name::Int(0) || *self == key { key } else { Name::Text(format!("{key}/{self}").into()) }
+    }
 }
 
 impl fmt::Display for Process {

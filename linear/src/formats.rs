@@ -7,14 +7,21 @@ mod jsonl;
 mod log;
 mod write;
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read};
 
 use thiserror::Error;
 
 use crate::event::Event;
 use edn::Scanner;
-pub use edn::value;
+pub use edn::{EdnMap, edn_maps, value};
+pub use log::LogParser;
 pub use write::{edn as write_edn, jsonl as write_jsonl};
+
+/// The size limit of a line or an event, in bytes.
+pub const MAX_RECORD_BYTES: usize = 4 << 20;
+
+/// The nesting limit of EDN. It exceeds what any history needs and prevents a stack overflow.
+const MAX_DEPTH: usize = 64;
 
 /// A read or parse error, with its position.
 #[derive(Debug, Error)]
@@ -42,6 +49,16 @@ pub enum Problem {
     Unexpected(String),
 }
 
+impl Problem {
+    /// Returns the problem of a line or an event that exceeds [`MAX_RECORD_BYTES`].
+    pub fn too_long() -> Self {
+        let limit = MAX_RECORD_BYTES >> 20;
+        Problem::Unexpected(format!(
+            "the record is longer than the limit of {limit} MiB; is a line break or a closing quote missing?"
+        ))
+    }
+}
+
 /// A history file format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -64,6 +81,7 @@ pub struct Reader<R> {
     line: u64,
     buffer: Vec<u8>,
     scanner: Scanner,
+    log: LogParser,
     is_finished: bool,
 }
 
@@ -96,6 +114,7 @@ impl<R: BufRead> Reader<R> {
             line: 0,
             buffer: Vec::with_capacity(512),
             scanner: Scanner::default(),
+            log: LogParser::default(),
             is_finished: false,
         }
     }
@@ -107,26 +126,33 @@ impl<R: BufRead> Reader<R> {
 
     fn read(&mut self) -> Result<Option<Event>, ReadError> {
         if self.format == Format::Edn {
-            return self.scanner.next(&mut self.input);
+            return self.scanner.next(&mut self.input)?.map(EdnMap::into_event).transpose();
         }
         loop {
             self.buffer.clear();
             self.line += 1;
             let at = |column: usize, problem| ReadError { line: self.line, column: column as u64, problem };
-            let length =
-                self.input.read_until(b'\n', &mut self.buffer).map_err(|error| at(1, error.into()))?;
+            let mut limited = self.input.by_ref().take(MAX_RECORD_BYTES as u64 + 1);
+            let length = limited.read_until(b'\n', &mut self.buffer).map_err(|error| at(1, error.into()))?;
+            if length > MAX_RECORD_BYTES {
+                return Err(at(1, Problem::too_long()));
+            }
             if length == 0 {
                 return Ok(None);
             }
             if self.buffer.trim_ascii().is_empty() {
                 continue;
             }
-            let event = match self.format {
-                Format::Log => log::event(&self.buffer, self.line),
-                _ => jsonl::event(&self.buffer, self.line).map(Some),
-            };
-            if let Some(event) = event.map_err(|(column, problem)| at(column, problem))? {
+            if self.format == Format::Jsonl {
+                return jsonl::event(&self.buffer, self.line)
+                    .map(Some)
+                    .map_err(|(column, problem)| at(column, problem));
+            }
+            if let Some(event) = self.log.parse(&self.buffer, self.line)? {
                 return Ok(Some(event));
+            }
+            if self.line == 1 {
+                log::require_level(&self.buffer).map_err(|problem| at(1, problem))?;
             }
         }
     }

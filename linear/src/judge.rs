@@ -12,11 +12,12 @@ use crate::data::{Account, Elements};
 use crate::engine::{Budget, NotUnderstood};
 use crate::event::{Event, Value};
 use crate::formats::ReadError;
-use crate::lease::{self, Grant};
+use crate::lease::{self, Grant, LeaseStart};
 use crate::models::Locks;
 use crate::monitor::{Monitor, Verdict as MonitorVerdict, Violation};
 use crate::operation::{Contradiction, Operation, Pairing};
-use infer::infer_model;
+use decide::Decider;
+pub use infer::infer_model;
 
 pub use crate::compat::judge::*;
 
@@ -43,7 +44,7 @@ pub const MODELS: &[(&str, &str)] = &[
 pub struct CheckOptions {
     /// A name from [`MODELS`], or `None` to infer the model from the history.
     pub model: Option<String>,
-    /// The initial value of a register, or the initial balance of a ledger.
+    /// The initial value of a register, or the initial balance of a ledger, which by default its first read implies.
     pub initial: Value,
     /// Number of permits of a semaphore.
     pub permits: usize,
@@ -69,6 +70,18 @@ impl Default for CheckOptions {
             budget: Budget::default(),
         }
     }
+}
+
+/// Further options, for [`judge_operations`].
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The earliest start of a lease.
+    pub lease_start: LeaseStart,
+    /// Whether a read of `nil` observes an empty register. By default it matches any value, as in Knossos.
+    pub strict_nil_reads: bool,
+    /// Whether to save the time of finding a counterexample. [`Impossible::witness`] may then be empty.
+    pub verdict_only: bool,
 }
 
 /// A verdict, with statistics about the history.
@@ -119,7 +132,7 @@ pub struct Impossible {
     pub operation: Operation,
     /// Possible states of the object at the point where the counterexample fails.
     pub states: Vec<String>,
-    /// The counterexample: a subhistory that is not linearizable on its own.
+    /// The counterexample: a subhistory that is not linearizable on its own. Empty for a lease.
     pub witness: Vec<Operation>,
     /// The longest partial linearization found, as indices into `witness`.
     pub order: Vec<usize>,
@@ -177,27 +190,13 @@ pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
     if options.permits == 0 {
         return Err(BadHistory::Other("a semaphore needs at least one permit (--permits)".to_owned()));
     }
-    let name = if options.failed_release_ends {
-        format!("{model}, failed releases end a tenure")
-    } else {
-        model.clone()
-    };
-    if let Some(rules) =
-        lock_model(&model, options.permits).filter(|rules| Monitor::knows(*rules) && !options.by_key)
-    {
+    if let Some(rules) = lock_model(&model, options.permits).filter(|rules| Monitor::knows(*rules)) {
         let mut monitor = Monitor::new(rules);
         for event in read()? {
             monitor.push(&event?)?;
         }
-        let (events, answered) = (monitor.events(), monitor.answered());
-        let verdict = match monitor.finish() {
-            MonitorVerdict::Undecided(_) => None,
-            MonitorVerdict::Illegal(violation) => Some(Verdict::Illegal(Box::new(Why::Lock(violation)))),
-            MonitorVerdict::Linearizable => Some(Verdict::Legal),
-        };
-        if let Some(verdict) = verdict {
-            let judgement = Judgement { model: name, events, answered, ttl_ns: None, verdict };
-            return Ok(judgement.reject_vacuous());
+        if let Some(judgement) = Judgement::of_monitor(monitor, &model, options) {
+            return Ok(judgement);
         }
     }
     let (mut pairing, mut events) = (Pairing::default(), 0);
@@ -205,14 +204,41 @@ pub fn judge<I: Iterator<Item = Result<Event, ReadError>>>(
         pairing.push(event?)?;
         events += 1;
     }
-    let (answered, operations) = (pairing.answered(), pairing.finish());
-    let verdict = options.decide(&model, &operations)?;
-    let is_lease = model == "lease-lock";
-    let ttl_ns = is_lease.then(|| lease::lengths_ns(&operations, options.ttl_ns)).flatten();
-    Ok(Judgement { model: name, events, answered, ttl_ns, verdict }.reject_vacuous())
+    judge_operations(&pairing.finish(), events, &model, options, Settings::default())
+}
+
+/// Checks `operations`, which were paired from a history of `events` [normalized](CheckOptions::normalize) events.
+///
+/// # Errors
+/// Returns [`BadHistory`] if the operations or the options are invalid for `model`.
+pub fn judge_operations(
+    operations: &[Operation],
+    events: u64,
+    model: &str,
+    options: &CheckOptions,
+    settings: Settings,
+) -> Result<Judgement, BadHistory> {
+    let verdict = Decider { options, settings, operations }.decide(model)?;
+    let answered = operations.iter().filter(|it| it.outcome.is_some()).count() as u64;
+    let ttl_ns = (model == "lease-lock").then(|| lease::lengths_ns(operations, options.ttl_ns)).flatten();
+    Ok(Judgement { model: options.label(model), events, answered, ttl_ns, verdict }.reject_vacuous())
 }
 
 impl Judgement {
+    /// Concludes a monitor's pass over a history. Returns `None` if the history needs a search.
+    pub fn of_monitor(monitor: Monitor, model: &str, options: &CheckOptions) -> Option<Self> {
+        let (events, answered) = (monitor.events(), monitor.answered());
+        let verdict = match monitor.finish() {
+            MonitorVerdict::Undecided(_) => return None,
+            MonitorVerdict::Illegal(violation) => Verdict::Illegal(Box::new(Why::Lock(violation))),
+            MonitorVerdict::Linearizable => Verdict::Legal,
+        };
+        Some(
+            Judgement { model: options.label(model), events, answered, ttl_ns: None, verdict }
+                .reject_vacuous(),
+        )
+    }
+
     /// Downgrades a pass to unknown if no operation succeeded, because such a history proves nothing.
     fn reject_vacuous(self) -> Self {
         if self.answered > 0 || matches!(self.verdict, Verdict::Illegal(_)) {
@@ -223,7 +249,8 @@ impl Judgement {
     }
 }
 
-fn lock_model(model: &str, permits: usize) -> Option<Locks> {
+/// Returns the rules of a lock model without expiry, or `None` for any other name.
+pub fn lock_model(model: &str, permits: usize) -> Option<Locks> {
     Some(match model {
         "mutex" => Locks::MUTEX,
         "owner-mutex" | "owner-aware" => Locks::OWNER,

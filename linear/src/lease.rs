@@ -1,27 +1,40 @@
 //! A checker for leases: locks that expire.
 //!
-//! A lease cannot be checked as a mutex with a fixed cut-off, because its exact start, and so its expiry, is
-//! unknown. It may expire at any time from one TTL after its last acknowledged grant or renewal took effect,
-//! but never earlier.
+//! Each operation takes effect at one instant between the timestamps of its invocation and its completion:
 //!
-//! **With tokens**, the grants are totally ordered and one greedy pass is exact. Each lease starts as early
-//! as possible: at its invocation or at the end of the previous lease, whichever is later. If that is after
-//! its completion, the history is illegal. Each lease also ends as early as possible: at the invocation of
-//! its release, or one TTL after its start or the invocation of its last renewal. This constrains later
-//! grants least, so no other choice could succeed where it fails.
-//!
-//! **Without tokens**, the history is legal if the greedy pass succeeds in completion order. It is illegal if
-//! a grant was invoked and completed while another lease must have been in force. Otherwise the verdict is
-//! unknown.
+//! - An **acquire** needs a lock that is free, or whose lease has lasted its TTL. Its token, if any, must exceed all
+//!   earlier ones. [`LeaseStart`] defines when its own lease starts.
+//! - A **renewal** needs its client to be the latest holder, and not to have released the lock. It replaces the lease
+//!   by one of its own TTL, or else that of the client's latest acquire. A lease may expire late, so a renewal may
+//!   succeed after the TTL.
+//! - A **release** frees the lock if its client holds it, and names no other grant by its token. Any other release may
+//!   succeed but changes nothing: a former holder's release does not end its successor's lease.
 
-use std::collections::BTreeMap;
+mod request;
+mod search;
 
-use crate::event::{F, Lock, Name};
-use crate::models::{LockOp, lock_of, lock_op, owner_of, validate_value};
+use std::time::Instant;
+
+use crate::engine::{Budget, ExhaustedLimit};
+use crate::event::{F, Name};
+use crate::models::{lock_of, owner_of};
 use crate::operation::{Moment, Operation};
+use request::Request;
+
+/// The earliest instant from which the TTL of a grant may run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LeaseStart {
+    /// The invocation of the acquire. In etcd, the lease already runs while the client waits for the lock.
+    #[default]
+    Invocation,
+    /// The grant, as in Redis. This reading is stricter.
+    Grant,
+}
 
 /// An acknowledged lease grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Grant {
     /// The name of the lock.
     pub lock: Name,
@@ -35,9 +48,6 @@ pub struct Grant {
     pub granted: Moment,
     /// Lease duration, in nanoseconds.
     pub ttl_ns: i64,
-    /// Invocation time of the last acknowledged renewal.
-    renewed_ns: Option<i64>,
-    released_ns: Option<i64>,
 }
 
 /// The result of a lease check.
@@ -45,10 +55,22 @@ pub struct Grant {
 pub enum Verdict {
     /// The leases can be ordered without overlap.
     Legal,
-    /// The second grant completed before the first lease could have ended, or reused its token.
+    /// The second grant completed before the first lease could have ended, or reused its token. For a renewal
+    /// by a client that did not hold the lock, the second entry describes that renewal.
     Illegal(Box<[Grant; 2]>),
-    /// The order of these grants cannot be determined without tokens.
+    /// The search exhausted its budget while trying to order these grants.
     Unknown(Box<[Grant; 2]>),
+}
+
+/// The furthest point that the search reached.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Conflict {
+    /// The acquire that is in the way, if any.
+    pub(crate) holder: Option<Request>,
+    /// The request that could not take effect.
+    pub(crate) blocked: Request,
+    /// The limit that stopped the search, or `None` if the violation is certain.
+    pub(crate) exhausted: Option<ExhaustedLimit>,
 }
 
 /// Checks a lease history. `ttl_ns` applies to grants that do not record their own TTL.
@@ -57,65 +79,35 @@ pub enum Verdict {
 /// Fails if a timestamp or TTL is missing, a TTL is not positive, or an operation is not a valid lock
 /// operation.
 pub fn check(operations: &[Operation], ttl_ns: Option<i64>) -> Result<Verdict, String> {
-    let mut locks: BTreeMap<Name, Vec<Grant>> = BTreeMap::new();
-    for operation in operations {
-        let line = operation.invoked.line;
-        let output = operation.outcome.iter().map(|outcome| &outcome.value);
-        let valid = output.chain([&operation.input]).try_for_each(validate_value);
-        let deed = valid.and_then(|()| lock_op(&operation.f)).map_err(|why| format!("line {line}: {why}"))?;
-        let Lock { lock, owner, token, ttl_ns: recorded_ttl_ns } = lock_of(operation);
-        let client = owner_of(&Lock { owner, ..Lock::default() }, operation.process);
-        let grants = locks.entry(lock.clone()).or_default();
-        let time = |moment: Moment| {
-            moment.time_ns.ok_or_else(|| format!("line {}: a lease needs a `time`", moment.line))
-        };
-        let invoked_ns = time(operation.invoked)?;
-        let last = grants.iter_mut().rfind(|grant| grant.client == client);
-        match (deed, &operation.outcome) {
-            (LockOp::Acquire, Some(outcome)) => {
-                time(outcome.at)?;
-                let ttl_ns = recorded_ttl_ns.or(ttl_ns).ok_or_else(|| {
-                    format!("line {line}: missing lease duration: add `ttl` to the value, or pass --ttl")
-                })?;
-                if ttl_ns <= 0 {
-                    return Err(format!("line {line}: a lease duration must be positive, not {ttl_ns} ns"));
-                }
-                let (invoked, granted) = (operation.invoked, outcome.at);
-                grants.push(Grant {
-                    lock,
-                    client,
-                    token,
-                    invoked,
-                    granted,
-                    ttl_ns,
-                    renewed_ns: None,
-                    released_ns: None,
-                });
-            }
-            (LockOp::Renew, Some(_)) => {
-                last.into_iter().for_each(|grant| grant.renewed_ns = grant.renewed_ns.max(Some(invoked_ns)))
-            }
-            (LockOp::Release, _) => last.into_iter().for_each(|grant| {
-                grant.released_ns.get_or_insert(invoked_ns);
-            }),
-            _ => {}
+    Ok(match find_conflict(operations, ttl_ns, LeaseStart::default(), Budget::default())? {
+        None => Verdict::Legal,
+        Some(conflict) if conflict.exhausted.is_some() => {
+            Verdict::Unknown(Box::new(conflict.grants(operations)))
         }
-    }
-    let mut unknown = None;
-    for grants in locks.into_values() {
-        match check_lock(grants) {
-            Verdict::Legal => {}
-            Verdict::Unknown(pair) => unknown = unknown.or(Some(pair)),
-            illegal => return Ok(illegal),
-        }
-    }
-    Ok(unknown.map_or(Verdict::Legal, Verdict::Unknown))
+        Some(conflict) => Verdict::Illegal(Box::new(conflict.grants(operations))),
+    })
 }
 
-/// Returns the shortest and longest TTL granted, in nanoseconds, or `None` if no grant has one.
+/// Returns the earliest violation, or else a search that was cut short, or `None` if the history is legal.
+pub(crate) fn find_conflict(
+    operations: &[Operation],
+    ttl_ns: Option<i64>,
+    start: LeaseStart,
+    budget: Budget,
+) -> Result<Option<Conflict>, String> {
+    let config = search::Config { start, deadline: Instant::now() + budget.time, memory: budget.memory };
+    let conflicts =
+        request::by_lock(operations, ttl_ns)?.into_iter().filter_map(|lock| search::run(lock, config));
+    Ok(conflicts.min_by_key(|it| (it.exhausted.is_some(), it.blocked.completed_ns)))
+}
+
+/// Returns the shortest and longest TTL granted or renewed, in nanoseconds, or `None` if no grant has one.
 pub fn lengths_ns(operations: &[Operation], ttl_ns: Option<i64>) -> Option<[i64; 2]> {
     let length = |operation: &Operation| lock_of(operation).ttl_ns.or(ttl_ns);
-    Some([granted(operations).filter_map(length).min()?, granted(operations).filter_map(length).max()?])
+    let renewals = operations.iter().filter(|it| it.f == F::Renew && it.outcome.is_some());
+    let lengths: Vec<i64> =
+        granted(operations).filter_map(length).chain(renewals.filter_map(|it| lock_of(it).ttl_ns)).collect();
+    Some([*lengths.iter().min()?, *lengths.iter().max()?])
 }
 
 /// Returns `true` if there are grants and each took longer than its TTL to complete. A pass is then vacuous,
@@ -134,57 +126,22 @@ fn granted(operations: &[Operation]) -> impl Iterator<Item = &Operation> {
     operations.iter().filter(|it| it.f == F::Acquire && it.outcome.is_some())
 }
 
-impl Grant {
-    fn invoked_ns(&self) -> i64 {
-        self.invoked.time_ns.unwrap_or_default()
+impl Conflict {
+    pub(crate) fn grants(&self, operations: &[Operation]) -> [Grant; 2] {
+        [self.holder.unwrap_or(self.blocked), self.blocked].map(
+            |Request { operation, token, ttl_ns, .. }| {
+                let operation = &operations[operation];
+                let (lock, invoked) = (lock_of(operation), operation.invoked);
+                let granted = operation.outcome.as_ref().map_or(invoked, |outcome| outcome.at);
+                Grant {
+                    client: owner_of(&lock, operation.process),
+                    lock: lock.lock,
+                    token,
+                    invoked,
+                    granted,
+                    ttl_ns,
+                }
+            },
+        )
     }
-
-    fn granted_ns(&self) -> i64 {
-        self.granted.time_ns.unwrap_or_default()
-    }
-
-    /// Returns the earliest possible end of the lease, given its start.
-    fn earliest_end_ns(&self, start_ns: i64) -> i64 {
-        let runs_from = self.renewed_ns.unwrap_or(start_ns).max(start_ns);
-        let expires_ns = runs_from.saturating_add(self.ttl_ns);
-        self.released_ns.map_or(expires_ns, |released_ns| released_ns.max(start_ns).min(expires_ns))
-    }
-}
-
-fn check_lock(mut grants: Vec<Grant>) -> Verdict {
-    let have_tokens = grants.iter().all(|grant| grant.token.is_some());
-    if have_tokens {
-        grants.sort_by_key(|grant| grant.token);
-    } else {
-        grants.sort_by_key(|grant| grant.granted);
-    }
-    let Some(pair) = first_conflict(&grants) else { return Verdict::Legal };
-    if have_tokens {
-        return Verdict::Illegal(pair);
-    }
-    // No other grant may fall entirely between a grant's completion and its earliest end.
-    for held in &grants {
-        let earliest_end_ns = held.earliest_end_ns(held.invoked_ns());
-        let falls_into =
-            |other: &&Grant| held.granted < other.invoked && other.granted_ns() < earliest_end_ns;
-        if let Some(other) = grants.iter().find(falls_into) {
-            return Verdict::Illegal(Box::new([held.clone(), other.clone()]));
-        }
-    }
-    Verdict::Unknown(pair)
-}
-
-/// Runs the greedy pass in the given order and returns the first conflicting pair.
-fn first_conflict(grants: &[Grant]) -> Option<Box<[Grant; 2]>> {
-    let mut previous: Option<(&Grant, i64)> = None;
-    for grant in grants {
-        let start_ns = previous.map_or(i64::MIN, |(_, ended_ns)| ended_ns).max(grant.invoked_ns());
-        let is_same_token =
-            previous.is_some_and(|(last, _)| last.token.is_some() && last.token == grant.token);
-        if let Some((last, _)) = previous.filter(|_| start_ns > grant.granted_ns() || is_same_token) {
-            return Some(Box::new([last.clone(), grant.clone()]));
-        }
-        previous = Some((grant, grant.earliest_end_ns(start_ns)));
-    }
-    None
 }

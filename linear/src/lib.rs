@@ -8,13 +8,14 @@
 //! - [`formats`] reads and writes [`event`]s, and [`operation`] pairs invocations with their completions.
 //! - [`model`] defines sequential specifications, and [`models`] provides the built-in ones.
 //! - [`engine`] searches for a linearization under any model.
-//! - [`monitor`] and [`lease`] check locks and leases without a search.
+//! - [`monitor`] checks locks without a search, and [`lease`] checks locks that expire.
 //! - [`data`] checks sets and ledgers element by element.
 //! - [`shrink`] minimizes a counterexample, and [`cycle`] explains it.
 
 mod compat;
 pub mod cycle;
 pub mod data;
+pub mod duration;
 pub mod engine;
 pub mod event;
 pub mod formats;

@@ -4,9 +4,11 @@
 
 mod locks;
 mod registers;
+mod strict;
 
 pub use locks::{LockOp, Locks, Permit};
 pub(crate) use locks::{lock_of, lock_op, owner_of, require_token, token_of, validate_value};
 pub use registers::{Access, Edit, KeyValue, MultiRegister, Register, Set};
+pub(crate) use strict::StrictNil;
 
 pub use crate::compat::models::*;

@@ -244,6 +244,8 @@ impl Monitor {
             Value::Lock(Lock { lock, owner, .. }) => (lock, owner.as_ref()),
             _ => (&DEFAULT_LOCK, None),
         };
+        let keyed = event.key.as_ref().map(|key| name.under(key));
+        let name = keyed.as_ref().unwrap_or(name);
         let lock = match self.ids.get(name) {
             Some(lock) => *lock,
             None => {

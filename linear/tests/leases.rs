@@ -1,110 +1,152 @@
-//! Compares the lease checker with an exhaustive search over all start times.
+//! Compares the lease checker with an oracle that tries every order and every instant.
 
+use std::collections::HashSet;
 use std::io::Cursor;
 
 use fencepost_linear::event::{F, Lock, Name, Process, Value};
 use fencepost_linear::formats::Reader;
-use fencepost_linear::judge::{self, CheckOptions, Judgement, judge};
-use fencepost_linear::lease::{Verdict, check};
+use fencepost_linear::judge::{self, CheckOptions, Judgement, Settings, judge, judge_operations};
+use fencepost_linear::lease::{LeaseStart, Verdict, check};
 use fencepost_linear::operation::{Moment, Operation, Outcome};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::TestRunner;
 
-const TTL: i64 = 4;
-
-/// The times of a lease's acquire invocation and completion, and of its renewal and release invocations.
-#[derive(Clone, Copy, Debug)]
-struct Draft {
-    asked: i64,
-    answered: i64,
-    renewed: Option<i64>,
-    released: Option<i64>,
+#[derive(Clone, Debug)]
+struct Call {
+    f: F,
+    client: i64,
+    ttl: i64,
+    token: Option<i64>,
+    from: i64,
+    /// `None` for `info`.
+    to: Option<i64>,
 }
 
-fn draft() -> impl Strategy<Value = Draft> {
-    (0..20_i64, 0..5_i64, option::of(0..5_i64), option::of(0..8_i64)).prop_map(
-        |(asked, lasts, renewed, released)| {
-            let answered = asked + lasts;
-            let renewed = renewed.map(|after| answered + after);
-            Draft {
-                asked,
-                answered,
-                renewed,
-                released: released.map(|after| renewed.unwrap_or(answered) + after),
+/// Up to four holds by three clients. Each has an acquire, up to two renewals and perhaps a release.
+fn calls(has_tokens: bool) -> impl Strategy<Value = Vec<Call>> {
+    let step = || (0..3_i64, option::weighted(0.75, 0..6_i64), 1..9_i64);
+    let hold = (0..3_i64, 0..14_i64, step(), vec(step(), 0..3), option::of(step()), any::<bool>());
+    vec(hold, 1..5).prop_map(move |holds| {
+        let mut calls = Vec::new();
+        for (client, mut from, acquire, renewals, release, names_token) in holds {
+            let token = (has_tokens && acquire.1.is_some()).then_some(3 * from + client);
+            let renewals = renewals.into_iter().map(|it| (F::Renew, None, it));
+            let release = release.map(|it| (F::Release, token.filter(|_| names_token), it));
+            for (f, token, (gap, latency, ttl)) in
+                [(F::Acquire, token, acquire)].into_iter().chain(renewals).chain(release)
+            {
+                from += gap;
+                calls.push(Call { f, client, ttl, token, from, to: latency.map(|it| from + it) });
             }
-        },
-    )
+        }
+        calls.sort_by_key(|call| call.from);
+        calls
+    })
 }
 
-fn operations(drafts: &[Draft], have_tokens: bool) -> Vec<Operation> {
-    let mut all = Vec::new();
-    for (number, draft) in drafts.iter().enumerate() {
-        let owner = Some(Name::Int(number as i64));
-        let lock =
-            Lock { owner, ttl_ns: Some(TTL), token: have_tokens.then_some(number as i64), ..Lock::default() };
-        // At equal times, invocations come first.
-        let at = |time: i64, is_answer: bool| Moment {
-            index: time as u64 * 2 + u64::from(is_answer),
-            line: 0,
-            time_ns: Some(time),
-        };
-        let operation = |f, asked: i64, answered: i64| Operation {
-            process: Process::Client(number as i64),
-            f,
+fn operations(calls: &[Call]) -> Vec<Operation> {
+    let at = |time: i64| Moment { index: time as u64, line: 0, time_ns: Some(time) };
+    let operation = |(process, call): (i64, &Call)| {
+        let owner = Some(Name::Int(call.client));
+        let value = Value::Lock(Lock { owner, ttl_ns: Some(call.ttl), token: call.token, ..Lock::default() });
+        let outcome = call.to.map(|to| Outcome { value: value.clone(), at: at(to) });
+        Operation {
+            process: Process::Client(process),
+            f: call.f.clone(),
             key: Value::Nil,
-            input: Value::Lock(lock.clone()),
-            invoked: at(asked, false),
-            outcome: Some(Outcome { value: Value::Lock(lock.clone()), at: at(answered, true) }),
-        };
-        all.push(operation(F::Acquire, draft.asked, draft.answered));
-        all.extend(draft.renewed.map(|asked| operation(F::Renew, asked, asked)));
-        all.extend(draft.released.map(|asked| operation(F::Release, asked, asked)));
-    }
-    all.sort_by_key(|it| it.invoked);
-    all
+            input: value,
+            invoked: at(call.from),
+            outcome,
+        }
+    };
+    (0..).zip(calls).map(operation).collect()
 }
 
-/// Returns `true` if some choice of start times permits this order.
-fn fits(order: &[Draft], from: i64) -> bool {
-    let Some((first, rest)) = order.split_first() else { return true };
-    (first.asked.max(from)..=first.answered).any(|began| {
-        let expires = first.renewed.unwrap_or(began).max(began) + TTL;
-        fits(rest, first.released.map_or(expires, |released| released.max(began).min(expires)))
-    })
+/// A lock server with a clock that ticks.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+struct Server {
+    clock: i64,
+    executed: u32,
+    holder: Option<(i64, Option<i64>)>,
+    remaining: i64,
+    highest: Option<i64>,
 }
 
-fn some_order_fits(left: &[Draft], order: &mut Vec<Draft>) -> bool {
-    if left.is_empty() {
-        return fits(order, i64::MIN);
-    }
-    (0..left.len()).any(|place| {
-        let mut rest = left.to_vec();
-        order.push(rest.remove(place));
-        let does = some_order_fits(&rest, order);
-        order.pop();
-        does
-    })
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 5_000, failure_persistence: None, ..ProptestConfig::default() })]
-
-    #[test]
-    fn with_tokens_a_single_pass_is_exact(drafts in vec(draft(), 0..5)) {
-        let verdict = check(&operations(&drafts, true), None).unwrap();
-        prop_assert_eq!(verdict == Verdict::Legal, fits(&drafts, i64::MIN), "{:?}", verdict);
-    }
-
-    #[test]
-    fn without_tokens_every_definite_verdict_is_correct(drafts in vec(draft(), 0..5)) {
-        let could = some_order_fits(&drafts, &mut Vec::new());
-        match check(&operations(&drafts, false), None).unwrap() {
-            Verdict::Legal => prop_assert!(could),
-            Verdict::Illegal(pair) => prop_assert!(!could, "{:?}", pair),
-            Verdict::Unknown(_) => {}
+impl Server {
+    fn execute(self, call: &Call, start: LeaseStart) -> Option<Server> {
+        let holds = self.holder.is_some_and(|(client, token)| {
+            client == call.client && call.token.is_none_or(|it| Some(it) == token)
+        });
+        let waited = if start == LeaseStart::Grant { 0 } else { self.clock - call.from };
+        match call.f {
+            F::Acquire if self.remaining > 0 || (call.token.is_some() && call.token <= self.highest) => None,
+            F::Acquire => Some(Server {
+                holder: Some((call.client, call.token)),
+                remaining: (call.ttl - waited).max(0),
+                highest: self.highest.max(call.token),
+                ..self
+            }),
+            F::Renew => holds.then_some(Server { remaining: call.ttl, ..self }),
+            _ => Some(if holds { Server { holder: None, remaining: 0, ..self } } else { self }),
         }
     }
+}
+
+fn oracle(calls: &[Call], start: LeaseStart) -> bool {
+    let (mut stack, mut seen) = (vec![Server::default()], HashSet::new());
+    while let Some(server) = stack.pop() {
+        let left = || calls.iter().enumerate().filter(|(index, _)| server.executed & (1 << index) == 0);
+        let Some(deadline) = left().filter_map(|(_, call)| call.to).min() else { return true };
+        if server.clock > deadline || !seen.insert(server) {
+            continue;
+        }
+        stack.push(Server { clock: server.clock + 1, remaining: (server.remaining - 1).max(0), ..server });
+        for (index, call) in left().filter(|(_, call)| call.from <= server.clock) {
+            stack.extend(Server { executed: server.executed | (1 << index), ..server }.execute(call, start));
+        }
+    }
+    false
+}
+
+#[test]
+fn verdicts_match_the_oracle() {
+    const CASES: usize = 2_000;
+    let mut runner = TestRunner::default();
+    for has_tokens in [false, true] {
+        for start in [LeaseStart::Invocation, LeaseStart::Grant] {
+            let (mut settings, mut illegal) = (Settings::default(), 0);
+            settings.lease_start = start;
+            for _ in 0..CASES {
+                let calls = calls(has_tokens).new_tree(&mut runner).unwrap().current();
+                let judged = judge_operations(
+                    &operations(&calls),
+                    0,
+                    "lease-lock",
+                    &CheckOptions::default(),
+                    settings,
+                );
+                let is_illegal = matches!(judged.unwrap().verdict, judge::Verdict::Illegal(_));
+                assert_eq!(is_illegal, !oracle(&calls, start), "{start:?} {calls:?}");
+                illegal += usize::from(is_illegal);
+            }
+            assert!((CASES / 10..CASES * 9 / 10).contains(&illegal), "both verdicts are common: {illegal}");
+        }
+    }
+}
+
+/// Forty waiters could each have held the lock for an instant, in any order.
+#[test]
+fn a_violation_among_many_waiters_is_found_without_tokens() {
+    let acquire = |client, from, to| Call { f: F::Acquire, client, ttl: 10, token: None, from, to: Some(to) };
+    let mut calls: Vec<Call> = (0..40).map(|client| acquire(client, 0, 1_000 + client)).collect();
+    calls.push(acquire(40, 100, 101));
+    assert_eq!(check(&operations(&calls), None), Ok(Verdict::Legal));
+    calls.push(acquire(41, 102, 103));
+    let Ok(Verdict::Illegal(pair)) = check(&operations(&calls), None) else { panic!("expected a violation") };
+    assert_eq!(pair.map(|grant| grant.client), [Name::Int(40), Name::Int(41)]);
 }
 
 /// A lease that is granted to one client from 1 s on, and to another one from 2 s on.

@@ -120,3 +120,53 @@ fn errors_report_their_position() {
         assert!(error(&text).contains(expected), "{text}\n{}\n{expected}", error(&text));
     }
 }
+
+#[test]
+fn edn_export_keeps_the_keywords_that_knossos_needs() {
+    let text = "{:process 0, :type :invoke, :f :txn, :value [[:write :x \"a\"] [:read :y nil]]}\n\
+                {:process 1, :type :fail, :f :release, :value {:lock \"orders\", :token 3}, :error :not-held}\n";
+    let mut written = Vec::new();
+    write_edn(&read(text.into(), Format::Edn), &mut written).unwrap();
+    assert_eq!(String::from_utf8(written).unwrap(), text);
+}
+
+#[test]
+fn every_edn_number_form_is_read() {
+    let value = |text: &str| fencepost_linear::formats::value(text).unwrap();
+    for text in ["23", "+23", "23N", "23M", "0x17", "36rN"] {
+        assert_eq!(value(text), Value::Int(23), "{text}");
+    }
+    for text in ["0.25", "0.25M", "2.5E-1"] {
+        assert_eq!(value(text), Value::text("0.25"), "{text}");
+    }
+    for text in
+        ["##Inf", "##-Inf", "##NaN", "-3/4", "18446744073709551616", "1/18446744073709551616", "#\"\\d\""]
+    {
+        assert_eq!(value(&format!("[{text}]")).items(), [Value::text(text)]);
+    }
+}
+
+#[test]
+fn tags_count_towards_the_nesting_limit() {
+    for link in ["#a ", "#_", "#a #_ 1 ", "#a [", "#a \u{2003} ", "#a ;\n", "#a\\b "] {
+        let error = fencepost_linear::formats::value(&(link.repeat(50_000) + "1")).unwrap_err();
+        assert!(error.contains("more than 64 deep"), "{link:?}: {error}");
+    }
+    let siblings = format!("[{}]", "#a 1 #b [2] ".repeat(100));
+    assert_eq!(fencepost_linear::formats::value(&siblings).unwrap().items().len(), 200);
+}
+
+#[test]
+fn durations_have_several_spellings() {
+    use fencepost_linear::duration::parse;
+    for text in
+        ["90s", "90 s", "1.5min", "1.5m", "1m30s", "1 min 30 s", "0.025h", "PT90S", "PT1M30S", "P0DT1.5M"]
+    {
+        assert_eq!(parse(text), Ok(90_000_000_000), "{text}");
+    }
+    for text in
+        ["", "90", "1m30", "30s1m", "1s1s", "1 0s", "1,5s", "P1M", "P", "PT", "P1DT", "0.5ns", "9999999h"]
+    {
+        assert!(parse(text).is_err(), "{text}");
+    }
+}

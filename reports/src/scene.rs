@@ -1,7 +1,9 @@
 //! Timeline data: each node's ownership, belief, faults and writes within a time window.
 
+mod recorded;
+
 use fencepost_checker::chronicle::Chronicle;
-use fencepost_checker::history::{Entry, Event, Header, Nemesis, NodeId, RefuseReason, Value, WorkerId};
+use fencepost_checker::history::{Entry, Event, Header, Nemesis, NodeId, RefuseReason, Value};
 use fencepost_checker::{Analysis, Finding};
 
 /// The timeline of part of a run.
@@ -12,6 +14,8 @@ pub(crate) struct Scene {
     pub(crate) lanes: Vec<Lane>,
     /// The intervals with more than one holder.
     pub(crate) overlaps: Vec<Span>,
+    /// Whether the history can show who owned the lock.
+    pub(crate) has_owners: bool,
 }
 
 /// A time interval.
@@ -56,7 +60,8 @@ pub(crate) enum Trouble {
 pub(crate) struct Write {
     pub(crate) sent_ns: u64,
     pub(crate) at_ns: u64,
-    pub(crate) by: WorkerId,
+    /// The name of the sender's lane.
+    pub(crate) by: String,
     pub(crate) token: Option<u64>,
     pub(crate) refused: Option<RefuseReason>,
     /// Whether it overwrote or duplicated a debit.
@@ -128,7 +133,7 @@ impl Scene {
             Kind::Resource => 2,
         });
         let overlaps = analysis.windows.iter().filter_map(|it| within(it.from_ns, Some(it.to_ns))).collect();
-        Scene { from_ns, to_ns, lanes, overlaps }
+        Scene { from_ns, to_ns, lanes, overlaps, has_owners: true }
     }
 }
 
@@ -249,6 +254,7 @@ fn add_writes(
         let booking = chronicle.bookings.get(&entry.index);
         let does_harm = booking.is_some_and(|it| !it.gone.is_empty() || it.settled_by.is_some());
         let sent_ns = sent(op).unwrap_or(entry.time_ns).max(shown.start);
+        let by = header.nodes[header.workers[by.0 as usize].node.0 as usize].clone();
         lane.writes.push(Write { sent_ns, at_ns: entry.time_ns, by, token, refused, does_harm });
     }
 }

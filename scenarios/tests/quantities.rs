@@ -41,7 +41,7 @@ fn invalid_quantities_are_rejected() {
         " ",
         "s",
         "10",
-        "10 s",
+        "1 0s",
         "1e3s",
         "+1s",
         "1.s",
@@ -61,7 +61,7 @@ fn invalid_quantities_are_rejected() {
         "0.0000000000000000001h",
         "1d",
         "1S",
-        "1µs",
+        "30s1m",
         "0x10s",
         "∞",
     ];

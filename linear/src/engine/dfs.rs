@@ -56,7 +56,7 @@ impl<const W: usize> Search<'_, W> {
                     stack.push((next, after));
                 }
             }
-            if self.tick() {
+            if self.tick(1) {
                 let extra_bytes = seen.iter().map(Frontier::bytes).sum::<usize>();
                 if let Err(why) = self.check_budget(extra_bytes + stack.len() * size_of::<Configuration<W>>())
                 {

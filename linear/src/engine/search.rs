@@ -15,8 +15,8 @@ use crate::operation::Operation;
 /// exists.
 const MAX_FRONTIER: usize = 1_000;
 
-/// Number of configurations that the depth-first search visits between two budget checks.
-const DEADLINE_CHECK_INTERVAL: u32 = 4_096;
+/// Number of configurations that the search visits between two budget checks.
+const DEADLINE_CHECK_INTERVAL: usize = 4_096;
 
 /// The path of a configuration in which nothing is linearized yet.
 const EMPTY_PATH: u32 = u32::MAX;
@@ -62,7 +62,7 @@ pub(super) struct Search<'p, const W: usize> {
     /// Indices of the indeterminate operations invoked so far, grouped by action ID.
     pub(super) indeterminate: Vec<(u32, Vec<usize>)>,
     paths: Paths,
-    visited: u32,
+    visited: usize,
 }
 
 impl<'p, const W: usize> Search<'p, W> {
@@ -106,6 +106,12 @@ impl<'p, const W: usize> Search<'p, W> {
                     if self.next.len() == 0 {
                         self.limits.first_violation.fetch_min(at, Ordering::Relaxed);
                         return CheckResult::Illegal(self.stuck(pending.operation));
+                    }
+                    if self.tick(self.seen.len() + self.next.len())
+                        && let Err(why) = self.check_budget(0)
+                    {
+                        let (operation, configurations) = (pending.operation, self.next.len());
+                        return CheckResult::Unknown(Reached { operation, configurations, why });
                     }
                     std::mem::swap(&mut self.current, &mut self.next);
                     self.close_slot(pending.slot);
@@ -209,10 +215,11 @@ impl<'p, const W: usize> Search<'p, W> {
         after
     }
 
-    /// Counts a visited configuration. Returns `true` if a budget check is due.
-    pub(super) fn tick(&mut self) -> bool {
-        self.visited += 1;
-        self.visited.is_multiple_of(DEADLINE_CHECK_INTERVAL)
+    /// Counts visited configurations. Returns `true` if a budget check is due.
+    pub(super) fn tick(&mut self, configurations: usize) -> bool {
+        let visited = self.visited + configurations;
+        self.visited = visited % DEADLINE_CHECK_INTERVAL;
+        visited >= DEADLINE_CHECK_INTERVAL
     }
 
     /// Checks the memory and time limits. `extra_bytes` is the memory held by the caller.

@@ -3,16 +3,33 @@
 //! A scanner splits the input into top-level maps and hands each to the parser, so only one is in memory at a
 //! time.
 
+mod prepare;
+
 use std::io::BufRead;
 
 use clojure_reader::edn::{self, Edn};
 use clojure_reader::error::Code;
 
-use super::{Problem, ReadError};
+use super::{MAX_DEPTH, MAX_RECORD_BYTES, Problem, ReadError};
 use crate::event::{Event, F, Kind, Process, Value};
+use prepare::prepare;
 
-/// Nesting limit. It exceeds what any history needs and prevents a stack overflow.
-const MAX_DEPTH: usize = 64;
+/// A top-level map whose fields are not yet interpreted.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct EdnMap {
+    /// The 1-based line on which the map starts.
+    pub line: u64,
+    column: u64,
+    /// The entries. No nested map has been converted to a [`Value::Lock`].
+    pub fields: Vec<(Value, Value)>,
+}
+
+/// Streams the top-level maps of an EDN history. The caller must stop at the first error.
+pub fn edn_maps(mut input: impl BufRead) -> impl Iterator<Item = Result<EdnMap, ReadError>> {
+    let mut scanner = Scanner::default();
+    std::iter::from_fn(move || scanner.next(&mut input).transpose())
+}
 
 /// Bytes that can start or end a collection, string, character, comment or line.
 const IS_DELIMITER: [bool; 256] = {
@@ -57,7 +74,7 @@ enum State {
 }
 
 impl Scanner {
-    pub(super) fn next(&mut self, input: &mut impl BufRead) -> Result<Option<Event>, ReadError> {
+    pub(super) fn next(&mut self, input: &mut impl BufRead) -> Result<Option<EdnMap>, ReadError> {
         loop {
             while self.cursor < self.buffer.len() {
                 // Fast path: skip bytes that cannot affect where the map ends.
@@ -71,9 +88,12 @@ impl Scanner {
                 }
                 let byte = self.buffer[self.cursor];
                 self.cursor += 1;
-                if let Some(event) = self.scan(byte)? {
-                    return Ok(Some(event));
+                if let Some(map) = self.scan(byte)? {
+                    return Ok(Some(map));
                 }
+            }
+            if self.cursor - self.start > MAX_RECORD_BYTES {
+                return Err(self.error(Problem::too_long()));
             }
             // Discard the input before the current map.
             self.buffer.drain(..self.start);
@@ -81,8 +101,8 @@ impl Scanner {
             self.line_start = self.line_start.wrapping_sub(self.start);
             self.start = 0;
             let more = input.fill_buf().map_err(|error| self.error(error.into()))?;
-            let length = more.len();
-            self.buffer.extend_from_slice(more);
+            let length = more.len().min(1 << 16);
+            self.buffer.extend_from_slice(&more[..length]);
             input.consume(length);
             if length == 0 {
                 let is_complete = self.depth == 0 && (!self.has_vector || self.is_vector_closed);
@@ -99,7 +119,7 @@ impl Scanner {
         ReadError { line: self.line + 1, column: self.column().max(1), problem }
     }
 
-    fn scan(&mut self, byte: u8) -> Result<Option<Event>, ReadError> {
+    fn scan(&mut self, byte: u8) -> Result<Option<EdnMap>, ReadError> {
         if byte == b'\n' {
             self.line += 1;
             self.line_start = self.cursor;
@@ -117,7 +137,7 @@ impl Scanner {
         Ok(None)
     }
 
-    fn scan_plain(&mut self, byte: u8) -> Result<Option<Event>, ReadError> {
+    fn scan_plain(&mut self, byte: u8) -> Result<Option<EdnMap>, ReadError> {
         match byte {
             b'{' => {
                 if self.depth == 0 {
@@ -141,7 +161,7 @@ impl Scanner {
                 }
                 self.depth -= 1;
                 if self.depth == 0 {
-                    return self.event().map(Some);
+                    return self.parse().map(Some);
                 }
             }
             _ if self.depth > 0 || self.has_vector || byte.is_ascii_whitespace() => {}
@@ -154,19 +174,18 @@ impl Scanner {
             }
         }
         if self.depth > MAX_DEPTH {
-            return Err(
-                self.error(Problem::Unexpected(format!("values are nested more than {MAX_DEPTH} deep")))
-            );
+            return Err(self.error(Problem::Unexpected(too_deep())));
         }
         Ok(None)
     }
 
-    fn event(&mut self) -> Result<Event, ReadError> {
+    fn parse(&mut self) -> Result<EdnMap, ReadError> {
         let (line, column) = self.start_position;
         let error = |cause: String| ReadError { line, column, problem: Problem::Unexpected(cause) };
         let text = std::str::from_utf8(&self.buffer[self.start..self.cursor]);
         let text = text.map_err(|_| error("invalid UTF-8".to_owned()))?;
-        let parsed = edn::read_string(text).map_err(|cause| {
+        let text = prepare(text).ok_or_else(|| error(too_deep()))?;
+        let parsed = edn::read_string(&text).map_err(|cause| {
             let line = line + cause.line.unwrap_or(1) as u64 - 1;
             let column =
                 if cause.line == Some(1) { column - 1 } else { 0 } + cause.column.unwrap_or(1) as u64;
@@ -176,37 +195,43 @@ impl Scanner {
                 problem: Problem::Unexpected(format!("invalid EDN: {}", describe_error(&cause.code))),
             }
         })?;
-        let event = event(&parsed, line).map_err(error)?;
+        let Value::Map(fields) = to_value(&parsed) else { return Err(error("expected a map".to_owned())) };
         self.start = self.cursor;
-        Ok(event)
+        Ok(EdnMap { line, column, fields })
     }
 }
 
-fn event(map: &Edn<'_>, line: u64) -> Result<Event, String> {
-    let Edn::Map(map) = map else { return Err("expected a map".to_owned()) };
+fn too_deep() -> String {
+    format!("values are nested more than {MAX_DEPTH} deep")
+}
+
+impl EdnMap {
+    pub(super) fn into_event(self) -> Result<Event, ReadError> {
+        let EdnMap { line, column, fields } = self;
+        event(fields, line).map_err(|cause| ReadError { line, column, problem: Problem::Unexpected(cause) })
+    }
+}
+
+fn event(fields: Vec<(Value, Value)>, line: u64) -> Result<Event, String> {
     let (mut process, mut kind) = (None, None);
     let (mut f, mut value, mut time_ns) = (F::from(""), Value::Nil, None);
     let (mut key, mut error) = (None, None);
-    let optional =
-        |value| to_value(value).map(|value| Some(value).filter(|value| *value != Value::Nil).map(Box::new));
-    for (name, field) in map {
-        let Edn::Key(name) = name else { continue };
-        match (&**name, field) {
-            ("process", Edn::Int(number)) => process = Some(Process::Client(*number)),
-            ("process", Edn::Key(name)) if name == "nemesis" => process = Some(Process::Nemesis),
+    let optional = |value| (value != Value::Nil).then(|| Box::new(with_locks(value)));
+    for (name, field) in fields {
+        let Value::Text(name) = name else { continue };
+        match (&*name, field) {
+            ("process", Value::Int(number)) => process = Some(Process::Client(number)),
+            ("process", Value::Text(name)) if *name == *"nemesis" => process = Some(Process::Nemesis),
             ("process", other) => return Err(format!(":process must be a number or :nemesis, not {other}")),
-            ("type", Edn::Key(name)) => {
-                let known = Kind::from_name(name);
-                kind = Some(
-                    known
-                        .ok_or_else(|| format!(":type must be :invoke, :ok, :fail or :info, not :{name}"))?,
-                );
+            ("type", Value::Text(name)) => {
+                let unknown = || format!(":type must be :invoke, :ok, :fail or :info, not :{name}");
+                kind = Some(Kind::from_name(&name).ok_or_else(unknown)?);
             }
-            ("f", Edn::Key(name) | Edn::Str(name) | Edn::Symbol(name)) => f = F::from(&**name),
-            ("value", field) => value = to_value(field)?,
-            ("time", Edn::Int(ns)) => time_ns = Some(*ns),
-            ("key", field) => key = optional(field)?,
-            ("error", field) => error = optional(field)?,
+            ("f", Value::Text(name)) => f = F::from(&*name),
+            ("value", field) => value = with_locks(field),
+            ("time", Value::Int(ns)) => time_ns = Some(ns),
+            ("key", field) => key = optional(field),
+            ("error", field) => error = optional(field),
             _ => {}
         }
     }
@@ -223,10 +248,10 @@ pub fn value(text: &str) -> Result<Value, String> {
     if text.is_empty() {
         return Ok(Value::Nil);
     }
-    to_value(
-        &edn::read_string(text)
-            .map_err(|error| format!("{text:?} is not valid EDN: {}", describe_error(&error.code)))?,
-    )
+    let prepared = prepare(text).ok_or_else(too_deep)?;
+    let parsed = edn::read_string(&prepared)
+        .map_err(|error| format!("`{text:.60}` is not valid EDN: {}", describe_error(&error.code)))?;
+    Ok(with_locks(to_value(&parsed)))
 }
 
 /// Converts a parser error code to a message.
@@ -247,21 +272,29 @@ fn describe_error(code: &Code) -> String {
     text.to_owned()
 }
 
-fn to_value(value: &Edn<'_>) -> Result<Value, String> {
-    let all = |items: &mut dyn Iterator<Item = &Edn<'_>>| items.map(to_value).collect::<Result<Vec<_>, _>>();
-    Ok(match value {
+fn to_value(value: &Edn<'_>) -> Value {
+    match value {
         Edn::Nil => Value::Nil,
         Edn::Bool(is_true) => Value::Bool(*is_true),
         Edn::Int(number) => Value::Int(*number),
         Edn::Key(text) | Edn::Symbol(text) | Edn::Str(text) => Value::text(text),
-        Edn::Vector(items) | Edn::List(items) => Value::List(all(&mut items.iter())?),
-        Edn::Set(items) => Value::List(all(&mut items.iter())?),
+        Edn::Vector(items) | Edn::List(items) => Value::List(items.iter().map(to_value).collect()),
+        Edn::Set(items) => Value::List(items.iter().map(to_value).collect()),
         Edn::Map(pairs) => {
-            let pairs =
-                pairs.iter().map(|(name, value)| Ok::<_, String>((to_value(name)?, to_value(value)?)));
-            Value::map(pairs.collect::<Result<_, _>>()?)
+            Value::Map(pairs.iter().map(|(name, value)| (to_value(name), to_value(value))).collect())
         }
-        Edn::Tagged(_, inside) => to_value(inside)?,
+        Edn::Tagged(_, inside) => to_value(inside),
         other => Value::text(&other.to_string()),
-    })
+    }
+}
+
+/// Converts each map of lock fields to a [`Value::Lock`].
+fn with_locks(value: Value) -> Value {
+    match value {
+        Value::List(items) => Value::List(items.into_iter().map(with_locks).collect()),
+        Value::Map(pairs) => {
+            Value::map(pairs.into_iter().map(|(name, value)| (with_locks(name), with_locks(value))).collect())
+        }
+        other => other,
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::event::{Event, Lock, Name, Process, Value};
+use crate::event::{Event, F, Lock, Name, Process, Value};
 
 /// Writes events as JSON Lines.
 ///
@@ -34,6 +34,9 @@ pub fn jsonl<'e>(events: impl IntoIterator<Item = &'e Event>, out: &mut impl Wri
 
 /// Writes events as Jepsen EDN, one map per line.
 ///
+/// A [`Value::Text`] becomes a keyword where Jepsen has one: as a map key, in an error, and as the function or key
+/// of a part of a transaction.
+///
 /// # Errors
 /// Returns any I/O error from the writer.
 pub fn edn<'e>(events: impl IntoIterator<Item = &'e Event>, out: &mut impl Write) -> io::Result<()> {
@@ -43,18 +46,21 @@ pub fn edn<'e>(events: impl IntoIterator<Item = &'e Event>, out: &mut impl Write
             Process::Nemesis => ":nemesis".to_owned(),
         };
         let mut text = format!("{{:process {process}, :type :{}", event.kind.name());
-        let f = event.f.name();
-        let is_keyword = !f.is_empty() && f.chars().all(|it| it.is_ascii_alphanumeric() || it == '-');
-        text += &if is_keyword { format!(", :f :{f}") } else { format!(", :f {}", quoted_edn(f)) };
+        text += ", :f ";
+        push_keywords(&Value::text(event.f.name()), &mut text);
         if let Some(key) = &event.key {
             text += ", :key ";
             push_edn(key, &mut text);
         }
         text += ", :value ";
-        push_edn(&event.value, &mut text);
+        if event.f == F::Txn {
+            push_transaction(&event.value, &mut text);
+        } else {
+            push_edn(&event.value, &mut text);
+        }
         if let Some(error) = &event.error {
             text += ", :error ";
-            push_edn(error, &mut text);
+            push_keywords(error, &mut text);
         }
         if let Some(time_ns) = event.time_ns {
             text += &format!(", :time {time_ns}");
@@ -114,25 +120,50 @@ fn push_json(value: &Value, out: &mut String) {
     }
 }
 
+/// Writes a vector, with the writer that `writer_at` selects for each position.
+fn push_vector(items: &[Value], out: &mut String, writer_at: fn(usize) -> fn(&Value, &mut String)) {
+    out.push('[');
+    for (index, item) in items.iter().enumerate() {
+        *out += if index > 0 { " " } else { "" };
+        writer_at(index)(item, out);
+    }
+    out.push(']');
+}
+
+fn push_keywords(value: &Value, out: &mut String) {
+    let is_keyword = |text: &str| {
+        text.starts_with(|c: char| c.is_ascii_alphabetic())
+            && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_?!.".contains(c))
+    };
+    match value {
+        Value::Text(text) if is_keyword(text) => out.extend([":", text]),
+        Value::List(items) => push_vector(items, out, |_| push_keywords),
+        other => push_edn(other, out),
+    }
+}
+
+fn push_transaction(value: &Value, out: &mut String) {
+    match value.items() {
+        [] => push_edn(value, out),
+        part @ [Value::Text(_), _, _] => {
+            push_vector(part, out, |index| if index < 2 { push_keywords } else { push_edn })
+        }
+        parts => push_vector(parts, out, |_| push_transaction),
+    }
+}
+
 fn push_edn(value: &Value, out: &mut String) {
     match value {
         Value::Nil => *out += "nil",
         Value::Bool(is_true) => *out += if *is_true { "true" } else { "false" },
         Value::Int(number) => *out += &number.to_string(),
         Value::Text(text) => *out += &quoted_edn(text),
-        Value::List(items) => {
-            out.push('[');
-            for (index, item) in items.iter().enumerate() {
-                *out += if index > 0 { " " } else { "" };
-                push_edn(item, out);
-            }
-            out.push(']');
-        }
+        Value::List(items) => push_vector(items, out, |_| push_edn),
         Value::Map(pairs) => {
             out.push('{');
             for (index, (name, value)) in pairs.iter().enumerate() {
                 *out += if index > 0 { ", " } else { "" };
-                push_edn(name, out);
+                push_keywords(name, out);
                 out.push(' ');
                 push_edn(value, out);
             }
@@ -144,7 +175,7 @@ fn push_edn(value: &Value, out: &mut String) {
 
 impl Lock {
     /// Returns the fields that are set, as map entries.
-    pub(crate) fn pairs(&self) -> Vec<(Value, Value)> {
+    pub fn pairs(&self) -> Vec<(Value, Value)> {
         let name = |name: &Name| match name {
             Name::Int(number) => Value::Int(*number),
             Name::Text(text) => Value::Text(text.clone()),

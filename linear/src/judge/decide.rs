@@ -1,19 +1,21 @@
 //! Dispatches a history to the checker for the named model.
 
-use super::{BadHistory, CheckOptions, Impossible, Verdict, Why, lock_model};
+use std::collections::BTreeMap;
+
+use super::{BadHistory, CheckOptions, Impossible, Settings, Verdict, Why, lock_model};
 use crate::cycle::{OrderingEdge, find};
 use crate::data::{self, Account, Elements};
-use crate::engine::{CheckResult, ExhaustedLimit, Reached, Stuck, check, explain};
+use crate::engine::{CheckResult, ExhaustedLimit, Stuck, check, explain};
 use crate::event::{Event, F, Kind, Value};
 use crate::lease;
 use crate::model::Model;
-use crate::models::{KeyValue, MultiRegister, Register, Set};
+use crate::models::{KeyValue, LockOp, MultiRegister, Register, Set, StrictNil};
 use crate::operation::Operation;
 use crate::shrink::shrink;
 
 impl CheckOptions {
     /// Applies the `by_key` and `failed_release_ends` options to an event.
-    pub(super) fn normalize(&self, mut event: Event) -> Event {
+    pub fn normalize(&self, mut event: Event) -> Event {
         if self.by_key
             && let Value::List(pair) = &event.value
             && let [key, value] = &pair[..]
@@ -27,87 +29,132 @@ impl CheckOptions {
         event
     }
 
-    pub(super) fn decide(&self, model: &str, operations: &[Operation]) -> Result<Verdict, BadHistory> {
-        if let Some(rules) = lock_model(model, self.permits) {
-            return self.search(&rules, operations, |witness| find(&rules, witness));
+    pub(super) fn label(&self, model: &str) -> String {
+        if self.failed_release_ends {
+            format!("{model}, failed releases end a tenure")
+        } else {
+            model.to_owned()
         }
-        let initial = self.initial.clone();
+    }
+}
+
+/// The inputs of one check.
+pub(super) struct Decider<'a> {
+    pub(super) options: &'a CheckOptions,
+    pub(super) settings: Settings,
+    pub(super) operations: &'a [Operation],
+}
+
+impl Decider<'_> {
+    pub(super) fn decide(&self, model: &str) -> Result<Verdict, BadHistory> {
+        if let Some(rules) = lock_model(model, self.options.permits) {
+            return self.search(&rules, |witness| find(&rules, witness));
+        }
+        let register = Register { initial: self.options.initial.clone() };
+        let is_strict = self.settings.strict_nil_reads;
         match model {
-            "register" if operations.iter().any(|it| it.f == F::Cas) => {
+            "register" if self.operations.iter().any(|it| it.f == F::Cas) => {
                 Err(BadHistory::Other("the history contains a cas: is it a cas-register?".to_owned()))
             }
-            "register" | "cas-register" => {
-                let register = Register { initial };
-                self.search(&register, operations, |witness| find(&register, witness))
-            }
-            "multi-register" => {
-                let initial = match initial {
-                    Value::Nil => Vec::new(),
-                    Value::Map(pairs) => pairs,
-                    Value::Lock(lock) => lock.pairs(),
-                    other => {
-                        return Err(BadHistory::initial(
-                            "a multi-register",
-                            "a map such as {:x 0 :y 0}",
-                            &other,
-                        ));
-                    }
-                };
-                self.search(&MultiRegister { initial }, operations, |_| Vec::new())
-            }
-            "kv" => self.search(&KeyValue, operations, |_| Vec::new()),
-            "set" => self.search(&Set, operations, |_| Vec::new()),
+            "register" | "cas-register" if is_strict => self.search(&StrictNil(register), |_| Vec::new()),
+            "register" | "cas-register" => self.search(&register, |witness| find(&register, witness)),
+            "multi-register" if is_strict => self.search(&StrictNil(self.multi_register()?), |_| Vec::new()),
+            "multi-register" => self.search(&self.multi_register()?, |_| Vec::new()),
+            "kv" => self.search(&KeyValue, |_| Vec::new()),
+            "set" => self.search(&Set, |_| Vec::new()),
             "set-full" => {
-                let elements = data::set_full(operations).map_err(BadHistory::Other)?;
-                Ok(elements.verdict(Why::Elements))
+                let set =
+                    self.per_key(|set| Ok(Account { debits: data::set_full(set)?, wrong_sums: Vec::new() }))?;
+                Ok(set.debits.verdict(Why::Elements))
             }
-            "ledger" => {
-                let initial = match initial {
-                    Value::Nil => 0,
-                    Value::Int(initial) => initial,
-                    other => return Err(BadHistory::initial("a ledger", "an integer", &other)),
-                };
-                let account = data::ledger(operations, initial).map_err(BadHistory::Other)?;
-                let evidence =
-                    |debits| Why::Account(Account { debits, wrong_sums: account.wrong_sums.clone() });
-                Ok(if account.wrong_sums.is_empty() {
-                    account.debits.clone().verdict(evidence)
-                } else {
-                    Verdict::Illegal(Box::new(evidence(account.debits.clone())))
-                })
-            }
-            "lease-lock" => Ok(match lease::check(operations, self.ttl_ns).map_err(BadHistory::Other)? {
-                lease::Verdict::Legal if lease::are_over_at_once(operations, self.ttl_ns) => Verdict::Unknown(
-                    "vacuous: every lease expired before its acquire completed; is the ttl in nanoseconds?"
-                        .to_owned(),
-                ),
-                lease::Verdict::Legal => Verdict::Legal,
-                lease::Verdict::Illegal(pair) => Verdict::Illegal(Box::new(Why::Lease(*pair))),
-                lease::Verdict::Unknown(pair) => Verdict::Unknown(format!(
-                    "without tokens, the leases of client {} (line {}) and client {} (line {}) cannot be \
-                     ordered",
-                    pair[0].client, pair[0].granted.line, pair[1].client, pair[1].granted.line
-                )),
-            }),
+            "ledger" => self.ledger(),
+            "lease-lock" => self.lease(),
             other => Err(BadHistory::Other(format!("unknown model {other:?}"))),
         }
+    }
+
+    fn multi_register(&self) -> Result<MultiRegister, BadHistory> {
+        let initial = match &self.options.initial {
+            Value::Nil => Vec::new(),
+            Value::Map(pairs) => pairs.clone(),
+            Value::Lock(lock) => lock.pairs(),
+            other => return Err(BadHistory::initial("a multi-register", "a map such as {:x 0 :y 0}", other)),
+        };
+        Ok(MultiRegister { initial })
+    }
+
+    /// Checks the set or ledger of each key, and adds up the results.
+    fn per_key(
+        &self,
+        check: impl Fn(&[Operation]) -> Result<Account, String>,
+    ) -> Result<Account, BadHistory> {
+        if self.operations.iter().all(|it| it.key == Value::Nil) {
+            return check(self.operations).map_err(BadHistory::Other);
+        }
+        let mut keys: BTreeMap<&Value, Vec<Operation>> = BTreeMap::new();
+        self.operations.iter().for_each(|it| keys.entry(&it.key).or_default().push(it.clone()));
+        let mut total = Account::default();
+        for operations in keys.values() {
+            total.absorb(check(operations).map_err(BadHistory::Other)?);
+        }
+        total.debits.latencies_ns.sort_unstable();
+        Ok(total)
+    }
+
+    fn ledger(&self) -> Result<Verdict, BadHistory> {
+        let initial = match &self.options.initial {
+            Value::Nil => None,
+            Value::Int(initial) => Some(*initial),
+            other => return Err(BadHistory::initial("a ledger", "an integer", other)),
+        };
+        let account = self.per_key(|ledger| {
+            data::ledger(ledger, initial.or_else(|| data::opening_balance(ledger)).unwrap_or(0))
+        })?;
+        Ok(if account.wrong_sums.is_empty() {
+            account.debits.verdict(|debits| Why::Account(Account { debits, wrong_sums: Vec::new() }))
+        } else {
+            Verdict::Illegal(Box::new(Why::Account(account)))
+        })
+    }
+
+    fn lease(&self) -> Result<Verdict, BadHistory> {
+        let (operations, CheckOptions { ttl_ns, budget, .. }) = (self.operations, self.options);
+        let conflict = lease::find_conflict(operations, *ttl_ns, self.settings.lease_start, *budget);
+        let Some(conflict) = conflict.map_err(BadHistory::Other)? else {
+            let why = "vacuous: every lease expired before its acquire completed; is the ttl in nanoseconds?";
+            let is_vacuous = lease::are_over_at_once(operations, *ttl_ns);
+            return Ok(if is_vacuous { Verdict::Unknown(why.to_owned()) } else { Verdict::Legal });
+        };
+        let (blocked, grants) = (&operations[conflict.blocked.operation], conflict.grants(operations));
+        if let Some(limit) = conflict.exhausted {
+            return Ok(Verdict::Unknown(describe_exhaustion(limit, blocked)));
+        }
+        if conflict.blocked.op == LockOp::Acquire {
+            return Ok(Verdict::Illegal(Box::new(Why::Lease(grants))));
+        }
+        let held = |_| format!("held by client {} since line {}", grants[0].client, grants[0].granted.line);
+        Ok(without_witness(blocked, vec![conflict.holder.map_or("free".to_owned(), held)]))
     }
 
     fn search<M: Model>(
         &self,
         model: &M,
-        operations: &[Operation],
         find_cycle: impl Fn(&[Operation]) -> Vec<OrderingEdge>,
     ) -> Result<Verdict, BadHistory> {
-        let stuck = match check(model, operations, self.budget)? {
+        let (operations, budget) = (self.operations, self.options.budget);
+        let stuck = match check(model, operations, budget)? {
             CheckResult::Linearizable => return Ok(Verdict::Legal),
             CheckResult::Unknown(reached) => {
-                return Ok(Verdict::Unknown(describe_exhaustion(&reached, operations)));
+                let why = describe_exhaustion(reached.why, &operations[reached.operation]);
+                return Ok(Verdict::Unknown(format!("{why} with {} configurations", reached.configurations)));
             }
             CheckResult::Illegal(stuck) => stuck,
         };
-        let witness = shrink(model, operations, stuck.operation, self.budget);
-        let Stuck { states, order, .. } = match explain(model, &witness.operations, self.budget)? {
+        if self.settings.verdict_only {
+            return Ok(without_witness(&operations[stuck.operation], stuck.states));
+        }
+        let witness = shrink(model, operations, stuck.operation, budget);
+        let Stuck { states, order, .. } = match explain(model, &witness.operations, budget)? {
             CheckResult::Illegal(stuck) => stuck,
             _ => stuck.clone(),
         };
@@ -124,13 +171,18 @@ impl CheckOptions {
     }
 }
 
-fn describe_exhaustion(reached: &Reached, operations: &[Operation]) -> String {
-    let line = operations.get(reached.operation).map_or(0, |it| it.invoked.line);
-    let spent = match reached.why {
+fn without_witness(operation: &Operation, states: Vec<String>) -> Verdict {
+    let (operation, (witness, order, circle)) = (operation.clone(), Default::default());
+    let impossible = Impossible { operation, states, witness, order, is_minimal: false, circle };
+    Verdict::Illegal(Box::new(Why::Impossible(impossible)))
+}
+
+fn describe_exhaustion(limit: ExhaustedLimit, at: &Operation) -> String {
+    let spent = match limit {
         ExhaustedLimit::Time => "time limit reached (--timeout)",
         ExhaustedLimit::Memory => "memory limit reached (--memory)",
     };
-    format!("{spent}: the search stopped at line {line} with {} configurations", reached.configurations)
+    format!("{spent}: the search stopped at line {}", at.invoked.line)
 }
 
 impl Elements {

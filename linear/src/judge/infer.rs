@@ -5,7 +5,10 @@ use crate::event::{Event, F, Kind, Lock, Value};
 use crate::formats::ReadError;
 
 /// Infers the model from the first distinctive operation and, for a lock, from the fields of its first grant.
-pub(super) fn infer_model(
+///
+/// # Errors
+/// Fails if an event cannot be read.
+pub fn infer_model(
     events: &mut dyn Iterator<Item = Result<Event, ReadError>>,
 ) -> Result<&'static str, BadHistory> {
     let mut lock = None;

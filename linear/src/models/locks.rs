@@ -83,8 +83,14 @@ struct LatestHold {
     indeterminate: Option<usize>,
 }
 
-/// Returns an operation's lock fields, taken from the completion and otherwise from the invocation.
+/// Returns an operation's lock fields, taken from the completion and otherwise from the invocation. The name
+/// of the lock includes the operation's key.
 pub(crate) fn lock_of(operation: &Operation) -> Lock {
+    let fields = lock_fields(operation);
+    Lock { lock: fields.lock.under(&operation.key), ..fields }
+}
+
+fn lock_fields(operation: &Operation) -> Lock {
     let request = if let Value::Lock(request) = &operation.input { request.clone() } else { Lock::default() };
     let Some(Outcome { value, .. }) = &operation.outcome else { return request };
     let Value::Lock(response) = value else { return Lock { token: token_of(value), ..request } };
@@ -218,7 +224,7 @@ impl Model for Locks {
 
     fn part(&self, operation: &Operation) -> Value {
         match lock_of(operation).lock {
-            Name::Int(0) => operation.key.clone(),
+            Name::Int(0) => Value::Nil,
             Name::Int(number) => Value::Int(number),
             Name::Text(name) => Value::Text(name),
         }

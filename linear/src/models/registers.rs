@@ -57,67 +57,70 @@ impl Model for Register {
         matches!(action, Access::Read(_))
     }
 
-    /// Returns reads, unobserved writes, and prefixes of the history that a later write hides.
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
-        let actions: Vec<_> = operations.iter().map(|it| self.action(it).ok().flatten()).collect();
-        let is_seen = |value: &Value| {
-            let sees = |it: &Access| matches!(it, Access::Read(seen) | Access::Cas(seen, _) if seen == value);
-            actions.iter().flatten().any(sees)
-        };
-        let is_removable = |index: &usize| match &actions[*index] {
-            None | Some(Access::Read(_)) => true,
-            Some(Access::Write(value)) => !is_seen(value),
-            Some(Access::Cas(..)) => false,
-        };
-        let singles = (0..operations.len()).filter(is_removable).map(|index| vec![index]);
-        // A write hides everything that completed before it, unless a concurrent operation may have observed
-        // the earlier state.
-        let hidden_by = |write: usize| {
-            let completed = operations[write]
-                .outcome
-                .as_ref()
-                .filter(|_| matches!(actions[write], Some(Access::Write(_))))?
-                .at;
-            let precedes = |index: &usize| {
-                operations[*index]
-                    .outcome
-                    .as_ref()
-                    .is_some_and(|outcome| outcome.at < operations[write].invoked)
-            };
-            let may_observe = |index: usize| {
-                let operation = &operations[index];
-                operation.outcome.is_some()
-                    && operation.invoked < completed
-                    && !matches!(actions[index], Some(Access::Write(_)))
-            };
-            let all = 0..operations.len();
-            let is_hidden = all.clone().all(|index| precedes(&index) || !may_observe(index));
-            let prefix: Vec<usize> = all.filter(precedes).collect();
-            (is_hidden && !prefix.is_empty()).then_some(prefix)
-        };
-        // Keep the write that the last operation observed, because the counterexample is about that value.
-        let last =
-            (0..operations.len()).max_by_key(|index| operations[*index].outcome.as_ref().map(|it| it.at));
-        let observed = last.and_then(|last| match &actions[last] {
-            Some(Access::Read(value) | Access::Cas(value, _)) => Some(value),
-            _ => None,
-        });
-        let writes = |index: usize| match &actions[index] {
-            Some(Access::Write(value) | Access::Cas(_, value)) => Some(value),
-            _ => None,
-        };
-        let has_writer = observed.is_some() && (0..operations.len()).any(|index| writes(index) == observed);
-        let is_candidate = |index: &usize| !has_writer || writes(*index) == observed;
-        let candidates = || (0..operations.len()).rev().filter(is_candidate);
-        // A long history has too many prefixes, so sample them. The sample gets denser as the history
-        // shrinks.
-        let sampled = candidates().step_by(operations.len() / 256 + 1).filter_map(hidden_by);
-        candidates().find_map(hidden_by).into_iter().chain(sampled).chain(singles).collect()
+        register_units(operations, &|it| self.action(it).ok().flatten())
     }
 
     fn tell(&self, state: &Value) -> String {
         state.to_string()
     }
+}
+
+/// Returns reads, unobserved writes, and prefixes of the history that a later write hides.
+pub(super) fn register_units(
+    operations: &[Operation],
+    action: &dyn Fn(&Operation) -> Option<Access>,
+) -> Vec<Vec<usize>> {
+    let actions: Vec<_> = operations.iter().map(action).collect();
+    let is_seen = |value: &Value| {
+        let sees = |it: &Access| matches!(it, Access::Read(seen) | Access::Cas(seen, _) if seen == value);
+        actions.iter().flatten().any(sees)
+    };
+    let is_removable = |index: &usize| match &actions[*index] {
+        None | Some(Access::Read(_)) => true,
+        Some(Access::Write(value)) => !is_seen(value),
+        Some(Access::Cas(..)) => false,
+    };
+    let singles = (0..operations.len()).filter(is_removable).map(|index| vec![index]);
+    // A write hides everything that completed before it, unless a concurrent operation may have observed
+    // the earlier state.
+    let hidden_by = |write: usize| {
+        let completed = operations[write]
+            .outcome
+            .as_ref()
+            .filter(|_| matches!(actions[write], Some(Access::Write(_))))?
+            .at;
+        let precedes = |index: &usize| {
+            operations[*index].outcome.as_ref().is_some_and(|outcome| outcome.at < operations[write].invoked)
+        };
+        let may_observe = |index: usize| {
+            let operation = &operations[index];
+            operation.outcome.is_some()
+                && operation.invoked < completed
+                && !matches!(actions[index], Some(Access::Write(_)))
+        };
+        let all = 0..operations.len();
+        let is_hidden = all.clone().all(|index| precedes(&index) || !may_observe(index));
+        let prefix: Vec<usize> = all.filter(precedes).collect();
+        (is_hidden && !prefix.is_empty()).then_some(prefix)
+    };
+    // Keep the write that the last operation observed, because the counterexample is about that value.
+    let last = (0..operations.len()).max_by_key(|index| operations[*index].outcome.as_ref().map(|it| it.at));
+    let observed = last.and_then(|last| match &actions[last] {
+        Some(Access::Read(value) | Access::Cas(value, _)) => Some(value),
+        _ => None,
+    });
+    let writes = |index: usize| match &actions[index] {
+        Some(Access::Write(value) | Access::Cas(_, value)) => Some(value),
+        _ => None,
+    };
+    let has_writer = observed.is_some() && (0..operations.len()).any(|index| writes(index) == observed);
+    let is_candidate = |index: &usize| !has_writer || writes(*index) == observed;
+    let candidates = || (0..operations.len()).rev().filter(is_candidate);
+    // A long history has too many prefixes, so sample them. The sample gets denser as the history
+    // shrinks.
+    let sampled = candidates().step_by(operations.len() / 256 + 1).filter_map(hidden_by);
+    candidates().find_map(hidden_by).into_iter().chain(sampled).chain(singles).collect()
 }
 
 /// Several registers, accessed by atomic transactions such as `[[:read :x 1] [:write :y 2]]`.

@@ -4,7 +4,9 @@ use askama::Template;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_linear::judge::{Judgement, Verdict};
+use fencepost_logs::{Labels as LineLabels, Report, Status};
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::saved::Labels;
 
@@ -13,7 +15,7 @@ use super::picture::{NARROW, WIDE, draw};
 use super::{Frame, SCRIPT, operations};
 use crate::numbers::grouped;
 use crate::scene::Scene;
-use crate::terminal::check::{self, View};
+use crate::terminal::check::{self, Native, View};
 
 #[derive(Template)]
 #[template(path = "histories.html")]
@@ -91,32 +93,94 @@ impl Part {
             class,
             verdict,
             pictures: vec![draw(&scene, WIDE, "own"), draw(&scene, NARROW, "own")],
-            text: check::own(name, analysis, view),
+            text: Native::new(analysis, Some((header, entries))).render(name, view),
             ..Part::default()
         }
     }
 
     /// Builds the section for a history that was checked against a model.
     pub fn judged(name: &str, judgement: &Judgement) -> Part {
-        let (class, verdict, picture) = match &judgement.verdict {
-            Verdict::Legal => ("pass", "✓ Valid under the model", String::new()),
-            Verdict::Illegal(why) => ("fail", "✗ Violation found", operations::draw(why)),
-            Verdict::Unknown(_) => ("unknown", "? Unknown: the check was inconclusive", String::new()),
-        };
+        let (class, verdict) = status_label(Status::of(&judgement.verdict));
         let view = View { width: 110, colour: false, is_short: false };
         Part {
             name: name.to_owned(),
             class,
             verdict: verdict.to_owned(),
-            pictures: vec![picture],
+            pictures: counterexample(judgement, &LineLabels::default()).into_iter().collect(),
             text: check::text(name, judgement, view),
             ..Part::default()
         }
     }
+
+    /// Builds the section for a history that its clients recorded.
+    pub fn recorded(name: &str, report: &Report) -> Part {
+        let (class, verdict) =
+            match (report.status(), report.count("double_holders").map(|it| it.into_inner())) {
+                (Status::Ok, Some((1.., _))) => {
+                    ("unknown", "! Double holders, although the service was linearizable")
+                }
+                (Status::Ok, Some((_, 1..))) => ("unknown", "? Possible double holders"),
+                (status, _) => status_label(status),
+            };
+        let (note, mut pictures) = match Scene::recorded(report) {
+            Some((scene, caption)) => {
+                (caption, [WIDE, NARROW].map(|frame| draw(&scene, frame, "recorded")).to_vec())
+            }
+            None => Default::default(),
+        };
+        pictures.extend(report.judgements().filter_map(|it| counterexample(it, &report.labels)));
+        let text = check::render(name, report, View { width: 110, colour: false, is_short: false }, None);
+        Part {
+            name: name.to_owned(),
+            note,
+            class,
+            verdict: verdict.to_owned(),
+            pictures,
+            text,
+            exhibit: None,
+        }
+    }
+
+    /// Builds the section for a history that got no verdict.
+    pub fn unchecked(name: &str, why: &str) -> Part {
+        Part {
+            name: name.to_owned(),
+            class: "unknown",
+            verdict: "? Not checked".to_owned(),
+            text: why.to_owned(),
+            ..Part::default()
+        }
+    }
+
+    /// Adds the outcome of a requirement, which replaces a better verdict.
+    #[must_use]
+    pub fn with_requirement(mut self, line: &str, outcome: Exit) -> Part {
+        match (outcome, self.class) {
+            (Exit::Safety, "pass" | "unknown") => (self.class, self.verdict) = ("fail", format!("✗ {line}")),
+            (Exit::Inconclusive, "pass") => (self.class, self.verdict) = ("unknown", format!("? {line}")),
+            _ => {}
+        }
+        self.text.extend([line, "\n"]);
+        self
+    }
+}
+
+fn counterexample(judgement: &Judgement, labels: &LineLabels) -> Option<String> {
+    if let Verdict::Illegal(why) = &judgement.verdict { Some(operations::draw(why, labels)) } else { None }
+}
+
+fn status_label(status: Status) -> (&'static str, &'static str) {
+    match status {
+        Status::Ok => ("pass", "✓ Valid under the model"),
+        Status::Illegal => ("fail", "✗ Violation found"),
+        _ => ("unknown", "? Unknown: the check was inconclusive"),
+    }
 }
 
 fn verdict_label(analysis: &Analysis) -> (&'static str, String) {
-    if check::is_fine(analysis) {
+    if Native::new(analysis, None).is_vacuous() {
+        ("unknown", "? Unknown: no operation succeeded".to_owned())
+    } else if check::is_fine(analysis) {
         ("pass", "✓ No findings".to_owned())
     } else {
         ("fail", format!("✗ Findings: {}", grouped(analysis.findings_total)))

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use fencepost_linear::judge::{Impossible, Why};
 use fencepost_linear::monitor::{Hold, Violation, ViolationKind};
 use fencepost_linear::operation::Moment;
+use fencepost_logs::Labels;
 
 use super::picture::escaped;
 
@@ -22,13 +23,12 @@ struct Bar {
 }
 
 /// Draws the counterexample. Returns an empty string if this kind of violation has no diagram.
-pub(super) fn draw(why: &Why) -> String {
+pub(super) fn draw(why: &Why, labels: &Labels) -> String {
     let bars = bars(why);
-    let mut line_numbers: Vec<u64> =
-        bars.iter().flat_map(|bar| [Some(bar.from.line), bar.to.map(|to| to.line)]).flatten().collect();
-    line_numbers.sort_unstable();
-    line_numbers.dedup();
-    if line_numbers.is_empty() {
+    let mut moments: Vec<Moment> = bars.iter().flat_map(|bar| [Some(bar.from), bar.to]).flatten().collect();
+    moments.sort_unstable();
+    moments.dedup();
+    if moments.is_empty() {
         return String::new();
     }
     let mut clients: Vec<&str> = Vec::new();
@@ -37,8 +37,8 @@ pub(super) fn draw(why: &Why) -> String {
             clients.push(&bar.client);
         }
     }
-    let (left, width) = (110, 110 + line_numbers.len().max(4) * 90 + 60);
-    let x = |line: u64| left + line_numbers.partition_point(|number| *number < line) * 90 + 20;
+    let (left, width) = (110, 110 + moments.len().max(4) * 90 + 60);
+    let x = |at: Moment| left + moments.partition_point(|other| *other < at) * 90 + 20;
     let height = clients.len() * ROW + 34;
     let mut svg = format!(
         "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"The operations\"><svg class=\"operations\" width=\"{width}\" height=\"{height}\" \
@@ -51,21 +51,21 @@ pub(super) fn draw(why: &Why) -> String {
             svg,
             "<text x=\"4\" y=\"{}\">{}</text><line class=\"lane\" x1=\"{left}\" x2=\"{width}\" y1=\"{}\" y2=\"{}\"/>",
             y + 10,
-            escaped(client),
+            escaped(&labels.resolve(client)),
             y + 16,
             y + 16
         );
     }
     for bar in &bars {
         let row = clients.iter().position(|client| **client == bar.client).unwrap_or_default();
-        let (y, from) = (row * ROW + 26, x(bar.from.line));
-        let to = bar.to.map_or(width - 10, |to| x(to.line));
+        let (y, from) = (row * ROW + 26, x(bar.from));
+        let to = bar.to.map_or(width - 10, x);
         let class = match (bar.is_violation, bar.to) {
             (true, _) => "overlap",
             (_, None) => "trouble",
             _ => "owned",
         };
-        let label = escaped(&bar.label);
+        let label = escaped(&labels.resolve(&bar.label));
         let _ = writeln!(
             svg,
             "<rect class=\"{class}\" x=\"{from}\" y=\"{y}\" width=\"{}\" height=\"12\"><title>{label}</title></rect>\
@@ -74,13 +74,10 @@ pub(super) fn draw(why: &Why) -> String {
             y - 4
         );
     }
-    for number in &line_numbers {
-        let _ = writeln!(
-            svg,
-            "<text class=\"time\" x=\"{}\" y=\"{}\">line {number}</text>",
-            x(*number),
-            height - 6
-        );
+    for at in &moments {
+        let (number, _) = labels.locate(at.line);
+        let _ =
+            writeln!(svg, "<text class=\"time\" x=\"{}\" y=\"{}\">line {number}</text>", x(*at), height - 6);
     }
     svg + "</svg></div>"
 }

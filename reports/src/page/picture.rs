@@ -216,16 +216,11 @@ impl Drawing<'_> {
                 (None, false) => ("write", "accepts the write".to_owned()),
                 (None, true) => ("write harm", "accepts the corrupting write".to_owned()),
                 (Some(reason), _) => {
-                    ("rejects the write ({})", format!("refuses, {},", describe_reason(reason)))
+                    ("write refused", format!("rejects the write ({})", describe_reason(reason)))
                 }
             };
             let token = write.token.map_or(String::new(), |token| format!(" with token {token}"));
-            let label = format!(
-                "{} {what} of client-{}{token} at {}",
-                lane.name,
-                write.by.0 + 1,
-                seconds(write.at_ns)
-            );
+            let label = format!("{} {what} of {}{token} at {}", lane.name, write.by, seconds(write.at_ns));
             let (a, x, y, label) = (write.at_ns / 1_000, self.x(write.at_ns), top + 13, escaped(&label));
             let _ = writeln!(
                 self.svg,
@@ -240,8 +235,7 @@ impl Drawing<'_> {
         let scene = self.scene;
         for (lane, (_, to_y)) in scene.lanes.iter().zip(tops).filter(|(lane, _)| !lane.writes.is_empty()) {
             for write in &lane.writes {
-                let name = format!("client-{}", write.by.0 + 1);
-                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == name);
+                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == write.by);
                 let Some((_, (_, from_y))) = from else { continue };
                 let (a, b) = (write.sent_ns / 1_000, write.at_ns / 1_000);
                 let (x1, x2) = (self.x(write.sent_ns), self.x(write.at_ns));

@@ -154,7 +154,7 @@ fn also(finding: &Finding) -> Option<String> {
     (!clauses.is_empty()).then(|| format!("In addition, {}.", enumeration(&clauses)))
 }
 
-pub(super) fn name(party: Party) -> &'static str {
+pub(crate) fn name(party: Party) -> &'static str {
     match party {
         Party::Service => "the lock service",
         Party::Token => "the tokens",

@@ -12,7 +12,7 @@ pub(crate) fn instant(ns: u64) -> String {
 }
 
 /// Formats a duration: `18.117 s`, `700 ms`, `0.3 ms`.
-pub(super) fn span(ns: u64) -> String {
+pub(crate) fn span(ns: u64) -> String {
     if ns >= 999_500_000 {
         let ms = rounded_ms(ns);
         match ms % 1000 {

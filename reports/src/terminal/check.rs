@@ -1,20 +1,25 @@
 //! The output of `fencepost check`: verdicts and counterexamples.
 
+mod native;
+mod recorded;
+
 use std::fmt::Write;
 
 use fencepost_checker::Analysis;
-use fencepost_checker::analysis::Promise;
 use fencepost_linear::data::{Account, Elements};
 use fencepost_linear::event::Value;
 use fencepost_linear::judge::{Impossible, Judgement, Verdict, Why};
 use fencepost_linear::lease::Grant;
 use fencepost_linear::monitor::{Violation, ViolationKind};
 use fencepost_linear::operation::Operation;
+use fencepost_logs::Labels;
 use fencepost_scenarios::quantity::written_duration;
 
 use crate::numbers::{grouped, wrapped};
-use crate::story::listed;
 use crate::terminal::paint::Paint;
+pub use native::{Native, own};
+pub use recorded::recorded;
+pub(crate) use recorded::render;
 
 /// Base limit on the length of lists of operations or elements.
 const LISTED_MAX: usize = 12;
@@ -30,28 +35,6 @@ pub struct View {
     pub is_short: bool,
 }
 
-/// Renders the violated guarantees, findings and blame of a Fencepost history.
-pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
-    let paint = Paint::new(view.colour);
-    let broken: Vec<&str> = analysis.contract.broken().into_iter().map(Promise::name).collect();
-    let word = if is_fine(analysis) { paint.good("ok") } else { paint.harm("ILLEGAL") };
-    let (operations, findings) = (grouped(analysis.counts.operations), grouped(analysis.findings_total));
-    let summary = match (&broken[..], analysis.findings_total) {
-        ([], 0) => "no guarantee violated, no findings".to_owned(),
-        // Anomalies can occur even if every guarantee holds.
-        ([], _) => format!("{findings} findings, although the lock and the resource upheld their guarantees"),
-        (broken, _) => format!("violated: {}; {findings} findings", broken.join(", ")),
-    };
-    let first = format!("{word}  {name}: {operations} completed operations; {summary}");
-    let mut text = wrapped(&first, view.width, "", "    ") + "\n";
-    if !view.is_short {
-        listed(analysis)
-            .iter()
-            .for_each(|line| text += &(wrapped(line.trim(), view.width, "  ", "    ") + "\n"));
-    }
-    text
-}
-
 /// Returns `true` if the history violates no guarantee and has no findings.
 pub fn is_fine(analysis: &Analysis) -> bool {
     analysis.contract.broken().is_empty() && analysis.findings_total == 0
@@ -60,33 +43,43 @@ pub fn is_fine(analysis: &Analysis) -> bool {
 /// Renders the verdict on a history, with a counterexample unless `view.is_short`.
 pub fn text(name: &str, judgement: &Judgement, view: View) -> String {
     let paint = Paint::new(view.colour);
-    let Judgement { model, events, answered, ttl_ns, verdict } = judgement;
+    let Judgement { events, answered, verdict, .. } = judgement;
     let (word, rest) = match verdict {
         Verdict::Legal => (paint.good("ok"), String::new()),
         Verdict::Illegal(_) => (paint.harm("ILLEGAL"), String::new()),
         Verdict::Unknown(why) => (paint.doubt("unknown"), format!(": {why}")),
     };
-    let size = format!("{} events, {} completed operations", grouped(*events), grouped(*answered));
-    let leases = match ttl_ns.map(|both| both.map(written_duration)) {
-        None => String::new(),
-        Some([shortest, longest]) if shortest == longest => format!(" with leases of {shortest}"),
-        Some([shortest, longest]) => format!(" with leases of {shortest} to {longest}"),
-    };
-    let line = format!("{word}  {name}: {model}{leases}, {size}{rest}");
+    let line = format!("{word}  {name}: {}, {}{rest}", model(judgement), size(*events, *answered));
     let mut text = wrapped(&line, view.width, "", "    ") + "\n";
     if let Verdict::Illegal(why) = verdict
         && !view.is_short
     {
-        text += &explanation(why, view.width);
+        text += &explanation(why, view.width, &Labels::default());
     }
     text
 }
 
-fn explanation(why: &Why, width: usize) -> String {
+fn model(Judgement { model, ttl_ns, .. }: &Judgement) -> String {
+    match ttl_ns.map(|both| both.map(written_duration)) {
+        None => model.clone(),
+        Some([shortest, longest]) if shortest == longest => format!("{model} with leases of {shortest}"),
+        Some([shortest, longest]) => format!("{model} with leases of {shortest} to {longest}"),
+    }
+}
+
+fn size(events: u64, operations: u64) -> String {
+    format!("{}, {}", counted(events, "event"), counted(operations, "completed operation"))
+}
+
+fn counted(number: u64, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(number), if number == 1 { "" } else { "s" })
+}
+
+fn explanation(why: &Why, width: usize, labels: &Labels) -> String {
     let mut text = String::new();
-    let mut emit = |line: &str| text += &(wrapped(line, width, "  ", "    ") + "\n");
+    let mut emit = |line: &str| text += &(wrapped(&labels.resolve(line), width, "  ", "    ") + "\n");
     match why {
-        Why::Impossible(impossible) => return explain_search(impossible, width),
+        Why::Impossible(impossible) => return explain_search(impossible, width, labels),
         Why::Lock(violation) => {
             emit(&format!("{violation}."));
             for line in explain_lock(violation) {
@@ -97,6 +90,8 @@ fn explanation(why: &Why, width: usize) -> String {
             let (one, other) = (&had.client, &got.client);
             emit(&if had.token.is_some() && had.token == got.token {
                 format!("Clients {one} and {other} acquired the lock with the same token.")
+            } else if had.token.is_some() && got.granted.time_ns < had.invoked.time_ns {
+                format!("Client {one} acquired the lock after client {other}, but with a smaller token.")
             } else {
                 format!("The lease of client {one} cannot have ended when client {other} acquired the lock.")
             });
@@ -134,7 +129,7 @@ fn explain_lock(Violation { wrong, .. }: &Violation) -> Vec<String> {
                 got.client, got.invoked.line, got.granted.line
             ),
             format!(
-                "no effective release of the first grant was invoked between lines {} and {}",
+                "no effective release of the first grant was invoked between line {} and line {}",
                 had.granted.line, got.granted.line
             ),
         ],
@@ -168,14 +163,19 @@ fn explain_elements(elements: &Elements, prefix: &str, emit: &mut impl FnMut(&st
     }
 }
 
-fn explain_search(impossible: &Impossible, width: usize) -> String {
+fn explain_search(impossible: &Impossible, width: usize, labels: &Labels) -> String {
     let Impossible { operation, states, witness, order, is_minimal, circle } = impossible;
     let mut text = String::new();
-    let mut emit = |line: &str, first: &str, rest: &str| text += &(wrapped(line, width, first, rest) + "\n");
-    emit(&format!("Not linearizable at {}.", describe(operation)), "  ", "    ");
+    let mut emit = |line: &str, first: &str, rest: &str| {
+        text += &(wrapped(&labels.resolve(line), width, first, rest) + "\n")
+    };
+    emit(&format!("Not linearizable at {}.", describe(operation, labels)), "  ", "    ");
     if !states.is_empty() {
         let then = if states.len() == 1 { "State at that point" } else { "Possible states at that point" };
         emit(&format!("{then}: {}.", states.join("; ")), "  ", "    ");
+    }
+    if witness.is_empty() {
+        return text;
     }
     if witness.len() == 1 {
         emit(
@@ -193,13 +193,13 @@ fn explain_search(impossible: &Impossible, width: usize) -> String {
     };
     emit(&heading, "  ", "    ");
     for operation in witness.iter().take(3 * LISTED_MAX) {
-        emit(&describe(operation), "    ", "      ");
+        emit(&describe(operation, labels), "    ", "      ");
     }
     if witness.len() > 3 * LISTED_MAX {
         emit(&format!("and {} more", grouped((witness.len() - 3 * LISTED_MAX) as u64)), "    ", "      ");
     }
     if !order.is_empty() && order.len() <= LISTED_MAX {
-        let line = |index: &usize| witness.get(*index).map_or(0, |it| it.invoked.line).to_string();
+        let line = |index: &usize| labels.line(witness.get(*index).map_or(0, |it| it.invoked.line));
         let lines: Vec<String> = order.iter().map(line).collect();
         emit(&format!("Valid linearization up to that point, by line: {}.", lines.join(", ")), "  ", "    ");
     }
@@ -223,10 +223,10 @@ fn explain_search(impossible: &Impossible, width: usize) -> String {
 }
 
 /// Formats an operation with its line numbers.
-fn describe(operation: &Operation) -> String {
+fn describe(operation: &Operation, labels: &Labels) -> String {
     let mut lines = format!("line {}", operation.invoked.line);
     let _ = match &operation.outcome {
-        Some(outcome) => write!(lines, " to {}", outcome.at.line),
+        Some(outcome) => write!(lines, " to {}", labels.locate(outcome.at.line).0),
         None => write!(lines, ", outcome unknown"),
     };
     format!("{operation} ({lines})")

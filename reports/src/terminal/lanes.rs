@@ -31,7 +31,9 @@ pub(super) fn picture(scene: &Scene, width: usize, paint: Paint) -> String {
     };
     for lane in clients() {
         row(&lane.name, BELIEVES, ruler.belief(lane));
-        row("", OWNS, ruler.bar(lane.owned.iter().map(|(span, _)| *span), '█'));
+        if scene.has_owners {
+            row("", OWNS, ruler.bar(lane.owned.iter().map(|(span, _)| *span), '█'));
+        }
     }
     if !scene.overlaps.is_empty() {
         row("", "overlap", paint.harm(&ruler.bar(scene.overlaps.iter().copied(), '━')));

@@ -7,6 +7,8 @@ use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
 
+use fencepost_linear::duration::{self, DurationError};
+
 use crate::syntax::nearest::did_you_mean;
 
 /// An inclusive range. Durations are in nanoseconds.
@@ -130,7 +132,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// The time units and their lengths in nanoseconds, in ascending order.
+/// The time units used in output and their lengths in nanoseconds, in ascending order.
 pub const UNITS: [(&str, i64); 6] = [
     ("ns", 1),
     ("us", 1_000),
@@ -147,13 +149,12 @@ pub const DURATION_MAX: i64 = 10 * 365 * 24 * 3_600_000_000_000;
 pub const INTEGER_MAX: i64 = 1 << 53;
 
 /// Common unsupported unit names, each with the unit to suggest.
-const UNIT_SUGGESTIONS: [(&str, &str); 22] = [
+const UNIT_SUGGESTIONS: [(&str, &str); 20] = [
     ("sec", "s"),
     ("secs", "s"),
     ("second", "s"),
     ("seconds", "s"),
     ("S", "s"),
-    ("m", "min"),
     ("mins", "min"),
     ("minute", "min"),
     ("minutes", "min"),
@@ -164,7 +165,6 @@ const UNIT_SUGGESTIONS: [(&str, &str); 22] = [
     ("msec", "ms"),
     ("millis", "ms"),
     ("milliseconds", "ms"),
-    ("µs", "us"),
     ("μs", "us"),
     ("usec", "us"),
     ("micros", "us"),
@@ -279,53 +279,37 @@ fn choice(words: &[&str], word: &str) -> Result<i64, QuantityError> {
 }
 
 fn duration(word: &str) -> Result<i64, QuantityError> {
-    let unsigned = word.strip_prefix('-').unwrap_or(word);
-    let sign_len = word.len() - unsigned.len();
-    let number_len = unsigned.bytes().take_while(|b| b.is_ascii_digit() || *b == b'.').count();
-    let (number, unit) = unsigned.split_at(number_len);
-    let number_at = sign_len..sign_len + number_len;
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
-    let all_digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
-    if !all_digits(whole) || !all_digits(fraction) {
-        let error = QuantityError::new(0..word.len(), format!("expected {}", Kind::Duration.expected()));
-        return Err(if word.starts_with('+') { error.help("leave out the `+`") } else { error });
+    match duration::parse(word) {
+        Ok(ns) if ns.abs() <= DURATION_MAX => Ok(ns),
+        Ok(_) | Err(DurationError::TooLong) => Err(QuantityError::new(
+            0..word.len(),
+            format!("`{word}` is too long: a duration is at most 10 years"),
+        )),
+        Err(DurationError::TooFine { number }) => {
+            Err(QuantityError::new(number, format!("`{word}` is finer than a nanosecond"))
+                .help("time is counted in whole nanoseconds"))
+        }
+        Err(DurationError::Unit { number, unit }) => Err(unit_error(word, number, unit)),
+        Err(_) => {
+            let error = QuantityError::new(0..word.len(), format!("expected {}", Kind::Duration.expected()));
+            Err(if word.starts_with('+') { error.help("leave out the `+`") } else { error })
+        }
     }
-    let unit_ns = unit_ns(number, unit, word.len(), number_at.clone())?;
-
-    let too_large =
-        || QuantityError::new(0..word.len(), format!("`{word}` is too long: a duration is at most 10 years"));
-    let whole_ns = whole.parse::<i64>().ok().and_then(|n| n.checked_mul(unit_ns)).ok_or_else(too_large)?;
-    let fraction = fraction.trim_end_matches('0');
-    let too_fine = || {
-        QuantityError::new(number_at.clone(), format!("`{word}` is finer than a nanosecond"))
-            .help("time is counted in whole nanoseconds")
-    };
-    // Even in hours, more than 15 decimal places never give a whole number of nanoseconds.
-    if fraction.len() > 15 {
-        return Err(too_fine());
-    }
-    let scale = 10_i128.pow(fraction.len() as u32);
-    let scaled = fraction.parse::<i128>().unwrap_or(0) * i128::from(unit_ns);
-    if scaled % scale != 0 {
-        return Err(too_fine());
-    }
-    let ns = i64::try_from(scaled / scale).ok().and_then(|ns| ns.checked_add(whole_ns));
-    let ns = ns.filter(|ns| *ns <= DURATION_MAX).ok_or_else(too_large)?;
-    Ok(if sign_len > 0 { -ns } else { ns })
 }
 
 fn all_units() -> String {
     UNITS.map(|(name, _)| name).join(", ")
 }
 
-fn unit_ns(number: &str, unit: &str, end: usize, number_at: Range<usize>) -> Result<i64, QuantityError> {
-    if let Some((_, ns)) = UNITS.iter().find(|(name, _)| *name == unit) {
-        return Ok(*ns);
-    }
-    let all = all_units();
+fn unit_error(word: &str, number_at: Range<usize>, unit_at: Range<usize>) -> QuantityError {
+    let (number, unit, all) = (&word[number_at.clone()], &word[unit_at.clone()], all_units());
     if unit.is_empty() {
-        return Err(QuantityError::new(number_at, format!("`{number}` has no unit"))
-            .help(format!("write `{number}s` for seconds; the units are {all}")));
+        return QuantityError::new(number_at, format!("`{number}` has no unit"))
+            .help(format!("write `{number}s` for seconds; the units are {all}"));
+    }
+    if unit == "," {
+        return QuantityError::new(unit_at, "a number cannot contain a comma")
+            .help("write `1.5s` or `1500ms`");
     }
     let meant = UNIT_SUGGESTIONS.iter().find(|(foreign, _)| *foreign == unit).map(|(_, own)| *own);
     let help = match meant {
@@ -335,7 +319,7 @@ fn unit_ns(number: &str, unit: &str, end: usize, number_at: Range<usize>) -> Res
             None => format!("the units are {all}"),
         },
     };
-    Err(QuantityError::new(number_at.end..end, format!("`{unit}` is not a unit of time")).help(help))
+    QuantityError::new(unit_at, format!("`{unit}` is not a unit of time")).help(help)
 }
 
 /// Formats a duration losslessly in the largest unit with a nonzero integer part: `6.3s`, `500ms`, `30min`.

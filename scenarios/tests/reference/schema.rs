@@ -2,6 +2,7 @@
 //!
 //! It uses only features common to JSON Schema draft 4 and later drafts, because TOML editors support no more.
 
+use fencepost_linear::duration::UNITS;
 use fencepost_models::base::aims::NodeCount;
 use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS, libraries};
 use fencepost_scenarios::SEEDS_MAX;
@@ -18,7 +19,7 @@ use fencepost_scenarios::keys::{
     Absent, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as ValueType,
 };
 use fencepost_scenarios::parameters::{KNOWN, KnownParameter};
-use fencepost_scenarios::quantity::{INTEGER_MAX, Kind, Span, UNITS};
+use fencepost_scenarios::quantity::{INTEGER_MAX, Kind, Span};
 use serde_json::{Map, Value, json};
 
 pub fn schema() -> Value {
@@ -187,8 +188,8 @@ fn pattern(kind: Kind, allowed: Span) -> String {
     match kind {
         Kind::Count | Kind::Integer => format!("{sign}[0-9]+"),
         Kind::Duration => {
-            let units = UNITS.map(|(unit, _)| unit).join("|");
-            format!("{sign}[0-9]+(\\.[0-9]+)?({units})")
+            let units = UNITS.iter().map(|(unit, _)| *unit).collect::<Vec<_>>().join("|");
+            format!("{sign}(([0-9]+(\\.[0-9]+)? *({units}) *)+|P(T?[0-9.]+[DHMS])+)")
         }
         Kind::Choice(words) => words.join("|"),
     }

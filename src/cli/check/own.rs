@@ -1,28 +1,84 @@
-//! Recognises histories in Fencepost's own format.
+//! Checks histories in Fencepost's own format against the lock contract.
 
-use std::fs::File;
-use std::io::{BufRead, BufReader};
-use std::path::Path;
+use std::io::{BufRead, Read};
+use std::ops::RangeInclusive;
+use std::rc::Rc;
 
-use fencepost_checker::history::SCHEMA;
+use anyhow::ensure;
+use fencepost_checker::linearizability::lock_events;
 use fencepost_checker::{Analysis, jsonl};
+use fencepost_linear::formats::write_jsonl;
+use fencepost_logs::{Source, Status};
+use fencepost_reports::page::histories::Part;
+use fencepost_reports::terminal::check::{Native, is_fine};
+use serde_json::json;
 
-/// Returns `true` if `line` is the header of a Fencepost history.
-pub(super) fn is_header(line: &str) -> bool {
-    line.contains(SCHEMA)
+use super::{Checked, Job, code, require};
+
+/// The schema must be named within this many bytes of the first line.
+const HEADER_BYTES: u64 = 1 << 16;
+/// The memory that the entries of one operation take, in bytes.
+const OPERATION_BYTES: u64 = 4_096;
+
+/// Returns `true` if the source starts with the header of a Fencepost history.
+pub(super) fn is_native(source: &Source<'_>) -> bool {
+    let mut first = Vec::new();
+    let read = source.text().and_then(|text| text.take(HEADER_BYTES).read_until(b'\n', &mut first));
+    read.is_ok() && String::from_utf8_lossy(&first).contains("fencepost.history/")
 }
 
-/// Returns `true` if the file starts with such a header.
-pub(super) fn is_saved(path: &Path) -> bool {
-    let first = || {
-        let mut text = BufReader::new(File::open(path).ok()?);
-        let line = text.fill_buf().ok()?.split(|byte| *byte == b'\n').next()?;
-        Some(is_header(&String::from_utf8_lossy(line)))
+/// Converts the lock operations to JSON Lines. Each stays on its line.
+pub(super) fn lock_operations<'s>(source: &Source<'_>) -> anyhow::Result<Source<'s>> {
+    let (mut text, mut next_line) = (Vec::new(), 1);
+    for event in lock_events(source.text()?)? {
+        let event = event?;
+        text.extend((next_line..event.line).take(HEADER_BYTES as usize).map(|_| b'\n'));
+        next_line = event.line + 1;
+        write_jsonl([&event], &mut text)?;
+    }
+    Ok(Source::bytes(source.name(), Rc::<[u8]>::from(text))
+        .converted_from("the lock operations of a Fencepost history"))
+}
+
+pub(super) fn check(name: &str, source: &Source<'_>, job: &Job<'_>) -> anyhow::Result<Checked> {
+    ensure!(
+        !job.arguments.describes_history(),
+        "a Fencepost history describes itself, so the input and model flags do not apply; remove them, or pass --model \
+         to check only its lock operations"
+    );
+    let analysis = jsonl::analyse(source.text()?)?;
+    let has_page = job.arguments.report.is_some();
+    let fits = analysis.counts.operations <= job.options.budget.memory as u64 / OPERATION_BYTES;
+    let history = if fits || has_page { Some(jsonl::read_compact(source.text()?)?) } else { None };
+    let history = history.as_ref().map(|(header, entries)| (header, &entries[..]));
+    let native = Native::new(&analysis, history);
+    let status = match is_fine(&analysis) {
+        _ if native.is_vacuous() => Status::Unknown,
+        true => Status::Ok,
+        false => Status::Illegal,
     };
-    first().unwrap_or(false)
+    let blame: Vec<_> = analysis.findings.iter().map(|finding| native.blame(finding)).collect();
+    let checked = Checked {
+        exit: code(status),
+        text: native.render(name, job.view),
+        document: json!({ "history": name, "verdict": status.name(), "analysis": analysis, "blame": blame }),
+        part: history
+            .filter(|_| has_page)
+            .map(|(header, entries)| Part::own(name, header, entries, &analysis)),
+    };
+    require::apply(&job.arguments.require, |name| count(&analysis, name), checked, job.view)
 }
 
-/// Analyses the file. Returns `None` if it is not a Fencepost history.
-pub(super) fn analysis(path: &Path) -> Option<Result<Analysis, jsonl::HistoryError>> {
-    is_saved(path).then(|| Some(jsonl::analyse(BufReader::new(File::open(path).ok()?)))).flatten()
+fn count(Analysis { counts, data_known, .. }: &Analysis, name: &str) -> Option<RangeInclusive<u64>> {
+    let count = match name {
+        "double_holders" => counts.double_holders,
+        _ if !data_known => return None,
+        "stale_accepted" => counts.stale_accepted,
+        "stale_rejected" => counts.stale_rejected,
+        "lost_debits" => counts.lost_debits,
+        "double_debits" => counts.double_debits,
+        "phantom_debits" => counts.phantom_debits,
+        _ => return None,
+    };
+    Some(count..=count)
 }

@@ -1,0 +1,12 @@
+//! Reading and checking EDN and Jepsen logs must not panic.
+
+#![no_main]
+
+mod common;
+
+use fencepost_linear::formats::{Format, Reader};
+
+libfuzzer_sys::fuzz_target!(|text: &[u8]| {
+    common::check(if text.starts_with(b"{") { "; :process\n" } else { "INFO jepsen\n" }, text);
+    Reader::of(text, Format::Edn).for_each(drop);
+});

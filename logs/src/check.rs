@@ -1,0 +1,181 @@
+//! Checks a history under each plausible reading.
+
+mod evaluate;
+pub(crate) mod holders;
+mod plan;
+pub(crate) mod report;
+mod stream;
+pub(crate) mod writes;
+
+use fencepost_linear::event::{Event, Value};
+
+use crate::error::{Error, Result};
+use crate::history::{jepsen, order, pairing};
+use crate::options::{Field, Options, Order};
+use crate::read::source::Source;
+use crate::read::{CONTINUE, Context, scan};
+use report::{Report, Status};
+
+/// The memory that an event without a list or a long text takes, with its share of a check, in bytes.
+const EVENT_BYTES: usize = 512;
+
+/// Checks one history. Several sources are merged by time.
+///
+/// # Errors
+/// Fails if the input or an option is invalid, or if two plausible readings of the input give different verdicts.
+pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
+    let mut doubts = Vec::new();
+    let report = check_once(sources, options, &mut doubts)?;
+    for Doubt { question, flags: [chosen, other], options } in doubts {
+        // A reading under which the history is malformed or proves nothing is no alternative.
+        let Ok(alternative) = check_once(sources, &options, &mut Vec::new()) else { continue };
+        let (first, second) = (report.outline(), alternative.outline());
+        if first != second && alternative.status() != Status::Unknown {
+            return Err(Error::new(format!(
+                "{question}, and the verdict depends on it; pass one of:\n  {chosen}: {first}\n  {other}: {second}"
+            )));
+        }
+    }
+    Ok(report)
+}
+
+/// Reads one history, in order and with numbered processes, for export.
+///
+/// # Errors
+/// Fails if the input or an option is invalid.
+pub fn events(sources: &[Source<'_>], options: &Options) -> Result<Vec<Event>> {
+    let mut context = Context::default();
+    let mut events = load(sources, options, &mut context)?;
+    let prepared =
+        order::arrange(&mut events, options, &mut context).and_then(|_| pair(&mut events, &mut context));
+    prepared.map(|()| events).map_err(|error| error.map(|it| context.labels.resolve(it)))
+}
+
+/// Another plausible reading of the input.
+struct Doubt {
+    question: String,
+    /// The flags that select the chosen reading and this one.
+    flags: [String; 2],
+    options: Options,
+}
+
+impl Doubt {
+    fn new(question: &str, flags: [&str; 2], options: Options) -> Self {
+        Doubt { question: question.to_owned(), flags: flags.map(str::to_owned), options }
+    }
+}
+
+fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>) -> Result<Report> {
+    let mut context = Context::default();
+    let result = stream::check(sources, options, &mut context).transpose().unwrap_or_else(|| {
+        context = Context::default();
+        check_in_memory(load(sources, options, &mut context)?, options, &mut context, doubts)
+    });
+    let report = result.map_err(|error| error.map(|it| context.labels.resolve(it)))?;
+    if report.lock.as_ref().is_some_and(|it| it.ttl_ns.is_some()) || options.clock_skew_ns.is_some() {
+        doubt_units(&context, options, doubts);
+    }
+    if context.has_bare_values && !context.is_hazelcast && options.fields.iter().all(|it| it.0 != Field::Lock)
+    {
+        context.assumptions.add("values", "a plain value does not name the lock (--field lock=value)");
+        // Separating locks can only remove a conflict between clients.
+        if report.status() == Status::Illegal || report.double_holders() > 0 {
+            let fields = [&options.fields[..], &[(Field::Lock, "value".to_owned())]].concat();
+            doubts.push(Doubt::new(
+                "`value` may name the lock",
+                ["--field lock=", "--field lock=value"],
+                Options { fields, ..options.clone() },
+            ));
+        }
+    }
+    Ok(Report { assumptions: context.assumptions.0, labels: context.labels, ..report })
+}
+
+fn doubt_units(context: &Context, options: &Options, doubts: &mut Vec<Doubt>) {
+    for &unit in context.time_units.iter().skip(1) {
+        let [chosen, other] = [context.time_units[0], unit].map(|unit| format!("--time-unit {unit}"));
+        doubts.push(Doubt::new(
+            "the unit of `time` is unclear",
+            [&chosen, &other],
+            Options { time_unit: Some(unit), ..options.clone() },
+        ));
+    }
+    for &unit in context.ttl_units.iter().skip(1) {
+        let [chosen, other] = [context.ttl_units[0], unit].map(|unit| format!("--ttl-unit {unit}"));
+        doubts.push(Doubt::new(
+            "the unit of `ttl` is unclear",
+            [&chosen, &other],
+            Options { ttl_unit: Some(unit), ..options.clone() },
+        ));
+    }
+}
+
+fn check_in_memory(
+    mut events: Vec<Event>,
+    options: &Options,
+    context: &mut Context,
+    doubts: &mut Vec<Doubt>,
+) -> Result<Report> {
+    let inversion = order::arrange(&mut events, options, context)?;
+    if let Some(line) = inversion {
+        let question = format!("line {line}: the time goes back, so the order of events is unclear");
+        doubts.push(Doubt::new(
+            &question,
+            ["--order time", "--order lines"],
+            Options { order: Some(Order::Lines), ..options.clone() },
+        ));
+    }
+    match options.by_key.or_else(|| jepsen::has_pairs(&events)) {
+        Some(true) => {
+            jepsen::split_pairs(&mut events)?;
+            context.assumptions.add("values", "[key value] pairs, with each key checked alone (--no-by-key)");
+        }
+        Some(false) => {}
+        None => doubts.push(Doubt::new(
+            "the values may be [key value] pairs",
+            ["--no-by-key", "--by-key"],
+            Options { by_key: Some(true), ..options.clone() },
+        )),
+    }
+    pair(&mut events, context).map_err(|error| match inversion {
+        Some(line) => error.map(|it| format!("{it}\nthe events were sorted, because the time goes back on line {line}; --order lines keeps their order")),
+        None => error,
+    })?;
+    evaluate::evaluate(events, options, context)
+}
+
+fn pair(events: &mut [Event], context: &mut Context) -> Result<()> {
+    if context.is_hazelcast {
+        jepsen::name_clients(events);
+        context
+            .assumptions
+            .add("values", "as in Jepsen's Hazelcast tests: client is the owner, fence the token");
+    }
+    pairing::pair(events, context)
+}
+
+fn load(sources: &[Source<'_>], options: &Options, context: &mut Context) -> Result<Vec<Event>> {
+    let (mut events, mut bytes) = (Vec::new(), 0);
+    let _ = scan(sources, options, context, &mut |event, _| {
+        let values = [Some(&event.value), event.key.as_deref(), event.error.as_deref()];
+        bytes += EVENT_BYTES + values.into_iter().flatten().map(heap_bytes).sum::<usize>();
+        if bytes > options.budget.memory {
+            return Err(Error::TooLarge(events.len()));
+        }
+        events.push(event);
+        CONTINUE
+    })?;
+    Ok(events)
+}
+
+fn heap_bytes(value: &Value) -> usize {
+    match value {
+        Value::Text(text) => text.len(),
+        Value::List(items) => size_of_val(&items[..]) + items.iter().map(heap_bytes).sum::<usize>(),
+        Value::Map(pairs) => {
+            size_of_val(&pairs[..])
+                + pairs.iter().map(|(name, it)| heap_bytes(name) + heap_bytes(it)).sum::<usize>()
+        }
+        _ => 0,
+    }
+}

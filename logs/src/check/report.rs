@@ -1,0 +1,125 @@
+//! The result of a check.
+
+use std::ops::RangeInclusive;
+
+use fencepost_linear::event::Kind;
+use fencepost_linear::judge::{Judgement, Verdict};
+
+use super::holders::Holders;
+use super::writes::{Debits, Write};
+use crate::assumptions::Assumption;
+use crate::labels::Labels;
+
+/// Everything that a history shows.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Report {
+    /// The verdict on the lock service, if the history has lock operations.
+    pub lock: Option<Judgement>,
+    /// The holds and double holders, if the history has lock operations.
+    pub holders: Option<Holders>,
+    /// The verdict on the other operations, if there are any.
+    pub data: Option<Judgement>,
+    /// The writes, if the history also has an exclusive lock.
+    pub writes: Vec<Write>,
+    /// The anomalies of the ledger, if the history has one.
+    pub debits: Option<Debits>,
+    /// Warnings about lenient defaults that decide the verdict.
+    pub notes: Vec<String>,
+    /// The choices made in reading and checking the history.
+    pub assumptions: Vec<Assumption>,
+    /// The names behind the process and line numbers in the other fields.
+    pub labels: Labels,
+}
+
+/// A verdict without its evidence, ordered from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Status {
+    /// The history satisfies its models. It may still have double holders.
+    Ok,
+    /// The check was inconclusive.
+    Unknown,
+    /// The history violates a model.
+    Illegal,
+}
+
+impl Status {
+    /// Returns the status of a verdict.
+    pub fn of(verdict: &Verdict) -> Status {
+        match verdict {
+            Verdict::Legal => Status::Ok,
+            Verdict::Unknown(_) => Status::Unknown,
+            Verdict::Illegal(_) => Status::Illegal,
+        }
+    }
+
+    /// Returns `ok`, `unknown` or `illegal`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Status::Ok => "ok",
+            Status::Unknown => "unknown",
+            Status::Illegal => "illegal",
+        }
+    }
+}
+
+impl Report {
+    /// The names that [`Report::count`] accepts.
+    pub const COUNTS: &[&str] = &[
+        "double_holders",
+        "stale_accepted",
+        "stale_rejected",
+        "lost_debits",
+        "double_debits",
+        "phantom_debits",
+    ];
+
+    /// Returns the verdict on the lock and that on the data, whichever exist.
+    pub fn judgements(&self) -> impl Iterator<Item = &Judgement> {
+        self.lock.iter().chain(&self.data)
+    }
+
+    /// Returns the worst verdict. Double holders alone do not affect it.
+    pub fn status(&self) -> Status {
+        let doubled = self.debits.iter().filter(|it| !it.double.is_empty()).map(|_| Status::Illegal);
+        self.judgements().map(|it| Status::of(&it.verdict)).chain(doubled).max().unwrap_or(Status::Unknown)
+    }
+
+    /// Returns the number of definite double holders.
+    pub fn double_holders(&self) -> u64 {
+        self.holders.iter().flat_map(|it| &it.overlaps).filter(|it| it.is_definite).count() as u64
+    }
+
+    /// Returns a count, from its definite cases to its possible ones. Returns `None` if the history lacks the
+    /// operations to count.
+    pub fn count(&self, name: &str) -> Option<RangeInclusive<u64>> {
+        let stale = |outcome| {
+            let definite = self.writes.iter().filter(|it| it.outcome == outcome && it.is_stale == Some(true));
+            let possible = self
+                .writes
+                .iter()
+                .filter(|it| [outcome, Kind::Info].contains(&it.outcome) && it.is_stale != Some(false));
+            (!self.writes.is_empty()).then(|| definite.count() as u64..=possible.count() as u64)
+        };
+        let debits =
+            |count: fn(&Debits) -> u64| self.debits.as_ref().map(|it| count(it)..=count(it) + it.unverified);
+        match name {
+            "double_holders" => {
+                self.holders.as_ref().map(|it| self.double_holders()..=it.overlaps.len() as u64)
+            }
+            "stale_accepted" => stale(Kind::Ok),
+            "stale_rejected" => stale(Kind::Fail),
+            "lost_debits" => debits(|it| it.lost.len() as u64),
+            "double_debits" => debits(|it| it.double.len() as u64),
+            "phantom_debits" => debits(|it| it.phantom),
+            _ => None,
+        }
+    }
+
+    /// Summarizes the conclusions that two readings of a history must share.
+    pub(super) fn outline(&self) -> String {
+        let holders = if self.double_holders() > 0 { ", with double holders" } else { "" };
+        format!("{}{holders}", self.status().name())
+    }
+}

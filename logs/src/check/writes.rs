@@ -1,0 +1,127 @@
+//! The data side of a lock history: the grant behind each write, and the fate of debits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fencepost_linear::event::{Event, F, Kind, Process, Value};
+use fencepost_linear::judge::{Verdict, Why};
+use fencepost_linear::operation::{Moment, Operation};
+use rustc_hash::FxHashMap;
+
+use super::holders::Holders;
+use crate::history::is_write;
+use crate::labels::Labels;
+
+/// A write or a debit in a history that also has lock operations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Write {
+    /// The grant that the process was using, as an index into [`Holders::holds`]. `None` if it never had one.
+    pub hold: Option<usize>,
+    /// The ID of the debit, if it is one.
+    pub debit: Option<Value>,
+    /// The invocation.
+    pub invoked: Moment,
+    /// The completion, or the invocation if there is none.
+    pub completed: Moment,
+    /// The outcome.
+    pub outcome: Kind,
+    /// Whether another client had been granted the lock by the time the write took effect. `None` if that grant was
+    /// concurrent with the write, or the write has no known grant.
+    pub is_stale: Option<bool>,
+}
+
+/// Lists the writes of a history, each with its process's grant.
+pub(super) fn attribute(events: &[Event], holders: &Holders, labels: &Labels) -> Vec<Write> {
+    let holds = &holders.holds;
+    let starts: FxHashMap<u64, usize> =
+        holds.iter().enumerate().map(|(hold, it)| (it.from.index, hold)).collect();
+    let mut grants: FxHashMap<Process, Vec<usize>> = FxHashMap::default();
+    let (mut writes, mut pending) = (Vec::<Write>::new(), FxHashMap::default());
+    for (index, event) in (0..).zip(events).filter(|(_, it)| it.process != Process::Nemesis) {
+        let at = Moment { index, line: event.line, time_ns: event.time_ns };
+        let own = grants.entry(labels.original(event.process)).or_default();
+        if let Some(&hold) = starts.get(&index) {
+            own.retain(|it| holds[*it].until > at);
+            own.push(hold);
+        } else if event.kind == Kind::Invoke && is_write(&event.f) {
+            let hold = own.iter().rfind(|it| holds[**it].until >= at).or(own.last()).copied();
+            pending.insert(event.process, writes.len());
+            let debit = event.value.field("id").filter(|_| event.f.name() == "debit").cloned();
+            writes.push(Write {
+                hold,
+                debit,
+                invoked: at,
+                completed: at,
+                outcome: Kind::Info,
+                is_stale: None,
+            });
+        } else if let Some(write) = pending.remove(&event.process) {
+            (writes[write].completed, writes[write].outcome) = (at, event.kind);
+        }
+    }
+    // The next grant of each hold's lock to another client.
+    let mut successors = vec![None; holds.len()];
+    for (index, pair) in holds.windows(2).enumerate().rev().filter(|(_, pair)| pair[0].lock == pair[1].lock) {
+        let is_same = (&pair[0].client, pair[0].process) == (&pair[1].client, pair[1].process);
+        successors[index] = if is_same { successors[index + 1] } else { Some(pair[1].from) };
+    }
+    let precedes = |a: Moment, b: Moment| {
+        a < b && holders.skew_ns.is_none_or(|skew| a.time_ns.map(|it| it.saturating_add(skew)) <= b.time_ns)
+    };
+    for write in &mut writes {
+        write.is_stale = write.hold.and_then(|hold| match successors[hold] {
+            Some(next) if precedes(next, write.invoked) => Some(true),
+            Some(next) if write.outcome == Kind::Info || !precedes(write.completed, next) => None,
+            _ => Some(false),
+        });
+    }
+    writes
+}
+
+/// The anomalies of a ledger, as its reads show them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Debits {
+    /// The debits that were acknowledged or read, and are missing from the last read.
+    pub lost: Vec<Value>,
+    /// The debits that a read lists twice, or that follow another for the same `invoice`.
+    pub double: Vec<Value>,
+    /// Number of debits that were never requested, plus the balances that do not match their debits.
+    pub phantom: u64,
+    /// Number of acknowledged debits that no read follows. They may be lost, and may have overwritten others.
+    pub unverified: u64,
+}
+
+impl Debits {
+    pub(super) fn of(operations: &[Operation], verdict: &Verdict) -> Self {
+        let mut debits = Debits::default();
+        if let Verdict::Illegal(why) = verdict
+            && let Why::Account(account) = &**why
+        {
+            debits.lost.clone_from(&account.debits.lost);
+            debits.double.clone_from(&account.debits.duplicated);
+            debits.phantom = (account.debits.unexpected.len() + account.wrong_sums.len()) as u64;
+        }
+        let reads = operations.iter().filter(|it| it.f == F::Read && it.outcome.is_some());
+        let last_reads: BTreeMap<&Value, &Operation> = reads.map(|it| (&it.key, it)).collect();
+        let mut booked = BTreeSet::new();
+        for (key, read) in &last_reads {
+            let listed = read.outcome.iter().filter_map(|it| it.value.field("debits")).flat_map(Value::items);
+            booked.extend(listed.map(|id| (*key, id)));
+        }
+        let mut invoices = BTreeMap::new();
+        for Operation { key, input, outcome, .. } in operations {
+            let Some(id) = input.field("id") else { continue };
+            let is_booked = booked.contains(&(key, id));
+            let is_unverified =
+                !is_booked && outcome.as_ref().map(|it| it.at) > last_reads.get(key).map(|it| it.invoked);
+            debits.unverified += u64::from(is_unverified);
+            let invoice =
+                input.field("invoice").filter(|it| **it != Value::Nil && (is_booked || is_unverified));
+            if invoice.is_some_and(|invoice| *invoices.entry((key, invoice)).or_insert(id) != id) {
+                debits.double.push(id.clone());
+            }
+        }
+        debits
+    }
+}

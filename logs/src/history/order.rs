@@ -1,0 +1,151 @@
+//! Decides between line order and time order, and sorts.
+
+use fencepost_linear::event::{Event, F, Kind, Process};
+use rustc_hash::FxHashMap;
+
+use super::{clients, fields};
+use crate::error::{Error, Result};
+use crate::options::{Options, Order};
+use crate::read::Context;
+
+/// Jepsen's workers read the clock before they append an event, so timestamps may lag the lines by a little.
+const JITTER_NS: i64 = 100_000_000;
+
+/// A measure of how far the timestamps depart from line order.
+#[derive(Debug, Default)]
+pub(crate) struct Inversions {
+    latest_ns: Option<i64>,
+    largest_ns: i64,
+    /// The line with the largest step back.
+    line: u64,
+}
+
+impl Inversions {
+    #[inline]
+    pub(crate) fn push(&mut self, event: &Event) {
+        self.latest_ns = self.latest_ns.max(event.time_ns);
+        let back_ns = self.latest_ns.zip(event.time_ns).map_or(0, |(latest, own)| latest.saturating_sub(own));
+        if back_ns > self.largest_ns {
+            (self.largest_ns, self.line) = (back_ns, event.line);
+        }
+    }
+
+    /// Returns `true` if the events can stay in line order.
+    #[inline]
+    pub(crate) fn allow_line_order(&self, options: &Options, context: &Context) -> bool {
+        match options.order {
+            Some(Order::Lines) => true,
+            Some(Order::Time) => self.largest_ns == 0 && self.latest_ns.is_some(),
+            None => self.largest_ns <= if context.is_sequenced { JITTER_NS } else { 0 },
+        }
+    }
+
+    /// Records that the events stay in line order.
+    pub(crate) fn report(&self, context: &mut Context) {
+        let text = match (self.latest_ns, self.largest_ns) {
+            (None, _) => "by line; no timestamps were read".to_owned(),
+            (_, 0) => "by line, which agrees with the timestamps".to_owned(),
+            (_, ns) => format!(
+                "by line, although the time goes back by {} ms on line {} (--order)",
+                ns as f64 / 1e6,
+                self.line
+            ),
+        };
+        context.assumptions.add("order", text);
+    }
+}
+
+/// Puts the events in order. If it had to choose time order over line order, returns a line on which they differ.
+pub(crate) fn arrange(
+    events: &mut Vec<Event>,
+    options: &Options,
+    context: &mut Context,
+) -> Result<Option<u64>> {
+    let mut inversions = Inversions::default();
+    clients(events).for_each(|event| inversions.push(event));
+    let is_merged = !context.labels.files.is_empty();
+    let needs_times = is_merged || context.has_spans || options.clock_skew_ns.is_some();
+    if needs_times && options.order == Some(Order::Lines) {
+        return Err(Error::new(
+            "--order lines does not apply with --merge, with --clock-skew, or to records with `start` and `end`",
+        ));
+    }
+    if !needs_times && inversions.allow_line_order(options, context) {
+        inversions.report(context);
+        return Ok(None);
+    }
+    if let Some(event) = clients(events).find(|it| it.time_ns.is_none()) {
+        let flag = if needs_times { "--field time=NAME" } else { "--field time=NAME or --order lines" };
+        return Err(Error::at(
+            event.line,
+            format!("cannot order the history by time, because this record has none; add it, or pass {flag}"),
+        ));
+    }
+    sort(events, context.has_spans);
+    let clocks =
+        if options.clock_skew_ns.is_some() { "" } else { ", with clocks that agree exactly (--clock-skew)" };
+    context.assumptions.add("order", format!("by time{clocks}"));
+    if is_merged {
+        context
+            .assumptions
+            .add("process", "each merged file has its own processes; an `owner` is the same in all");
+    }
+    Ok((!needs_times && options.order.is_none()).then_some(inversions.line))
+}
+
+fn sort(events: &mut Vec<Event>, has_spans: bool) {
+    if has_spans {
+        // One process's records may meet at an instant, and must then follow each other.
+        let mut records: Vec<&[Event]> = events.chunk_by(|a, b| a.line == b.line).collect();
+        records.sort_by_key(|record| {
+            (record[0].time_ns, record[record.len() - 1].time_ns, fields(&record[0]).and_then(|it| it.token))
+        });
+        *events = records.concat();
+    } else if clients(events).next().is_some_and(|it| it.kind != Kind::Invoke)
+        && clients(events).is_sorted_by(|a, b| a.time_ns >= b.time_ns)
+    {
+        // Log viewers export the newest record first.
+        events.reverse();
+    }
+    events.sort_by_key(|event| event.time_ns);
+    events.chunk_by_mut(|a, b| a.time_ns == b.time_ns).filter(|tied| tied.len() > 1).for_each(break_ties);
+}
+
+/// The place of an event among those with the same timestamp.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    FirstInvocation,
+    BeforeAnyGrant,
+    /// A hold that also ends at this instant. Such holds follow each other in token order.
+    WholeHold(Option<i64>, Process),
+    Last,
+}
+
+/// Orders simultaneous events so that the tie itself causes no overlap. Each process keeps its own order.
+fn break_ties(tied: &mut [Event]) {
+    let mut processes: FxHashMap<Process, Vec<usize>> = FxHashMap::default();
+    tied.iter()
+        .enumerate()
+        .for_each(|(index, event)| processes.entry(event.process).or_default().push(index));
+    let mut phases = Vec::with_capacity(tied.len());
+    for own in processes.values() {
+        let last_release = own.iter().rfind(|index| tied[**index].f == F::Release);
+        let mut phase = Phase::FirstInvocation;
+        for index in own {
+            let event = &tied[*index];
+            phase = phase.max(match (event.kind, &event.f) {
+                (Kind::Invoke, _) => Phase::FirstInvocation,
+                (Kind::Ok, F::Acquire) if Some(index) < last_release => {
+                    Phase::WholeHold(fields(event).and_then(|it| it.token), event.process)
+                }
+                (Kind::Ok, F::Acquire) => Phase::Last,
+                _ if Some(index) == own.last() => Phase::Last,
+                _ => Phase::BeforeAnyGrant,
+            });
+            phases.push((phase, *index));
+        }
+    }
+    phases.sort_unstable();
+    let mut ordered: Vec<Event> = phases.iter().map(|(_, index)| tied[*index].clone()).collect();
+    tied.swap_with_slice(&mut ordered);
+}

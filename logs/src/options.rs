@@ -1,0 +1,125 @@
+//! The options of a check. Messages refer to them by the flags of `fencepost check`.
+
+use std::fmt;
+use std::str::FromStr;
+
+use fencepost_linear::engine::Budget;
+use fencepost_linear::event::Value;
+use fencepost_linear::lease::LeaseStart;
+
+/// Options for [`check`](crate::check()). `None` leaves a choice to be inferred. An option that is set but does not
+/// apply to the history is an error.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// Columns to read fields from. An empty name means that the history does not have the field.
+    pub fields: Vec<(Field, String)>,
+    /// The unit of numeric timestamps.
+    pub time_unit: Option<Unit>,
+    /// The unit of TTLs that have none.
+    pub ttl_unit: Option<Unit>,
+    /// The order of the events.
+    pub order: Option<Order>,
+    /// The largest difference between any two clocks, in nanoseconds.
+    pub clock_skew_ns: Option<i64>,
+    /// Whether each value is a `[key value]` pair.
+    pub by_key: Option<bool>,
+    /// A name from [`MODELS`](fencepost_linear::judge::MODELS).
+    pub model: Option<String>,
+    /// The initial value of a register, or the initial balance of a ledger.
+    pub initial: Option<Value>,
+    /// Number of permits of a semaphore.
+    pub permits: Option<usize>,
+    /// TTL of leases that do not record their own, in nanoseconds.
+    pub ttl_ns: Option<i64>,
+    /// The earliest start of a lease.
+    pub lease_start: Option<LeaseStart>,
+    /// Whether a failed release counts as successful, unless its error is `not-held`.
+    pub failed_release_ends: Option<bool>,
+    /// Whether a read of `nil` observes an empty register, instead of matching any value.
+    pub strict_nil_reads: Option<bool>,
+    /// The limits of each search. The memory limit also bounds a history that cannot be streamed.
+    pub budget: Budget,
+}
+
+macro_rules! named {
+    ($(#[$doc:meta])* $type:ident { $($variant:ident $name:literal,)+ }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum $type {
+            $(#[doc = concat!("`", $name, "`")] $variant,)+
+        }
+
+        impl $type {
+            pub(crate) const ALL: &[$type] = &[$($type::$variant,)+];
+
+            pub(crate) fn name(self) -> &'static str {
+                match self { $($type::$variant => $name,)+ }
+            }
+        }
+
+        impl FromStr for $type {
+            type Err = String;
+
+            fn from_str(text: &str) -> Result<Self, String> {
+                let found = $type::ALL.iter().copied().find(|it| it.name() == text);
+                found.ok_or_else(|| format!("expected one of: {}", [$($name,)+].join(", ")))
+            }
+        }
+
+        impl fmt::Display for $type {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(self.name())
+            }
+        }
+    };
+}
+
+named! {
+    /// A field of a record.
+    Field {
+        Process "process",
+        Type "type",
+        F "f",
+        Key "key",
+        Value "value",
+        Error "error",
+        Time "time",
+        Start "start",
+        End "end",
+        Lock "lock",
+        Owner "owner",
+        Token "token",
+        Ttl "ttl",
+    }
+}
+
+named! {
+    /// The order in which events happened: that of their timestamps, or that of the input.
+    Order {
+        Time "time",
+        Lines "lines",
+    }
+}
+
+named! {
+    /// The unit of a number that denotes a time or a duration.
+    Unit {
+        Nanoseconds "ns",
+        Microseconds "us",
+        Milliseconds "ms",
+        Seconds "s",
+    }
+}
+
+impl Unit {
+    pub(crate) fn ns(self) -> i64 {
+        match self {
+            Unit::Nanoseconds => 1,
+            Unit::Microseconds => 1_000,
+            Unit::Milliseconds => 1_000_000,
+            Unit::Seconds => 1_000_000_000,
+        }
+    }
+}

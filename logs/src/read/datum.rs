@@ -1,0 +1,151 @@
+//! The values of a record, in any format, before they are interpreted. They borrow from the input where they can.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use fencepost_linear::event::Value;
+use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+
+/// Named values, in input order.
+pub(super) type Record<'t> = [(Datum<'t>, Datum<'t>)];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Datum<'t> {
+    Null,
+    Bool(bool),
+    Int(i64),
+    /// A string, or the digits of a number that is not a 64-bit integer.
+    Text(Cow<'t, str>),
+    List(Vec<Datum<'t>>),
+    Map(Vec<(Datum<'t>, Datum<'t>)>),
+}
+
+impl Datum<'_> {
+    /// Returns a string without its surrounding spaces.
+    #[inline]
+    pub(super) fn text(&self) -> Option<&str> {
+        if let Datum::Text(text) = self { Some(text.trim_ascii()) } else { None }
+    }
+
+    /// Returns an integer, even if it was written as a string.
+    #[inline]
+    pub(super) fn integer(&self) -> Option<i64> {
+        if let Datum::Int(number) = self { Some(*number) } else { integer(self.text()?) }
+    }
+
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        matches!(self, Datum::Null) || self.text().is_some_and(str::is_empty)
+    }
+
+    pub(super) fn to_value(&self) -> Value {
+        match self {
+            Datum::Null => Value::Nil,
+            Datum::Bool(is_true) => Value::Bool(*is_true),
+            Datum::Int(number) => Value::Int(*number),
+            Datum::Text(text) => Value::text(text),
+            Datum::List(items) => Value::List(items.iter().map(Datum::to_value).collect()),
+            Datum::Map(pairs) => {
+                // The order of a map's entries must not affect equality.
+                let mut pairs: Vec<_> =
+                    pairs.iter().map(|(name, it)| (name.to_value(), it.to_value())).collect();
+                pairs.sort();
+                Value::map(pairs)
+            }
+        }
+    }
+}
+
+/// Parses `17` or `17.0`. A text with a leading zero, such as `007`, is a name rather than a number.
+#[inline]
+pub(super) fn integer(text: &str) -> Option<i64> {
+    let digits = text.strip_suffix(".0").unwrap_or(text);
+    matches!(digits.as_bytes(), [b'0'] | [b'1'..=b'9' | b'-', ..]).then(|| digits.parse().ok())?
+}
+
+impl From<&Value> for Datum<'_> {
+    fn from(value: &Value) -> Self {
+        match value {
+            Value::Nil => Datum::Null,
+            Value::Bool(is_true) => Datum::Bool(*is_true),
+            Value::Int(number) => Datum::Int(*number),
+            Value::Text(text) => Datum::Text(String::from(&**text).into()),
+            Value::List(items) => Datum::List(items.iter().map(Datum::from).collect()),
+            Value::Map(pairs) => {
+                Datum::Map(pairs.iter().map(|(name, it)| (name.into(), it.into())).collect())
+            }
+            Value::Lock(lock) => Datum::from(&Value::Map(lock.pairs())),
+        }
+    }
+}
+
+impl<'t> From<&'t str> for Datum<'t> {
+    fn from(text: &'t str) -> Self {
+        Datum::Text(Cow::Borrowed(text))
+    }
+}
+
+/// Quotes the start of the value, for a message.
+impl fmt::Display for Datum<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.60}", self.to_value().to_string())
+    }
+}
+
+impl<'de> Deserialize<'de> for Datum<'de> {
+    #[inline]
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(DatumVisitor)
+    }
+}
+
+struct DatumVisitor;
+
+impl<'de> Visitor<'de> for DatumVisitor {
+    type Value = Datum<'de>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON value")
+    }
+    fn visit_unit<E>(self) -> Result<Self::Value, E> {
+        Ok(Datum::Null)
+    }
+    fn visit_bool<E>(self, is_true: bool) -> Result<Self::Value, E> {
+        Ok(Datum::Bool(is_true))
+    }
+    fn visit_i64<E>(self, number: i64) -> Result<Self::Value, E> {
+        Ok(Datum::Int(number))
+    }
+    fn visit_u64<E>(self, number: u64) -> Result<Self::Value, E> {
+        Ok(i64::try_from(number).map_or_else(|_| Datum::Text(number.to_string().into()), Datum::Int))
+    }
+    fn visit_f64<E>(self, number: f64) -> Result<Self::Value, E> {
+        // A large float has lost digits. Its exponent keeps it from passing as an integer.
+        let text =
+            if number.abs() < (1_u64 << 53) as f64 { number.to_string() } else { format!("{number:e}") };
+        Ok(integer(&text).map_or(Datum::Text(text.into()), Datum::Int))
+    }
+    fn visit_borrowed_str<E>(self, text: &'de str) -> Result<Self::Value, E> {
+        Ok(text.into())
+    }
+    fn visit_str<E>(self, text: &str) -> Result<Self::Value, E> {
+        Ok(Datum::Text(text.to_owned().into()))
+    }
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
+        let mut all = Vec::new();
+        while let Some(item) = items.next_element()? {
+            all.push(item);
+        }
+        Ok(Datum::List(all))
+    }
+    fn visit_map<A: MapAccess<'de>>(self, mut pairs: A) -> Result<Self::Value, A::Error> {
+        let mut all = Vec::new();
+        while let Some(name) = pairs.next_key()? {
+            if all.is_empty() {
+                all = Vec::with_capacity(8);
+            }
+            all.push((name, pairs.next_value()?));
+        }
+        Ok(Datum::Map(all))
+    }
+}

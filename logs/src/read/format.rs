@@ -1,0 +1,143 @@
+//! Detects the format of a history and splits it into records.
+
+use std::fmt;
+use std::io::{BufRead, Read};
+
+use fencepost_linear::event::Process;
+use fencepost_linear::formats::{LogParser, MAX_RECORD_BYTES, Problem, edn_maps};
+
+use super::datum::{Datum, Record};
+use super::source::{BYTE_ORDER_MARK, Input};
+use super::table::Table;
+use super::{CONTINUE, Flow, STOP, json};
+use crate::assumptions::Assumptions;
+use crate::error::{Error, Result};
+use crate::options::Options;
+
+/// A consumer of records and their line numbers.
+pub(super) type Sink<'s> = dyn FnMut(u64, &Record<'_>) -> Flow + 's;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    JsonLines,
+    /// An array of objects, or objects that span several lines.
+    Json,
+    Edn,
+    Jepsen,
+    Table(Table),
+}
+
+impl Format {
+    /// Detects the format from the start of the text. File names play no part.
+    pub(super) fn detect(head: &[u8], options: &Options) -> Result<Format> {
+        let signs: Vec<u8> = head.iter().copied().filter(|it| !it.is_ascii_whitespace()).take(3).collect();
+        let lines = || head.trim_ascii_start().split(|byte| *byte == b'\n');
+        let has = |word: &str| String::from_utf8_lossy(head).contains(word);
+        let is_operation = |line| !matches!(LogParser::default().parse(line, 1), Ok(None));
+        let is_one_line =
+            |line: &[u8]| line.trim_ascii_end().ends_with(b"}") && !line.trim_ascii().contains(&b'\r');
+        Ok(match signs[..] {
+            [b'{', b':', ..] | [b'[' | b'(', b'{', b':'] | [b'[' | b'(', b'#' | b';' | b']' | b')', ..] => {
+                Format::Edn
+            }
+            [] | [b'{', ..] if signs.is_empty() || lines().next().is_some_and(is_one_line) => {
+                Format::JsonLines
+            }
+            [b'{', ..] | [b'[', b'{', ..] => Format::Json,
+            [b'#' | b';', ..] if has(":process") => Format::Edn,
+            _ if lines().any(is_operation) => Format::Jepsen,
+            _ if head.iter().take(64).any(|byte| *byte == 0) => {
+                return Err(Error::new(
+                    "this is a binary file; save a workbook as CSV, and unpack any archive but gzip",
+                ));
+            }
+            _ => match Table::detect(head, options) {
+                Some(table) => Format::Table(table),
+                None if has("jepsen") => Format::Jepsen,
+                None => {
+                    return Err(Error::at(
+                        1,
+                        "expected JSON, EDN, a Jepsen log, or CSV with a header such as time,process,type,f,lock; \
+                         name other columns with --field time=COLUMN,…",
+                    ));
+                }
+            },
+        })
+    }
+
+    pub(super) fn records(self, input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
+        match self {
+            Format::JsonLines => lines(input, |line, text| sink(line, &json::record(text, line)?)),
+            Format::Json => json::objects(input, remarks, sink),
+            Format::Edn => edn(input, sink),
+            Format::Jepsen => jepsen(input, remarks, sink),
+            Format::Table(table) => table.records(input, remarks, sink),
+        }
+    }
+}
+
+impl fmt::Display for Format {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Format::JsonLines => "JSON Lines",
+            Format::Json => "JSON",
+            Format::Edn => "EDN",
+            Format::Jepsen => "Jepsen log",
+            Format::Table(table) => table.name,
+        })
+    }
+}
+
+/// Passes each line that is not blank to `sink`.
+fn lines(mut input: Input<'_>, mut sink: impl FnMut(u64, &[u8]) -> Flow) -> Flow {
+    let (mut buffer, mut line) = (Vec::new(), 0);
+    loop {
+        buffer.clear();
+        line += 1;
+        match input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', &mut buffer)? {
+            0 => return CONTINUE,
+            1..=MAX_RECORD_BYTES => {}
+            _ => return Err(Error::at(line, Problem::too_long())),
+        }
+        // Each of several concatenated files may start with a byte order mark.
+        let text = buffer.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&buffer).trim_ascii_end();
+        if !text.is_empty() && sink(line, text)?.is_break() {
+            return STOP;
+        }
+    }
+}
+
+fn edn(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
+    for map in edn_maps(input) {
+        let map = map?;
+        let record: Vec<_> = map.fields.iter().map(|(name, value)| (name.into(), value.into())).collect();
+        if sink(map.line, &record)?.is_break() {
+            return STOP;
+        }
+    }
+    CONTINUE
+}
+
+fn jepsen(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
+    let (mut parser, mut skipped) = (LogParser::default(), 0_u64);
+    let flow = lines(input, |line, text| {
+        let Some(event) = parser.parse(text, line)? else {
+            skipped += 1;
+            return CONTINUE;
+        };
+        let process =
+            if let Process::Client(number) = event.process { Datum::Int(number) } else { "nemesis".into() };
+        let record = [
+            ("process".into(), process),
+            ("type".into(), event.kind.name().into()),
+            ("f".into(), event.f.name().into()),
+            ("value".into(), Datum::from(&event.value)),
+            ("error".into(), event.error.as_deref().map_or(Datum::Null, Datum::from)),
+        ];
+        sink(line, &record)
+    });
+    if skipped > 0 {
+        remarks.add("ignored", format!("lines that are not operations ({skipped})"));
+    }
+    flow
+}

@@ -1,0 +1,97 @@
+//! JSON records: one per line, in an array, or pretty-printed one after the other.
+
+use std::io::Read;
+
+use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem, ReadError};
+
+use super::datum::Datum;
+use super::format::Sink;
+use super::source::Input;
+use super::{CONTINUE, Flow, STOP};
+use crate::assumptions::Assumptions;
+use crate::error::{Error, Result};
+
+/// Parses the object that starts on `line`.
+pub(super) fn record(text: &[u8], line: u64) -> Result<Vec<(Datum<'_>, Datum<'_>)>> {
+    let text = str::from_utf8(text)
+        .map_err(|_| Error::at(line, "invalid UTF-8; save the file as UTF-8 or UTF-16"))?;
+    match serde_json::from_str(text) {
+        Ok(Datum::Map(record)) => Ok(record),
+        Ok(other) => Err(Error::at(line, format!("expected a JSON object, found {other}"))),
+        Err(error) => {
+            let message = error.to_string();
+            let problem = match message.rsplit_once(" at line ").map_or(&*message, |(cause, _)| cause) {
+                _ if error.is_eof() => Problem::CutOff,
+                "recursion limit exceeded" => {
+                    Problem::Unexpected("values are nested more than 127 deep".to_owned())
+                }
+                cause => Problem::Unexpected(format!("invalid JSON: {cause}")),
+            };
+            let line = line + error.line().saturating_sub(1) as u64;
+            Err(ReadError { line, column: error.column().max(1) as u64, problem }.into())
+        }
+    }
+}
+
+/// Splits the input into its top-level objects, so that only one is in memory at a time.
+pub(super) fn objects(input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
+    let (mut object, mut nesting) = (Vec::new(), Nesting::default());
+    let (mut line, mut number, mut is_in_array) = (1, 0, false);
+    for byte in input.bytes() {
+        let byte = byte?;
+        line += u64::from(byte == b'\n');
+        if object.is_empty() {
+            match (byte, is_in_array) {
+                (b'{', _) => number = line.max(number + 1),
+                (b'[', false) | (b']', true) => is_in_array = !is_in_array,
+                (b',' | b' ' | b'\t' | b'\r' | b'\n', _) => {}
+                _ => {
+                    return Err(Error::at(line, format!("expected a JSON object, found {:?}", byte as char)));
+                }
+            }
+            if byte != b'{' {
+                continue;
+            }
+            if number > line {
+                remarks.add("lines", "records share a line, so line numbers count records");
+            }
+        }
+        object.push(byte);
+        if object.len() > MAX_RECORD_BYTES {
+            return Err(Error::at(number, Problem::too_long()));
+        }
+        if nesting.push(byte) == 0 {
+            if sink(number, &record(&object, number)?)?.is_break() {
+                return STOP;
+            }
+            object.clear();
+        }
+    }
+    if !object.is_empty() {
+        // The parser names the place at which the unclosed object goes wrong.
+        record(&object, number)?;
+    }
+    if is_in_array { Err(Error::at(line, "the input ends before the closing `]`")) } else { CONTINUE }
+}
+
+#[derive(Default)]
+struct Nesting {
+    depth: usize,
+    is_in_string: bool,
+    is_escaped: bool,
+}
+
+impl Nesting {
+    /// Returns the number of objects that are open after `byte`.
+    fn push(&mut self, byte: u8) -> usize {
+        match (byte, self.is_in_string) {
+            _ if self.is_escaped => self.is_escaped = false,
+            (b'\\', true) => self.is_escaped = true,
+            (b'"', _) => self.is_in_string = !self.is_in_string,
+            (b'{', false) => self.depth += 1,
+            (b'}', false) => self.depth -= 1,
+            _ => {}
+        }
+        self.depth
+    }
+}

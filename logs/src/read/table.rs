@@ -1,0 +1,170 @@
+//! CSV and TSV as spreadsheets save them: with any common delimiter, title rows and empty rows.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::io::{self, Read};
+
+use csv::{ByteRecord, Reader, ReaderBuilder};
+use encoding_rs::WINDOWS_1252;
+use fencepost_linear::formats::{self, MAX_RECORD_BYTES, Problem};
+
+use super::columns::is_known;
+use super::datum::{Datum, integer};
+use super::format::Sink;
+use super::source::Input;
+use super::{CONTINUE, Flow, STOP};
+use crate::assumptions::Assumptions;
+use crate::error::{Error, Result};
+use crate::options::Options;
+
+const DELIMITERS: [(u8, &str); 4] =
+    [(b',', "CSV"), (b';', "CSV with semicolons"), (b'\t', "TSV"), (b'|', "CSV with vertical bars")];
+/// The header must be among this many rows.
+const HEADER_ROWS: usize = 50;
+/// Spellings of a missing value.
+const NULLS: [&str; 6] = ["", "null", "nil", "n/a", "#n/a", "\\n"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Table {
+    delimiter: u8,
+    pub(super) name: &'static str,
+    /// Number of rows above the header.
+    titles: usize,
+}
+
+impl Table {
+    /// Finds the delimiter and the row that give the most known column names, and at least two.
+    pub(super) fn detect(head: &[u8], options: &Options) -> Option<Table> {
+        let mut candidates = Vec::new();
+        for (delimiter, name) in DELIMITERS {
+            let mut rows = Rows::new(Box::new(head), delimiter);
+            for titles in 0..HEADER_ROWS {
+                let Ok(Some(_)) = rows.advance() else { break };
+                let known = rows
+                    .row
+                    .iter()
+                    .map(decode)
+                    .filter(|it| !it.contains(['"', '{', ':']) && is_known(it, options));
+                candidates.push((known.count(), Table { delimiter, name, titles }));
+            }
+        }
+        let (known, table) = candidates.into_iter().min_by_key(|(known, _)| Reverse(*known))?;
+        (known >= 2).then_some(table)
+    }
+
+    pub(super) fn records(self, input: Input<'_>, remarks: &mut Assumptions, sink: &mut Sink<'_>) -> Flow {
+        let (mut rows, mut header_line) = (Rows::new(Box::new(input), self.delimiter), 0);
+        for _ in 0..=self.titles {
+            header_line = rows.advance()?.unwrap_or_default();
+        }
+        if self.titles > 0 {
+            remarks.add("ignored", format!("the rows above the header on line {header_line}"));
+        }
+        let header: Vec<String> = rows.row.iter().map(|cell| decode(cell).into_owned()).collect();
+        let width = header.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
+        while let Some(line) = rows.advance()? {
+            let cells: Vec<Cow<'_, str>> = rows.row.iter().map(decode).collect();
+            // Concatenated files repeat the header.
+            if cells == header || cells.iter().all(|cell| cell.is_empty()) {
+                continue;
+            }
+            if cells.get(width..).is_none_or(|extra| extra.iter().any(|cell| !cell.is_empty())) {
+                return Err(Error::at(
+                    line,
+                    format!(
+                        "the header has {width} columns, but this row has {}; complete it, or quote cells that contain the delimiter",
+                        cells.len()
+                    ),
+                ));
+            }
+            if cells.iter().any(|cell| matches!(cell, Cow::Owned(_))) {
+                remarks.add("format", "text that is not UTF-8 is Windows-1252");
+            }
+            let named = header.iter().zip(&cells).filter(|(name, _)| !name.is_empty());
+            let record: Vec<_> = named.map(|(name, cell)| (name.as_str().into(), datum(cell))).collect();
+            if sink(line, &record)?.is_break() {
+                return STOP;
+            }
+        }
+        CONTINUE
+    }
+}
+
+/// A row reader that enforces the size limit and tracks line numbers.
+struct Rows<'a> {
+    reader: Reader<io::Take<LineFeeds<'a>>>,
+    row: ByteRecord,
+}
+
+impl<'a> Rows<'a> {
+    fn new(input: Box<dyn Read + 'a>, delimiter: u8) -> Self {
+        let input = LineFeeds { input, previous: b'\n', is_exhausted: false }.take(0);
+        let reader =
+            ReaderBuilder::new().delimiter(delimiter).has_headers(false).flexible(true).from_reader(input);
+        Rows { reader, row: ByteRecord::new() }
+    }
+
+    /// Reads the next row and returns its first line.
+    fn advance(&mut self) -> Result<Option<u64>> {
+        let after_previous = self.reader.position().line();
+        self.reader.get_mut().set_limit(MAX_RECORD_BYTES as u64);
+        let has_row = self.reader.read_byte_record(&mut self.row).map_err(Error::new)?;
+        if self.reader.get_ref().limit() == 0 {
+            return Err(Error::at(after_previous, Problem::too_long()));
+        }
+        // Every line ends with a line feed, so only an open quote makes a row reach the end of the input.
+        if has_row && self.reader.get_ref().get_ref().is_exhausted {
+            return Err(Error::at(after_previous, "a quoted cell has no closing quote"));
+        }
+        let breaks = self.row.as_slice().iter().filter(|byte| **byte == b'\n').count() as u64;
+        Ok(has_row.then(|| self.reader.position().line() - breaks - 1))
+    }
+}
+
+/// A reader that ends every line, the last one too, with a single line feed.
+struct LineFeeds<'a> {
+    input: Box<dyn Read + 'a>,
+    previous: u8,
+    is_exhausted: bool,
+}
+
+impl Read for LineFeeds<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.input.read(buffer)?;
+        if read == 0 {
+            self.is_exhausted = std::mem::replace(&mut self.previous, b'\n') == b'\n';
+            return if self.is_exhausted { Ok(0) } else { b"\n".as_slice().read(buffer) };
+        }
+        let mut length = 0;
+        for index in 0..read {
+            let byte = buffer[index];
+            if (std::mem::replace(&mut self.previous, byte), byte) != (b'\r', b'\n') {
+                buffer[length] = if byte == b'\r' { b'\n' } else { byte };
+                length += 1;
+            }
+        }
+        if length == 0 { self.read(buffer) } else { Ok(length) }
+    }
+}
+
+fn decode(cell: &[u8]) -> Cow<'_, str> {
+    match str::from_utf8(cell) {
+        Ok(text) => text.trim_start_matches('\u{feff}').trim().into(),
+        Err(_) => WINDOWS_1252.decode_without_bom_handling(cell).0.trim().to_owned().into(),
+    }
+}
+
+/// Interprets a cell. A list or a map may be written as JSON or as EDN.
+fn datum(cell: &str) -> Datum<'_> {
+    let is = |word: &str| cell.eq_ignore_ascii_case(word);
+    let parsed = if NULLS.into_iter().any(is) {
+        Some(Datum::Null)
+    } else if is("true") || is("false") {
+        Some(Datum::Bool(is("true")))
+    } else if cell.starts_with(['[', '{']) && cell.ends_with([']', '}']) {
+        serde_json::from_str(cell).ok().or_else(|| formats::value(cell).ok().map(|value| Datum::from(&value)))
+    } else {
+        integer(cell).map(Datum::Int)
+    };
+    parsed.unwrap_or(cell.into())
+}

@@ -1,0 +1,40 @@
+//! Integration tests. They share one binary, which builds much faster than one per file.
+
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+mod formats;
+mod holders;
+mod limits;
+mod readings;
+
+use fencepost_logs::{Options, Report, Source, check};
+
+fn try_check(text: impl AsRef<[u8]>, configure: impl Fn(&mut Options)) -> Result<Report, String> {
+    let mut options = Options::default();
+    configure(&mut options);
+    check(&[Source::bytes("history", text.as_ref())], &options).map_err(|error| error.to_string())
+}
+
+#[track_caller]
+fn report(text: impl AsRef<[u8]>) -> Report {
+    try_check(text, |_| {}).unwrap()
+}
+
+#[track_caller]
+fn assert_refused(text: impl AsRef<[u8]>, words: &str) {
+    let error = try_check(text, |_| {}).map(|report| report.status()).unwrap_err();
+    assert!(error.contains(words), "{error}");
+}
+
+/// Describes each double holder as `older newer milliseconds`.
+fn overlaps(report: &Report) -> Vec<String> {
+    let holders = report.holders.as_ref().unwrap();
+    let client = |index: usize| &holders.holds[index].client;
+    holders
+        .overlaps
+        .iter()
+        .map(|it| {
+            format!("{} {} {}", client(it.older), client(it.newer), it.duration_ns.unwrap() / 1_000_000)
+        })
+        .collect()
+}

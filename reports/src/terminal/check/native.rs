@@ -1,0 +1,132 @@
+//! The report on a history in Fencepost's own format, which may lack the records of the service or the resource.
+
+use fencepost_checker::analysis::{Line, Promise};
+use fencepost_checker::finding::{FindingKind, Party};
+use fencepost_checker::history::{Entry, Event, F, Header, Hold, Op};
+use fencepost_checker::linearizability::{self, Verdict};
+use fencepost_checker::{Analysis, Finding};
+
+use super::{View, counted, is_fine};
+use crate::numbers::wrapped;
+use crate::story::blame;
+use crate::story::wording::{harm, instant, span};
+use crate::terminal::paint::Paint;
+
+/// Renders the guarantees, findings and blame of a Fencepost history, from its analysis alone.
+pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
+    Native { analysis, history: None }.render(name, view)
+}
+
+/// An analysed Fencepost history.
+#[derive(Clone, Copy, Debug)]
+pub struct Native<'h> {
+    analysis: &'h Analysis,
+    history: Option<(&'h Header, &'h [Entry])>,
+}
+
+impl<'h> Native<'h> {
+    /// Creates a report. Without the history, it names no clients and does not check linearizability.
+    pub fn new(analysis: &'h Analysis, history: Option<(&'h Header, &'h [Entry])>) -> Self {
+        Native { analysis, history }
+    }
+
+    /// Returns `true` if the history has no anomaly only because no operation succeeded.
+    pub fn is_vacuous(self) -> bool {
+        is_fine(self.analysis) && self.analysis.counts.operations == 0
+    }
+
+    /// Returns the party to blame for a finding, or `None` if the records do not decide.
+    ///
+    /// Without the service's records, the checker counts a lease from the invocation of its acquire. A client that
+    /// waited for the lock may really have had a later lease, which the service then cut short.
+    pub fn blame(self, finding: &Finding) -> Option<Party> {
+        let party = finding.blame.party();
+        let rests_on_lease =
+            self.analysis.contract.tenure == Line::Unknown && matches!(party, Party::Client | Party::Holder);
+        let Some((older, newer)) = finding.older.zip(finding.newer).filter(|_| rests_on_lease) else {
+            return Some(party);
+        };
+        let ((header, _), (granted_ns, _)) = (self.history?, self.acknowledged(newer).next()?);
+        let (time_ns, last) =
+            self.acknowledged(older).take_while(|(time_ns, _)| *time_ns <= granted_ns).last()?;
+        let ttl_ns = last.ttl_ns.unwrap_or(header.locks.get(last.lock?.0 as usize)?.ttl_ns);
+        (last.f == F::Release || last.sent_ns.unwrap_or(time_ns).saturating_add(ttl_ns) <= granted_ns)
+            .then_some(party)
+    }
+
+    /// Returns the successful lock operations of a hold, with their completion times.
+    fn acknowledged(self, hold: Hold) -> impl Iterator<Item = (u64, &'h Op)> {
+        self.history.into_iter().flat_map(|(_, entries)| entries).filter_map(move |entry| {
+            match &entry.event {
+                Event::Ok(op)
+                    if op.hold == Some(hold) && matches!(op.f, F::Acquire | F::Renew | F::Release) =>
+                {
+                    Some((entry.time_ns, op))
+                }
+                _ => None,
+            }
+        })
+    }
+
+    /// Renders the verdict and, unless `view.is_short`, the guarantees and findings.
+    pub fn render(self, name: &str, view: View) -> String {
+        let (analysis, paint) = (self.analysis, Paint::new(view.colour));
+        let word = match is_fine(analysis) {
+            _ if self.is_vacuous() => paint.doubt("unknown"),
+            true => paint.good("ok"),
+            false => paint.harm("ILLEGAL"),
+        };
+        let (operations, findings) = (
+            counted(analysis.counts.operations, "completed operation"),
+            counted(analysis.findings_total, "finding"),
+        );
+        let mut first = format!("{word}  {name}: {operations}, {findings}");
+        for (status, label) in [(Line::Broken, "violated"), (Line::Unknown, "unknown"), (Line::Kept, "kept")]
+        {
+            let names: Vec<&str> = Promise::ALL
+                .into_iter()
+                .filter(|it| analysis.contract.line(*it) == status)
+                .map(Promise::name)
+                .collect();
+            first.extend((!names.is_empty()).then(|| format!("; {label}: {}", names.join(", "))));
+        }
+        let details = if view.is_short { Vec::new() } else { self.details() };
+        let details = details.iter().map(|line| wrapped(line, view.width, "  ", "     ") + "\n");
+        [wrapped(&first, view.width, "", "    ") + "\n"].into_iter().chain(details).collect()
+    }
+
+    fn details(self) -> Vec<String> {
+        let (analysis, mut lines) = (self.analysis, Vec::new());
+        if let Some((header, entries)) = self.history {
+            let verdict = match linearizability::check(header, entries).lock {
+                Verdict::Ok => "linearizable",
+                Verdict::Illegal => "not linearizable",
+                _ => "unknown",
+            };
+            lines.push(format!("Lock service, as its clients saw it: {verdict}"));
+        }
+        lines.push(match analysis.counts.double_holders {
+            0 => "Double holders: 0".to_owned(),
+            count => format!("Double holders: {count}, for {} in all", span(analysis.times.double_holder_ns)),
+        });
+        if !analysis.data_known {
+            lines.push("Lost debits and stale writes: unknown without `apply` entries".to_owned());
+        }
+        for (number, finding) in (1..).zip(&analysis.findings) {
+            let (when, what) = (instant(finding.time_ns), harm(finding.kind));
+            let who = self.holders(finding).unwrap_or_default();
+            let party =
+                self.blame(finding).map_or("unknown without the service's records or `sent_ns`", blame::name);
+            lines.push(format!("{number}  at {when}: {what}{who} (blame:\u{a0}{party})"));
+        }
+        lines
+    }
+
+    fn holders(self, finding: &Finding) -> Option<String> {
+        let (header, _) = self.history.filter(|_| finding.kind == FindingKind::Overlap)?;
+        let name = |hold| {
+            Some(header.workers.get(self.acknowledged(hold).next()?.1.worker.0 as usize)?.name.escape_debug())
+        };
+        Some(format!(", {} and {}", name(finding.older?)?, name(finding.newer?)?))
+    }
+}

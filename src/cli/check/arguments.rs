@@ -1,0 +1,168 @@
+//! The flags of `fencepost check`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use clap::Args;
+use fencepost_linear::engine::Budget;
+use fencepost_linear::formats;
+use fencepost_linear::judge::MODELS;
+use fencepost_linear::lease::LeaseStart;
+use fencepost_logs::{Field, Options, Order, Unit};
+use fencepost_scenarios::quantity::{self, Kind};
+
+use super::require::Requirement;
+use crate::cli::values;
+
+#[derive(Debug, Args)]
+#[command(after_help = models())]
+pub(in crate::cli) struct Arguments {
+    /// History files (JSON, CSV, Jepsen EDN or logs, saved runs) or directories of them; `-` reads stdin
+    #[arg(required = true, value_name = "HISTORY")]
+    pub(super) histories: Vec<PathBuf>,
+    /// Fail unless a count meets a condition: `double_holders=0`
+    #[arg(long, value_name = "COUNT=N", value_parser = Requirement::parse, value_delimiter = ',')]
+    pub(super) require: Vec<Requirement>,
+    /// Join all files into one history, by time
+    #[arg(long)]
+    pub(super) merge: bool,
+    /// Time limit of each search, in seconds or with a unit
+    #[arg(long, value_name = "D", value_parser = duration, default_value = "60")]
+    timeout: i64,
+    /// Memory limit of each search, and of a history that cannot be streamed, in MiB
+    #[arg(long, value_name = "MIB", default_value_t = 1_024)]
+    memory: usize,
+    /// Convert the history to `.jsonl` or `.edn`, according to the file extension
+    #[arg(long, value_name = "FILE")]
+    pub(super) export: Option<PathBuf>,
+    /// Write the verdicts as JSON; `-` writes them to stdout instead of the text
+    #[arg(long, value_name = "FILE")]
+    pub(super) json: Option<PathBuf>,
+    /// Write the verdicts, counterexamples and timelines as a self-contained HTML page
+    #[arg(long, value_name = "FILE.html")]
+    pub(super) report: Option<PathBuf>,
+    #[command(flatten)]
+    input: InputFlags,
+    #[command(flatten)]
+    model: ModelFlags,
+}
+
+#[derive(Debug, Default, PartialEq, Args)]
+#[command(next_help_heading = "Input")]
+struct InputFlags {
+    /// Read fields from other columns: `time=ts,process=host`; `token=` reads none
+    #[arg(long, value_name = "FIELD=NAME", value_parser = field, value_delimiter = ',')]
+    field: Vec<(Field, String)>,
+    /// Unit of numeric timestamps: ns, us, ms or s [default: inferred]
+    #[arg(long, value_name = "UNIT")]
+    time_unit: Option<Unit>,
+    /// Unit of a `ttl` that has none [default: that of the timestamps]
+    #[arg(long, value_name = "UNIT")]
+    ttl_unit: Option<Unit>,
+    /// Order of the events, if timestamps and lines disagree
+    #[arg(long, value_name = "time|lines")]
+    order: Option<Order>,
+    /// Largest difference between two hosts' clocks; an overlap that it can explain is only possible
+    #[arg(long, value_name = "D", value_parser = duration)]
+    clock_skew: Option<i64>,
+    /// Treat each value as a `[key value]` pair and check each key independently [default: inferred]
+    #[arg(long)]
+    by_key: bool,
+    /// Treat no value as a `[key value]` pair
+    #[arg(long, conflicts_with = "by_key")]
+    no_by_key: bool,
+}
+
+#[derive(Debug, Default, PartialEq, Args)]
+#[command(next_help_heading = "Model")]
+struct ModelFlags {
+    /// Model to check against [default: inferred from the history]
+    #[arg(long, value_name = "M")]
+    model: Option<String>,
+    /// Initial value of a register or ledger, as EDN: `0`, `{:x 0 :y 0}`
+    #[arg(long, value_name = "V", allow_negative_numbers = true)]
+    initial: Option<String>,
+    /// Number of permits; implies `--model semaphore` [default: 2]
+    #[arg(long, value_name = "N", value_parser = values::permits)]
+    permits: Option<usize>,
+    /// TTL of leases that do not record one, in seconds or with a unit; implies `--model lease-lock`
+    #[arg(long, value_name = "D", value_parser = values::ttl, allow_negative_numbers = true)]
+    ttl: Option<i64>,
+    /// Whether a lease may run from the invocation of its acquire (etcd; the default) or only from its grant (Redis)
+    #[arg(long, value_name = "WHEN", value_parser = ["invocation", "grant"])]
+    lease_start: Option<String>,
+    /// Whether a client still holds the lock after a failed release (strict; the default) or not (ends-tenure)
+    #[arg(long, value_name = "HOW", value_parser = ["strict", "ends-tenure"])]
+    failed_release: Option<String>,
+    /// Whether a read of nil matches any value (wildcard; the default) or only an empty register (strict)
+    #[arg(long, value_name = "HOW", value_parser = ["wildcard", "strict"])]
+    nil_reads: Option<String>,
+}
+
+fn models() -> String {
+    let lines: String = MODELS.iter().map(|(name, meaning)| format!("  {name:<17} {meaning}\n")).collect();
+    format!(
+        "Models:\n{lines}\nExit codes: 0 all valid, 1 violation found, 2 bad or ambiguous input, 5 unknown"
+    )
+}
+
+/// Parses a duration that is not negative into nanoseconds. A bare number is in seconds.
+fn duration(text: &str) -> Result<i64, String> {
+    let text = if text.parse::<f64>().is_ok() { format!("{text}s") } else { text.to_owned() };
+    let span = quantity::parse(Kind::Duration, &text).ok().filter(|span| span.is_single() && span.low >= 0);
+    span.map(|span| span.low)
+        .ok_or_else(|| "expected seconds or a duration of up to 10 years, such as 50ms or 1m30s".to_owned())
+}
+
+fn field(text: &str) -> Result<(Field, String), String> {
+    let (field, name) = text.split_once('=').ok_or("expected a field and a column, such as time=ts")?;
+    Ok((field.trim().to_lowercase().parse()?, name.trim().to_owned()))
+}
+
+impl Arguments {
+    /// Returns `true` if any flag under "Input" or "Model" is set.
+    pub(super) fn describes_history(&self) -> bool {
+        self.input != InputFlags::default() || self.model != ModelFlags::default()
+    }
+
+    pub(super) fn options(&self) -> anyhow::Result<Options> {
+        let (Arguments { input, model, .. }, mut options) = (self, Options::default());
+        let names = || MODELS.iter().map(|(name, _)| *name);
+        if let Some(model) =
+            model.model.as_deref().filter(|model| *model != "owner-aware" && names().all(|it| it != *model))
+        {
+            let near =
+                names().min_by_key(|name| strsim::damerau_levenshtein(name, model)).unwrap_or_default();
+            bail!(
+                "--model {model}: there is no such model; did you mean {near}? `fencepost check --help` lists them"
+            );
+        }
+        let is = |flag: &Option<String>, word: &str| flag.as_ref().map(|it| it == word);
+        options.fields.clone_from(&input.field);
+        options.time_unit = input.time_unit;
+        options.ttl_unit = input.ttl_unit;
+        options.order = input.order;
+        options.clock_skew_ns = input.clock_skew;
+        options.by_key = (input.by_key || input.no_by_key).then_some(input.by_key);
+        options.model.clone_from(&model.model);
+        options.initial = model
+            .initial
+            .as_deref()
+            .map(formats::value)
+            .transpose()
+            .map_err(anyhow::Error::msg)
+            .context("--initial")?;
+        options.permits = model.permits;
+        options.ttl_ns = model.ttl;
+        options.lease_start = is(&model.lease_start, "grant")
+            .map(|is_grant| if is_grant { LeaseStart::Grant } else { LeaseStart::Invocation });
+        options.failed_release_ends = is(&model.failed_release, "ends-tenure");
+        options.strict_nil_reads = is(&model.nil_reads, "strict");
+        options.budget = Budget {
+            time: Duration::from_nanos(self.timeout.unsigned_abs()),
+            memory: self.memory.saturating_mul(1 << 20),
+        };
+        Ok(options)
+    }
+}

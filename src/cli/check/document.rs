@@ -1,0 +1,78 @@
+//! A report as an entry of `fencepost.check/1`.
+
+use fencepost_linear::judge::{Judgement, Verdict};
+use fencepost_linear::operation::Moment;
+use fencepost_logs::{Hold, Holders, Report, Status};
+use fencepost_reports::terminal::check::{View, recorded};
+use serde_json::{Map, Value, json};
+
+/// Builds the entry. Unless `has_details`, it holds only the verdicts.
+pub(super) fn of(name: &str, report: &Report, has_details: bool) -> Value {
+    let mut document = json!({
+        "history": name,
+        "verdict": report.status().name(),
+        "model": report.judgements().map(|it| &*it.model).collect::<Vec<_>>().join(" and "),
+        "events": report.judgements().map(|it| it.events).sum::<u64>(),
+        "operations": report.judgements().map(|it| it.answered).sum::<u64>(),
+        "ttl_ns": report.lock.as_ref().and_then(|it| it.ttl_ns),
+    });
+    for (field, judgement) in [("lock", &report.lock), ("data", &report.data)] {
+        if let Some(Judgement { verdict, .. }) = judgement {
+            document[field] = Status::of(verdict).name().into();
+        }
+    }
+    if !has_details {
+        return document;
+    }
+    document["why"] = why(name, report).into();
+    document["notes"] = json!(report.notes);
+    document["assumptions"] =
+        report.assumptions.iter().map(|it| json!({ "topic": it.topic, "text": it.text })).collect();
+    let count = |name: &&str| {
+        report.count(name).map(|it| (name.to_string(), json!({ "min": it.start(), "max": it.end() })))
+    };
+    document["counts"] = Report::COUNTS.iter().filter_map(count).collect::<Map<_, _>>().into();
+    if let Some(holders) = &report.holders {
+        document["silent_holders"] = holders.silent.into();
+        document["double_holders"] = overlaps(report, holders);
+        document["stale_writes"] = stale_writes(report, holders);
+    }
+    if let Some(debits) = &report.debits {
+        document["lost_debits"] = debits.lost.iter().map(ToString::to_string).collect();
+        document["double_debits"] = debits.double.iter().map(ToString::to_string).collect();
+    }
+    document
+}
+
+fn why(name: &str, report: &Report) -> Option<String> {
+    if report.status() == Status::Illegal {
+        return Some(recorded(name, report, View { width: 200, colour: false, is_short: false }));
+    }
+    report.judgements().find_map(|it| {
+        if let Verdict::Unknown(why) = &it.verdict { Some(report.labels.resolve(why)) } else { None }
+    })
+}
+
+fn event(report: &Report, hold: &Hold, at: Moment) -> Value {
+    let (line, file) = report.labels.locate(at.line);
+    json!({ "client": hold.client.to_string(), "token": hold.token, "time_ns": at.time_ns, "line": line, "file": file })
+}
+
+fn overlaps(report: &Report, holders: &Holders) -> Value {
+    let overlaps = holders.overlaps.iter().map(|overlap| {
+        let [older, newer] = [overlap.older, overlap.newer].map(|it| &holders.holds[it]);
+        json!({
+            "lock": older.lock.to_string(),
+            "older": event(report, older, older.from),
+            "newer": event(report, newer, newer.from),
+            "duration_ns": overlap.duration_ns,
+            "definite": overlap.is_definite,
+        })
+    });
+    overlaps.collect()
+}
+
+fn stale_writes(report: &Report, holders: &Holders) -> Value {
+    let stale = report.writes.iter().filter(|it| it.is_stale == Some(true));
+    stale.filter_map(|it| Some(json!({ "invoked": event(report, &holders.holds[it.hold?], it.invoked), "type": it.outcome.name() }))).collect()
+}

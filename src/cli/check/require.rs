@@ -1,0 +1,65 @@
+//! `--require`, for counts that a recorded history may only bound.
+
+use std::ops::RangeInclusive;
+
+use anyhow::Context;
+use fencepost_logs::Report;
+use fencepost_reports::terminal::check::View;
+use fencepost_reports::terminal::paint::Paint;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::expectation::Comparison;
+use serde_json::json;
+
+use super::Checked;
+
+/// A condition on a count.
+#[derive(Clone, Debug)]
+pub(super) struct Requirement {
+    text: String,
+    count: &'static str,
+    comparison: Comparison,
+}
+
+impl Requirement {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let expected = "expected a count and a condition, such as double_holders=0 or 'stale_accepted<3'";
+        let (name, condition) = text.split_at(text.find(['=', '<', '>']).ok_or(expected)?);
+        let count = Report::COUNTS.iter().find(|it| **it == name.trim());
+        let count =
+            count.ok_or_else(|| format!("the counts of a history are {}", Report::COUNTS.join(", ")))?;
+        let comparison =
+            Comparison::parse(condition.strip_prefix('=').unwrap_or(condition)).map_err(|_| expected)?;
+        Ok(Requirement { text: text.to_owned(), count, comparison })
+    }
+}
+
+/// Evaluates the requirements and adds their outcomes to every output.
+pub(super) fn apply(
+    requirements: &[Requirement],
+    bounds: impl Fn(&str) -> Option<RangeInclusive<u64>>,
+    mut checked: Checked,
+    view: View,
+) -> anyhow::Result<Checked> {
+    let (paint, mut outcomes) = (Paint::new(view.colour), Vec::new());
+    for Requirement { text, count, comparison } in requirements {
+        let found = bounds(count)
+            .with_context(|| format!("--require {text}: the history lacks the records to count {count}"))?;
+        let may = |expected| found.clone().any(|it| comparison.holds(it) == expected);
+        let (outcome, word, exit) = match (may(true), may(false)) {
+            (_, false) => ("held", paint.good("ok"), Exit::AsExpected),
+            (false, _) => ("failed", paint.harm("FAILED"), Exit::Safety),
+            _ => ("unknown", paint.doubt("unknown"), Exit::Inconclusive),
+        };
+        let (low, high) = found.into_inner();
+        let line = format!(
+            "--require {text}: found {}",
+            if low == high { low.to_string() } else { format!("{low} to {high}") }
+        );
+        checked.exit = checked.exit.and(exit);
+        checked.text += &format!("{word}  {line}\n");
+        checked.part = checked.part.map(|part| part.with_requirement(&line, exit));
+        outcomes.push(json!({ "requirement": text, "outcome": outcome }));
+    }
+    checked.document["requirements"] = outcomes.into();
+    Ok(checked)
+}

@@ -2,10 +2,12 @@
 
 mod check;
 mod example;
+mod hunt;
 mod interrupt;
 mod list;
 mod manual;
 mod matrix;
+mod merge;
 mod output;
 mod program;
 mod progress;
@@ -45,7 +47,7 @@ struct Cli {
 const EXIT_CODES: &str = "\
 Exit codes:
   0    the results are as expected
-  1    a safety expectation or --require failed
+  1    a safety expectation or --require failed, or a hunt found a violation
   2    bad input or usage
   3    only liveness expectations failed
   5    inconclusive
@@ -79,6 +81,8 @@ impl Common {
 enum Command {
     /// Run a scenario over its seeds and summarize the anomalies
     Scenario(scenario::Arguments),
+    /// Search for faults that break a lock, and shrink them to small scenarios
+    Hunt(hunt::Arguments),
     /// List scenarios, locks, fences, faults and parameters
     List(list::Arguments),
     /// Narrate one run step by step
@@ -93,6 +97,8 @@ enum Command {
     Matrix(matrix::Arguments),
     /// Check scenarios for their expectations and for determinism, as in CI
     Suite(suite::Arguments),
+    /// Join the results of shards that ran on several machines
+    Merge(merge::Arguments),
     /// Print a completion script for a shell
     Completions {
         /// The shell to complete for
@@ -137,6 +143,8 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
     let result = match &cli.command {
         None => welcome::run(&mut screen),
         Some(Command::Scenario(arguments)) => scenario::run(arguments, threads, &mut screen),
+        Some(Command::Hunt(arguments)) => hunt::run(arguments, threads, &mut screen),
+        Some(Command::Merge(arguments)) => merge::run(arguments, &mut screen),
         Some(Command::List(arguments)) => list::run(arguments, &mut screen),
         Some(Command::Replay(arguments)) => replay::run(arguments, &mut screen),
         Some(Command::Report(arguments)) => report::run(arguments, &mut screen),

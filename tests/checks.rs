@@ -10,6 +10,7 @@ mod cli;
 mod cost;
 mod determinism;
 mod hints;
+mod hunt;
 mod interrupted;
 mod json_schema;
 mod libraries;

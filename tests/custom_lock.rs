@@ -87,6 +87,34 @@ fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
 }
 
 #[test]
+fn a_hunt_breaks_it_and_reports_a_panic_with_its_scenario() {
+    use fencepost::scenarios::hunt::{Budget, Hunt, Request, defaults};
+
+    static FRAGILE: Family = Family {
+        name: "fragile",
+        settings: &[],
+        run: |config, watcher| {
+            assert!(config.faults.len() != 2, "two faults");
+            (LOCK.family.run)(config, watcher)
+        },
+        ..*LOCK.family
+    };
+    Catalogue::builtin()
+        .with(LockInfo { name: "fragile", family: &FRAGILE, ..LOCK })
+        .unwrap()
+        .install()
+        .unwrap();
+    let hunt = Hunt::new(&defaults(), &Request::new("fragile")).unwrap();
+    let mut report = hunt.start(Budget::Trials(200), "1/1".parse().unwrap());
+    hunt.run(&mut report, &Options::default(), &mut |_| {}).unwrap();
+    let example = |anomaly| &report.findings.iter().find(|it| it.anomaly == anomaly).unwrap().counterexample;
+    assert_eq!(example("lost debit").error, None);
+    assert_eq!(example("internal error").error.as_deref(), Some("two faults"));
+    assert_eq!(example("internal error").parse("panic.toml").unwrap().faults.len(), 2);
+    assert_eq!(report.exit().code(), 70);
+}
+
+#[test]
 #[should_panic(expected = "inconclusive")]
 fn the_assertion_fails_if_no_fault_applies() {
     assert_safe(LOCK, "leader-crash", "cas");

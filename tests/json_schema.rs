@@ -54,6 +54,13 @@ fn document() -> Value {
 }
 
 #[test]
+fn the_hunt_schema_describes_a_hunt() {
+    let schema = serde_json::from_str(include_str!("../docs/hunt.schema.json")).unwrap();
+    let ran = fencepost(&["hunt", "--lock", "none", "--seeds", "10", "--json", "-"]);
+    assert_described(&schema, serde_json::from_str(&ran.stdout).unwrap(), "/findings/0/counterexample");
+}
+
+#[test]
 fn scenario_schema_accepts_the_output_and_rejects_mutations() {
     let schema = scenario_schema();
     let all = |document: &Value| errors(&schema, document);

@@ -3,6 +3,8 @@
 //! Each scenario is a test suite and each row a test case. Unlike the JSON output, this includes wall time, which
 //! CI servers sort by.
 
+pub mod hunt;
+
 use std::time::Duration;
 
 use fencepost_scenarios::command_line::{self, Program};

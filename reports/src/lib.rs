@@ -13,6 +13,7 @@ mod conclusion;
 mod fitness;
 pub mod github;
 mod grouping;
+mod hunt;
 mod injected;
 pub mod junit;
 pub mod lesson;

@@ -8,6 +8,7 @@ mod chart;
 mod decided;
 mod exhibit;
 pub mod histories;
+pub mod hunt;
 pub mod lessons;
 pub mod matrix;
 mod messages;

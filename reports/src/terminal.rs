@@ -1,6 +1,7 @@
 //! Terminal output, wrapped to the terminal width and optionally coloured.
 
 mod columns;
+pub mod hunt;
 mod lanes;
 pub mod lesson;
 pub mod listing;

@@ -1,4 +1,6 @@
 //! Runs many scenarios at once.
 
+pub mod hunt;
 pub mod matrix;
+pub mod shard;
 pub mod suite;

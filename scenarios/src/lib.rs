@@ -53,7 +53,7 @@ mod file;
 mod output;
 mod syntax;
 
-pub use batch::{matrix, suite};
+pub use batch::{hunt, matrix, shard, suite};
 pub use definition::{client, expectation, keys, parameters, selection};
 pub use execution::{judge, obstacle, runner, second};
 pub use file::{builtin, folder, settings, vary};

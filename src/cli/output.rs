@@ -52,6 +52,11 @@ impl Output {
         self.target == Target::InsteadOfText
     }
 
+    /// Returns the path if the destination is a regular file, which each write replaces.
+    pub(super) fn regular_file(&self) -> Option<&Path> {
+        matches!(self.target, Target::File(_)).then_some(&self.path)
+    }
+
     pub(super) fn write(&self, text: &str, screen: &mut Screen) -> anyhow::Result<()> {
         let written = match &self.target {
             Target::InsteadOfText => return screen.print(text),

@@ -291,7 +291,7 @@ fn run_with_progress(
     Ok(run_scenario(scenario, selection, options, &|| progress.tick())?)
 }
 
-fn create_save_dir(dir: &Path) -> anyhow::Result<()> {
+pub(super) fn create_save_dir(dir: &Path) -> anyhow::Result<()> {
     let created = fs::create_dir_all(dir).and_then(|()| whole_file::check_folder(dir));
     created.with_context(|| format!("--save {}", dir.display()))
 }
@@ -313,10 +313,14 @@ fn dry_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -> anyho
 
 /// Loads a scenario and applies the `--set` overrides. Parse errors keep their source excerpt.
 pub(super) fn load(name: &str, set: &[String], screen: &Screen) -> anyhow::Result<Scenario> {
-    let mut scenario = match builtin::load(name) {
+    let scenario = match builtin::load(name) {
         Err(LoadError::Invalid(error)) => bail!("{}", error.render(screen.error_colour())),
         loaded => loaded?,
     };
+    with_overrides(scenario, set)
+}
+
+pub(super) fn with_overrides(mut scenario: Scenario, set: &[String]) -> anyhow::Result<Scenario> {
     for (index, flag) in set.iter().enumerate() {
         let name = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
         if let Some(other) = set[..index].iter().find(|it| name(it) == name(flag)) {

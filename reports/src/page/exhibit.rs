@@ -135,8 +135,19 @@ impl Exhibit {
 
     /// Builds an exhibit. `reproduce` returns the replay command for a finding number.
     pub(super) fn from_run(run: Run<'_>, id: &str, reproduce: impl Fn(Option<usize>) -> String) -> Exhibit {
+        Exhibit::of_finding(run, None, id, reproduce)
+    }
+
+    /// Builds an exhibit about the finding with this number, or else about the worst.
+    pub(super) fn of_finding(
+        run: Run<'_>,
+        number: Option<usize>,
+        id: &str,
+        reproduce: impl Fn(Option<usize>) -> String,
+    ) -> Exhibit {
         let Run { lock, fence, workload, seed, header, entries, analysis } = run;
-        let story = Story::new(workload, header, entries, &analysis);
+        let story = number.map(|number| Story::of_finding(workload, header, entries, &analysis, number));
+        let story = story.unwrap_or_else(|| Story::new(workload, header, entries, &analysis));
         let finding = story.subject().map(|subject| subject.number);
         let subject = story.finding(&analysis);
         let matters = |emphasis| {

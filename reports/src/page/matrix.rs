@@ -33,9 +33,9 @@ struct Line {
     fields: Vec<(Field, Option<ExampleRun>)>,
 }
 
-struct Field {
-    text: String,
-    class: &'static str,
+pub(super) struct Field {
+    pub(super) text: String,
+    pub(super) class: &'static str,
 }
 
 /// A run that illustrates a cell.

@@ -59,7 +59,7 @@ fn faults(fits: &[Fit], paint: Paint) -> String {
     format!("Fence that prevented data loss, under the one schedule tried per fault:\n{table}")
 }
 
-fn painted(label: &Label, paint: Paint) -> String {
+pub(super) fn painted(label: &Label, paint: Paint) -> String {
     match label.tone {
         Tone::Plain => label.text.clone(),
         Tone::Good => paint.good(&label.text),

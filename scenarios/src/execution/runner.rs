@@ -60,6 +60,13 @@ impl Options {
         };
         wanted.min(usize::try_from(runs).unwrap_or(usize::MAX)).max(1)
     }
+
+    /// Starts the threads for `runs` runs.
+    pub(crate) fn pool(&self, runs: u64) -> Result<rayon::ThreadPool, ThreadsError> {
+        let threads = self.threads_for(runs);
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
+        pool.map_err(|source| ThreadsError { threads, source })
+    }
 }
 
 /// The aggregated results of a scenario.
@@ -120,9 +127,7 @@ pub fn run_scenario(
     options: &Options,
     progress: &(dyn Fn() + Sync),
 ) -> Result<Results, RunError> {
-    let threads = options.threads_for(selection.runs());
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
-    let pool = pool.map_err(|source| ThreadsError { threads, source })?;
+    let pool = options.pool(selection.runs())?;
     let mut rows: Vec<RowResult> =
         selection.rows.iter().map(|(row, _)| RowResult::empty(scenario, *row)).collect();
     let mut interrupted = false;
@@ -232,7 +237,7 @@ fn run_and_cross_check(
     }))
 }
 
-fn simulate(
+pub(crate) fn simulate(
     config: &RunConfig,
     stop: Option<&'static AtomicBool>,
     stop_at: Option<fn(&Finding) -> bool>,
@@ -249,7 +254,7 @@ fn simulate(
     })
 }
 
-fn judge_until(
+pub(crate) fn judge_until(
     config: &RunConfig,
     output: &RunOutput,
     digest: Digest,

@@ -1,0 +1,148 @@
+//! Measures how many runs `hunt` needs to find the defect of each deliberately buggy lock, and writes the table in
+//! `docs/hunt.md`. With lock names as arguments, it measures only those and writes nothing.
+//!
+//! Every lock gets the same hunts, which never see its sibling. A reported counterexample shows the defect if its
+//! anomaly and cause recur on the lock and never occur on the sibling.
+
+use std::error::Error;
+use std::fs;
+
+use fencepost::models::catalogue;
+use fencepost::scenarios::Row;
+use fencepost::scenarios::hunt::{Budget, Finding, Hunt, Property, Report, Request, defaults};
+use fencepost::scenarios::runner::Options;
+use fencepost::scenarios::shard::Shard;
+
+/// Each sibling, with the locks that add a bug to it.
+const VARIANTS: &[(&str, &str)] = &[
+    (
+        "redis",
+        "redis-unchecked redis-naive redis-wall-clock redis-other-name redis-plain-del redis-del-retry \
+         redis-shared-value redis-cancelled-release redis-pexpire redis-get-then-set redis-extend-creates \
+         redis-extend-seconds redis-token-clock redis-token-expires redis-command-retry redis-no-cleanup \
+         redis-orphan-renewal redis-first-try redis-provisional redis-no-ttl redis-setnx redis-setnx-repair \
+         redis-reentrant",
+    ),
+    ("redis-unchecked", "redis-renews-until-error redis-renews-never-again redis-token-apart"),
+    ("redis-no-renewal", "redis-getset"),
+    ("redis-getset", "redis-getset-mine"),
+    ("redis-script", "redis-evalsha"),
+    ("redis-sentinel", "redis-sentinel-stale"),
+    ("redlock", "redlock-rb redlock-py redlock-node"),
+    (
+        "etcd",
+        "etcd-unchecked etcd-no-keepalive etcd-3.4.3 etcd-waits-for-one etcd-counts-old-terms etcd-unlock-retry",
+    ),
+    ("etcd-unchecked", "etcd-jetcd"),
+    ("etcd-jepsen", "etcd-jepsen-3.4.3"),
+    (
+        "zookeeper",
+        "zookeeper-ignores-suspended zookeeper-sequence zookeeper-old-session zookeeper-no-cleanup",
+    ),
+    ("consul", "consul-lock-index consul-late-index consul-monitor-only consul-slow-stop"),
+    ("kubernetes", "kubernetes-2017 kubernetes-slow-stop"),
+    ("postgres-advisory", "postgres-advisory-early-unlock postgres-advisory-pgbouncer"),
+    ("postgres-advisory-elsewhere", "postgres-advisory-unchecked"),
+    (
+        "postgres-lease",
+        "postgres-lease-no-renewal postgres-lease-now postgres-lease-client-clock postgres-lease-renews-any \
+         postgres-lease-releases-any postgres-lease-hostname postgres-lease-by-id postgres-lease-reads-first \
+         postgres-flag",
+    ),
+];
+
+const HUNTS: [(Property, &str); 5] = [
+    (Property::Data, "off"),
+    (Property::Exclusion, "off"),
+    (Property::Liveness, "off"),
+    (Property::Contract, "off"),
+    (Property::Data, "read-write"),
+];
+
+/// All hunts get each budget in turn, until one finds the defect.
+const TRIALS: [u64; 4] = [128, 512, 2_048, 8_192];
+
+/// A counterexample must recur in `RECURRENCES` of `SEEDS` seeds, so that the sibling does not pass by chance.
+const SEEDS: u64 = 64;
+const RECURRENCES: usize = 8;
+
+fn extend(hunt: &Hunt, report: &mut Report, trials: u64) {
+    report.budget = Budget::Trials(trials);
+    hunt.run(report, &Options::default(), &mut |_| {}).expect("the threads start");
+}
+
+fn shows_defect(hunt: &Hunt, finding: &Finding, sibling: &str) -> bool {
+    let scenario = finding.counterexample.parse("finding.toml").expect("the scenario is valid");
+    let group = (finding.anomaly.as_str(), finding.cause.clone());
+    let fails = |row, seed| hunt.violations(&scenario.run_config(row, seed)).iter().any(|it| *it == group);
+    let sibling = Row { lock: catalogue::lock(sibling).expect("the sibling exists"), ..hunt.row() };
+    !(0..SEEDS).any(|seed| fails(sibling, seed))
+        && (0..SEEDS).filter(|seed| fails(hunt.row(), *seed)).nth(RECURRENCES - 1).is_some()
+}
+
+/// Returns the table cells for a lock's defect, or `None` for a miss.
+fn find_defect(hunts: &mut [(Hunt, Report)], sibling: &str) -> Option<String> {
+    for trials in TRIALS {
+        for (hunt, report) in &mut *hunts {
+            extend(hunt, report, trials);
+            let Some(finding) = report.findings.iter().find(|it| shows_defect(hunt, it, sibling)) else {
+                continue;
+            };
+            let mut until_found = hunt.start(report.budget, Shard::WHOLE);
+            extend(hunt, &mut until_found, finding.source_trial() + 1);
+            let (property, fence) = (report.settings.property.name(), &report.settings.fence);
+            let (runs, faults) = (until_found.coverage.runs, finding.counterexample.faults.len());
+            return Some(format!(
+                "{property}, {fence} | {runs} | {faults} | {}; {}",
+                finding.anomaly, finding.cause
+            ));
+        }
+    }
+    None
+}
+
+fn hunts(name: &str) -> Vec<(Hunt, Report)> {
+    let has_tokens = catalogue::lock(name).expect("the lock exists").tokens;
+    let prepare = |(property, fence): (Property, &str)| {
+        let mut request = Request::new(name);
+        (request.property, request.fence) = (property, Some(fence.to_owned()));
+        let hunt = Hunt::new(&defaults(), &request).expect("the request is valid");
+        let report = hunt.start(Budget::Trials(0), Shard::WHOLE);
+        (hunt, report)
+    };
+    HUNTS.into_iter().filter(|(_, fence)| has_tokens || *fence == "off").map(prepare).collect()
+}
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let only: Vec<String> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
+    let all = VARIANTS.iter().flat_map(|(sibling, locks)| locks.split(' ').map(move |lock| (lock, *sibling)));
+    let (mut rows, mut found, mut sizes) = (Vec::new(), 0, Vec::new());
+    for (lock, sibling) in all.filter(|(lock, _)| only.is_empty() || only.iter().any(|it| it == lock)) {
+        let mut hunts = hunts(lock);
+        let cells = find_defect(&mut hunts, sibling);
+        found += usize::from(cells.is_some());
+        sizes.extend(
+            hunts.iter().flat_map(|(_, report)| &report.findings).map(|it| it.counterexample.faults.len()),
+        );
+        let row = format!("| `{lock}` | `{sibling}` | {} |", cells.as_deref().unwrap_or("**missed** | | |"));
+        println!("{row}");
+        rows.push(row);
+    }
+    let small = sizes.iter().filter(|faults| **faults <= 3).count();
+    let summary = format!(
+        "The defect was found in {found} of {} locks. Of all {} findings, {small} shrank to three faults or fewer.",
+        rows.len(),
+        sizes.len()
+    );
+    println!("{summary}");
+    if only.is_empty() {
+        let head =
+            "| Lock | Sibling | Property, fence | Runs | Faults | Finding |\n|---|---|---|--:|--:|---|";
+        let (path, marker) =
+            (concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/hunt.md"), "<!-- cargo bench-hunt -->");
+        let text = fs::read_to_string(path)?;
+        let (before, _) = text.split_once(marker).ok_or("docs/hunt.md has no marker")?;
+        fs::write(path, format!("{before}{marker}\n\n{summary}\n\n{head}\n{}\n", rows.join("\n")))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,95 @@
+//! The sentences that describe a hunt, shared by the terminal, HTML and JUnit views.
+
+use std::path::Path;
+
+use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
+use fencepost_scenarios::shard::Shard;
+
+use crate::fitness::{Label, Tone};
+use crate::numbers::grouped;
+
+pub(crate) fn title(report: &Report) -> String {
+    let it = &report.settings;
+    let shard =
+        if report.shard == Shard::WHOLE { String::new() } else { format!(", shard {}", report.shard) };
+    format!("Hunt: {}, fence {}, workload {}{shard}", it.lock, it.fence, it.workload)
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
+pub(crate) fn verdict(report: &Report) -> Label {
+    let (property, coverage) = (report.settings.property.phrase(), &report.coverage);
+    let errors = report.findings.iter().filter(|it| it.counterexample.error.is_some()).count() as u64;
+    let runs = counted(coverage.runs, "run");
+    let (text, tone) = match (report.findings.len() as u64 - errors, errors, coverage.runs_judged) {
+        (0, 0, 0) => (
+            format!("INCONCLUSIVE: none of {runs} had both a fault and enough work to test {property}."),
+            Tone::Warning,
+        ),
+        (0, 0, judged) => {
+            let judged = counted(judged, "judged run");
+            let tone = if report.complete { Tone::Good } else { Tone::Warning };
+            (format!("No violation of {property} in {judged}. This is not a proof."), tone)
+        }
+        (0, _, _) => {
+            (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Tone::Bad)
+        }
+        (found, _, _) => {
+            (format!("FAILED: {} of {property} in {runs}.", counted(found, "distinct violation")), Tone::Bad)
+        }
+    };
+    Label { text: if report.complete { text } else { format!("Interrupted. {text}") }, tone }
+}
+
+pub(crate) fn heading(finding: &Finding) -> String {
+    format!("{}; {}", finding.anomaly, finding.cause)
+}
+
+/// Returns one line per fault, then the parameters.
+pub(crate) fn schedule(example: &Counterexample) -> Vec<String> {
+    let no_fault = example.faults.is_empty().then(|| "no fault is needed".to_owned());
+    let lines = example.error.iter().chain(&example.faults).cloned().chain(no_fault);
+    lines.chain([example.parameters.join(" ")]).collect()
+}
+
+/// Returns the [`schedule`] of a finding and its frequency.
+pub(crate) fn details(finding: &Finding) -> Vec<String> {
+    let state = if finding.counterexample.shrunk { "" } else { "; not yet shrunk" };
+    let first = grouped(finding.first_trial.saturating_add(1));
+    let frequency = format!("seen in {}, first in trial {first}{state}", counted(finding.runs, "run"));
+    [schedule(&finding.counterexample), vec![frequency]].concat()
+}
+
+/// Returns the path of a scenario file: in the directory of `--save`, or else in the current one.
+pub(crate) fn path(saved_in: Option<&Path>, name: &str) -> String {
+    saved_in.unwrap_or(Path::new("")).join(name).display().to_string()
+}
+
+/// Returns what was and was not tried, as labelled paragraphs.
+pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
+    let (it, settings) = (&report.coverage, &report.settings);
+    let unjudged = if it.runs_judged < it.runs {
+        "; in the others no fault fired or too little work finished"
+    } else {
+        ""
+    };
+    let [tried, all, judged] = [it.placements_tried, it.placements, it.placements_judged].map(grouped);
+    let kinds = || settings.faults.iter().filter_map(|kind| Some((kind, *it.faults_fired.get(kind)?)));
+    let fired = kinds()
+        .filter(|(_, count)| *count > 0)
+        .map(|(kind, count)| format!("{kind}\u{a0}{}", grouped(count)));
+    let unfired = kinds().filter(|(_, count)| *count == 0).map(|(kind, _)| kind.as_str());
+    let fixed = settings.parameters.iter().filter(|(name, _)| !settings.varied.contains(name));
+    let lines = [
+        ("runs", format!("{}, of which {} judged{unjudged}", grouped(it.runs), grouped(it.runs_judged))),
+        ("placements", format!("{tried} of {all} single faults tried, {judged} judged")),
+        ("fired", Vec::from_iter(fired).join(", ")),
+        ("never fired", Vec::from_iter(unfired).join(", ")),
+        ("varied", settings.varied.join(", ")),
+        ("fixed", Vec::from_iter(fixed.map(|(name, value)| format!("{name}={value}"))).join(" ")),
+        ("excluded", settings.excluded.join("; ")),
+    ];
+    lines.into_iter().filter(|(_, text)| !text.is_empty()).collect()
+}

@@ -1,0 +1,202 @@
+//! Searches fault schedules and parameters for violations of a property, and shrinks what it finds.
+//!
+//! Trial `i` of a hunt depends only on the hunt's settings and on `i`. Threads, shards and interruptions therefore
+//! cannot change a result.
+//!
+//! ```
+//! use fencepost_scenarios::hunt::{self, Budget, Hunt, Request};
+//! use fencepost_scenarios::runner::Options;
+//! use fencepost_scenarios::shard::Shard;
+//!
+//! let mut request = Request::new("redis");
+//! request.faults = vec!["pause".to_owned()];
+//! let hunt = Hunt::new(&hunt::defaults(), &request)?;
+//! let mut report = hunt.start(Budget::Trials(200), Shard::WHOLE);
+//! hunt.run(&mut report, &Options::default(), &mut |_| {})?;
+//! assert_eq!(report.findings[0].anomaly, "lost debit");
+//! assert_eq!(report.findings[0].counterexample.faults.len(), 1);
+//! # Ok::<(), hunt::HuntError>(())
+//! ```
+
+mod counterexample;
+mod effect;
+mod follow;
+mod merge;
+mod model;
+pub(super) mod oracle;
+mod panic;
+mod report;
+pub(super) mod search;
+mod shrink;
+mod space;
+mod swarm;
+mod systematic;
+mod topology;
+pub(super) mod trial;
+
+use thiserror::Error;
+
+use crate::batch::shard::ShardError;
+use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::selection::{RowFilter, Selection, SelectionError};
+use crate::file::written;
+use model::FaultModel;
+use space::Space;
+use swarm::Swarm;
+use systematic::Placements;
+use topology::Topology;
+use trial::Trial;
+
+pub use counterexample::Counterexample;
+pub use merge::merge;
+pub use model::Allowance;
+pub use oracle::Property;
+pub use report::{Budget, Coverage, Finding, Report, SCHEMA, Settings};
+
+/// The default limit on the faults of one run.
+pub const MAX_FAULTS: usize = 4;
+
+/// The systematic pass and the swarm take turns of this many trials, so that a short hunt includes both.
+const TURN: u64 = 32;
+
+/// The subject and fault model of a hunt.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// The name of a lock or library, or `None` for the scenario's only lock.
+    pub lock: Option<String>,
+    /// The fence mode, or `None` for the scenario's first.
+    pub fence: Option<String>,
+    /// The workload, or `None` for the scenario's first that supports the fence.
+    pub workload: Option<String>,
+    /// The property to violate.
+    pub property: Property,
+    /// The kinds of fault to inject. Empty means every kind that needs no [`Allowance`].
+    pub faults: Vec<String>,
+    /// Extensions of the default fault model.
+    pub allow: Vec<Allowance>,
+    /// The limit on the faults of one run. At least 1.
+    pub max_faults: usize,
+}
+
+impl Request {
+    /// Creates a search for data loss under the default fault model.
+    pub fn new(lock: &str) -> Request {
+        Request { lock: Some(lock.to_owned()), ..Request::default() }
+    }
+}
+
+impl Default for Request {
+    fn default() -> Request {
+        let (faults, allow, property) = (Vec::new(), Vec::new(), Property::Data);
+        Request { lock: None, fence: None, workload: None, property, faults, allow, max_faults: MAX_FAULTS }
+    }
+}
+
+/// An error from preparing, resuming or merging hunts.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum HuntError {
+    /// The lock, fence or workload is invalid.
+    #[error(transparent)]
+    Selection(#[from] SelectionError),
+    /// The shards are not a complete set.
+    #[error(transparent)]
+    Shards(#[from] ShardError),
+    /// The request or a stored report cannot be used. The message says why.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// Returns the scenario from which a hunt starts if the user names none.
+pub fn defaults() -> Scenario {
+    let text =
+        "format = 1\ntitle = \"Hunt\"\ndescription = \"Hunt\"\nlocks = \"redis\"\n[parameters]\njobs = 2\n";
+    Scenario::parse("hunt", "hunt", text).expect("the scenario is valid")
+}
+
+/// A prepared search.
+#[derive(Clone, Debug)]
+pub struct Hunt {
+    property: Property,
+    model: FaultModel,
+    space: Space,
+    topology: Topology,
+    placements: Placements,
+    /// The scenario's own runs, reduced to the faults that the model allows. The swarm builds on them.
+    scripted: Vec<Trial>,
+}
+
+impl Hunt {
+    /// Prepares a search that starts from the parameters and faults of `scenario`. Its overrides stay fixed.
+    ///
+    /// # Errors
+    /// Fails if the request names something unknown, or an override has no effect on the lock.
+    pub fn new(scenario: &Scenario, request: &Request) -> Result<Hunt, HuntError> {
+        let row = row(scenario, request)?;
+        let model = FaultModel::new(request)?;
+        let space = Space::new(scenario, row, request.property)?;
+        let topology = Topology::probe(&space, &model);
+        let placements = Placements::new(&space, &topology);
+        let scripted = (0..space::SEEDS).filter(|_| scenario.has_faults()).map(|seed| {
+            let allowed =
+                scenario.run_config(row, seed).faults.into_iter().filter(|it| model.allows(it, row));
+            Trial { faults: allowed.take(model.max_faults).collect(), ..space.baseline(seed) }
+        });
+        let scripted = scripted.filter(|trial| !trial.faults.is_empty()).collect();
+        Ok(Hunt { property: request.property, model, space, topology, placements, scripted })
+    }
+
+    /// Returns the lock, fence and workload under test.
+    pub fn row(&self) -> Row {
+        self.space.row
+    }
+
+    /// Returns a budget that completes the systematic pass, with at least as many swarm trials.
+    pub fn default_budget(&self) -> Budget {
+        Budget::Trials((2 * self.placements.len().next_multiple_of(TURN)).max(1).next_multiple_of(1_000))
+    }
+
+    /// Returns the placement that a trial tries, or `None` if the trial belongs to the swarm.
+    fn placement(&self, number: u64) -> Option<u64> {
+        let (turn, offset) = (number / TURN, number % TURN);
+        Some(turn / 2 * TURN + offset).filter(|index| turn % 2 == 0 && *index < self.placements.len())
+    }
+
+    fn trial(&self, number: u64) -> Trial {
+        match self.placement(number) {
+            Some(index) => self.placements.trial(index, &self.space, &self.topology),
+            None => Swarm::new(self, number).generate(&self.scripted),
+        }
+    }
+
+    fn settings(&self) -> Settings {
+        let Row { lock, fence, workload } = self.row();
+        let scripted = self.scripted.iter().take(1).flat_map(|trial| &trial.faults);
+        Settings {
+            lock: lock.name.to_owned(),
+            fence: fence_name(fence).to_owned(),
+            workload: workload.name.to_owned(),
+            property: self.property,
+            faults: self.model.kinds.iter().map(|kind| kind.name.to_owned()).collect(),
+            max_faults: self.model.max_faults,
+            parameters: self.space.written.clone(),
+            varied: self.space.varied(),
+            scripted_faults: scripted.map(written::lines).collect(),
+            excluded: [self.model.excluded(), self.topology.excluded(&self.model), self.space.excluded()]
+                .concat(),
+        }
+    }
+}
+
+fn row(scenario: &Scenario, request: &Request) -> Result<Row, HuntError> {
+    let list = |name: &Option<String>| Vec::from_iter(name.clone());
+    let (locks, fences, workloads) = (list(&request.lock), list(&request.fence), list(&request.workload));
+    let selection = Selection::of(scenario, &RowFilter { locks, fences, workloads, ..RowFilter::default() })?;
+    let (first, _) = selection.rows[0];
+    if selection.rows.iter().any(|(row, _)| row.lock != first.lock) {
+        let name = first.lock.name;
+        return Err(HuntError::Invalid(format!("a hunt tests one lock: name it, as in `--lock {name}`")));
+    }
+    Ok(first)
+}

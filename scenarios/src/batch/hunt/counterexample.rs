@@ -1,0 +1,161 @@
+//! Writes a failing trial as an ordinary scenario file.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::Hunt;
+use super::oracle::{Group, Observation, Violation, party_name};
+use super::space::head;
+use super::trial::{Knob, Trial};
+use crate::definition::fault::telling::in_full;
+use crate::definition::parameters::literal;
+use crate::definition::scenario::{Scenario, fence_name};
+use crate::file::diagnostic::ScenarioError;
+use crate::file::written;
+use crate::output::command_line::Program;
+use crate::syntax::quantity::written_duration;
+use crate::syntax::shell::quoted;
+
+/// A scenario that reproduces a finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Counterexample {
+    /// Whether it was reduced. An interruption leaves it as it was found.
+    pub shrunk: bool,
+    /// A description of each fault.
+    pub faults: Vec<String>,
+    /// The load, and the other searched parameters that differ from their starting values, as `key=value`.
+    pub parameters: Vec<String>,
+    /// The failing seed, which is the scenario's last.
+    pub seed: u64,
+    /// The number that `replay --finding` takes, or `None` if the checker does not list the anomaly as a finding.
+    pub finding: Option<usize>,
+    /// The message of an internal error.
+    pub error: Option<String>,
+    /// The text of the scenario file.
+    pub scenario: String,
+}
+
+impl Counterexample {
+    /// Parses the scenario as if it had been saved at `path`.
+    ///
+    /// # Errors
+    /// Fails if the text was edited, or names a lock that is not installed.
+    pub fn parse(&self, path: &str) -> Result<Scenario, ScenarioError> {
+        Scenario::parse("counterexample", path, &self.scenario)
+    }
+
+    /// Returns the command that narrates the failure, once the scenario is saved at `path`.
+    pub fn replay(&self, program: &Program, path: &str) -> String {
+        let finding = self.finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
+        format!("{program} replay {} --seed {}{finding}", quoted(path), self.seed)
+    }
+}
+
+impl Hunt {
+    /// Writes a trial that has a violation in `group`. The expectations come from reading and running that text.
+    ///
+    /// # Panics
+    /// Panics if the text is not a valid scenario, which is a bug in the generator.
+    pub(crate) fn counterexample(&self, trial: &Trial, group: Group<'_>, shrunk: bool) -> Counterexample {
+        let (row, (anomaly, cause)) = (self.row(), group);
+        let title = format!("{} with fence {}: {anomaly}", row.lock.name, fence_name(row.fence));
+        let description = format!("Found by `fencepost hunt`, in seed {}. Cause: {cause}.", trial.seed);
+        let head = format!("{}seeds = {}\n", head(row, &title, &description), trial.seed + 1);
+        let body = self.body(trial);
+        let scenario = Scenario::parse("counterexample", "counterexample", &format!("{head}{body}"));
+        let scenario = scenario.unwrap_or_else(|error| panic!("a hunt wrote an invalid scenario: {error}"));
+        let observe = |seed| self.observe_config(&scenario.run_config(row, seed), None);
+        let runs: Vec<Observation> = (0..=trial.seed).filter_map(observe).collect();
+        let violation = runs.last().and_then(|run| run.violation(group));
+        // A fault that matters without firing in time would make the file inconclusive.
+        let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|it| it.struck[index]);
+        let is_control = !(0..trial.faults.len()).all(fires);
+        let controls =
+            if is_control { format!("controls = [\"{}\"]\n", row.lock.name) } else { String::new() };
+        let expectations = violation.map(|it| expectations(it, &runs)).unwrap_or_default();
+        let shown =
+            Knob::ALL.into_iter().filter(|it| is_load(*it) || trial[*it] != self.space.baseline(0)[*it]);
+        let unreproduced =
+            || Some("the scenario does not reproduce this: is the model deterministic?".to_owned());
+        Counterexample {
+            shrunk,
+            faults: trial.faults.iter().map(in_full).collect(),
+            parameters: shown
+                .map(|knob| format!("{}={}", knob.name(), trial[knob].written(knob.kind())))
+                .collect(),
+            seed: trial.seed,
+            finding: violation.and_then(|it| it.finding),
+            error: violation.map_or_else(unreproduced, |it| it.detail.clone()),
+            scenario: format!("{head}{controls}{body}{expectations}"),
+        }
+    }
+
+    /// Formats the parameters and faults.
+    fn body(&self, trial: &Trial) -> String {
+        let mut text = "\n[parameters]\n".to_owned();
+        for knob in Knob::ALL {
+            // The default of `give_up_after` depends on the load.
+            if is_load(knob) || knob == Knob::GiveUpAfter || trial[knob] != self.space.default_of(knob) {
+                let value = literal(knob.kind(), trial[knob], &trial[knob].written(knob.kind()));
+                text += &format!("{} = {value}\n", knob.name());
+            }
+        }
+        text +=
+            &format!("limit = \"{}\"\n{}", written_duration(self.space.limit_ns(trial)), self.space.shared);
+        text.extend(trial.faults.iter().map(|fault| format!("\n[[faults]]\n{}", written::lines(fault))));
+        text
+    }
+}
+
+fn is_load(knob: Knob) -> bool {
+    matches!(knob, Knob::Clients | Knob::Jobs | Knob::Lease | Knob::Work)
+}
+
+/// Formats what the runs of a scenario show. After an internal error there is nothing to expect.
+fn expectations(violation: &Violation, runs: &[Observation]) -> String {
+    if violation.detail.is_some() {
+        return String::new();
+    }
+    let analyses = || runs.iter().flat_map(|run| &run.result).map(|it| &it.analysis);
+    let blamed: BTreeSet<&str> = analyses().flat_map(|it| it.blame.iter()).filter_map(party_name).collect();
+    let contract = if analyses().all(|it| it.contract.broken().is_empty()) { "kept" } else { "broken" };
+    let mut counts =
+        Vec::from_iter(violation.exceeds.map(|(count, value)| format!("{count} = \">{value}\"\n")));
+    let unfinished = "jobs_unfinished = \">0\"\n".to_owned();
+    if analyses().any(|it| it.counts.jobs_unfinished > 0) && !counts.contains(&unfinished) {
+        counts.push(unfinished);
+    }
+    format!(
+        "\n[[expect]]\n{}blame = {:?}\ncontract = \"{contract}\"\n",
+        counts.concat(),
+        Vec::from_iter(blamed)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_models::catalogue;
+
+    use super::*;
+    use crate::batch::hunt::{Allowance, Request, defaults};
+
+    #[test]
+    fn every_generated_trial_reads_back_as_the_same_run() {
+        let mut scenario = defaults();
+        scenario.set("clients=1..3").unwrap();
+        scenario.set("amount=1..500").unwrap();
+        for (family, scenario) in catalogue::families().zip([defaults(), scenario].iter().cycle()) {
+            let lock = catalogue::locks().into_iter().find(|lock| lock.family == family).unwrap();
+            let request = Request { allow: Allowance::ALL.to_vec(), ..Request::new(lock.name) };
+            let hunt = Hunt::new(scenario, &request).unwrap();
+            for trial in (0..96).map(|run| hunt.trial(run)) {
+                let text = head(hunt.row(), "Test", "Test") + &hunt.body(&trial);
+                let read = Scenario::parse("test", "test", &text).unwrap_or_else(|error| panic!("{error}"));
+                let read = read.run_config(hunt.row(), trial.seed);
+                assert_eq!(format!("{read:?}"), format!("{:?}", hunt.space.config(&trial)), "{text}");
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Joins the reports of a sharded hunt.
+
+use std::cmp::Reverse;
+
+use serde_json::{Value, json};
+
+use super::{Budget, HuntError, Report};
+use crate::batch::shard::{Shard, one_of_each};
+
+/// Merges reports, each with the name of its file, in any order. Of a repeated shard, the furthest is used.
+///
+/// # Errors
+/// Fails if the reports come from different hunts, or if a shard is missing or unfinished.
+pub fn merge(mut reports: Vec<(String, Report)>) -> Result<Report, HuntError> {
+    for pair in reports.windows(2) {
+        let ((name, one), (other_name, other)) = (&pair[0], &pair[1]);
+        let budgets = || differ("budget", &json!(one.budget), &json!(other.budget));
+        if let Some(difference) = one.difference(other).or_else(budgets) {
+            return Err(HuntError::Invalid(format!(
+                "{name} and {other_name} come from different hunts: {difference}\n\
+                 run every shard with the same build and flags"
+            )));
+        }
+    }
+    reports.sort_by_key(|(_, report)| Reverse((report.coverage.runs, report.complete)));
+    let reports = one_of_each(reports, |(_, report)| report.shard)?;
+    if let Some((name, report)) = reports.iter().find(|(_, report)| !report.complete) {
+        let hint = "run its command again with --resume";
+        return Err(HuntError::Invalid(format!("{name}: shard {} is unfinished\n{hint}", report.shard)));
+    }
+    let reports = reports.into_iter().map(|(_, report)| report);
+    Ok(reports.reduce(Report::joined).expect("a complete set has a shard"))
+}
+
+fn differ(key: &str, one: &Value, other: &Value) -> Option<String> {
+    (one != other).then(|| format!("`{key}` is {one} in one and {other} in the other"))
+}
+
+impl Report {
+    /// Describes a difference that keeps the runs of two reports from being combined, if there is one.
+    pub(super) fn difference(&self, other: &Report) -> Option<String> {
+        let (own, others) = (json!(self.settings), json!(other.settings));
+        // `excluded` follows from most other settings, which name a difference more clearly.
+        let mut keys =
+            own.as_object()?.keys().map(String::as_str).filter(|it| *it != "excluded").chain(["excluded"]);
+        differ("version", &json!(self.version), &json!(other.version))
+            .or_else(|| differ("model_revision", &json!(self.model_revision), &json!(other.model_revision)))
+            .or_else(|| keys.find_map(|key| differ(key, &own[key], &others[key])))
+            .or_else(|| differ("fingerprint", &json!(self.fingerprint), &json!(other.fingerprint)))
+    }
+
+    fn joined(mut self, other: Report) -> Report {
+        let add = |sum: &mut u64, more: u64| *sum = sum.saturating_add(more);
+        add(&mut self.coverage.trials, other.coverage.trials);
+        add(&mut self.coverage.runs, other.coverage.runs);
+        add(&mut self.coverage.runs_judged, other.coverage.runs_judged);
+        add(&mut self.coverage.placements_tried, other.coverage.placements_tried);
+        add(&mut self.coverage.placements_judged, other.coverage.placements_judged);
+        for (kind, fired) in other.coverage.faults_fired {
+            add(self.coverage.faults_fired.entry(kind).or_default(), fired);
+        }
+        for finding in other.findings {
+            let Some(own) = self.findings.iter_mut().find(|it| it.group() == finding.group()) else {
+                self.findings.push(finding);
+                continue;
+            };
+            add(&mut own.runs, finding.runs);
+            own.first_trial = own.first_trial.min(finding.first_trial);
+            if finding.origin < own.origin {
+                (own.origin, own.counterexample) = (finding.origin, finding.counterexample);
+            }
+        }
+        self.sort_findings();
+        let next_trial = self.next_trial.filter(|_| matches!(self.budget, Budget::Trials(_)));
+        Report { shard: Shard::WHOLE, next_trial, ..self }
+    }
+}

@@ -1,0 +1,113 @@
+//! The fault model: the faults that a hunt may inject.
+
+use fencepost_models::resources::ledger;
+use fencepost_sim::fault::{Fault, FaultKind, Target};
+
+use super::{HuntError, Request};
+use crate::definition::fault::kinds::{self, FaultKindInfo};
+use crate::definition::fault::strike::can_strike;
+use crate::definition::scenario::Row;
+use crate::syntax::nearest::did_you_mean;
+
+/// An extension of the default fault model. Each can lose data under any lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Allowance {
+    /// An `fsync` may lie, or fail and drop its writes.
+    LyingDisks,
+    /// A host may be restored from a backup.
+    Backups,
+    /// Faults may target the ledger's node, not only the links to it.
+    ResourceFaults,
+}
+
+impl Allowance {
+    /// Every allowance.
+    pub const ALL: &[Allowance] = &[Allowance::LyingDisks, Allowance::Backups, Allowance::ResourceFaults];
+
+    /// Returns the value of `--allow`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Allowance::LyingDisks => "lying-disks",
+            Allowance::Backups => "backups",
+            Allowance::ResourceFaults => "resource-faults",
+        }
+    }
+
+    fn needed_by(kind: &FaultKindInfo) -> Option<Allowance> {
+        match kind.what {
+            FaultKind::LyingFsync | FaultKind::FailingFsync => Some(Allowance::LyingDisks),
+            FaultKind::RestoreBackup => Some(Allowance::Backups),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct FaultModel {
+    /// The allowed kinds, in table order.
+    pub kinds: Vec<&'static FaultKindInfo>,
+    pub targets_resource: bool,
+    pub max_faults: usize,
+}
+
+/// Returns the node that stores the protected data, unless the lock service does.
+pub(super) fn resource() -> Target {
+    Target::Node(ledger::AIMS.nodes[0].name.to_owned())
+}
+
+impl FaultModel {
+    pub fn new(request: &Request) -> Result<FaultModel, HuntError> {
+        if let Some(name) = request.faults.iter().find(|name| kinds::named(name).is_none()) {
+            let nearest = did_you_mean(name, kinds::all().map(|kind| kind.name));
+            let nearest = nearest.map(|it| format!(": {it}")).unwrap_or_default();
+            let hint = "`fencepost list faults` shows all kinds";
+            return Err(HuntError::Invalid(format!("there is no fault `{name}`{nearest}\n{hint}")));
+        }
+        if request.max_faults == 0 {
+            return Err(HuntError::Invalid("--max-faults 0: a hunt needs at least one fault".to_owned()));
+        }
+        let is_wanted = |kind: &&FaultKindInfo| {
+            request.faults.iter().any(|name| name == kind.name)
+                || Allowance::needed_by(kind)
+                    .map_or(request.faults.is_empty(), |it| request.allow.contains(&it))
+        };
+        Ok(FaultModel {
+            kinds: kinds::all().filter(is_wanted).collect(),
+            targets_resource: request.allow.contains(&Allowance::ResourceFaults),
+            max_faults: request.max_faults,
+        })
+    }
+
+    pub fn has(&self, kind: &FaultKindInfo) -> bool {
+        self.kinds.iter().any(|it| it.name == kind.name)
+    }
+
+    /// Returns `true` if a scenario's fault is within the model and can fire in the row.
+    pub fn allows(&self, fault: &Fault, row: Row) -> bool {
+        self.has(kinds::of(&fault.what))
+            && (self.targets_resource || fault.target != resource())
+            && can_strike(fault, row).is_ok()
+    }
+
+    /// Describes the faults that the model leaves out.
+    pub fn excluded(&self) -> Vec<String> {
+        let absent = || kinds::all().filter(|kind| !self.has(kind));
+        let mut excluded = Vec::new();
+        if absent().any(|kind| Allowance::needed_by(kind).is_none()) {
+            excluded.push("the kinds of fault that --faults omits".to_owned());
+        }
+        for allowance in Allowance::ALL {
+            let kinds = absent().filter(|kind| Allowance::needed_by(kind) == Some(*allowance));
+            let mut names: Vec<&str> = kinds.map(|kind| kind.name).collect();
+            if *allowance == Allowance::ResourceFaults && !self.targets_resource {
+                names.push("faults on the ledger's node");
+            }
+            if !names.is_empty() {
+                excluded.push(format!("{} (--allow {})", names.join(" and "), allowance.name()));
+            }
+        }
+        excluded.push(format!("runs with more faults than {} (--max-faults)", self.max_faults));
+        excluded
+    }
+}

@@ -1,0 +1,258 @@
+//! Runs one trial and decides whether it violates a property.
+
+use std::sync::atomic::AtomicBool;
+
+use fencepost_checker::analysis::{Line, Promise};
+use fencepost_checker::finding::{Blame, FindingKind, Party, ServiceFault};
+use fencepost_checker::history::Event;
+use fencepost_checker::{Contradiction, Digest, Finding};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+use serde::{Deserialize, Serialize};
+
+use super::trial::{Knob, Trial};
+use super::{Hunt, panic};
+use crate::definition::expectation::Count;
+use crate::execution::row::{Liveness, Recovery, SeedResult};
+use crate::execution::runner;
+
+/// A flag that cancels the runs in progress.
+pub(crate) type Stop = Option<&'static AtomicBool>;
+
+/// A property that a hunt tries to violate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Property {
+    /// No debit is lost, doubled or invented.
+    Data,
+    /// The lock never has two holders or two owners.
+    Exclusion,
+    /// The service, its tokens and the resource keep their guarantees.
+    Contract,
+    /// Work resumes after all faults have healed.
+    Liveness,
+}
+
+impl Property {
+    /// Every property.
+    pub const ALL: &[Property] =
+        &[Property::Data, Property::Exclusion, Property::Contract, Property::Liveness];
+
+    /// Returns the value of `--property`.
+    pub fn name(self) -> &'static str {
+        ["data", "exclusion", "contract", "liveness"][self as usize]
+    }
+
+    /// Returns the name of the property in prose.
+    pub fn phrase(self) -> &'static str {
+        ["data safety", "mutual exclusion", "the service contract", "liveness after faults heal"]
+            [self as usize]
+    }
+}
+
+/// The anomaly of a model that panics or records an impossible history.
+pub(super) const INTERNAL_ERROR: &str = "internal error";
+
+/// An anomaly and its root cause, which together identify a group of findings.
+#[derive(Clone, Debug)]
+pub(crate) struct Violation {
+    pub anomaly: &'static str,
+    pub cause: String,
+    /// The number that `replay --finding` takes, if the checker reports the anomaly as a finding.
+    pub finding: Option<usize>,
+    /// The count that a scenario file can expect, and a value that it exceeds.
+    pub exceeds: Option<(&'static str, u64)>,
+    /// The message of an internal error.
+    pub detail: Option<String>,
+}
+
+impl Violation {
+    fn new(anomaly: &'static str, cause: impl Into<String>) -> Violation {
+        Violation { anomaly, cause: cause.into(), finding: None, exceeds: None, detail: None }
+    }
+
+    pub fn group(&self) -> Group<'_> {
+        (self.anomaly, &self.cause)
+    }
+}
+
+/// An anomaly and a cause.
+pub(crate) type Group<'a> = (&'a str, &'a str);
+
+/// The outcome of one trial.
+#[derive(Debug)]
+pub(crate) struct Observation {
+    /// The first violation of each group.
+    pub violations: Vec<Violation>,
+    /// Whether a fault fired, and the run then showed a violation or went far enough to rule one out.
+    pub is_judged: bool,
+    /// The checked run, or `None` after an internal error.
+    pub result: Option<SeedResult>,
+}
+
+impl Observation {
+    pub fn violation(&self, group: Group<'_>) -> Option<&Violation> {
+        self.violations.iter().find(|it| it.group() == group)
+    }
+
+    fn of_error(cause: String, detail: String) -> Observation {
+        let violation = Violation { detail: Some(detail), ..Violation::new(INTERNAL_ERROR, cause) };
+        Observation { violations: vec![violation], is_judged: false, result: None }
+    }
+}
+
+impl Hunt {
+    /// Runs a trial. Returns `None` if it was cancelled.
+    pub(crate) fn observe(&self, trial: &Trial, stop: Stop) -> Option<Observation> {
+        self.observe_config(&self.space.config(trial), stop)
+    }
+
+    /// Returns the anomaly and cause of each violation of the hunt's property in one run of any scenario.
+    pub fn violations(&self, config: &RunConfig) -> Vec<(&'static str, String)> {
+        let violations = self.observe_config(config, None).into_iter().flat_map(|it| it.violations);
+        violations.map(|it| (it.anomaly, it.cause)).collect()
+    }
+
+    pub(super) fn observe_config(&self, config: &RunConfig, stop: Stop) -> Option<Observation> {
+        match panic::caught(|| self.check(config, stop)) {
+            Ok(Ok(observation)) => observation,
+            Ok(Err(it)) => {
+                Some(Observation::of_error("the history contradicts itself".to_owned(), it.to_string()))
+            }
+            Err(it) => Some(Observation::of_error(format!("panic at {}", it.location), it.message)),
+        }
+    }
+
+    fn check(&self, config: &RunConfig, stop: Stop) -> Result<Option<Observation>, Contradiction> {
+        let output = runner::simulate(config, stop, None);
+        let Some(result) = runner::judge_until(config, &output, Digest::of(&[]), stop)? else {
+            return Ok(None);
+        };
+        let (analysis, counts) = (&result.analysis, &result.analysis.counts);
+        let is_kept = |promise: &Promise| analysis.contract.line(*promise) == Line::Kept;
+        let (violations, is_tested) = match self.property {
+            Property::Data => (corruptions(&result), analysis.data_known && counts.writes_applied > 0),
+            Property::Exclusion => (overlaps(&result), counts.grants > 1),
+            Property::Contract => (breaches(&result), counts.grants > 0 && Promise::ALL.iter().any(is_kept)),
+            Property::Liveness => self.liveness(config, &output, &result),
+        };
+        let is_decided = !violations.is_empty() || is_tested && !result.is_cut_off();
+        let is_judged = is_decided && result.struck.contains(&true);
+        Ok(Some(Observation { violations, is_judged, result: Some(result) }))
+    }
+
+    /// Returns the violation of liveness, if any, and whether the run shows that work resumed.
+    fn liveness(
+        &self,
+        config: &RunConfig,
+        output: &RunOutput,
+        result: &SeedResult,
+    ) -> (Vec<Violation>, bool) {
+        let counts = &result.analysis.counts;
+        let undone = if counts.jobs_unfinished > 0 { Count::JobsUnfinished } else { Count::JobsGivenUp };
+        let liveness = Liveness::of(config, output, &result.analysis);
+        let (anomaly, cause, key) = match liveness.recovery {
+            Recovery::Stuck => ("stuck lock", "no client obtains it again", "stuck_runs"),
+            Recovery::Livelock => ("livelock", "clients obtain the lock, but no job finishes", undone.name()),
+            Recovery::Recovered if liveness.availability.healed_ns.is_some() => {
+                return (
+                    Vec::from_iter(self.stall(&Trial::of(config), output, result)),
+                    counts.jobs_finished > 0,
+                );
+            }
+            Recovery::Recovered | Recovery::Unknown => return (Vec::new(), false),
+        };
+        (vec![Violation { exceeds: Some((key, 0)), ..Violation::new(anomaly, cause) }], false)
+    }
+
+    /// Returns a violation if the lock stood idle for half a lease, after the time allowed for recovery.
+    fn stall(&self, trial: &Trial, output: &RunOutput, result: &SeedResult) -> Option<Violation> {
+        let ns = |knob: Knob| trial[knob].high.unsigned_abs();
+        let healed = output.entries.iter().rfind(|it| matches!(it.event, Event::Nemesis(_)));
+        let recovered = healed.map_or(0, |it| it.time_ns + self.space.recovery_ns(trial).unsigned_abs());
+        let times = &result.analysis.times;
+        let tolerated = ns(Knob::Lease) / 2 + ns(Knob::Timeout) + 2 * ns(Knob::Retry) + times.tolerance_ns;
+        let from = times.longest_stuck_from_ns?;
+        (from + times.longest_stuck_ns > from.max(recovered) + tolerated).then(|| Violation {
+            exceeds: Some((Count::StuckMs.name(), tolerated / 1_000_000)),
+            ..Violation::new("stall", "clients wait for a lock that no client is using")
+        })
+    }
+}
+
+type Anomaly = Option<(&'static str, Count)>;
+
+fn corruptions(result: &SeedResult) -> Vec<Violation> {
+    const LOST: (&str, Count) = ("lost debit", Count::LostDebits);
+    const DOUBLE: (&str, Count) = ("double debit", Count::DoubleDebits);
+    const PHANTOM: (&str, Count) = ("phantom debit", Count::PhantomDebits);
+    let mut violations = findings(result, |finding| match finding.kind {
+        FindingKind::LostDebit => Some(LOST),
+        FindingKind::DoubleDebit => Some(DOUBLE),
+        FindingKind::PhantomDebit | FindingKind::SumMismatch => Some(PHANTOM),
+        FindingKind::Overlap | FindingKind::DestroyedUpdate => None,
+    });
+    // The checker keeps only the first findings of a long run, but counts all.
+    let it = &result.analysis.counts;
+    for ((anomaly, count), total) in
+        [(LOST, it.lost_debits), (DOUBLE, it.double_debits), (PHANTOM, it.phantom_debits)]
+    {
+        if total > 0 && violations.iter().all(|it| it.anomaly != anomaly) {
+            let violation = Violation::new(anomaly, "unknown: the run has too many findings");
+            violations.push(Violation { exceeds: Some((count.name(), 0)), ..violation });
+        }
+    }
+    violations
+}
+
+fn findings(result: &SeedResult, anomaly: fn(&Finding) -> Anomaly) -> Vec<Violation> {
+    let mut violations: Vec<Violation> = Vec::new();
+    for (finding, number) in result.analysis.findings.iter().zip(1..) {
+        let Some((anomaly, count)) = anomaly(finding) else { continue };
+        let cause = match finding.assumption.filter(|_| finding.blame == Blame::Holder) {
+            Some(assumption) => format!("{} (assumes a {})", cause(finding.blame), assumption.phrase()),
+            None => cause(finding.blame),
+        };
+        if violations.iter().all(|it| it.group() != (anomaly, &cause)) {
+            let (finding, exceeds) = (Some(number), Some((count.name(), 0)));
+            violations.push(Violation { finding, exceeds, ..Violation::new(anomaly, cause) });
+        }
+    }
+    violations
+}
+
+fn overlaps(result: &SeedResult) -> Vec<Violation> {
+    let mut violations = findings(result, |finding| match (finding.kind, finding.dormant) {
+        (FindingKind::Overlap, false) => Some(("double holder", Count::DoubleHolders)),
+        (FindingKind::Overlap, true) => Some(("dormant double holder", Count::DoubleHolders)),
+        _ => None,
+    });
+    if result.analysis.counts.double_grants > 0 {
+        let violation = Violation::new("double grant", cause(Blame::Service(ServiceFault::DoubleGrant)));
+        violations.push(Violation { exceeds: Some((Count::DoubleGrants.name(), 0)), ..violation });
+    }
+    violations
+}
+
+fn breaches(result: &SeedResult) -> Vec<Violation> {
+    let violation =
+        |it: Promise| Violation::new("broken guarantee", format!("{}: {}", it.name(), it.breach()));
+    result.analysis.contract.broken().into_iter().map(violation).collect()
+}
+
+fn cause(blame: Blame) -> String {
+    party_name(blame.party()).map(|party| format!("{party}: ")).unwrap_or_default() + blame.phrase()
+}
+
+/// Returns the name of a party in a scenario file, or `None` for an unexplained finding.
+pub(super) fn party_name(party: Party) -> Option<&'static str> {
+    match party {
+        Party::Service => Some("service"),
+        Party::Token => Some("token"),
+        Party::Resource => Some("resource"),
+        Party::Client => Some("client"),
+        Party::Holder => Some("holder"),
+        Party::Unexplained => None,
+    }
+}

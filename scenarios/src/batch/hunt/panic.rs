@@ -1,0 +1,36 @@
+//! Turns a panic in a model into a value, so that a hunt can report it with the scenario that causes it.
+
+use std::cell::{Cell, RefCell};
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+thread_local! {
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
+    static LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
+}
+
+pub(super) struct Panic {
+    /// The source file and line, or nothing if the application has replaced the panic hook.
+    pub location: String,
+    pub message: String,
+}
+
+/// Calls `work` and returns its panic instead of printing it. Panics elsewhere still reach the previous hook.
+pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let previous = panic::take_hook();
+        panic::set_hook(Box::new(move |info| match info.location().filter(|_| IS_CATCHING.get()) {
+            Some(at) => LOCATION.set(format!("{}:{}", at.file(), at.line())),
+            None => previous(info),
+        }));
+    });
+    IS_CATCHING.set(true);
+    let result = panic::catch_unwind(AssertUnwindSafe(work));
+    IS_CATCHING.set(false);
+    result.map_err(|payload| {
+        let text = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
+        let message = text.or_else(|| payload.downcast_ref::<String>().cloned()).unwrap_or_default();
+        Panic { location: LOCATION.take(), message }
+    })
+}

@@ -1,0 +1,243 @@
+//! Reduces a failing trial to few faults, clients and jobs and to round numbers, keeping its anomaly and cause.
+//!
+//! The reduction is greedy: it takes the first simpler trial that still fails, until none does.
+
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
+
+use super::Hunt;
+use super::oracle::{Group, Stop};
+use super::space::SEEDS;
+use super::trial::{Knob, MS, SECOND, Trial};
+use crate::definition::fault::kinds;
+use crate::syntax::quantity::Span;
+
+/// The limit on the runs of one reduction.
+const RUNS_MAX: usize = 600;
+
+/// Removing a fault or a client changes every later random choice, so such a step is tried with this many seeds.
+const STRUCTURAL_SEEDS: u64 = 4;
+
+/// Round durations, in milliseconds.
+const ROUND_MS: [i64; 18] = [
+    100, 200, 500, 1_000, 2_000, 3_000, 5_000, 8_000, 10_000, 15_000, 20_000, 30_000, 45_000, 60_000, 90_000,
+    120_000, 180_000, 300_000,
+];
+
+impl Hunt {
+    /// Returns a simpler trial with a violation in `group`, or `None` if the reduction was cancelled.
+    pub(crate) fn shrink(&self, trial: Trial, group: Group<'_>, stop: Stop) -> Option<Trial> {
+        let mut shrinker = Shrinker { hunt: self, group, stop, tried: vec![trial.clone()], best: trial };
+        loop {
+            let before = shrinker.best.clone();
+            shrinker.pass()?;
+            if shrinker.best == before {
+                break;
+            }
+        }
+        // An earlier step may have left a lower seed that also fails.
+        shrinker.tried.clear();
+        shrinker.reduce(1, |best| (0..best.seed).map(|seed| Trial { seed, ..best.clone() }).collect())?;
+        Some(shrinker.best)
+    }
+}
+
+struct Shrinker<'a> {
+    hunt: &'a Hunt,
+    group: Group<'a>,
+    stop: Stop,
+    best: Trial,
+    /// No trial runs twice, which also rules out cycles.
+    tried: Vec<Trial>,
+}
+
+impl Shrinker<'_> {
+    fn pass(&mut self) -> Option<()> {
+        let Hunt { space, model, .. } = self.hunt;
+        let with = |trial: &Trial, knob, value| edited(trial, |it| space.set(it, knob, value));
+        self.reduce(STRUCTURAL_SEEDS, |best| {
+            (0..best.faults.len())
+                .rev()
+                .map(|index| edited(best, |it| drop(it.faults.remove(index))))
+                .collect()
+        })?;
+        self.reduce(STRUCTURAL_SEEDS, |best| Vec::from_iter(earlier(best)))?;
+        for knob in [Knob::Jobs, Knob::Clients] {
+            self.reduce(STRUCTURAL_SEEDS, |best| {
+                let all = fewer(best[knob].low).map(|count| with(best, knob, Span::exactly(count)));
+                all.filter(|it| it != best && it[Knob::Clients].low >= it.clients_needed()).collect()
+            })?;
+        }
+        for knob in [Knob::GiveUpAfter, Knob::Latency, Knob::Timeout, Knob::Lease, Knob::Work, Knob::Retry] {
+            let usual = space.baseline(0)[knob];
+            self.reduce(1, |best| {
+                simpler_values(knob, best[knob], usual).into_iter().map(|it| with(best, knob, it)).collect()
+            })?;
+        }
+        for index in 0..self.best.faults.len() {
+            for simplify in [basic, plainer, sooner, shorter, smaller] {
+                self.reduce(1, |best| {
+                    let is_allowed = |it: &Fault| model.has(kinds::of(&it.what));
+                    let faults = simplify(&best.faults[index])
+                        .into_iter()
+                        .filter(|it| is_allowed(it) || !is_allowed(&best.faults[index]));
+                    faults.map(|fault| edited(best, |it| it.faults[index] = fault)).collect()
+                })?;
+            }
+        }
+        Some(())
+    }
+
+    /// Moves to the first failing candidate for as long as there is one.
+    fn reduce(&mut self, seeds: u64, candidates: impl Fn(&Trial) -> Vec<Trial>) -> Option<()> {
+        'simpler: loop {
+            for candidate in candidates(&self.best) {
+                for seed in (candidate.seed..candidate.seed + seeds).map(|seed| seed % SEEDS) {
+                    let trial = Trial { seed, ..candidate.clone() };
+                    if self.tried.len() >= RUNS_MAX || self.tried.contains(&trial) {
+                        continue;
+                    }
+                    self.tried.push(trial.clone());
+                    if self.hunt.observe(&trial, self.stop)?.violation(self.group).is_some() {
+                        self.best = trial;
+                        continue 'simpler;
+                    }
+                }
+            }
+            return Some(());
+        }
+    }
+}
+
+fn edited<T: Clone>(value: &T, edit: impl FnOnce(&mut T)) -> T {
+    let mut value = value.clone();
+    edit(&mut value);
+    value
+}
+
+fn fewer(count: i64) -> impl Iterator<Item = i64> {
+    [1, count / 2, count - 1].into_iter().filter(move |it| (1..count).contains(it))
+}
+
+fn occurrence(trigger: &mut Trigger) -> Option<&mut i64> {
+    match trigger {
+        Trigger::Point { passing: nth, .. } | Trigger::Event { occurrence: nth, .. } => Some(nth),
+        Trigger::Time { .. } => None,
+    }
+}
+
+/// Moves all faults together, so that the earliest fires at the first occurrence of its trigger.
+fn earlier(trial: &Trial) -> Option<Trial> {
+    let mut trial = trial.clone();
+    let all: Vec<&mut i64> = trial.faults.iter_mut().filter_map(|it| occurrence(&mut it.when)).collect();
+    let by = all.iter().map(|nth| **nth - 1).min().filter(|by| *by > 0)?;
+    all.into_iter().for_each(|nth| *nth -= by);
+    Some(trial)
+}
+
+/// Returns shorter round durations and, if `ns` is not round, its rounder neighbours. The sign is kept.
+fn rounder(ns: i64) -> Vec<i64> {
+    let size = ns.abs();
+    let below = ROUND_MS.partition_point(|ms| ms * MS < size);
+    let steps = [below.checked_sub(4), below.checked_sub(1)].into_iter().flatten();
+    let mut all: Vec<i64> = steps.map(|index| ROUND_MS[index] * MS).collect();
+    if size > 0 && ROUND_MS.iter().all(|ms| ms * MS != size) {
+        all.extend(ROUND_MS.get(below).map(|ms| ms * MS).filter(|above| *above <= 2 * size));
+        for unit in [10 * SECOND, SECOND, 100 * MS, 10 * MS, MS] {
+            if size > unit && size % unit != 0 {
+                all.extend([size / unit * unit, (size / unit + 1) * unit]);
+            }
+        }
+    }
+    all.into_iter().map(|it| it * ns.signum()).collect()
+}
+
+fn simpler_values(knob: Knob, value: Span, usual: Span) -> Vec<Span> {
+    let Span { low, high } = value;
+    let mut all = vec![usual];
+    if value == usual {
+        return all;
+    }
+    if value.is_single() {
+        // Only the work is simpler for being short. The others are simpler for being near their usual value.
+        let is_nearer = |ns: &i64| knob == Knob::Work || *ns >= high.min(usual.high);
+        all.extend(rounder(high).into_iter().filter(is_nearer).map(Span::exactly));
+    } else {
+        all.extend([high, low].map(Span::exactly));
+        all.extend(rounder(high).into_iter().filter(|it| *it >= low).map(|high| Span { low, high }));
+        all.extend(rounder(low).into_iter().filter(|it| *it <= high).map(|low| Span { low, high }));
+    }
+    all
+}
+
+/// Replaces a repeating or gradual fault by a single one, at the same trigger or at the first grant.
+fn basic(fault: &Fault) -> Vec<Fault> {
+    let (kinds, lasts_ns) = match fault.what {
+        FaultKind::ClockStrobe { by_ns, .. } | FaultKind::ClockSlew { by_ns, .. } => {
+            ([by_ns, 2 * by_ns, -by_ns].map(|by_ns| FaultKind::ClockStep { by_ns }).to_vec(), None)
+        }
+        FaultKind::Flap { .. } | FaultKind::LosePackets { .. } => (vec![FaultKind::Isolate], fault.lasts_ns),
+        FaultKind::Terminate => (vec![FaultKind::Kill], fault.lasts_ns),
+        _ => return Vec::new(),
+    };
+    let grant = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 0 };
+    let with = |what: &FaultKind, when: &Trigger| Fault {
+        what: what.clone(),
+        when: when.clone(),
+        lasts_ns,
+        ..fault.clone()
+    };
+    kinds.iter().flat_map(|what| [with(what, &fault.when), with(what, &grant)]).collect()
+}
+
+/// Returns the fault with fewer victims or in its plainest form.
+fn plainer(fault: &Fault) -> Vec<Fault> {
+    let mut all = vec![edited(fault, |it| match &mut it.what {
+        FaultKind::Pause { cause } => *cause = PauseCause::Gc,
+        FaultKind::Cut { both_ways, .. } => *both_ways = true,
+        _ => {}
+    })];
+    if let Target::Some { role, share } = &fault.target
+        && !matches!(fault.what, FaultKind::Partition { .. })
+    {
+        let shares = [Share::One, Share::Minority, Share::Majority].into_iter().filter(|it| it < share);
+        all.extend(
+            shares.map(|share| Fault { target: Target::Some { role: role.clone(), share }, ..fault.clone() }),
+        );
+    }
+    all
+}
+
+fn sooner(fault: &Fault) -> Vec<Fault> {
+    let triggers: Vec<Trigger> = match &fault.when {
+        Trigger::Time { ns } => rounder(*ns).into_iter().map(|ns| Trigger::Time { ns }).collect(),
+        Trigger::Point { name, passing } => {
+            fewer(*passing).map(|passing| Trigger::Point { name: name.clone(), passing }).collect()
+        }
+        Trigger::Event { name, occurrence, after_ns } => {
+            let event = |occurrence, after_ns| Trigger::Event { name: name.clone(), occurrence, after_ns };
+            let delays = [0].into_iter().chain(rounder(*after_ns)).map(|ns| event(*occurrence, ns));
+            fewer(*occurrence).map(|nth| event(nth, *after_ns)).chain(delays).collect()
+        }
+    };
+    triggers.into_iter().map(|when| Fault { when, ..fault.clone() }).collect()
+}
+
+fn shorter(fault: &Fault) -> Vec<Fault> {
+    fault
+        .lasts_ns
+        .into_iter()
+        .flat_map(rounder)
+        .map(|ns| Fault { lasts_ns: Some(ns), ..fault.clone() })
+        .collect()
+}
+
+/// Rounds one of the kind's own durations. Rates and percentages are too small for [`rounder`] to change.
+fn smaller(fault: &Fault) -> Vec<Fault> {
+    let mut numbers = Vec::new();
+    fault.what.map(&mut |number| numbers.push(*number));
+    let replaced = |old: i64, new: i64| Fault {
+        what: fault.what.map(&mut |number| if *number == old { new } else { *number }),
+        ..fault.clone()
+    };
+    numbers.into_iter().flat_map(|old| rounder(old).into_iter().map(move |new| replaced(old, new))).collect()
+}

@@ -1,0 +1,204 @@
+//! The parameters of a hunt: the fixed values, the starting values, and the time scales that follow from them.
+
+use std::collections::BTreeMap;
+
+use fencepost_models::base::setting::SettingKind;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::workload::Pace;
+
+use super::trial::{Knob, SECOND, Trial, delay_ns, duration, extent_ns, nanos};
+use super::{HuntError, Property};
+use crate::definition::parameters::{Origin, Parameter};
+use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
+
+/// The number of simulator seeds in use. A scenario file always starts at seed 0, so a counterexample must have a
+/// small one. Runs differ mainly in their faults and parameters.
+pub(super) const SEEDS: u64 = 16;
+
+/// A service's default timers above this are not outlasted, because such runs would take most of the budget.
+const TIMER_MAX: i64 = 120 * SECOND;
+
+/// The largest starting duration. Its multiples stay within the range of a scenario file.
+const START_MAX: i64 = 24 * 3_600 * SECOND;
+
+const LIMIT: &str = "limit";
+
+#[derive(Clone, Debug)]
+pub(super) struct Space {
+    pub row: Row,
+    /// The parameters that the scenario or `--set` gave, as written.
+    pub written: BTreeMap<String, String>,
+    /// Those of them that every run shares, as lines of TOML.
+    pub shared: String,
+    fixed: Vec<Knob>,
+    fixed_limit_ns: Option<i64>,
+    /// For each seed, the configuration with only the shared parameters.
+    configs: Vec<RunConfig>,
+    baselines: Vec<Trial>,
+    /// The service's own timers, such as a failure detection timeout or a lock-delay.
+    timers_ns: Vec<i64>,
+    ignored_timers: Vec<String>,
+}
+
+impl Space {
+    pub fn new(scenario: &Scenario, row: Row, property: Property) -> Result<Space, HuntError> {
+        let given = given(scenario, row)?;
+        let fixed = |name: &str| given.iter().find(|it| it.name == name && it.origin == Origin::Override);
+        let is_chosen = |name: &str| name == LIMIT || Knob::ALL.iter().any(|knob| knob.name() == name);
+        let shared = given.iter().filter(|it| !is_chosen(&it.name));
+        let shared: String = shared.map(|it| format!("{} = {}\n", it.name, it.literal())).collect();
+        let base =
+            Scenario::parse("hunt", "hunt", &format!("{}[parameters]\n{shared}", head(row, "Hunt", "Hunt")));
+        let base = base.map_err(|error| HuntError::Invalid(error.in_short()))?;
+        let baseline = |seed| {
+            let mut trial = Trial { faults: Vec::new(), ..Trial::of(&scenario.run_config(row, seed)) };
+            // A stall shows only while a client waits.
+            if property == Property::Liveness && fixed(Knob::GiveUpAfter.name()).is_none() {
+                trial[Knob::GiveUpAfter] = Span::exactly(START_MAX);
+            }
+            trial
+        };
+        let mut space = Space {
+            row,
+            written: given.iter().map(|it| (it.name.clone(), it.span.written(it.kind))).collect(),
+            shared,
+            fixed: Knob::ALL.into_iter().filter(|knob| fixed(knob.name()).is_some()).collect(),
+            fixed_limit_ns: fixed(LIMIT).map(|it| it.span.high),
+            configs: (0..SEEDS).map(|seed| base.run_config(row, seed)).collect(),
+            baselines: (0..SEEDS).map(baseline).collect(),
+            timers_ns: Vec::new(),
+            ignored_timers: Vec::new(),
+        };
+        space.collect_timers();
+        Ok(space)
+    }
+
+    fn collect_timers(&mut self) {
+        let settings = self.row.lock.family.settings.iter();
+        for setting in settings.filter(|it| it.kind == SettingKind::Duration && !it.varies) {
+            let ns = nanos(self.configs[0].settings.duration(setting));
+            if ns > TIMER_MAX && !self.written.contains_key(setting.name) {
+                self.ignored_timers.push(format!("{} ({})", setting.name, written_duration(ns)));
+            } else if ns > 0 {
+                self.timers_ns.push(ns);
+            }
+        }
+    }
+
+    /// Returns the fault-free trial with the starting parameters.
+    pub fn baseline(&self, seed: u64) -> Trial {
+        self.baselines[(seed % SEEDS) as usize].clone()
+    }
+
+    /// Returns the value that a parameter has in a file that omits it.
+    pub fn default_of(&self, knob: Knob) -> Span {
+        Trial::of(&self.configs[0])[knob]
+    }
+
+    /// Sets a parameter, unless the user has fixed it.
+    pub fn set(&self, trial: &mut Trial, knob: Knob, value: Span) {
+        if !self.fixed.contains(&knob) {
+            trial[knob] = value;
+        }
+    }
+
+    /// Makes clients poll less often during long work and faults, where polling would dominate the cost of a run.
+    pub fn pace_retries(&self, trial: &mut Trial) {
+        let longest = trial.faults.iter().map(extent_ns).fold(trial[Knob::Work].high, i64::max);
+        let (Span { low, high }, wanted) =
+            (trial[Knob::Retry], (longest / 30).min(trial[Knob::Lease].low / 6));
+        let factor = (wanted / high).max(1);
+        self.set(trial, Knob::Retry, Span { low: low * factor, high: high * factor });
+    }
+
+    pub fn config(&self, trial: &Trial) -> RunConfig {
+        let base = &self.configs[trial.seed as usize];
+        RunConfig { limit: duration(self.limit_ns(trial)), ..trial.applied_to(base) }
+    }
+
+    /// Returns the durations at which the behaviour of the lock can change.
+    pub fn thresholds_ns(&self, trial: &Trial) -> Vec<i64> {
+        [&[trial[Knob::Timeout].low, trial[Knob::Lease].low][..], &self.timers_ns].concat()
+    }
+
+    pub fn longest_timer_ns(&self) -> i64 {
+        self.timers_ns.iter().copied().max().unwrap_or(0)
+    }
+
+    /// Returns a duration that outlasts the thresholds in sequence. A service may take two leases to expire one.
+    pub fn horizon_ns(&self, trial: &Trial) -> i64 {
+        trial[Knob::Lease].low * 5 / 2 + self.longest_timer_ns() * 6 / 5 + 5 * trial[Knob::Timeout].low
+    }
+
+    /// Returns the time within which a lock must recover after the last fault has healed. TCP backs off for about as
+    /// long as a fault lasted, and clients for up to 32 retry delays.
+    pub fn recovery_ns(&self, trial: &Trial) -> i64 {
+        let own = self.horizon_ns(trial) + 32 * trial[Knob::Retry].high;
+        trial.faults.iter().map(extent_ns).fold(own, i64::saturating_add).min(DURATION_MAX)
+    }
+
+    /// Returns a time limit that leaves room for all jobs, all faults and the recovery from them.
+    pub fn limit_ns(&self, trial: &Trial) -> i64 {
+        const MINUTE: i64 = 60 * SECOND;
+        let is_scheduled = self.row.workload.pace == Pace::AtEachTick;
+        let tick = if is_scheduled { nanos(self.configs[0].tick_every) } else { 0 };
+        let job = trial[Knob::Work].high + trial[Knob::Retry].high + 20 * trial[Knob::Latency].high + tick;
+        let jobs = job.saturating_mul(trial[Knob::Clients].low * (trial[Knob::Jobs].low + 1));
+        let faults = trial.faults.iter().map(|fault| delay_ns(&fault.when) + extent_ns(fault));
+        let all = faults.chain([2 * self.recovery_ns(trial), MINUTE / 2]).fold(jobs, i64::saturating_add);
+        self.fixed_limit_ns.unwrap_or((all.min(DURATION_MAX - 1) / MINUTE + 1) * MINUTE)
+    }
+
+    pub fn varied(&self) -> Vec<String> {
+        Knob::ALL
+            .iter()
+            .filter(|knob| !self.fixed.contains(knob))
+            .map(|knob| knob.name().to_owned())
+            .collect()
+    }
+
+    /// Describes the parameters and durations that are not searched.
+    pub fn excluded(&self) -> Vec<String> {
+        let permanent = "faults that never heal";
+        let long = match self.ignored_timers.as_slice() {
+            [] => permanent.to_owned(),
+            timers => format!("{permanent}, or are sized to outlast {}", timers.join(" or ")),
+        };
+        vec![long, "other settings of the service and the client (--set)".to_owned()]
+    }
+}
+
+/// Returns the predefined parameters that the scenario or an override sets, and that apply to the lock.
+fn given(scenario: &Scenario, row: Row) -> Result<Vec<&Parameter>, HuntError> {
+    let mut given = Vec::new();
+    for parameter in scenario.parameters_of(row.lock).iter().filter(|it| it.origin != Origin::Default) {
+        let Some(known) = parameter.known() else { continue };
+        let invalid = |why: &str| HuntError::Invalid(format!("{}={}: {why}", known.name, parameter.written));
+        if parameter.span.high > START_MAX && Knob::ALL.iter().any(|knob| knob.name() == known.name) {
+            return Err(invalid("a hunt takes durations of at most 24h"));
+        }
+        if known.family.is_none() || row.lock.family.settings.iter().any(|it| it.name == known.name) {
+            given.push(parameter);
+        } else if parameter.origin == Origin::Override {
+            let owners = known.belongs_to().unwrap_or_default();
+            return Err(invalid(&format!("this has no effect on {} ({owners})", row.lock.name)));
+        }
+    }
+    given.sort_by_key(|it| &it.name);
+    Ok(given)
+}
+
+/// Formats the top-level keys of a scenario with one row.
+pub(super) fn head(row: Row, title: &str, description: &str) -> String {
+    // Braces would be read as references to parameters.
+    let text = |text: &str| toml::Value::String(text.replace('{', "(").replace('}', ")"));
+    format!(
+        "format = 1\ntitle = {}\ndescription = {}\nlocks = [{}]\nworkloads = [{}]\nfences = [{}]\n",
+        text(title),
+        text(description),
+        text(row.lock.name),
+        text(row.workload.name),
+        text(fence_name(row.fence)),
+    )
+}

@@ -1,0 +1,138 @@
+//! `fencepost hunt`: searches for failures that no scenario scripts.
+
+pub(super) mod outputs;
+mod progress;
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
+use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use fencepost_scenarios::hunt::{self, Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
+use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::shard::Shard;
+
+use super::screen::Screen;
+use super::{interrupt, scenario, values};
+use outputs::{OutputArguments, Outputs};
+use progress::Progress;
+
+/// The interval at which `--json` is rewritten, which bounds the work that a killed process loses.
+const CHECKPOINT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Args)]
+pub(super) struct Arguments {
+    /// A scenario whose parameters and faults are the starting point
+    #[arg(value_name = "NAME|FILE.toml")]
+    scenario: Option<String>,
+    /// The lock to test
+    #[arg(long, required_unless_present_any = ["scenario"])]
+    lock: Option<String>,
+    /// Fence mode [default: off, or the scenario's first]
+    #[arg(long)]
+    fence: Option<String>,
+    /// Workload [default: ledger, or the scenario's first]
+    #[arg(long)]
+    workload: Option<String>,
+    /// The property to violate
+    #[arg(long, default_value = "data", value_parser = one_of(Property::ALL, Property::name))]
+    property: Property,
+    /// Inject only these kinds of fault [default: all that need no --allow]
+    #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
+    faults: Vec<String>,
+    /// Widen the fault model
+    #[arg(long, value_name = "WHAT,…", value_delimiter = ',', value_parser = one_of(Allowance::ALL, Allowance::name))]
+    allow: Vec<Allowance>,
+    /// Inject at most N faults in one run
+    #[arg(long, value_name = "N", default_value_t = MAX_FAULTS as u8, value_parser = clap::value_parser!(u8).range(1..=32))]
+    max_faults: u8,
+    /// Fix a parameter, such as lease=30s or work=1s..2s; repeatable
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Run N trials, over all shards together [default: enough for every single fault]
+    #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
+    seeds: Option<u64>,
+    /// Search for this long, such as 60s or 10min, then shrink the findings
+    #[arg(long = "for", value_name = "DURATION", conflicts_with = "seeds", value_parser = values::ttl)]
+    for_ns: Option<i64>,
+    /// Run only the Kth of N parts, counted from 1; `merge` joins their --json files
+    #[arg(long, value_name = "K/N")]
+    shard: Option<Shard>,
+    /// Continue from the --json file, if it exists
+    #[arg(long, requires = "json")]
+    resume: bool,
+    #[command(flatten)]
+    outputs: OutputArguments,
+}
+
+fn one_of<T: Copy + Send + Sync>(
+    all: &'static [T],
+    name: fn(T) -> &'static str,
+) -> impl TypedValueParser<Value = T> {
+    let named =
+        move |text: String| *all.iter().find(|it| name(**it) == text).expect("clap has checked the name");
+    PossibleValuesParser::new(all.iter().map(|it| name(*it))).map(named)
+}
+
+pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    let hunt = prepare(arguments, screen)?;
+    let outputs = Outputs::open(&arguments.outputs)?;
+    let timed = arguments.for_ns.map(|ns| Budget::Milliseconds(ns.unsigned_abs().div_ceil(1_000_000)));
+    let budget = timed.or(arguments.seeds.map(Budget::Trials)).unwrap_or_else(|| hunt.default_budget());
+    let shard = arguments.shard.unwrap_or(Shard::WHOLE);
+    let mut report = if arguments.resume {
+        let path = outputs.checkpoint_file().context("--resume needs a regular file for --json")?;
+        resumed(&hunt, path, budget, shard).with_context(|| path.display().to_string())?
+    } else {
+        hunt.start(budget, shard)
+    };
+    if report.coverage.runs > 0 {
+        screen.note(&format!("resuming after {} trials", report.coverage.trials));
+    }
+
+    interrupt::listen()?;
+    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    let (mut progress, mut stored) = (Progress::new(screen), Instant::now());
+    hunt.run(&mut report, &options, &mut |report| {
+        progress.show(report, screen);
+        if stored.elapsed() >= CHECKPOINT {
+            outputs.checkpoint(report, screen);
+            stored = Instant::now();
+        }
+    })?;
+    drop(progress);
+    let exit = outputs.write(&report, screen);
+    if !report.complete {
+        screen.note(match outputs.checkpoint_file() {
+            Some(_) => "interrupted: run the same command with --resume to continue",
+            None => "interrupted: only a hunt with --json FILE can be resumed",
+        });
+    }
+    Ok(exit.code())
+}
+
+fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
+    let scenario = match &arguments.scenario {
+        Some(name) => scenario::load(name, &arguments.set, screen)?,
+        None => scenario::with_overrides(hunt::defaults(), &arguments.set)?,
+    };
+    let mut request = Request::default();
+    request.lock = arguments.lock.clone();
+    request.fence = arguments.fence.clone();
+    request.workload = arguments.workload.clone();
+    request.property = arguments.property;
+    request.faults = arguments.faults.clone();
+    request.allow = arguments.allow.clone();
+    request.max_faults = arguments.max_faults.into();
+    Ok(Hunt::new(&scenario, &request)?)
+}
+
+/// Continues a stored report. Without one the hunt starts, so that a scheduler can always pass `--resume`.
+fn resumed(hunt: &Hunt, path: &Path, budget: Budget, shard: Shard) -> anyhow::Result<Report> {
+    match std::fs::read_to_string(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(hunt.start(budget, shard)),
+        text => Ok(hunt.resume(Report::parse(&text?)?, budget, shard)?),
+    }
+}

@@ -1,0 +1,44 @@
+//! The progress of a hunt, which may be limited by time instead of runs: a bar on a terminal, lines otherwise.
+
+use std::time::{Duration, Instant};
+
+use fencepost_reports::numbers::grouped;
+use fencepost_scenarios::hunt::{Budget, Report};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+
+use crate::cli::screen::Screen;
+
+/// The interval between progress lines when there is no bar.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+
+pub(super) struct Progress {
+    bar: ProgressBar,
+    reported: Instant,
+}
+
+impl Progress {
+    pub(super) fn new(screen: &Screen) -> Progress {
+        let bar = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(100) };
+        let style = ProgressStyle::with_template("hunt {wide_bar} {msg}").expect("the template is valid");
+        Progress {
+            bar: bar.with_style(style).with_finish(ProgressFinish::AndClear),
+            reported: Instant::now(),
+        }
+    }
+
+    pub(super) fn show(&mut self, report: &Report, screen: &Screen) {
+        let percent = match report.budget {
+            Budget::Trials(runs) => report.next_trial.unwrap_or(runs) * 100 / runs,
+            Budget::Milliseconds(ms) => (self.bar.elapsed().as_millis() as u64 * 100 / ms).min(100),
+            _ => 0,
+        };
+        let message =
+            format!("{percent} %, {} runs, {} found", grouped(report.coverage.runs), report.findings.len());
+        if self.bar.is_hidden() && self.reported.elapsed() >= HEARTBEAT {
+            screen.note(&format!("hunt: {message}"));
+            self.reported = Instant::now();
+        }
+        self.bar.set_position(percent);
+        self.bar.set_message(message);
+    }
+}

@@ -153,8 +153,8 @@ struct Scale {
 
 const JOBS: Scale =
     Scale { parameter: "jobs", values: [1_000, 10_000], limit: 15.0, fixed: &["work=1ms", "retry=1ms"] };
-/// Twice the clients wait twice as long, so four times the time is inherent where they poll or time out.
-const CLIENTS: Scale = Scale { parameter: "clients", values: [75, 150], limit: 6.0, fixed: &[] };
+/// Twice the clients do twice the jobs, in a queue that is twice as long.
+const CLIENTS: Scale = Scale { parameter: "clients", values: [75, 150], limit: 4.0, fixed: &[] };
 
 const SCALED: &[(&str, &str, Scale)] = &[
     ("redis", "ledger", JOBS),

@@ -49,6 +49,8 @@ fn interrupted(arguments: &[&str], words: &str, signals: &[&str]) -> Ran {
         assert!(child.try_wait().unwrap().is_none(), "it ended by itself: {}", text(&stderr));
         std::thread::sleep(Duration::from_millis(20));
     }
+    // Let the next run begin.
+    std::thread::sleep(Duration::from_millis(100));
     for signal in signals {
         send(signal, &child);
     }

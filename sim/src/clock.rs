@@ -3,6 +3,7 @@
 //! The wall clock has an offset, drifts, and can be stepped in either direction. The monotonic clock drifts
 //! but is never stepped. All arithmetic uses integers.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 /// The reading of an accurate wall clock at true time 0: 2026-01-01T00:00:00Z, in nanoseconds since the Unix
@@ -10,6 +11,13 @@ use std::time::Duration;
 pub const EPOCH_NS: i64 = 1_767_225_600_000_000_000;
 
 const BILLION: i128 = 1_000_000_000;
+
+/// The clocks of a host, shared with the handles of its processes because they read them constantly.
+#[derive(Debug)]
+pub(crate) struct Clocks {
+    pub(crate) wall: Cell<Clock>,
+    pub(crate) monotonic: Cell<Clock>,
+}
 
 /// The current linear segment of a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +37,7 @@ impl Clock {
     }
 
     /// Returns the reading at `true_ns`, which must not precede the current segment.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn read(&self, true_ns: u64) -> i64 {
         assert!(true_ns >= self.true_ns, "time precedes the current clock segment");
         let elapsed = true_ns - self.true_ns;
@@ -40,6 +48,7 @@ impl Clock {
     }
 
     /// Kept out of line, because the wide division is bulky.
+    #[cold]
     #[inline(never)]
     fn read_drifting(&self, elapsed: u64) -> i64 {
         let gained = (i128::from(elapsed) * i128::from(self.gain_ppb)).div_euclid(BILLION);
@@ -62,7 +71,7 @@ impl Clock {
     }
 
     /// Returns the earliest true time from `now_ns` on at which the clock reads at least `local_ns`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn when(&self, local_ns: i64, now_ns: u64) -> u64 {
         match local_ns.checked_sub(self.local_ns) {
             Some(missing) if self.gain_ppb == 0 => self.true_ns.saturating_add_signed(missing).max(now_ns),
@@ -88,12 +97,13 @@ impl Clock {
 }
 
 /// Converts a duration to nanoseconds, saturating at `u64::MAX`.
-#[inline]
+#[inline(always)]
 pub(crate) fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+    duration.as_secs().saturating_mul(1_000_000_000).saturating_add(duration.subsec_nanos().into())
 }
 
 /// Converts to a clock reading, saturating. Readings are signed because a step can take them below 0.
+#[inline(always)]
 pub(crate) fn signed(ns: u64) -> i64 {
     i64::try_from(ns).unwrap_or(i64::MAX)
 }

@@ -115,12 +115,13 @@ impl Core {
     }
 
     /// Identifies the task or sub-future that is polling with `context`.
+    #[inline(always)]
     pub(crate) fn caller<'a>(&self, context: &Context<'a>) -> Caller<'a> {
         Caller::new(context.waker(), self.agenda.engine.task_of(context.waker()))
     }
 
     /// Wakes `waiter`. No subsystem may be borrowed, because a waker can run arbitrary code.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn wake(&self, waiter: Waiter) {
         match waiter {
             Waiter::Task(task) => self.agenda.engine.wake(task),
@@ -162,6 +163,12 @@ impl Core {
             }
             Event::Fault(event) => self.fault(event),
         }
+    }
+
+    /// Returns `false` if passing `point` cannot trigger a fault.
+    #[inline(always)]
+    pub(crate) fn awaits_point(&self, point: &str) -> bool {
+        self.nemesis.borrow().may_await(point)
     }
 
     /// Returns a hash of all events fired so far.

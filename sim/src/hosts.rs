@@ -7,7 +7,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use crate::clock::{Clock, EPOCH_NS};
+use crate::clock::{Clock, Clocks, EPOCH_NS};
 use crate::engine::TaskId;
 use crate::ids::{HostId, NodeId};
 use crate::rng::{RngDomain, RngStream, SeedSource};
@@ -23,8 +23,7 @@ pub(crate) struct Hosts {
 struct Host {
     /// Number of active power outages.
     outages: u32,
-    wall: Clock,
-    monotonic: Clock,
+    clocks: Rc<Clocks>,
     /// Fault-free drift of the clocks.
     drift: Gain,
     /// Extra gain from each active fault, with the fault's schedule index.
@@ -111,8 +110,10 @@ impl Hosts {
     pub(crate) fn add_host(&mut self) -> HostId {
         self.hosts.push(Host {
             outages: 0,
-            wall: Clock::starting_at(0, EPOCH_NS),
-            monotonic: Clock::starting_at(0, 0),
+            clocks: Rc::new(Clocks {
+                wall: Cell::new(Clock::starting_at(0, EPOCH_NS)),
+                monotonic: Cell::new(Clock::starting_at(0, 0)),
+            }),
             drift: Gain::default(),
             gains: Vec::new(),
         });
@@ -251,7 +252,7 @@ impl Hosts {
         if state.outages > 0 {
             return false;
         }
-        state.monotonic = Clock::starting_at(now_ns, 0);
+        state.clocks.monotonic.set(Clock::starting_at(now_ns, 0));
         self.set_rates(now_ns, host);
         true
     }
@@ -335,24 +336,20 @@ impl Process {
 
 /// Clocks.
 impl Hosts {
-    pub(crate) fn wall(&self, host: HostId) -> &Clock {
-        &self.hosts[host.index()].wall
-    }
-
-    pub(crate) fn monotonic(&self, host: HostId) -> &Clock {
-        &self.hosts[host.index()].monotonic
+    pub(crate) fn clocks(&self, node: NodeId) -> &Rc<Clocks> {
+        &self.hosts[self.host_of(node).index()].clocks
     }
 
     /// Sets the initial wall clock offset and the drift of both clocks.
     pub(crate) fn set_clocks(&mut self, host: HostId, offset_ns: i64, drift: Gain) {
         let state = &mut self.hosts[host.index()];
-        state.wall = Clock::starting_at(0, EPOCH_NS.saturating_add(offset_ns));
+        state.clocks.wall.set(Clock::starting_at(0, EPOCH_NS.saturating_add(offset_ns)));
         state.drift = drift;
         self.set_rates(0, host);
     }
 
     pub(crate) fn step_wall(&mut self, now_ns: u64, host: HostId, by_ns: i64) {
-        self.hosts[host.index()].wall.step(now_ns, by_ns);
+        adjust(&self.hosts[host.index()].clocks.wall, |clock| clock.step(now_ns, by_ns));
     }
 
     /// Replaces the gain that `fault` contributes to a host's clocks. Returns the total gain.
@@ -370,10 +367,16 @@ impl Hosts {
             monotonic_ppm: sum.monotonic_ppm.saturating_add(gain.monotonic_ppm),
         });
         let gain = Gain { wall_ppm: clamp_gain(sum.wall_ppm), monotonic_ppm: clamp_gain(sum.monotonic_ppm) };
-        state.wall.set_rate(now_ns, gain.wall_ppm);
-        state.monotonic.set_rate(now_ns, gain.monotonic_ppm);
+        adjust(&state.clocks.wall, |clock| clock.set_rate(now_ns, gain.wall_ppm));
+        adjust(&state.clocks.monotonic, |clock| clock.set_rate(now_ns, gain.monotonic_ppm));
         gain
     }
+}
+
+fn adjust(cell: &Cell<Clock>, change: impl FnOnce(&mut Clock)) {
+    let mut clock = cell.get();
+    change(&mut clock);
+    cell.set(clock);
 }
 
 /// Clamps a gain to the supported range. Overlapping faults could otherwise stop or reverse a clock.

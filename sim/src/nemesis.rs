@@ -28,6 +28,8 @@ pub(crate) struct Nemesis {
     occurrences: Vec<(&'static str, i64)>,
     /// Number of faults in [`Phase::AwaitingMessage`].
     pending_holds: u32,
+    /// A filter over the points that faults name: bit `n` stands for names of `n` bytes, modulo 64.
+    points: u64,
 }
 
 struct State {
@@ -90,11 +92,17 @@ impl Nemesis {
             roles: Roles::default(),
             occurrences: Vec::new(),
             pending_holds: 0,
+            points: 0,
         }
     }
 
     /// Appends faults to the schedule. They must be [bound](Nemesis::bind) before the world runs.
     pub(crate) fn load(&mut self, faults: &[Fault]) {
+        for fault in faults {
+            if let Trigger::Point { name, .. } = &fault.when {
+                self.points |= 1 << (name.len() % 64);
+            }
+        }
         self.faults.extend(faults.iter().map(|fault| State {
             fault: Rc::new(fault.clone()),
             named: None,
@@ -197,6 +205,12 @@ impl Nemesis {
         });
         self.occurrences[position].1 += 1;
         self.occurrences[position].1
+    }
+
+    /// Returns `false` if no fault names `point`. Servers pass a point for every request, so this must be cheap.
+    #[inline(always)]
+    pub(crate) fn may_await(&self, point: &str) -> bool {
+        self.points & (1 << (point.len() % 64)) != 0
     }
 
     /// Records that `node` passed `point`. Returns `true` if this queued the `Begin` event of a fault.

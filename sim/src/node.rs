@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-use crate::clock::{nanos, signed};
+use crate::clock::{Clocks, nanos, signed};
 use crate::core::Core;
 use crate::engine::Activity;
 use crate::hosts::ProcessStatus;
@@ -44,6 +44,7 @@ pub struct Node {
     pub(crate) id: NodeId,
     pub(crate) incarnation: u32,
     status: Rc<ProcessStatus>,
+    clocks: Rc<Clocks>,
 }
 
 impl fmt::Debug for Node {
@@ -59,7 +60,9 @@ pub struct Elapsed;
 /// Identity.
 impl Node {
     pub(crate) fn new(core: &Rc<Core>, id: NodeId, incarnation: u32) -> Self {
-        Node { core: core.clone(), id, incarnation, status: core.hosts.borrow().status(id).clone() }
+        let hosts = core.hosts.borrow();
+        let (status, clocks) = (hosts.status(id).clone(), hosts.clocks(id).clone());
+        Node { core: core.clone(), id, incarnation, status, clocks }
     }
 
     /// Returns this node's ID.
@@ -89,10 +92,9 @@ impl Node {
 /// Local time.
 impl Node {
     /// Reads the host's wall clock, in nanoseconds since the Unix epoch.
-    #[inline]
+    #[inline(always)]
     pub fn wall_ns(&self) -> i64 {
-        let hosts = self.core.hosts.borrow();
-        hosts.wall(hosts.host_of(self.id)).read(self.core.agenda.now_ns())
+        self.clocks.wall.get().read(self.core.agenda.now_ns())
     }
 
     /// Reads the host's wall clock, in whole milliseconds since the Unix epoch.
@@ -101,14 +103,14 @@ impl Node {
     }
 
     /// Reads the host's monotonic clock, in nanoseconds since the host last booted.
-    #[inline]
+    #[inline(always)]
     pub fn monotonic_ns(&self) -> u64 {
-        let hosts = self.core.hosts.borrow();
-        let reading = hosts.monotonic(hosts.host_of(self.id)).read(self.core.agenda.now_ns());
+        let reading = self.clocks.monotonic.get().read(self.core.agenda.now_ns());
         u64::try_from(reading).expect("a monotonic clock starts at 0 and never goes back")
     }
 
     /// Returns the monotonic reading `duration` from now, in nanoseconds.
+    #[inline(always)]
     pub(crate) fn monotonic_deadline(&self, duration: Duration) -> i64 {
         signed(self.monotonic_ns().saturating_add(nanos(duration)))
     }
@@ -169,7 +171,7 @@ impl Node {
 
     /// Passes a named point that takes no time. Yields only if this triggers a fault.
     pub async fn point(&self, point: &'static str) {
-        if self.pass(point) {
+        if self.core.awaits_point(point) && self.pass(point) {
             Timer::running(&self.core, self.id, 0).await;
         }
     }

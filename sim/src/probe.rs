@@ -36,14 +36,14 @@ impl Probe {
     /// Reads a node's wall clock, in nanoseconds since the Unix epoch.
     pub fn wall_ns(&self, node: NodeId) -> i64 {
         let hosts = self.core.hosts.borrow();
-        hosts.wall(hosts.host_of(node)).read(self.now_ns())
+        hosts.clocks(node).wall.get().read(self.now_ns())
     }
 
     /// Converts a past or future reading of a node's monotonic clock to true time, assuming the clock's
     /// current rate.
     pub fn true_ns_of_monotonic(&self, node: NodeId, monotonic_ns: u64) -> u64 {
         let hosts = self.core.hosts.borrow();
-        hosts.monotonic(hosts.host_of(node)).time_of(signed(monotonic_ns))
+        hosts.clocks(node).monotonic.get().time_of(signed(monotonic_ns))
     }
 
     /// Returns the ID of the named node, or `None` if there is no such node.

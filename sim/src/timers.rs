@@ -141,6 +141,7 @@ impl Timers {
         entry
     }
 
+    #[inline(always)]
     fn disarm(&mut self, index: u32, state: State) {
         let slot = &mut self.slots[index as usize];
         self.pending.remove(usize::from(slot.is_pending()));
@@ -158,35 +159,37 @@ impl Timers {
             trailing.pop();
             return slot;
         }
-        self.clean.pop().unwrap_or_else(|| {
-            self.slots.push(Slot {
-                generation: 0,
-                entry_at: None,
-                basis: Basis::True,
-                activity,
-                target: 0,
-                state: State::Free,
-                waiter: None,
-            });
-            self.slots.len() as u32 - 1
-        })
+        self.clean.pop().unwrap_or_else(|| self.add_slot(activity))
     }
 
-    pub(crate) fn basis(&self, slot: u32) -> Basis {
-        self.slots[slot as usize].basis
+    #[cold]
+    fn add_slot(&mut self, activity: Activity) -> u32 {
+        self.slots.push(Slot {
+            generation: 0,
+            entry_at: None,
+            basis: Basis::True,
+            activity,
+            target: 0,
+            state: State::Free,
+            waiter: None,
+        });
+        self.slots.len() as u32 - 1
     }
 
     /// Resets a timer's deadline. Returns a new entry to queue if one is needed.
+    #[inline(always)]
     pub(crate) fn set(&mut self, slot: u32, target: i64, at_ns: u64, sequence: Sequence) -> Option<Entry> {
         self.slots[slot as usize].target = target;
         self.arm(slot, at_ns, sequence)
     }
 
     /// Disarms the timer until it is set again.
+    #[inline(always)]
     pub(crate) fn stop(&mut self, slot: u32) {
         self.disarm(slot, State::Idle);
     }
 
+    #[inline(always)]
     pub(crate) fn free(&mut self, index: u32) {
         self.disarm(index, State::Free);
         let slot = &mut self.slots[index as usize];
@@ -197,12 +200,13 @@ impl Timers {
         }
     }
 
+    #[inline(always)]
     pub(crate) fn poll(&mut self, slot: u32, caller: Caller<'_>) -> Poll<()> {
         let slot = &mut self.slots[slot as usize];
         if slot.state == State::Due {
             return Poll::Ready(());
         }
-        slot.waiter = Some(caller.waiter());
+        caller.register(&mut slot.waiter);
         Poll::Pending
     }
 

@@ -27,6 +27,22 @@ impl<'a> Caller<'a> {
         Caller { waker, task }
     }
 
+    /// Stores this caller as the waiter in `slot`.
+    #[inline(always)]
+    pub(crate) fn register(self, slot: &mut Option<Waiter>) {
+        match (self.task, &*slot) {
+            (Some(task), None | Some(Waiter::Task(_))) => *slot = Some(Waiter::Task(task)),
+            _ => self.register_with_waker(slot),
+        }
+    }
+
+    /// Kept out of line, because cloning or dropping a waker is an indirect call.
+    #[cold]
+    #[inline(never)]
+    fn register_with_waker(self, slot: &mut Option<Waiter>) {
+        *slot = Some(self.waiter());
+    }
+
     pub(crate) fn waiter(self) -> Waiter {
         self.task.map_or_else(|| Waiter::Other(self.waker.clone()), Waiter::Task)
     }

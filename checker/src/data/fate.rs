@@ -58,7 +58,8 @@ impl Fate {
 /// The state of all debits, in order of first appearance.
 #[derive(Debug, Default)]
 pub(super) struct Fates {
-    all: Vec<Fate>,
+    #[allow(clippy::vec_box, reason = "growing a long vector of large items briefly triples its memory")]
+    all: Vec<Box<Fate>>,
     by_id: FxHashMap<DebitId, usize>,
     last_of_invoice: FxHashMap<(ResourceId, JobId), usize>,
 }
@@ -72,7 +73,7 @@ impl Fates {
         let fate = self.all.len();
         let previous = self.last_of_invoice.insert((resource, debit.invoice), fate);
         self.by_id.insert(debit.id, fate);
-        self.all.push(Fate {
+        self.all.push(Box::new(Fate {
             debit,
             resource,
             previous,
@@ -87,7 +88,7 @@ impl Fates {
             act: None,
             wiped: None,
             doubled: None,
-        });
+        }));
         fate
     }
 
@@ -96,33 +97,33 @@ impl Fates {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Fate> {
-        self.all.iter()
+        self.all.iter().map(Box::as_ref)
     }
 
     pub(super) fn find(&self, debit: DebitId) -> Option<&Fate> {
-        self.by_id.get(&debit).map(|&fate| &self.all[fate])
+        self.by_id.get(&debit).map(|&fate| &self[fate])
     }
 
     pub(super) fn find_mut(&mut self, debit: DebitId) -> Option<&mut Fate> {
-        self.by_id.get(&debit).map(|&fate| &mut self.all[fate])
+        self.by_id.get(&debit).map(|&fate| &mut *self.all[fate])
     }
 
     /// Returns `true` if the debit is the most recently seen for its invoice.
     pub(super) fn is_last_of_invoice(&self, fate: usize) -> bool {
-        let Fate { resource, debit, .. } = &self.all[fate];
+        let Fate { resource, debit, .. } = &self[fate];
         self.last_of_invoice.get(&(*resource, debit.invoice)) == Some(&fate)
     }
 
     /// Returns this debit and all others for the same invoice, newest first.
     pub(super) fn same_invoice(&self, fate: usize) -> impl Iterator<Item = &Fate> {
-        let Fate { resource, debit, .. } = &self.all[fate];
+        let Fate { resource, debit, .. } = &self[fate];
         self.of_invoice(*resource, debit.invoice)
     }
 
     /// Returns all debits for `invoice`, newest first.
     pub(super) fn of_invoice(&self, resource: ResourceId, invoice: JobId) -> impl Iterator<Item = &Fate> {
         let last = self.last_of_invoice.get(&(resource, invoice)).copied();
-        std::iter::successors(last, |&fate| self.all[fate].previous).map(|fate| &self.all[fate])
+        std::iter::successors(last, |&fate| self.all[fate].previous).map(|fate| &self[fate])
     }
 
     /// Sums the amounts of `debits`. Unknown debits count as zero.

@@ -335,7 +335,8 @@ impl Grant {
 /// The table of open and recently closed grants.
 #[derive(Debug, Default)]
 pub(crate) struct Grants {
-    slots: Vec<Grant>,
+    #[allow(clippy::vec_box, reason = "growing a long vector of large items briefly triples its memory")]
+    slots: Vec<Box<Grant>>,
     free: Vec<Slot>,
     by_hold: FxHashMap<Hold, Slot>,
     /// Closed grants, oldest first. Some may be in use again.
@@ -351,12 +352,12 @@ impl Grants {
         let grant = Grant { hold, first_seen: at, ..Grant::default() };
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.slots[slot.0 as usize] = grant;
+                *self.slots[slot.0 as usize] = grant;
                 slot
             }
             None => {
                 let slot = Slot(u32::try_from(self.slots.len()).unwrap_or(u32::MAX));
-                self.slots.push(grant);
+                self.slots.push(Box::new(grant));
                 slot
             }
         };
@@ -394,7 +395,7 @@ impl Grants {
 
     /// Iterates over all slots, including those of evicted grants.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Grant> {
-        self.slots.iter_mut()
+        self.slots.iter_mut().map(Box::as_mut)
     }
 
     /// Returns the peak number of grants retained.

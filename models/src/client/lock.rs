@@ -122,12 +122,16 @@ impl RequestContext {
     ///
     /// # Errors
     /// Fails if the connection cannot be established, breaks or times out.
-    pub async fn call<T, In>(&self, server: &Rpc<Traced<T>, In>, request: T) -> Result<Replied<In>, NoReply>
+    pub fn call<T, In>(
+        &self,
+        server: &Rpc<Traced<T>, In>,
+        request: T,
+    ) -> impl Future<Output = Result<Replied<In>, NoReply>>
     where
         T: Send + 'static,
         In: Message,
     {
-        server.call(self.header().before(request)).await
+        server.call(self.header().before(request))
     }
 
     /// Returns the tracing header for this operation's requests.

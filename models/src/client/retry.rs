@@ -114,9 +114,9 @@ impl Attempts {
         if self.budget.record_no_response() { Err(self.error) } else { Ok(()) }
     }
 
-    async fn random_delay(&mut self) {
-        let delay = self.budget.node.draw_duration(self.delay.clone());
-        self.budget.node.sleep(self.budget.backoff(delay)).await;
+    fn random_delay(&mut self) -> impl Future<Output = ()> + use<> {
         self.number += 1;
+        let delay = self.budget.node.draw_duration(self.delay.clone());
+        self.budget.node.sleep(self.budget.backoff(delay))
     }
 }

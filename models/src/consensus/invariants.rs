@@ -172,6 +172,7 @@ impl InvariantChecker {
 
 impl InvariantChecker {
     /// Updates the copy of a member's log, which changed at index `from` and after.
+    #[inline(never)]
     fn copy_log<C>(&mut self, me: MemberId, from: u64, log: &Log<C>) {
         let start = log.start();
         let kept = (from.max(start.index + 1) - 1) as usize;
@@ -197,6 +198,7 @@ impl InvariantChecker {
         }
     }
 
+    #[inline(never)]
     fn check_vote(&mut self, me: MemberId, vote: HardState, last: LogPosition) {
         let Some(candidate) = vote.voted_for else { return };
         if candidate == me {
@@ -210,6 +212,7 @@ impl InvariantChecker {
         }
     }
 
+    #[inline(never)]
     fn check_leader(&mut self, me: MemberId, term: u64, first_index: u64) {
         if let Some(before) = self.leaders.insert(term, me) {
             // A leader that repeats a forgotten term reuses that term's log positions.
@@ -227,6 +230,7 @@ impl InvariantChecker {
         }
     }
 
+    #[inline(never)]
     fn check_committed(&mut self, me: MemberId, commit_index: u64, term: u64) {
         let from = std::mem::replace(&mut self.members[me.index()].commit_index, commit_index);
         let is_new_commit = commit_index > self.committed.len() as u64;

@@ -114,8 +114,9 @@ impl RunError {
     }
 }
 
-/// The approximate number of runs between merges, which bounds memory use.
-const BATCH: usize = 16_384;
+/// The approximate number of runs per thread between merges. Unmerged results fragment the heap, which slows the runs
+/// down, whereas each merge leaves the threads idle for about one run.
+const BATCH: usize = 128;
 
 /// Runs every selected row and seed, calling `progress` after each run.
 ///
@@ -131,7 +132,7 @@ pub fn run_scenario(
     let mut rows: Vec<RowResult> =
         selection.rows.iter().map(|(row, _)| RowResult::empty(scenario, *row)).collect();
     let mut interrupted = false;
-    for batch in batches(selection) {
+    for batch in batches(selection, BATCH * threads) {
         let mut order: Vec<usize> = (0..batch.len()).collect();
         if let Some(seed) = options.shuffle {
             RngStream::new(seed, RngDomain::Schedule, 0).shuffle(&mut order);
@@ -176,12 +177,12 @@ pub fn run_scenario(
 type RunId = (usize, u64);
 
 /// Yields the runs in seed-major order, in batches that never split a seed.
-fn batches(selection: &Selection) -> impl Iterator<Item = Vec<RunId>> {
+fn batches(selection: &Selection, size: usize) -> impl Iterator<Item = Vec<RunId>> {
     let longest = selection.rows.iter().map(|(_, seeds)| *seeds).max().unwrap_or(0);
     let mut numbers = 0..longest;
     std::iter::from_fn(move || {
         let mut batch = Vec::new();
-        while batch.len() < BATCH {
+        while batch.len() < size {
             let Some(number) = numbers.next() else { break };
             let rows = selection.rows.iter().enumerate().filter(|(_, (_, seeds))| number < *seeds);
             batch.extend(rows.map(|(row, _)| (row, selection.first_seed + number)));
@@ -260,8 +261,12 @@ pub(crate) fn judge_until(
     digest: Digest,
     stop: Option<&AtomicBool>,
 ) -> Result<Option<SeedResult>, Contradiction> {
-    let analysis = analyse(&output.header, entries_until(output, stop))?;
-    Ok((!is_set(stop)).then(|| summarise(config, output, analysis, digest)))
+    let mut checker = Checker::new(&output.header);
+    entries_until(output, stop).for_each(|entry| checker.push(entry));
+    if is_set(stop) {
+        return Ok(None);
+    }
+    Ok(Some(summarise(config, output, checker.finish()?, digest)))
 }
 
 fn entries_until<'a>(output: &'a RunOutput, stop: Option<&AtomicBool>) -> impl Iterator<Item = &'a Entry> {
@@ -354,7 +359,7 @@ mod tests {
     #[test]
     fn the_first_seed_of_all_rows_comes_before_the_second_of_any() {
         let (_, selection) = three_rows();
-        let batches: Vec<Vec<RunId>> = batches(&selection).collect();
+        let batches: Vec<Vec<RunId>> = batches(&selection, 16_384).collect();
         let expected =
             [(0, 0), (1, 0), (2, 0), (0, 1), (1, 1), (2, 1), (0, 2), (2, 2), (0, 3), (2, 3), (0, 4), (2, 4)];
         assert_eq!(batches, [expected]);
@@ -364,7 +369,7 @@ mod tests {
     fn batches_are_lazy_and_end_between_seeds() {
         let (_, mut selection) = three_rows();
         selection.rows.iter_mut().for_each(|(_, seeds)| *seeds = 1 << 53);
-        let first: Vec<Vec<RunId>> = batches(&selection).take(2).collect();
+        let first: Vec<Vec<RunId>> = batches(&selection, 16_384).take(2).collect();
         assert_eq!(first[0].last(), Some(&(2, 5461)));
         assert_eq!(first[1].first(), Some(&(0, 5462)));
     }
@@ -372,7 +377,7 @@ mod tests {
     #[test]
     fn runs_after_the_last_complete_seed_are_discarded() {
         let (_, selection) = three_rows();
-        let batch = batches(&selection).next().unwrap();
+        let batch = batches(&selection, 16_384).next().unwrap();
         let complete = |finished: &[usize]| complete_prefix(&batch, finished.iter().copied());
         assert_eq!(complete(&[]), 0);
         assert_eq!(complete(&[0, 1]), 0);

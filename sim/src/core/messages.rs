@@ -20,6 +20,11 @@ impl Core {
         if !self.nemesis.borrow().has_pending_hold() || !is_accepted() {
             return info;
         }
+        self.hold((from, to), info)
+    }
+
+    #[cold]
+    fn hold(&self, (from, to): (NodeId, NodeId), info: MessageInfo) -> MessageInfo {
         let operation = info.operation;
         let held = self.nemesis(|nemesis, _| nemesis.take_hold(from, to, operation));
         if held.is_some() {

@@ -1,6 +1,7 @@
 //! Translation of timer deadlines from host clocks to true time.
 
 use super::Core;
+use crate::clock::Clock;
 use crate::engine::Activity;
 use crate::event;
 use crate::hosts::Hosts;
@@ -10,6 +11,7 @@ use crate::trace::Trace;
 use crate::waiting::Waiter;
 
 impl Core {
+    #[inline(always)]
     pub(crate) fn timers<R>(&self, act: impl FnOnce(&mut Timers) -> R) -> R {
         act(&mut self.timers.borrow_mut())
     }
@@ -18,6 +20,13 @@ impl Core {
     pub(crate) fn begin_timer(&self, basis: Basis, activity: Activity, target: i64) -> u32 {
         let at_ns = self.due_ns(basis, target);
         self.begin(basis, activity, target, Due::At { ns: at_ns, sequence: self.agenda.reserve() })
+    }
+
+    /// Starts a timer like [`begin_timer`](Self::begin_timer), for a caller that has the monotonic clock at hand.
+    #[inline(always)]
+    pub(crate) fn begin_sleep(&self, node: NodeId, clock: Clock, activity: Activity, target: i64) -> u32 {
+        let due = Due::At { ns: clock.when(target, self.agenda.now_ns()), sequence: self.agenda.reserve() };
+        self.begin(Basis::Monotonic(node), activity, target, due)
     }
 
     /// Starts a timer that fires after the process has run for `ns`. Returns its slot.
@@ -32,15 +41,17 @@ impl Core {
 
     #[inline(always)]
     fn begin(&self, basis: Basis, activity: Activity, target: i64, due: Due) -> u32 {
-        let (slot, entry) = self.timers(|timers| timers.begin(basis, activity, target, due));
+        let (slot, entry) = self.timers.borrow_mut().begin(basis, activity, target, due);
         self.put(entry);
         slot
     }
 
-    /// Resets a timer to fire when its clock reads `target`.
-    pub(crate) fn set_timer(&self, slot: u32, target: i64) {
-        let at_ns = self.due_ns(self.timers(|timers| timers.basis(slot)), target);
-        self.put(self.timers(|timers| timers.set(slot, target, at_ns, self.agenda.reserve())));
+    /// Resets a timer to fire when its `clock` reads `target`.
+    #[inline(always)]
+    pub(crate) fn set_timer(&self, slot: u32, clock: Clock, target: i64) {
+        let at_ns = clock.when(target, self.agenda.now_ns());
+        let entry = self.timers.borrow_mut().set(slot, target, at_ns, self.agenda.reserve());
+        self.put(entry);
     }
 
     #[inline(always)]
@@ -58,14 +69,17 @@ impl Core {
 
     #[inline(always)]
     pub(super) fn fire_timer(&self, event: event::Timer) {
-        match self.timers(|timers| timers.fire(self.agenda.now_ns(), event)) {
+        let outcome = self.timers.borrow_mut().fire(self.agenda.now_ns(), event);
+        match outcome {
             Outcome::Stale => {}
             Outcome::Rescheduled(entry) => self.put([entry]),
             Outcome::Due(waiter, basis) => {
                 if let (true, Some(node)) = (self.agenda.is_traced(), basis.node()) {
                     self.emit_trace(&Trace::Timer { node });
                 }
-                waiter.into_iter().for_each(|waiter| self.wake(waiter));
+                if let Some(waiter) = waiter {
+                    self.wake(waiter);
+                }
             }
         }
     }
@@ -97,7 +111,7 @@ impl Core {
 fn due_ns(hosts: &Hosts, now_ns: u64, basis: Basis, target: i64) -> u64 {
     match basis {
         Basis::True | Basis::Running(_) => u64::try_from(target).unwrap_or(0).max(now_ns),
-        Basis::Monotonic(node) => hosts.monotonic(hosts.host_of(node)).when(target, now_ns),
-        Basis::Wall(node) => hosts.wall(hosts.host_of(node)).when(target, now_ns),
+        Basis::Monotonic(node) => hosts.clocks(node).monotonic.get().when(target, now_ns),
+        Basis::Wall(node) => hosts.clocks(node).wall.get().when(target, now_ns),
     }
 }

@@ -15,7 +15,7 @@ use super::RunEnd;
 const STEPS_PER_INSTANT_MAX: u64 = 10_000_000;
 
 /// Maximum length of the sorted list, which bounds the cost of an insertion.
-const FRONT_MAX: usize = 48;
+const FRONT_MAX: usize = 32;
 
 /// A sequence number that orders simultaneous events. It can be reserved before the event's time is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,7 +163,7 @@ impl<E: Copy> Events<E> {
             self.spill();
         }
         if self.heap.peek().is_some_and(|first| first.key < event.key) {
-            return self.heap.push(event);
+            return self.put_late(event);
         }
         let mut position = self.front.len();
         self.front.push(event);
@@ -173,6 +173,11 @@ impl<E: Copy> Events<E> {
             position -= 1;
         }
         front[position] = event;
+    }
+
+    #[inline(never)]
+    fn put_late(&mut self, event: Scheduled<E>) {
+        self.heap.push(event);
     }
 
     /// Moves the later half of the list to the heap.
@@ -189,9 +194,11 @@ impl<E: Copy> Events<E> {
         self.front.pop_if(|next| next.at_ns() <= until_ns)
     }
 
+    /// Fills half of the empty list from the heap.
     #[inline(never)]
     fn refill(&mut self) {
-        self.front.extend(self.heap.pop());
+        self.front.extend(std::iter::from_fn(|| self.heap.pop()).take(FRONT_MAX / 2));
+        self.front.reverse();
     }
 }
 

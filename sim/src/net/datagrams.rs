@@ -12,6 +12,7 @@ use std::task::Poll;
 use super::links::LinkId;
 use super::{Delivered, Event, MessageInfo, NEVER, NO_INDEX, Network};
 use crate::agenda::Agenda;
+use crate::engine::Activity;
 use crate::ids::NodeId;
 use crate::trace::{PacketStep, Trace};
 use crate::waiting::{Caller, Waiter};
@@ -66,6 +67,7 @@ struct Datagram {
 }
 
 impl Datagrams {
+    #[inline(always)]
     fn keep(&mut self, datagram: Datagram) -> u32 {
         let number = self.free.pop().unwrap_or_else(|| {
             self.in_flight.push(None);
@@ -102,7 +104,7 @@ impl Network {
                 Poll::Ready(payload)
             }
             None => {
-                socket.waiter = Some(caller.waiter());
+                caller.register(&mut socket.waiter);
                 Poll::Pending
             }
         }
@@ -137,7 +139,7 @@ impl Network {
         let at = agenda.now_ns().saturating_add(latency).saturating_add(late);
         // A datagram that is held forever is effectively lost.
         if at < NEVER {
-            agenda.at(at, Event::Datagram(self.datagrams.keep(datagram)));
+            agenda.schedule(at, Activity::Foreground, Event::Datagram(self.datagrams.keep(datagram)));
         }
     }
 

@@ -66,7 +66,7 @@ impl Sampler {
     }
 
     /// Draws a latency in nanoseconds. A constant latency consumes no randomness.
-    #[inline]
+    #[inline(always)]
     pub(super) fn draw(&self, stream: &mut RngStream) -> u64 {
         match self {
             Sampler::Constant(latency) => *latency,

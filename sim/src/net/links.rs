@@ -93,10 +93,16 @@ impl Links {
     }
 
     /// Returns the link from `from` to `to`, creating it on first use.
+    #[inline(always)]
     pub(super) fn between(&mut self, from: HostId, to: HostId) -> LinkId {
         if let Some(&Some(link)) = self.hosts[from.index()].links.get(to.index()) {
             return link;
         }
+        self.add_link(from, to)
+    }
+
+    #[cold]
+    fn add_link(&mut self, from: HostId, to: HostId) -> LinkId {
         assert!(from.0 < 1 << 15 && to.0 < 1 << 15, "too many hosts");
         let latencies = self.seeds.stream(RngDomain::Network, stream_number(from, to));
         let latency = (from == to).then(|| self.loopback.clone());
@@ -209,18 +215,21 @@ impl Links {
     }
 
     /// Decides whether a packet arriving now is delivered, drawing for packet loss.
+    #[inline(always)]
     pub(super) fn lets_through(&mut self, link: LinkId) -> bool {
-        self.is_open(link) && !self.draw_fault(link, |fault| fault.loss_percent)
+        self.are_healthy() || (self.is_open(link) && !self.draw_fault(link, |fault| fault.loss_percent))
     }
 
     /// Draws whether a datagram is duplicated.
+    #[inline(always)]
     pub(super) fn duplicates(&mut self, link: LinkId) -> bool {
-        self.draw_fault(link, |fault| fault.duplicate_percent)
+        self.active_faults > 0 && self.draw_fault(link, |fault| fault.duplicate_percent)
     }
 
     /// Draws a datagram's reordering delay in nanoseconds, which is 0 if it is not reordered.
+    #[inline(always)]
     pub(super) fn delays(&mut self, link: LinkId) -> u64 {
-        if !self.draw_fault(link, |fault| fault.reorder_percent) {
+        if self.active_faults == 0 || !self.draw_fault(link, |fault| fault.reorder_percent) {
             return 0;
         }
         self.total_fault(&self.links[link.index()]).map_or(0, |fault| fault.reorder_ns)

@@ -37,6 +37,7 @@ pub(super) fn table(median: u64, p99: u64) -> Table {
     [std::array::from_fn(below), std::array::from_fn(above)]
 }
 
+#[inline(never)]
 pub(super) fn draw(table: &Table, stream: &mut RngStream) -> u64 {
     let random = stream.between(0, u64::MAX);
     let side = &table[(random >> 63) as usize];

@@ -22,7 +22,7 @@ impl Network {
         if let Some(read) = self.take(agenda, at) {
             return Poll::Ready(read);
         }
-        self.end_mut(at.end_index).reader = Some(caller.waiter());
+        caller.register(&mut self.end_mut(at.end_index).reader);
         Poll::Pending
     }
 

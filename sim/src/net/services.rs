@@ -180,7 +180,7 @@ impl Network {
                 return Poll::Ready((endpoint, read));
             }
         }
-        self.services.services[place as usize].waiter = Some(caller.waiter());
+        caller.register(&mut self.services.services[place as usize].waiter);
         Poll::Pending
     }
 

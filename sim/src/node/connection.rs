@@ -148,13 +148,17 @@ impl<Out: Message, In: Message> Connection<Out, In> {
     /// Returns [`NoMessage`] on timeout or disconnect.
     pub async fn recv_within(&self, timeout: Duration) -> Result<In, NoMessage> {
         let node = &self.sender.node;
-        let target = node.monotonic_deadline(timeout);
         let mut timer = match self.timeout.take() {
             Some(timer) => {
-                timer.set(target);
+                timer.restart(node, timeout);
                 timer
             }
-            None => Timer::at_reading(&node.core, Basis::Monotonic(node.id), Activity::Foreground, target),
+            None => Timer::at_reading(
+                &node.core,
+                Basis::Monotonic(node.id),
+                Activity::Foreground,
+                node.monotonic_deadline(timeout),
+            ),
         };
         let read = poll_fn(|cx| match self.poll_read(cx) {
             Poll::Ready(read) => Poll::Ready(read.map_err(NoMessage::Disconnected)),
@@ -169,7 +173,10 @@ impl<Out: Message, In: Message> Connection<Out, In> {
     #[inline(always)]
     fn poll_read(&self, cx: &mut Context<'_>) -> Poll<Result<(), Disconnected>> {
         let Sender { node, end, .. } = &self.sender;
-        node.core.net(|net, agenda| net.poll_read(agenda, *end, node.core.caller(cx)))
+        node.core.net(
+            #[inline(always)]
+            |net, agenda| net.poll_read(agenda, *end, node.core.caller(cx)),
+        )
     }
 
     #[inline(always)]

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::fmt;
 use std::future::poll_fn;
 use std::rc::Rc;
-use std::task::{Poll, Waker};
+use std::task::{Poll, Waker, ready};
 use std::time::Duration;
 
 use super::Node;
@@ -127,11 +127,13 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
     ///
     /// # Panics
     /// Panics if a client connected with different message types.
-    pub async fn recv(&self) -> (Peer<Out>, Incoming<In>) {
+    pub fn recv(&self) -> impl Future<Output = (Peer<Out>, Incoming<In>)> {
         let core = &self.node.core;
-        let (end, read) =
-            poll_fn(|cx| core.net(|net, agenda| net.poll_inbox(agenda, self.service, core.caller(cx)))).await;
-        self.take(end, read)
+        poll_fn(move |cx| {
+            let (end, read) =
+                ready!(core.net(|net, agenda| net.poll_inbox(agenda, self.service, core.caller(cx))));
+            Poll::Ready(self.take(end, read))
+        })
     }
 
     /// Returns the next message or disconnect without waiting, or `None` if there is none. This lets a server
@@ -153,11 +155,11 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
     #[inline(always)]
     fn take(&self, end: Endpoint, read: Result<(), Disconnected>) -> (Peer<Out>, Incoming<In>) {
         let mut connections = self.connections.borrow_mut();
-        if connections.len() <= end.slot() {
-            connections.resize_with(end.slot() + 1, || None);
+        if connections.get(end.slot()).is_none_or(Option::is_none) {
+            accept(&self.node, end, &mut connections);
         }
         let connection = &mut connections[end.slot()];
-        let (queue, peer) = connection.get_or_insert_with(|| accept(&self.node, end));
+        let (queue, peer) = connection.as_ref().expect("the connection is accepted");
         let peer = peer.clone();
         match read {
             Ok(()) => {
@@ -173,9 +175,14 @@ impl<In: Message, Out: Message> Inbox<In, Out> {
 }
 
 #[cold]
-fn accept<In: Message, Out: Message>(node: &Node, end: Endpoint) -> Accepted<In, Out> {
+fn accept<In: Message, Out: Message>(
+    node: &Node,
+    end: Endpoint,
+    connections: &mut Vec<Option<Accepted<In, Out>>>,
+) {
     let (sender, incoming) = take_offer(node, end);
-    (incoming, Peer { sender: Rc::new(sender) })
+    connections.resize_with(connections.len().max(end.slot() + 1), || None);
+    connections[end.slot()] = Some((incoming, Peer { sender: Rc::new(sender) }));
 }
 
 /// Builds the server's half of a new connection from the queues that the client supplied.

@@ -3,10 +3,11 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use super::Node;
+use crate::clock::Clocks;
 use crate::core::Core;
 use crate::engine::Activity;
 use crate::ids::NodeId;
@@ -29,12 +30,13 @@ impl Timer {
         Timer { core: core.clone(), slot: core.begin_work(node, ns) }
     }
 
-    /// Resets the timer to fire when its clock reads `target`.
-    pub(crate) fn set(&self, target: i64) {
-        self.core.set_timer(self.slot, target);
+    /// Resets a timer on the monotonic clock of `node` to fire after `duration`.
+    pub(super) fn restart(&self, node: &Node, duration: Duration) {
+        self.core.set_timer(self.slot, node.clocks.monotonic.get(), node.monotonic_deadline(duration));
     }
 
     /// Disarms the timer until it is set again.
+    #[inline(always)]
     pub(crate) fn stop(&self) {
         self.core.timers(|timers| timers.stop(self.slot));
     }
@@ -43,6 +45,7 @@ impl Timer {
 impl Future for Timer {
     type Output = ();
 
+    #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         self.core.timers(|timers| timers.poll(self.slot, self.core.caller(cx)))
     }
@@ -57,6 +60,7 @@ impl Drop for Timer {
 /// A sleep on a node's monotonic clock. It has a timer only from its first poll to its completion.
 pub(super) struct Sleep {
     core: Rc<Core>,
+    clocks: Rc<Clocks>,
     node: NodeId,
     activity: Activity,
     target: i64,
@@ -67,7 +71,24 @@ impl Sleep {
     #[inline]
     pub(super) fn new(node: &Node, activity: Activity, duration: Duration) -> Self {
         let target = node.monotonic_deadline(duration);
-        Sleep { core: node.core.clone(), node: node.id, activity, target, slot: None }
+        Sleep {
+            core: node.core.clone(),
+            clocks: node.clocks.clone(),
+            node: node.id,
+            activity,
+            target,
+            slot: None,
+        }
+    }
+
+    #[inline(never)]
+    fn start(&mut self) -> u32 {
+        *self.slot.insert(self.core.begin_sleep(
+            self.node,
+            self.clocks.monotonic.get(),
+            self.activity,
+            self.target,
+        ))
     }
 
     #[inline]
@@ -82,10 +103,11 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        let Sleep { core, node, activity, target, slot } = &mut *self;
-        let slot = *slot.get_or_insert_with(|| core.begin_timer(Basis::Monotonic(*node), *activity, *target));
-        let poll = core.timers(|timers| timers.poll(slot, core.caller(cx)));
-        poll.map(|()| self.free())
+        let slot = self.slot.unwrap_or_else(|| self.start());
+        let caller = self.core.caller(cx);
+        ready!(self.core.timers(|timers| timers.poll(slot, caller)));
+        self.free();
+        Poll::Ready(())
     }
 }
 

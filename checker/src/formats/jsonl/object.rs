@@ -77,8 +77,14 @@ impl<'a> Object<'a> {
 macro_rules! integers {
     ($($integer:ty),*) => {$(
         impl Field for $integer {
+            #[inline(never)]
             fn write(self, line: &mut Object<'_>) {
-                line.text.extend_from_slice(line.digits.format(self).as_bytes());
+                // Most numbers are small IDs, for which a copy of variable length is slow.
+                match self {
+                    0..10 => line.text.push(b'0' + self as u8),
+                    10..100 => line.text.extend_from_slice(&[b'0' + self as u8 / 10, b'0' + self as u8 % 10]),
+                    _ => line.text.extend_from_slice(line.digits.format(self).as_bytes()),
+                }
             }
         }
     )*};

@@ -1,5 +1,7 @@
 //! The encoding of locks, grants and tokens as Redis keys and values.
 
+use std::cell::RefCell;
+
 use fencepost_checker::history::{Hold, LockId};
 
 use super::command::Text;
@@ -24,11 +26,14 @@ pub(super) fn token_key(lock: LockId) -> Text {
 
 /// Returns a stand-in for the documented 20 random bytes. Only its uniqueness matters.
 pub(super) fn random_value(hold: Hold) -> Text {
-    // Every poll needs this, and `format!` would cost more than the server's work.
-    let digits: [u8; 16] =
-        std::array::from_fn(|it| b"0123456789abcdef"[(hold.0 >> (60 - 4 * it)) as usize & 15]);
-    let first = (hold.0 | 1).leading_zeros() as usize / 4;
-    str::from_utf8(&digits[first..]).expect("hexadecimal digits are ASCII").into()
+    thread_local! {
+        /// Recent values. Every poll needs one, and formatting it would cost more than the server's work.
+        static RECENT: RefCell<[Option<(Hold, Text)>; 32]> = RefCell::default();
+    }
+    RECENT.with_borrow_mut(|recent| match &mut recent[hold.0 as usize % 32] {
+        Some((known, value)) if *known == hold => value.clone(),
+        slot => slot.insert((hold, format!("{:x}", hold.0).into())).1.clone(),
+    })
 }
 
 /// Parses the grant in a lock value, ignoring the hold count that a re-entrant lock appends.

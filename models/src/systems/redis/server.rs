@@ -149,12 +149,12 @@ impl Server {
         loop {
             let mut next = self.sleep().await;
             while let Some((client, incoming)) = next {
-                if let Incoming::Message(traced) = incoming {
+                if let Incoming::Message(traced) = &incoming {
                     self.node.point("command").await;
                     if let Command::Wait { copies, timeout } = traced.request {
                         self.node.spawn(self.clone().wait_for_copies(client, copies, timeout));
                     } else {
-                        replies.push((client, self.execute(&traced)));
+                        replies.push((client, self.execute(traced)));
                     }
                 }
                 next = self.clients.try_recv();
@@ -228,18 +228,17 @@ impl Server {
         let expires_ms = self.keys.borrow().next_deadline_ms().filter(|_| !self.is_read_only.get());
         // A background fsync does not wake the event loop, so poll for its completion.
         let synced_ms = self.waiters.need_local_fsync().then(|| self.node.wall_ms());
-        let next_ms = [expires_ms, self.persistence.next_ms(), self.memory.next_ms(), synced_ms];
-        self.cron.schedule(next_ms.into_iter().flatten().min());
+        let earlier = |one: Option<i64>, other: Option<i64>| one.min(other).or(one).or(other);
+        let background_ms = earlier(self.persistence.next_ms(), self.memory.next_ms());
+        self.cron.schedule(earlier(earlier(expires_ms, synced_ms), background_ms));
     }
 
     /// Waits for the next request. Returns `None` if `serverCron` is due first.
-    async fn sleep(&self) -> Option<Request> {
-        let mut arrival = pin!(self.clients.recv());
-        poll_fn(|cx| match arrival.as_mut().poll(cx) {
+    fn sleep(&self) -> impl Future<Output = Option<Request>> {
+        poll_fn(|cx| match pin!(self.clients.recv()).poll(cx) {
             Poll::Ready(request) => Poll::Ready(Some(request)),
             Poll::Pending => self.cron.poll_due(cx).map(|()| None),
         })
-        .await
     }
 
     /// Executes a command against a single reading of the clock.
@@ -248,8 +247,10 @@ impl Server {
         let changed_before = changes.len();
         let reply = self.handle(&traced.request, now_ms, &mut changes);
         self.memory.touch(&traced.request, &self.keys.borrow(), &changes[changed_before..], now_ms);
-        self.persistence.feed(&changes[changed_before..]);
-        self.records.record(traced, &reply, &changes[changed_before..]);
+        if changes.len() > changed_before {
+            self.persistence.feed(&changes[changed_before..]);
+            self.records.record(traced, &reply, &changes[changed_before..]);
+        }
         reply
     }
 

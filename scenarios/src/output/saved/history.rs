@@ -1,7 +1,7 @@
 //! Verifies a saved `history.jsonl` against a new simulation of its run.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, ErrorKind, Read};
+use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::Contradiction;
@@ -60,15 +60,18 @@ pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismat
         }
         Err(error) => return Err(unreadable(error)),
     }
+    let mut comparison = Comparison(File::open(path).map_err(unreadable)?);
+    if jsonl::write(&run.header, &run.entries, &mut comparison).is_ok()
+        && matches!(comparison.0.read(&mut [0]), Ok(0))
+    {
+        return Ok(true);
+    }
     let mut expected = Vec::new();
     jsonl::write(&run.header, &run.entries, &mut expected).map_err(unreadable)?;
     let mut found = Vec::new();
     // Read slightly past the expected length, to detect and quote trailing data.
     let file = File::open(path).map_err(unreadable)?;
     file.take(expected.len() as u64 + WINDOW).read_to_end(&mut found).map_err(unreadable)?;
-    if found == expected {
-        return Ok(true);
-    }
     let at = expected.iter().zip(&found).take_while(|(a, b)| a == b).count();
     let start = expected[..at].iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
     Err(HistoryMismatch::Differs {
@@ -79,6 +82,21 @@ pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismat
         expected: around(&expected, start, at),
         fault: fault(path).map_err(unreadable)?,
     })
+}
+
+/// A writer that fails unless its input equals the next bytes of a file.
+struct Comparison(File);
+
+impl Write for Comparison {
+    fn write(&mut self, expected: &[u8]) -> io::Result<usize> {
+        let mut found = vec![0; expected.len()];
+        self.0.read_exact(&mut found)?;
+        if found == expected { Ok(found.len()) } else { Err(ErrorKind::InvalidData.into()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// The number of bytes shown before the first difference, out of `WINDOW` in total.

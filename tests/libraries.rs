@@ -209,6 +209,16 @@ fn token_fences_need_a_client_that_uses_tokens() {
 }
 
 #[test]
+fn an_expectation_that_loses_its_rows_is_named() {
+    let is_named = |settings| {
+        let file =
+            Scenario::parse("file", "file", scenario("gc-pause", settings).source_with_overrides()).unwrap();
+        file.setting_notes(&file.locks).iter().any(|note| note.contains("is not judged"))
+    };
+    assert_eq!((is_named("tokens=off"), is_named("renew=off")), (true, false));
+}
+
+#[test]
 fn a_library_inherits_faults_but_no_claims() {
     let (failover, library, base) = (scenario("failover", ""), row("curator").lock, row("zookeeper").lock);
     assert_eq!(failover.faults_of(library), failover.faults_of(base));

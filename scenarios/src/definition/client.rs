@@ -81,6 +81,15 @@ impl Scenario {
         if !in_file.is_empty() {
             notes.push(format!("The scenario sets {}.", in_file.join(", ")));
         }
+        let rows = self.rows();
+        for expectation in self.expectations.iter().filter(|_| !self.is_modified()) {
+            if !rows.iter().any(|row| expectation.matches(row.lock, row.fence, row.workload)) {
+                notes.push(format!(
+                    "The expectation on line {} is not judged: tokens=off removes its rows.",
+                    expectation.line
+                ));
+            }
+        }
         let ineffective: Vec<_> = locks.iter().map(|lock| (lock.name, self.ineffective(lock))).collect();
         for entry @ (flag, reason) in distinct(ineffective.iter().flat_map(|(_, entries)| entries)) {
             let affected = ineffective.iter().filter(|(_, entries)| entries.contains(entry));

@@ -41,6 +41,9 @@ pub struct Linearizability {
     all_writes_determinate: bool,
     /// Whether a renewal re-created a grant that had ended. The verdicts do not depend on this.
     renewal_reacquired: bool,
+    /// Whether the ledger went back to an older version. A deposed primary does so when it serves a read, which is not
+    /// linearizable but loses no data.
+    ledger_rolled_back: bool,
 }
 
 impl Linearizability {
@@ -58,7 +61,20 @@ pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
         ledger: registers.check(),
         all_writes_determinate: registers.all_writes_determinate(),
         renewal_reacquired: renewal_reacquired(entries),
+        ledger_rolled_back: ledger_rolled_back(entries),
     }
+}
+
+fn ledger_rolled_back(entries: &[Entry]) -> bool {
+    let mut latest = 0;
+    entries.iter().any(|entry| match &entry.event {
+        Event::Apply(apply) => {
+            latest = apply.version;
+            false
+        }
+        Event::Recover(recover) => recover.record.version < latest,
+        _ => false,
+    })
 }
 
 fn renewal_reacquired(entries: &[Entry]) -> bool {
@@ -90,7 +106,11 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
         Some("a non-linearizable lock implies a double holder, a token fault or a false acknowledgement")
     } else if lock_illegal && service_kept && !library_faulty {
         Some("a non-linearizable lock implies a broken contract or a faulty client")
-    } else if result.ledger == Verdict::Illegal && anomalies == 0 && !resource_broken {
+    } else if result.ledger == Verdict::Illegal
+        && anomalies == 0
+        && !resource_broken
+        && !result.ledger_rolled_back
+    {
         Some("a non-linearizable ledger implies a data anomaly or a faulty resource")
     } else if result.ledger == Verdict::Ok
         && wrong_debits > 0

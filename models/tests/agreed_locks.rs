@@ -1,4 +1,4 @@
-//! Consul, Chubby and Kubernetes clients under pauses and missing responses.
+//! ZooKeeper, Consul, Chubby and Kubernetes clients under pauses and missing responses.
 
 use std::time::Duration;
 
@@ -81,6 +81,17 @@ fn a_failed_health_check_ends_a_session_before_its_ttl() {
     assert_eq!(ends(&output).next().unwrap().cause, EndCause::Evicted);
     assert_eq!(analysis.contract.tenure, Line::Broken);
     assert!(matches!(analysis.findings[0].blame, Blame::Service(_)), "{:?}", analysis.findings);
+}
+
+/// Curator alone would report LOST after 15 s: two thirds of the timeout to SUSPENDED, and then a full one.
+#[test]
+fn an_isolated_zookeeper_client_expires_its_session_after_four_thirds_of_the_timeout() {
+    let mut config = two_clients("zookeeper-ignores-suspended", 9, 30);
+    config.renewals = 3;
+    config.faults = vec![after_grant(FaultKind::Isolate, role("holder"), 1, 40)];
+    let (output, _) = judged(&config);
+    let stopped = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_))).unwrap();
+    assert_eq!(stopped.time_ns / SECOND.unsigned_abs(), 12);
 }
 
 /// Chubby has no master for 20 s, and the lease is 12 s.

@@ -23,13 +23,22 @@ fn percent(share: Share) -> f64 {
     share.part as f64 * 100.0 / share.whole as f64
 }
 
-/// Jepsen reports about 18 %. Its parameters reproduce the anomaly but not that rate: the documentation says
-/// "about 10 %".
+/// Jepsen reports about 18 %. The parameters of its released test give about 10 %.
 #[test]
 fn jepsens_parameters_lose_fewer_updates_than_published() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
     let old = lost(&scenario, "etcd-jepsen-3.4.3", "off");
     assert!((7.0..14.0).contains(&percent(old)), "{old:?}");
+}
+
+/// When the workload was written (jepsen-io/etcd at c4787f4), pauses targeted only the leader. Whether the published
+/// figure dates from then is unknown.
+#[test]
+fn pausing_only_the_leader_loses_about_as_much_as_published() {
+    let text = include_str!("../files/etcd-jepsen-343.toml").replace("\"all servers\"", "\"leader\"");
+    let scenario = Scenario::parse("leader", "leader.toml", &text).unwrap();
+    let old = lost(&scenario, "etcd-jepsen-3.4.3", "off");
+    assert!((14.0..22.0).contains(&percent(old)), "{old:?}");
 }
 
 /// This is a hypothesis, not Jepsen's experiment, in which every client starts keepalives.

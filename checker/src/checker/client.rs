@@ -231,7 +231,9 @@ impl Checker {
                 Decider::Server => told(lease),
                 // The service is not responsible for a library that overstates the lease.
                 Decider::Client => {
-                    if told(lease).until_ns > lease.until_ns {
+                    let excess_ns = told(lease).until_ns.saturating_sub(lease.until_ns);
+                    let Holder { node, faults, .. } = Holder::of(&self.header, &self.faults, op.worker);
+                    if excess_ns > 0 && !faults.fell_behind(node, excess_ns, sent_ns, at.time_ns) {
                         grant.holding_mut(op.worker).first_bug.get_or_insert(ClientBug::OverstatedLease);
                     }
                     told(lease).min(lease)

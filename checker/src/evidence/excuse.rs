@@ -126,12 +126,13 @@ impl Overrun<'_> {
     /// From then on no renewal can succeed, and the holder's next duty is the check before its write.
     fn by_lost_lease(&self) -> Option<Assumption> {
         let Overrun { grant, holder, .. } = *self;
-        holder.renew_every_ns.filter(|&every_ns| every_ns < grant.lease_ns)?;
+        holder.renew_every_ns.filter(|every_ns| (1..grant.lease_ns).contains(every_ns))?;
         let deadline_ns = self.then.deadline_ns.filter(|&deadline_ns| deadline_ns <= self.from_ns)?;
         let late = grant.renewals.iter().find(|it| it.given_up_ns.is_none_or(|ns| deadline_ns <= ns))?;
         let until_sent = (deadline_ns < late.sent_ns).then_some(Overrun { to_ns: late.sent_ns, ..*self });
         let is_paused = holder.faults.was_paused_at(holder.node, deadline_ns);
-        let is_disrupted = holder.was_service_disrupted(&grant.servers, self.since_ns(), deadline_ns);
+        let is_disrupted = holder.was_service_disrupted(&grant.servers, self.since_ns(), deadline_ns)
+            || grant.renewals.iter().any(|it| it.sent_ns < deadline_ns && holder.faults.was_held(it.op));
         is_paused
             .then_some(Assumption::BoundedPause)
             .or_else(|| until_sent?.by_late_timer())
@@ -142,8 +143,10 @@ impl Overrun<'_> {
     fn by_late_response(&self) -> Option<Assumption> {
         let deadline_ns = self.then.deadline_ns?;
         let was_late = self.holding.believed_from.is_some_and(|believed| deadline_ns <= believed.time_ns);
-        (was_late && !self.holding.has_written && self.holding.checked_at.is_none())
-            .then_some(Assumption::BoundedDelay)
+        (was_late
+            && !self.holding.has_written
+            && self.holding.checked_at.is_none_or(|at| self.to_ns <= at.time_ns))
+        .then_some(Assumption::BoundedDelay)
     }
 
     /// Excuses a holder whose in-flight requests and pauses together cover the overrun.
@@ -173,7 +176,9 @@ impl Overrun<'_> {
     pub(crate) fn of_belief(&self, overlap_start: Moment) -> Option<Assumption> {
         match self.holder.check {
             CheckDepth::None => self.by_pause_at_the_deadline().or_else(|| self.by_checked_flight()),
-            CheckDepth::Timer => self.of_timer().or_else(|| self.by_checked_flight()),
+            CheckDepth::Timer => {
+                self.of_timer().or_else(|| self.by_checked_flight()).or_else(|| self.by_disrupted_flight())
+            }
             CheckDepth::BeforeWrite => self
                 .by_pause()
                 .or_else(|| self.by_excused_act(overlap_start))
@@ -199,6 +204,14 @@ impl Overrun<'_> {
         let stalled_ns = faults.stalled_ns(node, self.since_ns(), self.to_ns, &self.flights());
         let would_have_been_done = self.to_ns - stalled_ns <= overlap_start.time_ns;
         (would_have_been_done || self.by_flight().is_some()).then_some(assumption)
+    }
+
+    /// Excuses the in-flight time of a worker with a deadline timer, if a fault may have delayed the response.
+    fn by_disrupted_flight(&self) -> Option<Assumption> {
+        let Holder { node, faults, .. } = self.holder;
+        self.by_flight().filter(|_| {
+            faults.was_service_disrupted(node, |other| other != node, self.since_ns(), self.to_ns)
+        })
     }
 
     /// Excuses the in-flight time of a worker that does not check before every write, but only after a passed

@@ -111,10 +111,16 @@ const POOL_MODE: Setting = Setting::choice(
     "how long PgBouncer assigns a server session to one client",
 );
 
+const POOLER_KEEPALIVE: Setting = Setting::duration(
+    "pgbouncer_tcp_keepidle",
+    Duration::from_secs(7_200),
+    "idle time before PgBouncer sends TCP keepalive probes to a client",
+);
+
 const FAMILY: Family = Family {
     name: "postgres",
     aims: &AIMS,
-    settings: &[IDLE, KEEPALIVE, USER_TIMEOUT, FSYNC, COMMIT, POOL_MODE],
+    settings: &[IDLE, KEEPALIVE, USER_TIMEOUT, FSYNC, COMMIT, POOL_MODE, POOLER_KEEPALIVE],
     run: run_with::<Postgres>,
 };
 
@@ -329,7 +335,8 @@ impl Service for Postgres {
         setup.set_observer(records.clone());
         let endpoint = if client::has_pooler(config.lock) {
             let by_session = config.settings.choice(&POOL_MODE) == "session";
-            world.add_node("pgbouncer", move |node| pooler::serve(node, server, by_session))
+            let keepidle = config.settings.duration(&POOLER_KEEPALIVE);
+            world.add_node("pgbouncer", move |node| pooler::serve(node, server, by_session, keepidle))
         } else {
             server
         };

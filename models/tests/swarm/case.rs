@@ -60,7 +60,9 @@ impl Case {
             }
         }
         if self.waits_for_fsync() {
+            // An acquire can take two seconds.
             config.timeout = Duration::from_secs(5);
+            config.lease += Duration::from_secs(2);
         }
         let (target, lasts_ns) = (Target::Node(self.latecomer()), Some(RECOVERED.as_nanos() as i64));
         config.faults.clone_from(&self.faults);

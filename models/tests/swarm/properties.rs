@@ -27,10 +27,10 @@ const FLAWED: &str = "
     postgres-advisory-early-unlock postgres-advisory-pgbouncer postgres-lease-now postgres-lease-client-clock
     postgres-lease-renews-any postgres-lease-releases-any postgres-lease-hostname postgres-lease-by-id postgres-flag";
 
-/// The flawed locks whose bug can block a client for ever.
+/// Locks that model a bug that can block a client for ever.
 const BLOCKING: &str = "
     redis-extend-seconds redis-orphan-renewal redis-no-ttl redis-setnx redlock-py zookeeper-no-cleanup
-    postgres-advisory-pgbouncer postgres-flag";
+    redis-reentrant postgres-advisory-pgbouncer postgres-flag";
 
 type Outcome = Result<(), String>;
 
@@ -53,8 +53,12 @@ pub fn is_correct(lock: &LockInfo) -> bool {
 /// Returns `false` if the lock or its settings can stop work for ever, even without a permanent fault.
 fn can_recover(case: &Case, config: &RunConfig) -> bool {
     let fills_memory = choice(config, "redis_maxmemory") == Some("noeviction");
-    let syncs = matches!(choice(config, "redis_persistence"), Some("always" | "everysec"));
-    !lists(BLOCKING, config.lock) && !fills_memory && (syncs || !case.waits_for_fsync())
+    let persistence = choice(config, "redis_persistence");
+    let syncs = matches!(persistence, Some("always" | "everysec"));
+    // Redis rejects writes until a background fsync succeeds, and starts none without a write.
+    let stays_read_only = persistence == Some("everysec")
+        && case.faults.iter().any(|fault| fault.what == FaultKind::FailingFsync);
+    !lists(BLOCKING, config.lock) && !fills_memory && !stays_read_only && (syncs || !case.waits_for_fsync())
 }
 
 fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
@@ -136,12 +140,16 @@ impl Run<'_> {
 
     /// Returns `true` if the case itself asks a correct client for this behaviour.
     fn is_configured(&self, bug: ClientBug) -> bool {
+        let retries = self.case.retry_writes != RetryPolicy::Never;
         match bug {
             ClientBug::RetriedWithoutIdempotence => self.resends(),
-            ClientBug::ReleasedWithOpenWrite => self.case.retry_writes != RetryPolicy::Never,
+            ClientBug::ReleasedWithOpenWrite | ClientBug::OldRead => retries,
+            // Without renewal, work can outlast a lease. Only a series of retries can outlast a session.
             ClientBug::Overstayed => {
-                self.config.renew_every().is_none() && !self.output.header.locks[0].by_session
+                self.config.renew_every().is_none() && (retries || !self.output.header.locks[0].by_session)
             }
+            // Such a client does not interrupt its work when a renewal is refused.
+            ClientBug::StayedAfterLoss => self.config.check() == CheckDepth::BeforeWrite,
             ClientBug::WrongConclusion => choice(&self.config, "etcd_version") == Some("3.4.3"),
             ClientBug::DidNotRead => self.case.restart == RestartPolicy::Redo,
             _ => false,
@@ -265,6 +273,7 @@ impl Run<'_> {
             "client-" => self.config.lock.family.aims.points.iter().any(|point| point.name == "row-locked"),
             "downstream" => self.config.workload.calls_downstream,
             "ledger" => self.config.lock.data == DataPlacement::Elsewhere,
+            "redis-" if self.case.settings.get("redis_min_replicas") == Some(&2) => true,
             // Each client is pinned to one server.
             _ if self.config.lock.family.name == "etcd-jepsen" => true,
             // A majority can replace a silent server, but not one that still responds to some requests.

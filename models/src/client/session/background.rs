@@ -4,9 +4,10 @@ use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{Event, F, Op};
+use fencepost_checker::history::{Decider, Event, F, Op};
 
 use super::Held;
+use crate::base::rpc::NoReply;
 use crate::client::lock::{ClientMisuse, Lock, Renewed};
 
 impl<L: Lock> Held<L> {
@@ -50,6 +51,13 @@ impl<L: Lock> Held<L> {
         let op = Op { ttl_ns: session.ttl_ns(), ..session.operation(F::Renew, self.hold) };
         session.scribe.record(Event::Invoke(op.clone()));
         match session.lock.renew(&session.context(&op, self.hold)).await {
+            // A library cannot conclude anything from a response that took longer than the lease.
+            Ok(Renewed::Extended { sent_ns })
+                if self.grant.decided_by == Decider::Client
+                    && session.deadline_ns(sent_ns) <= session.node.monotonic_ns() =>
+            {
+                session.scribe.record_unknown(&op, NoReply::TimedOut);
+            }
             Ok(Renewed::Extended { sent_ns }) => {
                 self.extend_deadline(sent_ns);
                 self.record_ok(&op, sent_ns);

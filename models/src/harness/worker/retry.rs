@@ -42,7 +42,7 @@ impl Worker {
                 None => break,
             }
             let delay = self.node.draw_duration(self.config.retry.clone());
-            self.node.sleep(budget.backoff(delay)).await;
+            held.guard(self.node.sleep(budget.backoff(delay))).await.ok_or(JobError::Unknown)?;
         }
         // Even if the retry was rejected, the original request remains indeterminate.
         Err(JobError::Unknown)

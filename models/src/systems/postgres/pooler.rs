@@ -14,7 +14,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Connection, Node, NodeId};
+use fencepost_sim::{Connection, Keepalive, Node, NodeId};
 use futures_channel::oneshot;
 use futures_util::future::{Either, select};
 
@@ -47,7 +47,7 @@ struct Pool {
 }
 
 /// Runs the PgBouncer process.
-pub(super) async fn serve(node: Node, server: NodeId, by_session: bool) {
+pub(super) async fn serve(node: Node, server: NodeId, by_session: bool, keepidle: Duration) {
     AIMS.join(&node);
     let listener = node.listen::<Traced<Command>, Reply>(SERVICE);
     let pool = Rc::new(Pool {
@@ -61,6 +61,7 @@ pub(super) async fn serve(node: Node, server: NodeId, by_session: bool) {
     });
     loop {
         let client = listener.accept().await;
+        client.set_keepalive(Some(Keepalive { idle: keepidle, ..Keepalive::default() }));
         node.spawn(pool.clone().serve(client));
     }
 }

@@ -55,8 +55,13 @@ impl ZooKeeperLock {
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         match self.mutex.acquire(&ask.header(), waits).await {
             Ok(Some(Acquired { protection, node, checks })) => {
-                // The znode may come from an earlier attempt whose response was lost.
-                ask.hold = protection;
+                if Some(node.session) == self.session.id() {
+                    // The znode may come from an earlier attempt whose response was lost.
+                    ask.hold = protection;
+                } else {
+                    // The grant belongs to the previous session, which this client no longer keeps alive.
+                    ask.use_another_hold();
+                }
                 self.session.hold(true);
                 let (token, sent_ns) = (Some(node.fencing_token()), self.session.last_acked_ns());
                 let (decided_by, way) = (Decider::Client, OwnConnection);

@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{Decider, LockId};
+use fencepost_checker::history::{CheckDepth, Decider, LockId};
 use fencepost_sim::{Node, NodeId};
 
 use super::key;
@@ -112,6 +112,8 @@ pub struct LeaseLock {
     data: Option<Rc<Link>>,
     key: Value,
     variant: LeaseVariant,
+    /// Whether the client discards a lease that expired before its commit was acknowledged.
+    checks_deadline: bool,
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
 }
@@ -132,6 +134,7 @@ impl LeaseLock {
             data: (config.lock.data == DataPlacement::WithLock).then(link),
             key: key(lock),
             variant,
+            checks_deadline: config.check() != CheckDepth::None,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
         }
@@ -184,6 +187,13 @@ impl Lock for LeaseLock {
 
     async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<PostgresWay>>, NotGranted> {
         let taken = self.take(ask).await.inspect_err(|_| self.link.close())?;
+        if let Some((_, sent_ns)) = taken
+            && self.checks_deadline
+            && Duration::from_nanos(self.node.monotonic_ns() - sent_ns) >= ask.lease
+        {
+            ask.use_another_hold();
+            return Ok(None);
+        }
         Ok(taken.map(|(token, sent_ns)| {
             let route = match &self.data {
                 Some(link) => {

@@ -50,6 +50,10 @@ fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> 
         let total: u64 = results.rows.iter().map(|row| row.tally(count).total).sum();
         ensure!(total == 0, "{total} {}\n\n{summary}", count.name().replace('_', " "));
     }
+    ensure!(
+        !results.rows.iter().any(|row| row.is_unexpectedly_stuck()),
+        "the lock stayed stuck\n\n{summary}"
+    );
     if judge::exit(&results, &[]) != Exit::AsExpected
         || results.rows.iter().any(|row| row.data() != Verdict::Pass)
     {

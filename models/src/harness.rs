@@ -2,5 +2,6 @@
 
 pub mod config;
 mod erased;
+mod limits;
 pub mod run;
 mod worker;

@@ -4,6 +4,7 @@
 
 mod batch;
 mod invoice;
+mod leader;
 mod ledger;
 mod tick;
 
@@ -18,7 +19,8 @@ use crate::resources::downstream;
 use crate::resources::fence::FENCES;
 
 /// All workloads, in display order.
-pub const WORKLOADS: &[WorkloadInfo] = &[ledger::LEDGER, invoice::INVOICE, tick::TICK, batch::BATCH];
+pub const WORKLOADS: &[WorkloadInfo] =
+    &[ledger::LEDGER, invoice::INVOICE, tick::TICK, batch::BATCH, leader::LEADER];
 
 /// A catalogue entry for a workload.
 #[derive(Clone, Copy, Debug)]
@@ -97,6 +99,11 @@ pub(crate) trait Steps: Debug + Sync {
 }
 
 impl WorkloadInfo {
+    /// Returns `true` if the holder keeps the lock from one job to the next, while the other workers stand by.
+    pub fn elects_leader(&self) -> bool {
+        *self == leader::LEADER
+    }
+
     /// Returns the number of locks needed for `jobs` jobs.
     pub(crate) fn locks(&self, jobs: u32) -> u32 {
         if self.pace == Pace::FromAList { jobs } else { 1 }

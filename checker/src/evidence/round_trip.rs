@@ -14,7 +14,8 @@ pub(crate) fn of(op: &Op, invoked: Moment, at: Moment, faults: &Faults) -> Optio
         F::Acquire => op.sent_ns?,
         // A call includes the other service's processing time.
         F::Call => return None,
-        F::Renew | F::Release | F::Read | F::Write | F::Charge => invoked.time_ns,
+        F::Release => op.sent_ns.unwrap_or(invoked.time_ns),
+        F::Renew | F::Read | F::Write | F::Charge => invoked.time_ns,
     };
     faults.is_healthy_since(from_ns).then(|| at.time_ns.saturating_sub(from_ns))
 }

@@ -52,7 +52,7 @@ pub struct Op {
     /// The idempotency key sent with the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<u64>,
-    /// For an acknowledged acquire or renewal, the true time at which the successful request was sent, in
+    /// For an acknowledged acquire, renewal or release, the true time at which the successful request was sent, in
     /// nanoseconds. `None` means the time of the invocation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_ns: Option<u64>,

@@ -109,9 +109,11 @@ impl Pass<'_> {
                 self.end_beliefs(it.worker, Some(it.hold), it.reason != CeaseReason::UnknownOutcome)
             }
             Event::GiveUp(it) => self.give_up(it.worker),
-            Event::Grant(it) | Event::Renew(it) | Event::Revive(it) => {
-                self.set_authority(it.hold, it.server, true)
+            Event::Grant(it) => {
+                self.set_authority(it.hold, it.server, true);
+                self.outages(it.lock).for_each(Outages::record_grant);
             }
+            Event::Renew(it) | Event::Revive(it) => self.set_authority(it.hold, it.server, true),
             Event::Authority(it) => self.set_authority(it.hold, it.server, it.acknowledges),
             Event::End(it) => {
                 self.set_authority(it.hold, it.server, false);

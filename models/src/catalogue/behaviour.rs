@@ -38,8 +38,23 @@ pub const TOKENS: Setting =
     Setting::choice("tokens", SWITCH, "whether the holder passes its fencing token to the resource")
         .with_detail("`off` removes the fences that check tokens. `on` needs a lock that issues them.");
 
+/// client-go's `RenewDeadline`, for any lock that renews. Zero leaves it to the lock.
+pub const RENEW_DEADLINE: Setting = Setting::duration(
+    "renew_deadline",
+    Duration::ZERO,
+    "time for which a holder retries a renewal before it steps down",
+)
+.with_detail("Implies `deadline_check=timer`. 0s: two thirds of the lease for Kubernetes, otherwise none.");
+
+/// The holder's reaction to SIGTERM.
+pub const ON_SIGTERM: Setting =
+    Setting::choice("on_sigterm", &["exit", "release"], "a holder's reaction to the `terminate` fault")
+        .with_detail(
+            "`release` cancels the job and releases the lock before exiting, unless a write is in flight.",
+        );
+
 /// The settings that all lock families share.
-pub const SETTINGS: &[Setting] = &[RENEW, RENEW_EVERY, DEADLINE_CHECK, TOKENS];
+pub const SETTINGS: &[Setting] = &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS];
 
 /// The freedom that a lock leaves its client in keeping a grant alive.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -127,7 +142,19 @@ impl RunConfig {
 
     /// Returns the holder's deadline check.
     pub fn check(&self) -> CheckDepth {
-        self.chosen_check().unwrap_or(self.lock.check)
+        let preset = if self.chosen_renew_deadline().is_some() { CheckDepth::Timer } else { self.lock.check };
+        self.chosen_check().unwrap_or(preset)
+    }
+
+    /// Returns [`RENEW_DEADLINE`], if the lock can follow it and client-go's `NewLeaderElector` would accept it.
+    pub(crate) fn chosen_renew_deadline(&self) -> Option<Duration> {
+        let deadline = self.settings.duration(&RENEW_DEADLINE);
+        let is_valid = self.renew_every()? * 6 / 5 < deadline && deadline < self.lease;
+        (is_valid && self.chosen_check().is_none_or(|check| check == CheckDepth::Timer)).then_some(deadline)
+    }
+
+    pub(crate) fn releases_on_sigterm(&self) -> bool {
+        self.settings.choice(&ON_SIGTERM) == "release"
     }
 
     /// Returns the application's bug. A chosen deadline check replaces the bugs that consist in lacking one.
@@ -150,6 +177,11 @@ impl RunConfig {
         let (every, wanted) = (self.renew_every(), self.settings.duration(&RENEW_EVERY));
         let has_check = self.settings.choice(&DEADLINE_CHECK) == "default" || self.chosen_check().is_some();
         let verdicts = [
+            (
+                RENEW_DEADLINE.name,
+                self.settings.duration(&RENEW_DEADLINE) == self.chosen_renew_deadline().unwrap_or_default(),
+                "it needs renewal, the timer check, and a value between 1.2 renewal intervals and the lease",
+            ),
             (RENEW.name, self.switch(&RENEW).is_none_or(|on| on == every.is_some()), renewal),
             (RENEW_EVERY.name, wanted.is_zero() || every == Some(wanted), renewal),
             (DEADLINE_CHECK.name, has_check, NO_LEASE),

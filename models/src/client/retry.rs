@@ -56,6 +56,7 @@ pub struct Attempts {
     delay: RangeInclusive<Duration>,
     /// The current attempt, counted from 1.
     number: u32,
+    backs_off: bool,
     /// The error to report on giving up. Indeterminate failures take precedence over definite ones.
     error: NoReply,
 }
@@ -63,7 +64,18 @@ pub struct Attempts {
 impl Attempts {
     /// Creates a poller that waits for `delay` between attempts and gives up after `budget` without a response.
     pub fn new(node: &Node, delay: RangeInclusive<Duration>, budget: Duration) -> Self {
-        Attempts { budget: RetryBudget::new(node, budget), delay, number: 1, error: NoReply::NotSent }
+        Attempts {
+            budget: RetryBudget::new(node, budget),
+            delay,
+            number: 1,
+            backs_off: true,
+            error: NoReply::NotSent,
+        }
+    }
+
+    /// Keeps the same delay after a missing response.
+    pub(crate) fn without_backoff(self) -> Self {
+        Attempts { backs_off: false, ..self }
     }
 
     /// Calls [`Lock::try_acquire`] until it succeeds. Switches to a new hold after a missing response, because
@@ -117,6 +129,6 @@ impl Attempts {
     fn random_delay(&mut self) -> impl Future<Output = ()> + use<> {
         self.number += 1;
         let delay = self.budget.node.draw_duration(self.delay.clone());
-        self.budget.node.sleep(self.budget.backoff(delay))
+        self.budget.node.sleep(if self.backs_off { self.budget.backoff(delay) } else { delay })
     }
 }

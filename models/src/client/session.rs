@@ -30,6 +30,7 @@ pub struct Session<L> {
     lock: L,
     lease: Duration,
     renew_every: Option<Duration>,
+    renew_deadline: Option<Duration>,
     check: CheckDepth,
     slip: Option<ClientMisuse>,
     discards_tokens: bool,
@@ -68,6 +69,7 @@ impl<L: Lock> Session<L> {
             scribe: scribe.clone(),
             id,
             lease: lock.lease(config.lease),
+            renew_deadline: config.chosen_renew_deadline().or(lock.renew_deadline()),
             lock,
             renew_every: config.renew_every(),
             check: config.check(),
@@ -259,6 +261,19 @@ impl<L: Lock> Held<L> {
         passed
     }
 
+    /// Checks the lease between two jobs of one grant. Returns `false` if the worker has stopped acting on it.
+    pub(crate) async fn may_continue(&self) -> bool {
+        let finishes_first = self.session.slip == Some(ClientMisuse::FinishesFirst);
+        if !self.is_over()
+            && self.check().await
+            && finishes_first
+            && (self.timer_fired.get() || self.not_owner.get())
+        {
+            self.give_up();
+        }
+        !self.is_over()
+    }
+
     /// Returns the remaining lease on the clock that the worker uses.
     fn remaining_ns(&self) -> i64 {
         let node = &self.session.node;
@@ -290,8 +305,23 @@ impl<L: Lock> Held<L> {
     /// # Errors
     /// Fails if the client cannot determine whether the lock was released.
     pub async fn release(&self) -> Result<bool, NoReply> {
-        let op = self.session.operation(F::Release, self.hold);
+        self.release_after(Duration::ZERO, false).await
+    }
+
+    /// Ends the belief now, but keeps the lock for `delay`. A lock that `expires` meanwhile is left alone.
+    pub(crate) async fn release_after(&self, delay: Duration, expires: bool) -> Result<bool, NoReply> {
+        let mut op = self.session.operation(F::Release, self.hold);
         self.session.scribe.record(Event::Invoke(op.clone()));
+        if !delay.is_zero() {
+            self.session.node.sleep(delay).await;
+            op.sent_ns = Some(self.session.scribe.now_ns());
+        }
+        if expires && self.remaining_ns() <= 0 {
+            self.leave();
+            self.session.lock.abandon();
+            self.session.scribe.record_refused(&op, "the lease has expired");
+            return Ok(false);
+        }
         // Mark the event before leaving the role, so that a fault that targets the holder selects this node.
         self.session.node.mark("release");
         self.leave();

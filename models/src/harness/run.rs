@@ -157,7 +157,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
             balance: config.balance,
         }],
     };
-    let end = simulate(&mut world, &config, || {
+    let end = simulate(&mut world, &config, &recorder, || {
         supervisor.as_mut().is_none_or(|supervise| supervise(&header, &recorder.entries()).is_continue())
     });
     let mut entries = recorder.take();
@@ -173,7 +173,12 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
 }
 
 /// Runs the world to its end, or until `may_continue` returns `false`.
-fn simulate(world: &mut World, config: &RunConfig, mut may_continue: impl FnMut() -> bool) -> RunEnd {
+fn simulate(
+    world: &mut World,
+    config: &RunConfig,
+    recorder: &Recorder,
+    mut may_continue: impl FnMut() -> bool,
+) -> RunEnd {
     if let Some(Reseed { at, luck }) = config.turn {
         world.run_while(at.min(config.limit), SUPERVISION_INTERVAL, &mut may_continue);
         if !may_continue() {
@@ -181,7 +186,13 @@ fn simulate(world: &mut World, config: &RunConfig, mut may_continue: impl FnMut(
         }
         world.reseed(luck);
     }
-    world.run_while(config.limit, SUPERVISION_INTERVAL, &mut may_continue)
+    loop {
+        let deadline = config.deadline(&recorder.entries());
+        let end = world.run_while(deadline, SUPERVISION_INTERVAL, &mut may_continue);
+        if end != RunEnd::TimeLimit || config.deadline(&recorder.entries()) == deadline {
+            return end;
+        }
+    }
 }
 
 /// Schedules the faults whose targets exist. Returns whether each fault was scheduled.

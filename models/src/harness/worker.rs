@@ -8,12 +8,16 @@
 //! 6. Release the lock.
 //!
 //! A job that definitely failed is retried. After an indeterminate write, the worker abandons the job and the
-//! lock unless its [`retry`] policy says otherwise. [`schedule`] and [`batch`] acquire the lock differently.
+//! lock unless its [`retry`] policy says otherwise. [`schedule`], [`batch`] and [`leader`] use the lock differently.
 
+mod backlog;
 mod batch;
+mod leader;
 mod retry;
 mod schedule;
 
+use std::cell::Cell;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -22,8 +26,9 @@ use fencepost_checker::history::{
     RestartPolicy, Value,
 };
 use fencepost_sim::Node;
+use futures_util::future::{Either, select};
 
-pub(crate) use batch::Backlog;
+pub(crate) use backlog::Backlog;
 
 use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::client::journal::Journal;
@@ -58,8 +63,10 @@ pub(crate) struct Worker {
     config: Rc<RunConfig>,
     /// Outlives the process, so that a restarted worker continues with its current job.
     journal: Rc<Journal>,
-    /// The shared job queue of a batch workload.
+    /// The shared job queue of a batch or leader workload.
     backlog: Rc<Backlog>,
+    /// The grant that the SIGTERM handler releases.
+    to_release: Cell<Option<Rc<Held<AnyLock>>>>,
     // Connections are closed in this order when the worker is done.
     ledger: LedgerClient,
     downstream: Rpc<Traced<Task>, Finished>,
@@ -77,12 +84,37 @@ impl Worker {
         let ledger = LedgerClient::with_journal(&node, &scribe, &config, &journal);
         let (server, timeout) = (node.lookup("downstream"), config.call_timeout());
         let downstream = Rpc::new(&node, server, downstream::SERVICE, timeout);
-        Worker { node, scribe, config, journal, backlog, session, ledger, downstream }
+        Worker {
+            node,
+            scribe,
+            config,
+            journal,
+            backlog,
+            to_release: Cell::new(None),
+            session,
+            ledger,
+            downstream,
+        }
     }
 
-    /// Processes all jobs.
+    /// Processes all jobs. Without a handler, SIGTERM ends the process at once.
     pub(crate) async fn run(self) {
+        if !self.config.releases_on_sigterm() {
+            return self.run_jobs().await;
+        }
+        if let Either::Right(_) = select(pin!(self.node.terminated()), pin!(self.run_jobs())).await {
+            return;
+        }
+        // A write in flight could arrive during the next holder's tenure, so the lease must then expire.
+        if let Some(held) = self.to_release.take().filter(|_| self.journal.last_pending().is_none()) {
+            self.leave(&held, Ok(())).await;
+        }
+        self.node.exit(None);
+    }
+
+    async fn run_jobs(&self) {
         match self.config.workload.pace {
+            _ if self.config.workload.elects_leader() => self.run_election().await,
             Pace::OneAfterTheOther => self.run_sequential().await,
             Pace::AtEachTick => self.run_scheduled().await,
             Pace::FromAList => self.run_batch().await,
@@ -152,7 +184,13 @@ impl Worker {
 
     /// Runs the critical section. `early` is the result of a read before the acquire. On failure, the worker
     /// may already have stopped acting on the lock.
-    async fn perform(&self, held: &Held<AnyLock>, job: JobId, early: Option<Value>) -> Result<(), JobError> {
+    async fn perform(
+        &self,
+        held: &Rc<Held<AnyLock>>,
+        job: JobId,
+        early: Option<Value>,
+    ) -> Result<(), JobError> {
+        self.to_release.set(self.config.releases_on_sigterm().then(|| held.clone()));
         let steps = self.config.workload.steps;
         let redo_of = self.redo_of();
         let checks_first =

@@ -37,7 +37,7 @@ pub(crate) fn in_full(rows: &[&RowResult]) -> Option<String> {
     Some(format!("longest outage (median / max): {}{}", outage(rows)?, losses.unwrap_or_default()))
 }
 
-fn has_notable_outage(row: &RowResult) -> bool {
+pub(crate) fn has_notable_outage(row: &RowResult) -> bool {
     let is_long = |max: Reading| max.value >= LONG_OUTAGE_MS;
     row.stuck_seeds > 0
         || row.is_about_availability()

@@ -20,6 +20,7 @@ use crate::terminal::paint::Paint;
 use crate::terminal::rows;
 
 pub use judged::Judgement;
+pub(super) use judged::undecided;
 
 /// Display options.
 #[derive(Clone, Copy, Debug)]

@@ -4,15 +4,16 @@ mod answers;
 
 use std::fmt::Write;
 
-use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::vary::Vary;
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, command_line, fence_name};
 
+use crate::conclusion::availability;
 use crate::numbers::{grouped, rate, wrapped};
 use crate::terminal::paint::Paint;
 use crate::terminal::rows;
-use crate::terminal::summary::View;
+use crate::terminal::summary::{self, View};
 
 /// The results for one value of the parameter.
 #[derive(Debug)]
@@ -78,6 +79,10 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
         let shown = rate(harmed, row.seeds) + word;
         let rest = if row.lacks_fault() {
             paint.doubt("the fault never fired")
+        } else if row.is_unexpectedly_stuck() {
+            paint.harm("the lock stayed stuck")
+        } else if row.data() == Verdict::Unknown && row.uncontended_runs() > 0 {
+            paint.doubt("the waiters gave up")
         } else if row.data() == Verdict::Unknown {
             let is_short = row.writes_applied > 0 && row.is_cut_short();
             paint.doubt(if is_short { "hit the time limit" } else { "no write accepted" })
@@ -86,6 +91,15 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
         };
         let line = format!("  {value:value_width$}   {holders:14}   {shown:24} {rest}");
         let _ = writeln!(text, "{}", line.trim_end());
+    }
+    if points.iter().any(|(_, row)| availability::has_notable_outage(row)) {
+        let _ =
+            writeln!(text, "  {key:value_width$}   {:14}   longest outage (median / max)", "lost the lock");
+        for (value, row) in points {
+            let lost = row.measure(Measure::LocksLost).map(|it| rate(it.runs, row.seeds)).unwrap_or_default();
+            let outage = availability::outage(&[row]).unwrap_or_default();
+            let _ = writeln!(text, "  {value:value_width$}   {lost:14}   {outage}");
+        }
     }
     text
 }
@@ -175,7 +189,7 @@ pub fn alarms(
     let paint = Paint::new(view.colour);
     let mut text = String::new();
     for failure in failures {
-        let what = if failure.is_broken { "NOT AS REQUIRED" } else { "INCONCLUSIVE (too few seeds)" };
+        let what = if failure.is_broken { "NOT AS REQUIRED" } else { summary::undecided(failure) };
         let line = format!(
             "{what} with {}={}: {}: {} {}, found {}",
             vary.key,

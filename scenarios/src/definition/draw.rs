@@ -55,6 +55,12 @@ impl Scenario {
             let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));
             config.settings.set(setting, span.low, span.high);
         }
+        if !parameters.is_given("limit") {
+            config.scale_limit();
+        }
+        if !parameters.is_given("give_up_after") {
+            config.scale_give_up_after();
+        }
         config.faults = schedule(self.faults_of(row.lock), seed, drawn);
         config
     }

@@ -50,6 +50,11 @@ pub(crate) fn library_defaults(library: &Library) -> impl Iterator<Item = (&'sta
     })
 }
 
+/// Returns `true` if the default of a parameter is a minimum that grows with the workload.
+pub(crate) fn scales(name: &str) -> bool {
+    matches!(name, "limit" | "give_up_after")
+}
+
 /// Returns `true` if a lock or library replaces the general default of a parameter.
 pub(crate) fn has_own_default(lock: &LockInfo, name: &str) -> bool {
     (name == "renewals" && behaviour::own_renewal_interval(lock).is_some())

@@ -59,7 +59,7 @@ impl Obstacle {
             _ => None,
         }));
         if output.end == RunEnd::TimeLimit {
-            obstacles.insert(Obstacle::Limit(written(config.limit)));
+            obstacles.insert(Obstacle::Limit(written(config.deadline(&output.entries))));
         }
         obstacles
     }

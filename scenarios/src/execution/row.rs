@@ -257,7 +257,7 @@ impl RowResult {
 
     /// Returns `true` if the scenario exists to show this row's availability.
     pub fn is_about_availability(&self) -> bool {
-        self.has_bounds
+        self.has_bounds || self.row.workload.elects_leader()
     }
 
     /// Records the blamed parties and root causes.

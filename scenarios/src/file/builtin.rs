@@ -88,6 +88,8 @@ const ALL: &[Builtin] = builtin![
     "consul-lock-delay",
     "chubby-lock-delay",
     "k8s-leader-overlap",
+    "rolling-restart",
+    "slow-etcd",
     "setnx-expire-crash",
     "retry-sees-own-key",
     "release-overtakes-acquire",

@@ -6,7 +6,7 @@
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
-use crate::definition::parameters::{Parameter, has_own_default};
+use crate::definition::parameters::{Parameter, has_own_default, scales};
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
 use crate::syntax::nearest::did_you_mean;
@@ -111,7 +111,8 @@ impl Scenario {
     /// Returns `true` if any parameter differs from its value in the file.
     pub fn is_modified(&self) -> bool {
         let replaces_own_default = |name: &String| {
-            !self.original.is_given(name) && self.locks.iter().any(|lock| has_own_default(lock, name))
+            !self.original.is_given(name)
+                && self.locks.iter().any(|lock| scales(name) || has_own_default(lock, name))
         };
         self.overridden.iter().any(replaces_own_default)
             || !self.parameters.same_values(&self.original)

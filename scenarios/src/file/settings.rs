@@ -8,7 +8,7 @@ use toml::de::{DeTable, DeValue};
 use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::definition::fault::{kinds, presets};
 use crate::definition::keys::{Absent, Key, canonical_name};
-use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default};
+use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default, scales};
 use crate::definition::scenario::{FORMAT, Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::line_of;
@@ -46,7 +46,9 @@ impl Scenario {
         let general = |it: &Parameter| {
             let mut setting = parameter(&file, it);
             // Pasted into a file, this line would override a lock's own default.
-            if it.origin == Origin::Default && locks.iter().any(|lock| has_own_default(lock, &it.name)) {
+            if it.origin == Origin::Default
+                && locks.iter().any(|lock| scales(&it.name) || has_own_default(lock, &it.name))
+            {
                 setting.line.insert_str(0, "# ");
             }
             setting

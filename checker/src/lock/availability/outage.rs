@@ -51,8 +51,16 @@ impl Outages {
 
     /// Records that a pending request failed. A refusal that raced with a release says nothing about the future.
     pub(super) fn record_failure(&mut self, is_refusal: bool, now_ns: u64) {
+        // The lock changed hands since the previous failure, so this refusal does not continue that outage.
+        if is_refusal && !self.is_unresolved {
+            self.current.take_if(|current| self.since_ns.is_some_and(|since_ns| current.to_ns < since_ns));
+        }
         self.observe(now_ns, true);
         self.is_unresolved = self.holders == 0 && !(is_refusal && self.was_freed);
+    }
+
+    pub(super) fn record_grant(&mut self) {
+        self.is_unresolved = false;
     }
 
     pub(super) fn record_end_of_tenure(&mut self) {

@@ -107,3 +107,12 @@ fn a_grant_is_uncontended_once_every_waiter_has_given_up() {
     story.asks(2_000, C, 3);
     assert!(!measure(&story).waiters_gave_up);
 }
+
+#[test]
+fn losing_the_race_for_a_free_lock_does_not_extend_an_outage() {
+    let mut story = Story::new();
+    [1_000, 5_000].into_iter().for_each(|t| refuse(&mut story, t));
+    story.takes(60_000, A, 1);
+    refuse(&mut story, 60_000);
+    assert_eq!(outages(&story), [Some((1_000, 5_001)), None]);
+}

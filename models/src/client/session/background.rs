@@ -16,7 +16,7 @@ impl<L: Lock> Held<L> {
         loop {
             self.session.node.sleep(every).await;
             let should_continue = !self.ended.get()
-                && match self.session.lock.renew_deadline() {
+                && match self.session.renew_deadline {
                     Some(deadline) => self.renew_within(deadline, every).await,
                     None => self.renew().await,
                 };

@@ -5,58 +5,24 @@
 //! 3. Process the item unless it has been finished in the meantime.
 //! 4. Release the lock.
 //!
-//! If a worker crashes, its item stays in the queue, and another worker takes it once the lock is free.
-
-use std::cell::RefCell;
-use std::collections::VecDeque;
+//! If a worker crashes or abandons an indeterminate charge, its item stays in the queue, and another worker takes it
+//! once the lock is free.
 
 use fencepost_checker::history::{Event, GiveUp, GiveUpReason, JobId, LockId};
 
 use super::Worker;
 use crate::client::retry::RetryBudget;
 
-/// The unfinished items. This stands in for a database query, but is instantaneous and never fails.
-#[derive(Debug)]
-pub(crate) struct Backlog {
-    pending: RefCell<VecDeque<JobId>>,
-}
-
-impl Backlog {
-    pub(crate) fn new(jobs: Vec<JobId>) -> Self {
-        Backlog { pending: RefCell::new(jobs.into()) }
-    }
-
-    /// Returns the least recently taken item and moves it to the back.
-    fn next(&self) -> Option<JobId> {
-        let mut pending = self.pending.borrow_mut();
-        let job = pending.pop_front()?;
-        pending.push_back(job);
-        Some(job)
-    }
-
-    fn mark_done(&self, job: JobId) {
-        let mut pending = self.pending.borrow_mut();
-        // Search from the back, because the job was taken recently.
-        if let Some(index) = pending.iter().rposition(|it| *it == job) {
-            pending.remove(index);
-        }
-    }
-}
-
 impl Worker {
     /// Processes items until the backlog is empty.
     pub(super) async fn run_batch(&self) {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);
-        while let Some(job) = self.backlog.next() {
-            // Discard the pending operations of the previous job.
-            self.journal.advance();
+        self.recover_backlog();
+        while let Some(job) = self.backlog.rotate(self.scribe.worker()) {
             match self.session.for_lock(lock_of(job)).try_acquire(job).await {
                 Ok(Some(held)) => {
                     budget.record_response();
-                    let outcome = self.perform(&held, job, None).await;
-                    if outcome.is_ok() {
-                        self.backlog.mark_done(job);
-                    }
+                    let outcome = self.perform_shared(&held, job).await;
                     self.leave(&held, outcome).await;
                     continue;
                 }

@@ -7,15 +7,16 @@
 //! 2. Run the task.
 //! 3. Release the lock once it has been held for `lock_at_least`.
 //!
-//! ShedLock sets the lock to expire at that time, whereas this model waits and then releases it. As with
-//! cron, a node does not catch up on missed ticks.
+//! ShedLock unlocks when the task ends, by setting the lock to expire at that time. This model likewise invokes the
+//! release at once, and delays its request. As with cron, a node does not catch up on missed ticks.
 
 use std::time::Duration;
 
 use fencepost_checker::history::JobId;
 use fencepost_sim::EPOCH_NS;
 
-use super::Worker;
+use super::{JobError, Worker};
+use crate::catalogue::behaviour::has_lease;
 
 impl Worker {
     /// Processes all ticks.
@@ -36,8 +37,12 @@ impl Worker {
         let kept_until_ns = self.node.monotonic_ns() + self.config.lock_at_least.as_nanos() as u64;
         let outcome = self.perform(&held, tick, None).await;
         let left_ns = kept_until_ns.saturating_sub(self.node.monotonic_ns());
-        self.node.sleep(Duration::from_nanos(left_ns)).await;
-        self.leave(&held, outcome).await;
+        if left_ns == 0 || held.is_over() || outcome == Err(JobError::Unknown) {
+            return self.leave(&held, outcome).await;
+        }
+        self.to_release.set(None);
+        // The outcome is already in the history.
+        _ = held.release_after(Duration::from_nanos(left_ns), has_lease(self.config.lock)).await;
     }
 }
 

@@ -8,8 +8,9 @@
 //! 3. Writes itself as holder, provided that the version is unchanged.
 //!
 //! The holder renews every *RetryPeriod*. On failure it retries until *RenewDeadline* and then steps down.
-//! The three durations default to 15, 2 and 10 s, and the model scales them with the lease (given
-//! `renewals = 7`). A holder thus steps down 12 s after its last renewal, 3 s before it can be replaced.
+//! The three durations default to 15, 2 and 10 s. Unless `renew_every` or `renew_deadline` is set, the model scales
+//! them with the lease. A holder thus steps down 12 s after its last renewal, 3 s before it can be replaced. The model
+//! omits the optimistic update with which recent versions skip the read before a renewal.
 //!
 //! If the holder is paused between renewals, *RenewDeadline* starts only when it resumes, so there can be two
 //! leaders until it elapses. The package documents that it provides no fencing.
@@ -42,6 +43,7 @@ pub struct LeaseLock {
     name: Text,
     lease_duration: Duration,
     retry_period: Duration,
+    margin: Duration,
     renew_deadline: Option<Duration>,
     give_up_after: Duration,
     observed: Rc<Observed>,
@@ -62,17 +64,19 @@ type Written = (Lease, u64);
 
 impl LeaseLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
-        let renew_deadline = config.lease * 2 / 3;
+        let renew_deadline = config.chosen_renew_deadline().unwrap_or(config.lease * 2 / 3);
+        let retry_period = config.renew_every().expect("a leader always renews");
         // Requests have had a timeout since Kubernetes 1.20. Older clients waited for as long as the
         // connection stayed open, and only then checked the deadline.
         let is_bounded = config.lock.name != UNBOUNDED;
-        let timeout = if is_bounded { renew_deadline / 2 } else { AN_HOUR };
+        let timeout = if is_bounded { (renew_deadline / 2).max(Duration::from_secs(1)) } else { AN_HOUR };
         LeaseLock {
             node: node.clone(),
             endpoints: Rc::new(Endpoints::new(node, servers, SERVICE, timeout)),
             name: lease_name(lock),
             lease_duration: config.lease,
-            retry_period: config.lease * 2 / 15,
+            retry_period,
+            margin: config.lease.saturating_sub(retry_period + renew_deadline),
             renew_deadline: is_bounded.then_some(renew_deadline),
             give_up_after: config.give_up_after,
             observed: Rc::default(),
@@ -167,10 +171,10 @@ impl Lock for LeaseLock {
         }))
     }
 
-    /// `wait.JitterUntil(…, RetryPeriod, JitterFactor)`: up to 2.2 times the period.
+    /// `wait.JitterUntil(…, RetryPeriod, JitterFactor)`: up to 2.2 times the period, even after errors.
     async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
         let retry = self.retry_period..=self.retry_period * 11 / 5;
-        Attempts::new(&self.node, retry, self.give_up_after).until_granted(self, ask).await
+        Attempts::new(&self.node, retry, self.give_up_after).without_backoff().until_granted(self, ask).await
     }
 
     /// `tryAcquireOrRenew` for the leader, which treats finding another holder like any other error.
@@ -190,7 +194,7 @@ impl Lock for LeaseLock {
     }
 
     /// The part of the lease that remains after *RetryPeriod* and *RenewDeadline*.
-    fn margin(&self, lease: Duration) -> Option<Duration> {
-        Some(lease / 5)
+    fn margin(&self, _: Duration) -> Option<Duration> {
+        Some(self.margin)
     }
 }

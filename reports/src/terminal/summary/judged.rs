@@ -64,8 +64,7 @@ pub(super) fn alarms(
         let what = match (failure.by, failure.is_broken) {
             (ExpectationSource::File, true) => "NOT AS EXPECTED",
             (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
-            (_, false) if failure.expected.ends_with('%') => "INCONCLUSIVE (too few seeds)",
-            (_, false) => "INCONCLUSIVE (a run ended during an outage)",
+            (_, false) => undecided(failure),
         };
         let seed = failure.example.map(|it| format!(", first in seed {}", it.seed)).unwrap_or_default();
         let line = format!(
@@ -88,6 +87,12 @@ pub(super) fn alarms(
         let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
     }
     text
+}
+
+/// Returns the label of a check that could not be decided.
+pub(crate) fn undecided(failure: &Failure) -> &'static str {
+    let is_rate = failure.expected.ends_with('%');
+    if is_rate { "INCONCLUSIVE (too few seeds)" } else { "INCONCLUSIVE (a run ended during an outage)" }
 }
 
 /// Returns the sentences that state the overall outcome.

@@ -274,7 +274,7 @@ const COMMON: &[KnownParameter] = &[
         default: "10min",
         meaning: "time limit of a run, in simulated time",
         detail: "Remaining jobs count as unfinished, and later faults never fire. A run ends earlier if \
-            it has nothing left to do.",
+            it has nothing left to do. The default grows with `lease`, `work` and `jobs`, as long as jobs finish.",
         allowed: from(MS, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -320,7 +320,7 @@ const COMMON: &[KnownParameter] = &[
         default: "90s",
         meaning: "time without a response from a service before a client abandons its job",
         detail: "Measured from the first unanswered request, and reset by every response. The client then \
-            starts its next job.",
+            starts its next job. The default grows to two leases plus one job of each waiting client.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,

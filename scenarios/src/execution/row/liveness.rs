@@ -62,8 +62,13 @@ impl Liveness {
             RunEnd::Quiescent => analysis.waiting_at_end > 0,
             RunEnd::Stopped => false,
         };
-        let limit_ns = reaches_limit.then(|| nanos(config.limit));
-        let availability = Availability::of(&output.header, &output.entries, limit_ns.unwrap_or(0));
+        let limit_ns = reaches_limit.then(|| nanos(config.deadline(&output.entries)));
+        let entries = if config.workload.elects_leader() && !has_work {
+            until_shutdown(&output.entries)
+        } else {
+            &output.entries
+        };
+        let availability = Availability::of(&output.header, entries, limit_ns.unwrap_or(0));
         let allowance_ns = nanos(allowance(config, output));
 
         let last_ns = |is_one: fn(&Event) -> bool| {
@@ -95,6 +100,12 @@ impl Liveness {
     pub fn longest_outage_ns(&self) -> u64 {
         self.availability.longest.map_or(0, |outage| outage.duration_ns())
     }
+}
+
+/// Drops the end of an election, in which the standbys take the lock only to find that no task is left.
+fn until_shutdown(entries: &[Entry]) -> &[Entry] {
+    let is_work = |it: &Entry| matches!(&it.event, Event::Ok(op) | Event::Info(op) if op.resource.is_some());
+    entries.iter().rposition(is_work).map_or(entries, |last| &entries[..=last])
 }
 
 /// Allows for a service that expires a lease late, its lock-delay, and a client at its longest backoff.

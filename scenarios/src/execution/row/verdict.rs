@@ -4,6 +4,7 @@ use super::RowResult;
 use crate::definition::expectation::Count;
 use crate::definition::fault::strike::{Strikes, can_strike};
 use crate::definition::fault::telling::in_words;
+use crate::definition::parameters::Origin;
 use crate::definition::scenario::Scenario;
 
 /// The anomalies that corrupt the final ledger.
@@ -59,9 +60,12 @@ impl RowResult {
         } else if self.writes_applied == 0 {
             "no write was accepted, so none could be lost or doubled".to_owned()
         } else if self.is_cut_short() {
-            let limit = scenario.parameters_of(self.row.lock).get("limit").map_or("", |it| &it.written);
+            let limit =
+                scenario.parameters_of(self.row.lock).get("limit").filter(|it| it.origin != Origin::Default);
+            let limit =
+                limit.map_or("default time limit".to_owned(), |it| format!("time limit of {}", it.written));
             let run = if self.needs_fault { "run with a fault" } else { "run" };
-            format!("every {run} hit the time limit of {limit}")
+            format!("every {run} hit the {limit}")
         } else if self.is_uncontended() {
             "every waiter gave up, so nothing contended for the lock (raise give_up_after)".to_owned()
         } else {

@@ -148,9 +148,9 @@ fn list<'t, T: PartialEq>(
     (found.len() == named).then_some(found)
 }
 
-/// Returns the workloads whose clients wait for the lock.
+/// Returns the workloads whose clients wait for the lock before each job.
 fn default_workloads() -> impl Iterator<Item = &'static WorkloadInfo> {
-    WORKLOADS.iter().filter(|workload| workload.pace == Pace::OneAfterTheOther)
+    WORKLOADS.iter().filter(|workload| workload.pace == Pace::OneAfterTheOther && !workload.elects_leader())
 }
 
 /// Checks that every listed lock, workload and fence is in at least one row.

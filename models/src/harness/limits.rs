@@ -1,0 +1,79 @@
+//! Time limits that scale with the workload.
+
+use std::time::Duration;
+
+use fencepost_checker::history::{Entry, Event, F, Op, Value};
+
+use super::config::RunConfig;
+use crate::base::setting::Setting;
+use crate::workload::Pace;
+
+/// The limit that [`RunConfig::scale_limit`] chose. Any other limit is explicit, and is never shortened.
+const SCALED_LIMIT: Setting = Setting::duration("scaled_limit", Duration::ZERO, "the scaled time limit");
+
+/// The shortest time without progress that ends a run.
+const MIN_STALL: Duration = Duration::from_secs(600);
+
+/// A century, which keeps sums of times within 64 bits of nanoseconds.
+const MAX_SCALED: Duration = Duration::from_secs(100 * 365 * 86_400);
+
+impl RunConfig {
+    /// Raises `give_up_after`, so that a blocking acquire outlasts a job of each client and an abandoned lease.
+    pub fn scale_give_up_after(&mut self) {
+        let queue = if self.workload.pace == Pace::OneAfterTheOther { self.clients } else { 0 };
+        let wait = *self.work.end() * queue + self.lease * 2;
+        self.give_up_after = self.give_up_after.max(wait.min(MAX_SCALED));
+    }
+
+    /// Raises `limit` to twice the time that the jobs need in sequence, plus four leases. A run that stalls does not
+    /// use the extra time: see [`deadline`](Self::deadline).
+    pub fn scale_limit(&mut self) {
+        let job = *self.work.end() + *self.retry.end() + (*self.latency.end() + *self.fsync.end()) * 10;
+        // Some clients poll at a fraction of the lease.
+        let handovers = self.lease / 3 * self.clients;
+        let all = match self.workload.pace {
+            _ if self.workload.elects_leader() => job * self.jobs + handovers,
+            Pace::OneAfterTheOther => (job * self.clients + handovers) * self.jobs,
+            Pace::AtEachTick => self.tick_every * self.jobs + job + self.lock_at_least,
+            Pace::FromAList => job * self.jobs,
+        };
+        let seconds = (all * 2 + self.lease * 4).min(MAX_SCALED).as_secs();
+        self.limit = self.limit.max(Duration::from_secs(seconds.next_multiple_of(60)));
+        let limit_ns = self.limit.as_nanos() as i64;
+        self.settings.set(&SCALED_LIMIT, limit_ns, limit_ns);
+    }
+
+    /// Returns the time at which a run with this history ends: the `limit` or, if that was scaled, the end of a long
+    /// period without progress. More entries never make it earlier.
+    pub fn deadline(&self, entries: &[Entry]) -> Duration {
+        if self.limit != self.settings.duration(&SCALED_LIMIT) {
+            return self.limit;
+        }
+        let last = |is_one: fn(&Event) -> bool| {
+            entries.iter().rfind(|it| is_one(&it.event)).map(|it| Duration::from_nanos(it.time_ns))
+        };
+        let (work, done) = (*self.work.end(), last(shows_job_done).unwrap_or_default());
+        // Wait for a job in progress, but not for endless attempts at it.
+        let busy_until = last(|it| matches!(it, Event::Begin(_))).map_or(done, |begun| begun + work);
+        let end = busy_until.clamp(done, done + work * 3) + self.longest_stall();
+        self.limit.min(Duration::from_secs(end.as_secs().next_multiple_of(60)))
+    }
+
+    /// Returns a time within which work resumes if the lock recovers at all.
+    fn longest_stall(&self) -> Duration {
+        let idle = match self.workload.pace {
+            Pace::AtEachTick => self.tick_every + self.lock_at_least,
+            Pace::OneAfterTheOther | Pace::FromAList => *self.retry.end(),
+        };
+        let fault_ns = self.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
+        MIN_STALL + (self.lease + idle) * 3 + Duration::from_nanos(fault_ns.unsigned_abs())
+    }
+}
+
+fn shows_job_done(event: &Event) -> bool {
+    match event {
+        Event::Ok(Op { f: F::Write | F::Charge, .. }) => true,
+        Event::Ok(Op { value: Some(Value::Charged(charged)), .. }) => !charged.debits.is_empty(),
+        _ => false,
+    }
+}

@@ -132,7 +132,7 @@ pub fn run_scenario(
     let mut rows: Vec<RowResult> =
         selection.rows.iter().map(|(row, _)| RowResult::empty(scenario, *row)).collect();
     let mut interrupted = false;
-    for batch in batches(selection, BATCH * threads) {
+    for batch in batches(selection, BATCH * pool.current_num_threads()) {
         let mut order: Vec<usize> = (0..batch.len()).collect();
         if let Some(seed) = options.shuffle {
             RngStream::new(seed, RngDomain::Schedule, 0).shuffle(&mut order);

@@ -25,7 +25,7 @@ pub use crate::compat::judge::*;
 pub const MODELS: &[(&str, &str)] = &[
     ("register", "a single value: read, write"),
     ("cas-register", "a single value: read, write, compare-and-set"),
-    ("multi-register", "registers with atomic transactions: [[:read :x nil] [:write :y 2]]"),
+    ("multi-register", "atomic transactions: [[:read :x nil] [:write :y 2]]"),
     ("kv", "a key-value store of strings: get, put, append"),
     ("set", "a grow-only set: add an element, read all elements"),
     ("set-full", "a set checked per element: lost, stale, unread, duplicated"),

@@ -48,6 +48,8 @@ pub struct Grant {
     pub granted: Moment,
     /// Lease duration, in nanoseconds.
     pub ttl_ns: i64,
+    /// The invocation and the TTL of the last renewal that was acknowledged before the conflict.
+    pub renewal: Option<(Moment, i64)>,
 }
 
 /// The result of a lease check.
@@ -128,20 +130,25 @@ fn granted(operations: &[Operation]) -> impl Iterator<Item = &Operation> {
 
 impl Conflict {
     pub(crate) fn grants(&self, operations: &[Operation]) -> [Grant; 2] {
-        [self.holder.unwrap_or(self.blocked), self.blocked].map(
-            |Request { operation, token, ttl_ns, .. }| {
-                let operation = &operations[operation];
-                let (lock, invoked) = (lock_of(operation), operation.invoked);
-                let granted = operation.outcome.as_ref().map_or(invoked, |outcome| outcome.at);
-                Grant {
-                    client: owner_of(&lock, operation.process),
-                    lock: lock.lock,
-                    token,
-                    invoked,
-                    granted,
-                    ttl_ns,
-                }
-            },
-        )
+        [self.holder.unwrap_or(self.blocked), self.blocked].map(|request| self.grant(request, operations))
+    }
+
+    fn grant(
+        &self,
+        Request { operation: index, token, ttl_ns, .. }: Request,
+        operations: &[Operation],
+    ) -> Grant {
+        let holder = |it: &Operation| (lock_of(it).lock, owner_of(&lock_of(it), it.process));
+        let acquire = &operations[index];
+        let is_earlier = |it: &Operation| {
+            it.outcome.as_ref().is_some_and(|outcome| outcome.at.time_ns < self.blocked.completed_ns)
+        };
+        let renewal = operations[index..]
+            .iter()
+            .rfind(|it| it.f == F::Renew && is_earlier(it) && holder(it) == holder(acquire));
+        let renewal = renewal.map(|it| (it.invoked, lock_of(it).ttl_ns.unwrap_or(ttl_ns)));
+        let ((lock, client), invoked) = (holder(acquire), acquire.invoked);
+        let granted = acquire.outcome.as_ref().map_or(invoked, |outcome| outcome.at);
+        Grant { lock, client, token, invoked, granted, ttl_ns, renewal }
     }
 }

@@ -156,6 +156,7 @@ impl fmt::Display for Operation {
         match output.filter(|value| **value != Value::Nil && **value != self.input) {
             Some(value) if self.input == Value::Nil => write!(f, " -> {value}"),
             Some(value) => write!(f, " {} -> {value}", self.input),
+            None if self.f == F::Read && output == Some(&Value::Nil) => f.write_str(" -> nil"),
             None if self.input == Value::Nil => Ok(()),
             None => write!(f, " {}", self.input),
         }

@@ -15,9 +15,12 @@ use crate::options::{Field, Options, Order};
 use crate::read::source::Source;
 use crate::read::{CONTINUE, Context, scan};
 use report::{Report, Status};
+use stream::{PREFIX_EVENTS, Stream};
 
 /// The memory that an event without a list or a long text takes, with its share of a check, in bytes.
 const EVENT_BYTES: usize = 512;
+/// Number of copies of a value that a check may hold at once.
+const VALUE_COPIES: usize = 3;
 
 /// Checks one history. Several sources are merged by time.
 ///
@@ -67,10 +70,7 @@ impl Doubt {
 
 fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>) -> Result<Report> {
     let mut context = Context::default();
-    let result = stream::check(sources, options, &mut context).transpose().unwrap_or_else(|| {
-        context = Context::default();
-        check_in_memory(load(sources, options, &mut context)?, options, &mut context, doubts)
-    });
+    let result = stream_or_load(sources, options, &mut context, doubts);
     let report = result.map_err(|error| error.map(|it| context.labels.resolve(it)))?;
     if report.lock.as_ref().is_some_and(|it| it.ttl_ns.is_some()) || options.clock_skew_ns.is_some() {
         doubt_units(&context, options, doubts);
@@ -89,6 +89,32 @@ fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>
         }
     }
     Ok(Report { assumptions: context.assumptions.0, labels: context.labels, ..report })
+}
+
+/// Streams the history if its first events allow that, and starts again in memory if later ones do not.
+fn stream_or_load(
+    sources: &[Source<'_>],
+    options: &Options,
+    context: &mut Context,
+    doubts: &mut Vec<Doubt>,
+) -> Result<Report> {
+    let (mut store, mut stream) = (Store::default(), None::<Stream<'_>>);
+    let flow = scan(sources, options, context, &mut |event, context| {
+        if let Some(stream) = &mut stream {
+            return stream.push(event, context);
+        }
+        store.push(event, options)?;
+        if store.events.len() == PREFIX_EVENTS {
+            stream = Stream::start(&store.events, options, context);
+        }
+        CONTINUE
+    })?;
+    let Some(stream) = stream else { return check_in_memory(store.events, options, context, doubts) };
+    if let Some(report) = flow.is_continue().then(|| stream.finish(context)).flatten() {
+        return Ok(report);
+    }
+    *context = Context::default();
+    check_in_memory(load(sources, options, context)?, options, context, doubts)
 }
 
 fn doubt_units(context: &Context, options: &Options, doubts: &mut Vec<Doubt>) {
@@ -155,17 +181,29 @@ fn pair(events: &mut [Event], context: &mut Context) -> Result<()> {
 }
 
 fn load(sources: &[Source<'_>], options: &Options, context: &mut Context) -> Result<Vec<Event>> {
-    let (mut events, mut bytes) = (Vec::new(), 0);
-    let _ = scan(sources, options, context, &mut |event, _| {
+    let mut store = Store::default();
+    let _ = scan(sources, options, context, &mut |event, _| store.push(event, options).and(CONTINUE))?;
+    Ok(store.events)
+}
+
+/// Events within the memory budget.
+#[derive(Default)]
+struct Store {
+    events: Vec<Event>,
+    bytes: usize,
+}
+
+impl Store {
+    fn push(&mut self, event: Event, options: &Options) -> Result<()> {
         let values = [Some(&event.value), event.key.as_deref(), event.error.as_deref()];
-        bytes += EVENT_BYTES + values.into_iter().flatten().map(heap_bytes).sum::<usize>();
-        if bytes > options.budget.memory {
-            return Err(Error::TooLarge(events.len()));
+        self.bytes +=
+            EVENT_BYTES + VALUE_COPIES * values.into_iter().flatten().map(heap_bytes).sum::<usize>();
+        if self.bytes > options.budget.memory {
+            return Err(Error::TooLarge(self.events.len()));
         }
-        events.push(event);
-        CONTINUE
-    })?;
-    Ok(events)
+        self.events.push(event);
+        Ok(())
+    }
 }
 
 fn heap_bytes(value: &Value) -> usize {

@@ -6,6 +6,7 @@ mod datum;
 mod format;
 mod json;
 mod mapping;
+mod plain;
 pub(crate) mod source;
 mod table;
 mod time;
@@ -37,6 +38,8 @@ pub(crate) struct Context {
     pub(crate) is_sequenced: bool,
     /// Whether a record is a whole operation or hold, so that lines give no order.
     pub(crate) has_spans: bool,
+    /// Whether a record is a whole hold.
+    pub(crate) has_holds: bool,
     pub(crate) is_hazelcast: bool,
     /// Whether the value of a lock operation is a scalar that may name the lock.
     pub(crate) has_bare_values: bool,
@@ -85,8 +88,10 @@ fn scan_file(
     let name = source.converted_from.map_or_else(|| format.to_string(), str::to_owned);
     context.assumptions.add("format", [&[&*name], &encodings[..]].concat().join(", "));
     let (mut survey, mut remarks) = (Survey::default(), Assumptions::default());
-    let _ =
-        format.records(source.open()?, &mut Assumptions::default(), &mut |_, record| survey.add(record))?;
+    let _ = format.records(source.open()?, &mut Assumptions::default(), &mut |_, record| {
+        // Every line of a Jepsen log has the same fields, and no timestamp.
+        survey.add(record).and_then(|flow| if format == Format::Jepsen { STOP } else { Ok(flow) })
+    })?;
     context.is_sequenced = format == Format::Edn || survey.has("index");
     let mut columns = Columns::new(survey, options, context)?;
     let mut mapper = Mapper::new(&columns, options, context)?;

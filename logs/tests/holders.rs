@@ -111,3 +111,14 @@ fn merged_hosts_may_use_the_same_process_number() {
     assert_eq!(overlaps(&report), ["1@a.csv 1@b.csv 3000"]);
     assert_eq!(report.labels.line(report.holders.unwrap().holds[1].from.line), "2 of b.csv");
 }
+
+#[test]
+fn two_holds_of_one_owner_can_overlap() {
+    assert_eq!(overlaps(&report("owner,start_s,end_s,ttl\na,1,5,1s\na,3,9,1s")), ["a a 2000"]);
+}
+
+#[test]
+fn lock_names_that_look_alike_are_listed_first() {
+    let report = report("owner,start,end,lock\na,1,5,orders\nb,3,9,Orders.\nc,1,2,jobs");
+    assert!(report.assumptions.iter().any(|it| it.text.ends_with(r#""Orders.", "orders", "jobs""#)));
+}

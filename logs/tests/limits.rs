@@ -62,7 +62,7 @@ fn streaming_misses_nothing_that_appears_late() {
     let inner = |from| operation(8, "acquire", from) + &operation(8, "release", from + 1);
     let overlap =
         holds(500) + &operation(7, "acquire", 3_000) + &inner(3_001) + &operation(7, "release", 3_009);
-    let streamed = try_check(&overlap, |it| it.budget.memory = 0).unwrap();
+    let streamed = try_check(&overlap, |it| it.budget.memory = 600_000).unwrap();
     assert_eq!((streamed.status(), &*overlaps(&streamed).concat()), (Status::Illegal, "7 8 1000"));
     assert_refused(holds(500) + &inner(1), "--order time: illegal");
     assert_refused(holds(500) + &inner(3_000).replace('}', ",\"ttl\":\"1s\"}"), "missing lease duration");

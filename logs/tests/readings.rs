@@ -78,3 +78,14 @@ fn strict_nil_reads_apply_to_transactions() {
         assert_eq!(report(&text).notes.len(), usize::from(status == Status::Illegal));
     }
 }
+
+#[test]
+fn joined_logs_in_milliseconds_do_not_pass_as_jitter() {
+    let host = |name, from, to| {
+        format!("0,{from},{name},invoke,lock\n1,{from},{name},ok,lock\n2,{to},{name},invoke,unlock\n")
+    };
+    assert_refused(
+        format!("index,time,process,type,f\n{}{}", host("a", 1_000, 9_000), host("b", 3_000, 6_000)),
+        "--order time: illegal",
+    );
+}

@@ -23,14 +23,14 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
     if !events.is_empty() {
         plan.reject_unused_options()?;
     }
-    let (Context { assumptions, labels, .. }, mut report) = (context, Report::default());
-    plan.report(&events, assumptions);
+    let mut report = Report::default();
+    plan.report(&events, &mut context.assumptions);
     if let Some(model) = plan.lock {
         let mut tracker = Tracker::new(plan.rules().unwrap_or(Locks::OWNER), true);
-        (0..).zip(&events).for_each(|(index, event)| tracker.push(index, event, labels));
-        let holders = report.holders.insert(tracker.finish(options.clock_skew_ns, assumptions));
+        (0..).zip(&events).for_each(|(index, event)| tracker.push(index, event, context));
+        let holders = report.holders.insert(tracker.finish(options.clock_skew_ns, &mut context.assumptions));
         if plan.data.is_some() && holders.permits == 1 {
-            report.writes = writes::attribute(&events, holders, labels);
+            report.writes = writes::attribute(&events, holders, &context.labels);
         }
         let is_other =
             |it: &mut Event| plan.data.is_some() && it.process != Process::Nemesis && is_data(&it.f);
@@ -41,9 +41,9 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
     if let Some(model) = plan.data {
         let mut part = Part::new(events, model, plan.data_options(), &plan)?;
         let judgement = part.judge()?;
-        report_initial(&part, &plan, assumptions);
+        report_initial(&part, &plan, &mut context.assumptions);
         if plan.is_register() && options.strict_nil_reads.is_none() && part.operations.iter().any(reads_nil) {
-            assumptions.add("nil", "a read of nil matches any value (--nil-reads)");
+            context.assumptions.add("nil", "a read of nil matches any value (--nil-reads)");
             part.settings.strict_nil_reads = true;
             report.notes.extend(part.stricter(
                 &judgement,

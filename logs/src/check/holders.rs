@@ -12,7 +12,10 @@ use rustc_hash::FxHashMap;
 
 use crate::assumptions::Assumptions;
 use crate::history::{fields, is_write};
-use crate::labels::Labels;
+use crate::read::Context;
+
+/// Number of lock names that the assumptions list.
+const NAMES_MAX: usize = 6;
 
 /// A period in which a client is known to have believed that it held a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,10 +106,11 @@ impl Tracker {
     }
 
     /// Adds an event that has been [paired](crate::history::pairing).
-    pub(super) fn push(&mut self, index: u64, event: &Event, labels: &Labels) {
+    pub(super) fn push(&mut self, index: u64, event: &Event, context: &Context) {
         let Process::Client(number) = event.process else { return };
         let at = Moment { index, line: event.line, time_ns: event.time_ns };
-        let (unnamed, numbered, process) = (Name::Int(0), Name::Int(number), labels.original(event.process));
+        let (unnamed, numbered, process) =
+            (Name::Int(0), Name::Int(number), context.labels.original(event.process));
         let lock = fields(event).map_or(&unnamed, |it| &it.lock);
         let keyed = event.key.as_ref().map(|key| lock.under(key));
         let lock = keyed.as_ref().unwrap_or(lock);
@@ -116,15 +120,18 @@ impl Tracker {
             self.processes.insert(process, (lock.clone(), client.clone()));
         }
         match (&event.f, event.kind) {
-            (F::Acquire, Kind::Ok) => self.acquire(Hold {
-                lock: lock.clone(),
-                client: client.clone(),
-                token,
-                from: at,
-                until: at,
-                is_released: false,
-                process,
-            }),
+            (F::Acquire, Kind::Ok) => self.acquire(
+                Hold {
+                    lock: lock.clone(),
+                    client: client.clone(),
+                    token,
+                    from: at,
+                    until: at,
+                    is_released: false,
+                    process,
+                },
+                context.has_holds,
+            ),
             (F::Renew, Kind::Invoke) => self.extend(lock, client, at),
             (F::Release, Kind::Invoke) => self.release(lock, client, process, at),
             (F::Release, kind) if !self.rules.by_owner => self.complete_foreign_release(lock, client, kind),
@@ -137,7 +144,8 @@ impl Tracker {
         }
     }
 
-    fn acquire(&mut self, hold: Hold) {
+    /// Opens a hold. If `has_holds`, each hold records its own end.
+    fn acquire(&mut self, hold: Hold, has_holds: bool) {
         self.grants += 1;
         let state = self.locks.entry(hold.lock.clone()).or_default();
         state.count += 1;
@@ -147,6 +155,7 @@ impl Tracker {
         let own = state.open.entry(hold.client.clone()).or_default();
         // A process that acquires again without a release has given up its hold. Another process may share its name.
         if self.rules.depth == 1
+            && !has_holds
             && let Some(abandoned) = own.pop_if(|it| it.process == hold.process)
         {
             state.count -= 1;
@@ -168,7 +177,9 @@ impl Tracker {
             state.foreign_releases.extend((!self.rules.by_owner).then(|| (client.clone(), at)));
             return;
         };
-        let hold = own.remove(own.iter().rposition(|it| it.process == process).unwrap_or(own.len() - 1));
+        let same_record = own.iter().rposition(|it| it.from.line == at.line);
+        let index = same_record.or_else(|| own.iter().rposition(|it| it.process == process));
+        let hold = own.remove(index.unwrap_or(own.len() - 1));
         if !own.is_empty() {
             state.open.insert(name, own);
         }
@@ -191,7 +202,7 @@ impl Tracker {
     }
 
     pub(super) fn finish(self, skew_ns: Option<i64>, assumptions: &mut Assumptions) -> Holders {
-        report_similar_names(self.locks.keys(), assumptions);
+        report_names(self.locks.keys(), assumptions);
         let (rules, grants, locks, mut holds) = (self.rules, self.grants, self.locks.len(), self.ended);
         holds.extend(self.locks.into_values().flat_map(|state| state.open.into_values().flatten()));
         holds.sort_by(|a, b| (&a.lock, a.from).cmp(&(&b.lock, b.from)));
@@ -206,13 +217,19 @@ impl Tracker {
     }
 }
 
-fn report_similar_names<'n>(locks: impl Iterator<Item = &'n Name>, assumptions: &mut Assumptions) {
-    let mut seen = BTreeMap::new();
-    let mut sorted = locks.collect::<BTreeSet<_>>().into_iter();
-    if let Some((one, other)) =
-        sorted.find_map(|name| Some((seen.insert(name.to_string().to_lowercase(), name)?, name)))
-    {
-        assumptions.add("locks", format!("{one} and {other} are different locks"));
+/// Lists the locks if there are several, because a misspelt name hides overlaps. Names that look alike come first.
+fn report_names<'n>(locks: impl Iterator<Item = &'n Name>, assumptions: &mut Assumptions) {
+    let mut similar: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for name in locks.map(Name::to_string) {
+        let letters = name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
+        similar.entry(letters).or_default().insert(name);
+    }
+    let (alike, other): (Vec<_>, Vec<_>) = similar.into_values().partition(|names| names.len() > 1);
+    let mut names = alike.into_iter().chain(other).flatten().map(|name| format!("{name:?}"));
+    let listed: Vec<String> = names.by_ref().take(NAMES_MAX).collect();
+    if listed.len() > 1 {
+        let more = if names.next().is_some() { ", …" } else { "" };
+        assumptions.add("locks", format!("each spelling is a separate lock: {}{more}", listed.join(", ")));
     }
 }
 

@@ -132,7 +132,12 @@ impl<'o> Plan<'o> {
             assumptions.add("model", format!("{model}, {}", origin(model)));
         }
         let any = |accepts: fn(&Event) -> bool| clients(events).any(accepts);
+        let lacks_token = |it: &Event| it.kind == Kind::Ok && it.f == F::Acquire && !grants_token(it);
         let ignored = [
+            (
+                self.lock == Some(LEASE) && any(grants_token) && any(lacks_token),
+                "token order, for the grants that have no token",
+            ),
             (self.rules().is_some() && any(has_ttl), "ttl, which this model does not use"),
             (
                 self.rules().is_some_and(|it| !it.fenced) && any(grants_token),

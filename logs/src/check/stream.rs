@@ -7,47 +7,23 @@ use fencepost_linear::monitor::Monitor;
 use super::holders::Tracker;
 use super::plan::{Plan, grants_token, has_ttl};
 use super::report::Report;
-use crate::error::{Error, Result};
-use crate::history::is_lock;
+use crate::error::Error;
 use crate::history::order::Inversions;
 use crate::history::pairing::{Pairer, pair};
+use crate::history::{clients, is_lock};
 use crate::options::Options;
-use crate::read::source::Source;
-use crate::read::{CONTINUE, Context, Flow, STOP, scan};
+use crate::read::{CONTINUE, Context, Flow, STOP};
 
 /// Number of events from which the model is inferred. A shorter history is checked in memory.
-const PREFIX_EVENTS: usize = 1_024;
+pub(super) const PREFIX_EVENTS: usize = 1_024;
 
-/// Returns `None` if the history must be checked in memory instead.
-pub(super) fn check(
-    sources: &[Source<'_>],
-    options: &Options,
-    context: &mut Context,
-) -> Result<Option<Report>> {
-    if sources.len() > 1 || options.clock_skew_ns.is_some() || options.by_key == Some(true) {
-        return Ok(None);
-    }
-    let (mut prefix, mut stream) = (Vec::new(), None::<Stream<'_>>);
-    let flow = scan(sources, options, context, &mut |event, context| {
-        let is_plain = event.process == Process::Nemesis
-            || (is_lock(&event.f) && !matches!(event.value, Value::List(_)));
-        if !is_plain || context.has_spans || context.is_hazelcast {
-            return STOP;
-        }
-        if let Some(stream) = &mut stream {
-            return stream.push(event, context);
-        }
-        prefix.push(event);
-        if prefix.len() < PREFIX_EVENTS {
-            return CONTINUE;
-        }
-        stream = Stream::start(std::mem::take(&mut prefix), options, context);
-        if stream.is_some() { CONTINUE } else { STOP }
-    })?;
-    Ok(stream.filter(|_| flow.is_continue()).and_then(|stream| stream.finish(context)))
+/// Returns `true` if an event is a lock operation that needs no other event to be understood.
+fn is_plain(event: &Event, context: &Context) -> bool {
+    is_lock(&event.f) && !matches!(event.value, Value::List(_)) && !context.has_spans && !context.is_hazelcast
 }
 
-struct Stream<'o> {
+/// A check in progress.
+pub(super) struct Stream<'o> {
     plan: Plan<'o>,
     lock_options: CheckOptions,
     is_fenced: bool,
@@ -58,40 +34,60 @@ struct Stream<'o> {
 }
 
 impl<'o> Stream<'o> {
-    /// Checks the first events. Any problem with them is left to the check in memory, which may sort them.
-    fn start(prefix: Vec<Event>, options: &'o Options, context: &mut Context) -> Option<Self> {
-        let mut paired = prefix.clone();
+    /// Checks the first events. Returns `None` if the history must be checked in memory, which also reports any error.
+    pub(super) fn start(prefix: &[Event], options: &'o Options, context: &mut Context) -> Option<Self> {
+        let mut inversions = Inversions::default();
+        clients(prefix).for_each(|event| inversions.push(event));
+        let needs_sorting = !context.labels.files.is_empty()
+            || options.clock_skew_ns.is_some()
+            || !inversions.allow_line_order(options, context);
+        if needs_sorting || options.by_key == Some(true) || !clients(prefix).all(|it| is_plain(it, context)) {
+            return None;
+        }
+        let mut paired = prefix.to_vec();
         pair(&mut paired, context).ok()?;
         let plan = Plan::new(&paired, options).ok()?;
         plan.reject_unused_options().ok()?;
         let rules = plan.rules().filter(|rules| Monitor::knows(*rules))?;
-        plan.report(&paired, &mut context.assumptions);
         let mut stream = Stream {
             lock_options: plan.lock_options(),
             plan,
             is_fenced: rules.fenced,
-            inversions: Inversions::default(),
+            inversions,
             pairer: Pairer::default(),
             monitor: Monitor::new(rules),
             tracker: Tracker::new(rules, false),
         };
-        prefix.into_iter().all(|event| stream.push(event, context) == CONTINUE).then_some(stream)
+        prefix.iter().all(|event| stream.check(event.clone(), context) == CONTINUE).then(|| {
+            stream.plan.report(&paired, &mut context.assumptions);
+            stream
+        })
     }
 
-    fn push(&mut self, mut event: Event, context: &mut Context) -> Flow {
-        let (options, index) = (self.plan.options, self.monitor.events());
+    /// Adds an event. Stops if the history turns out to need a check in memory.
+    #[inline]
+    pub(super) fn push(&mut self, event: Event, context: &mut Context) -> Flow {
         if event.process != Process::Nemesis {
+            let options = self.plan.options;
             self.inversions.push(&event);
             let is_inferred = options.model.is_none() && options.permits.is_none();
             let changes_model = is_inferred && (has_ttl(&event) || (!self.is_fenced && grants_token(&event)));
             if changes_model
+                || !is_plain(&event, context)
                 || !self.inversions.allow_line_order(options, context)
-                || self.pairer.push(index as usize, &mut event, context)?.is_some()
             {
                 return STOP;
             }
-            self.tracker.push(index, &event, &context.labels);
         }
+        self.check(event, context)
+    }
+
+    fn check(&mut self, mut event: Event, context: &mut Context) -> Flow {
+        let index = self.monitor.events();
+        if self.pairer.push(index as usize, &mut event, context)?.is_some() {
+            return STOP;
+        }
+        self.tracker.push(index, &event, context);
         if self.lock_options.failed_release_ends {
             event = self.lock_options.normalize(event);
         }
@@ -99,7 +95,8 @@ impl<'o> Stream<'o> {
         CONTINUE
     }
 
-    fn finish(self, context: &mut Context) -> Option<Report> {
+    /// Returns `None` if the history needs a search.
+    pub(super) fn finish(self, context: &mut Context) -> Option<Report> {
         self.inversions.report(context);
         let lock = Judgement::of_monitor(self.monitor, self.plan.lock?, &self.lock_options)?;
         let holders = self.tracker.finish(None, &mut context.assumptions);

@@ -14,6 +14,7 @@ const JITTER_NS: i64 = 100_000_000;
 /// A measure of how far the timestamps depart from line order.
 #[derive(Debug, Default)]
 pub(crate) struct Inversions {
+    first_ns: Option<i64>,
     latest_ns: Option<i64>,
     largest_ns: i64,
     /// The line with the largest step back.
@@ -23,6 +24,7 @@ pub(crate) struct Inversions {
 impl Inversions {
     #[inline]
     pub(crate) fn push(&mut self, event: &Event) {
+        self.first_ns = self.first_ns.or(event.time_ns);
         self.latest_ns = self.latest_ns.max(event.time_ns);
         let back_ns = self.latest_ns.zip(event.time_ns).map_or(0, |(latest, own)| latest.saturating_sub(own));
         if back_ns > self.largest_ns {
@@ -36,8 +38,15 @@ impl Inversions {
         match options.order {
             Some(Order::Lines) => true,
             Some(Order::Time) => self.largest_ns == 0 && self.latest_ns.is_some(),
-            None => self.largest_ns <= if context.is_sequenced { JITTER_NS } else { 0 },
+            None => self.largest_ns == 0 || (context.is_sequenced && self.is_jitter()),
         }
+    }
+
+    /// The step back must also be small for the history, whose time unit may be a guess.
+    fn is_jitter(&self) -> bool {
+        let span_ns =
+            self.latest_ns.zip(self.first_ns).map_or(0, |(latest, first)| latest.saturating_sub(first));
+        self.largest_ns <= JITTER_NS.min(span_ns / 50)
     }
 
     /// Records that the events stay in line order.

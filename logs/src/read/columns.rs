@@ -126,12 +126,16 @@ impl Survey {
 
     /// Returns the index of a column, and whether it is new. Records usually list columns in the same order, so it
     /// tries `guess` first.
-    #[inline]
+    #[inline(always)]
     fn find(&mut self, name: &Datum<'_>, guess: usize) -> Result<(usize, bool), String> {
         let name = if let Datum::Text(name) = name { &**name } else { "?" };
         if self.columns.get(guess).is_some_and(|it| it.name == name) {
             return Ok((guess, false));
         }
+        self.search(name)
+    }
+
+    fn search(&mut self, name: &str) -> Result<(usize, bool), String> {
         if let Some(index) = self.columns.iter().position(|it| it.name == name) {
             return Ok((index, false));
         }
@@ -204,6 +208,7 @@ impl<'o> Columns<'o> {
             (true, false) => (Shape::Hold, &[Field::End]),
         };
         this.shape = shape;
+        context.has_holds |= shape == Shape::Hold;
         for &field in Field::ALL {
             if this.uses(field) {
                 this.assign(field)?;

@@ -59,8 +59,8 @@ impl Datum<'_> {
 /// Parses `17` or `17.0`. A text with a leading zero, such as `007`, is a name rather than a number.
 #[inline]
 pub(super) fn integer(text: &str) -> Option<i64> {
-    let digits = text.strip_suffix(".0").unwrap_or(text);
-    matches!(digits.as_bytes(), [b'0'] | [b'1'..=b'9' | b'-', ..]).then(|| digits.parse().ok())?
+    let is_number = matches!(text.as_bytes(), [b'1'..=b'9' | b'-', ..] | b"0" | b"0.0");
+    is_number.then(|| text.strip_suffix(".0").unwrap_or(text).parse().ok())?
 }
 
 impl From<&Value> for Datum<'_> {
@@ -80,6 +80,7 @@ impl From<&Value> for Datum<'_> {
 }
 
 impl<'t> From<&'t str> for Datum<'t> {
+    #[inline]
     fn from(text: &'t str) -> Self {
         Datum::Text(Cow::Borrowed(text))
     }

@@ -7,7 +7,7 @@ use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem, ReadError};
 use super::datum::Datum;
 use super::format::Sink;
 use super::source::Input;
-use super::{CONTINUE, Flow, STOP};
+use super::{CONTINUE, Flow, STOP, plain};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 
@@ -15,6 +15,9 @@ use crate::error::{Error, Result};
 pub(super) fn record(text: &[u8], line: u64) -> Result<Vec<(Datum<'_>, Datum<'_>)>> {
     let text = str::from_utf8(text)
         .map_err(|_| Error::at(line, "invalid UTF-8; save the file as UTF-8 or UTF-16"))?;
+    if let Some(record) = plain::object(text) {
+        return Ok(record);
+    }
     match serde_json::from_str(text) {
         Ok(Datum::Map(record)) => Ok(record),
         Ok(other) => Err(Error::at(line, format!("expected a JSON object, found {other}"))),

@@ -75,9 +75,14 @@ fn counted(number: u64, noun: &str) -> String {
     format!("{} {noun}{}", grouped(number), if number == 1 { "" } else { "s" })
 }
 
+/// Restores the input's names in a message, and keeps each line number beside its word.
+fn resolved(message: &str, labels: &Labels) -> String {
+    labels.resolve(message).replace(" line ", " line\u{a0}")
+}
+
 fn explanation(why: &Why, width: usize, labels: &Labels) -> String {
     let mut text = String::new();
-    let mut emit = |line: &str| text += &(wrapped(&labels.resolve(line), width, "  ", "    ") + "\n");
+    let mut emit = |line: &str| text += &(wrapped(&resolved(line, labels), width, "  ", "    ") + "\n");
     match why {
         Why::Impossible(impossible) => return explain_search(impossible, width, labels),
         Why::Lock(violation) => {
@@ -99,7 +104,7 @@ fn explanation(why: &Why, width: usize, labels: &Labels) -> String {
         }
         Why::Elements(elements) => explain_elements(elements, "", &mut emit),
         Why::Account(Account { debits, wrong_sums }) => {
-            explain_elements(debits, "debits ", &mut emit);
+            explain_elements(debits, "debit IDs ", &mut emit);
             for (line, expected, found) in wrong_sums.iter().take(LISTED_MAX) {
                 emit(&format!("the balance on line {line} is {found}, but its debits imply {expected}"));
             }
@@ -110,9 +115,12 @@ fn explanation(why: &Why, width: usize, labels: &Labels) -> String {
 
 fn lease(grant: &Grant) -> String {
     let token = grant.token.map_or(String::new(), |token| format!(", token {token}"));
+    let renewal = grant.renewal.map_or(String::new(), |(at, ttl_ns)| {
+        format!("; renewed for {} on line {}", written_duration(ttl_ns), at.line)
+    });
     let (invoked, completed, ttl) = (grant.invoked.line, grant.granted.line, written_duration(grant.ttl_ns));
     format!(
-        "client {}: acquire invoked on line {invoked}, completed on line {completed}, TTL {ttl}{token}",
+        "client {}: acquire invoked on line {invoked}, completed on line {completed}, TTL {ttl}{token}{renewal}",
         grant.client
     )
 }
@@ -167,7 +175,7 @@ fn explain_search(impossible: &Impossible, width: usize, labels: &Labels) -> Str
     let Impossible { operation, states, witness, order, is_minimal, circle } = impossible;
     let mut text = String::new();
     let mut emit = |line: &str, first: &str, rest: &str| {
-        text += &(wrapped(&labels.resolve(line), width, first, rest) + "\n")
+        text += &(wrapped(&resolved(line, labels), width, first, rest) + "\n")
     };
     emit(&format!("Not linearizable at {}.", describe(operation, labels)), "  ", "    ");
     if !states.is_empty() {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use anyhow::ensure;
 use fencepost_checker::linearizability::lock_events;
 use fencepost_checker::{Analysis, jsonl};
+use fencepost_linear::event::{F, Kind, Value};
 use fencepost_linear::formats::write_jsonl;
 use fencepost_logs::{Source, Status};
 use fencepost_reports::page::histories::Part;
@@ -31,7 +32,11 @@ pub(super) fn is_native(source: &Source<'_>) -> bool {
 pub(super) fn lock_operations<'s>(source: &Source<'_>) -> anyhow::Result<Source<'s>> {
     let (mut text, mut next_line) = (Vec::new(), 1);
     for event in lock_events(source.text()?)? {
-        let event = event?;
+        let mut event = event?;
+        // A client that polls may use a new hold for each attempt, so only the completion names the grant.
+        if let (Kind::Invoke, F::Acquire, Value::Lock(lock)) = (event.kind, &event.f, &mut event.value) {
+            lock.owner = None;
+        }
         text.extend((next_line..event.line).take(HEADER_BYTES as usize).map(|_| b'\n'));
         next_line = event.line + 1;
         write_jsonl([&event], &mut text)?;

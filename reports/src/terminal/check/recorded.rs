@@ -7,7 +7,7 @@ use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
 use fencepost_logs::{Holders, Labels, Overlap, Report, Status};
 
-use super::{View, counted, explanation, model, size};
+use super::{View, counted, explanation, model, resolved, size};
 use crate::numbers::{grouped, wrapped};
 use crate::scene::Scene;
 use crate::story::wording::{instant, span};
@@ -52,7 +52,7 @@ struct Page<'r> {
 impl Page<'_> {
     fn line(&mut self, depth: usize, line: &str) {
         let (first, rest) = ("  ".repeat(depth), "  ".repeat(depth.max(1) + 1));
-        self.text += &(wrapped(&self.report.labels.resolve(line), self.view.width, &first, &rest) + "\n");
+        self.text += &(wrapped(&resolved(line, &self.report.labels), self.view.width, &first, &rest) + "\n");
     }
 
     fn headline(&mut self, name: &str) {

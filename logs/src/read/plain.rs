@@ -1,0 +1,104 @@
+//! A fast path for the JSON that most logs consist of: objects of integers, nulls and strings without escapes.
+//!
+//! Parsing dominates the time of a streamed check. Any other text, valid or not, is left to `serde_json`.
+
+use super::datum::Datum;
+
+type Entries<'t> = Vec<(Datum<'t>, Datum<'t>)>;
+
+/// Parses an object. Returns `None` if the text needs the full parser.
+pub(super) fn object(text: &str) -> Option<Entries<'_>> {
+    // One pass that the compiler can vectorize saves a test on each byte of each string.
+    let is_special = text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'\\'));
+    let mut cursor = (!is_special).then_some(Cursor { text, at: 0 })?;
+    cursor.expect(b'{')?;
+    cursor.entries(true).filter(|_| cursor.at == text.len())
+}
+
+struct Cursor<'t> {
+    text: &'t str,
+    at: usize,
+}
+
+impl<'t> Cursor<'t> {
+    /// Consumes the next byte that is not a space.
+    #[inline(always)]
+    fn next(&mut self) -> Option<u8> {
+        loop {
+            let byte = *self.text.as_bytes().get(self.at)?;
+            self.at += 1;
+            if byte != b' ' {
+                return Some(byte);
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn expect(&mut self, byte: u8) -> Option<()> {
+        (self.next()? == byte).then_some(())
+    }
+
+    /// Parses the rest of an object, after its opening brace.
+    fn entries(&mut self, may_nest: bool) -> Option<Entries<'t>> {
+        let mut entries = Vec::with_capacity(8);
+        loop {
+            self.expect(b'"')?;
+            let name = self.string()?;
+            self.expect(b':')?;
+            let value = match self.next()? {
+                b'"' => self.string()?.into(),
+                b'0' => Datum::Int(0),
+                first @ b'1'..=b'9' => Datum::Int(self.integer(first)?),
+                b'{' if may_nest => Datum::Map(self.entries(false)?),
+                b'n' if self.text[self.at..].starts_with("ull") => {
+                    self.at += 3;
+                    Datum::Null
+                }
+                _ => return None,
+            };
+            entries.push((name.into(), value));
+            match self.next()? {
+                b',' => {}
+                last => return (last == b'}').then_some(entries),
+            }
+        }
+    }
+
+    /// Parses the rest of a string, after its opening quote.
+    #[inline(always)]
+    fn string(&mut self) -> Option<&'t str> {
+        let start = self.at;
+        let end = start + self.text.as_bytes()[start..].iter().position(|byte| *byte == b'"')?;
+        self.at = end + 1;
+        self.text.get(start..end)
+    }
+
+    #[inline(always)]
+    fn integer(&mut self, first: u8) -> Option<i64> {
+        let mut number = i64::from(first - b'0');
+        while let Some(digit @ b'0'..=b'9') = self.text.as_bytes().get(self.at) {
+            number = number.checked_mul(10)?.checked_add(i64::from(digit - b'0'))?;
+            self.at += 1;
+        }
+        Some(number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Datum, object};
+
+    #[test]
+    fn agrees_with_serde_json_after_any_single_edit() {
+        let line = r#"{"a":0, "b": {"c":"x y","d":null},"e":922337203685477580}"#;
+        assert!(object(line).is_some());
+        for at in 0..line.len() {
+            for inserted in ('\0'..='é').map(String::from).chain([String::new()]) {
+                for text in [at, at + 1].map(|rest| [&line[..at], &inserted, &line[rest..]].concat()) {
+                    let Some(entries) = object(&text) else { continue };
+                    assert_eq!(Some(Datum::Map(entries)), serde_json::from_str(&text).ok(), "{text}");
+                }
+            }
+        }
+    }
+}

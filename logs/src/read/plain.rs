@@ -21,16 +21,13 @@ struct Cursor<'t> {
 }
 
 impl<'t> Cursor<'t> {
-    /// Consumes the next byte that is not a space.
+    /// Consumes the next byte, after at most one space.
     #[inline(always)]
     fn next(&mut self) -> Option<u8> {
-        loop {
-            let byte = *self.text.as_bytes().get(self.at)?;
-            self.at += 1;
-            if byte != b' ' {
-                return Some(byte);
-            }
-        }
+        let bytes = self.text.as_bytes();
+        let at = self.at + usize::from(*bytes.get(self.at)? == b' ');
+        self.at = at + 1;
+        bytes.get(at).copied()
     }
 
     #[inline(always)]
@@ -64,8 +61,8 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Parses the rest of a string, after its opening quote.
-    #[inline(always)]
+    /// Parses the rest of a string, after its opening quote. Inlined, its loop takes three times the instructions.
+    #[inline(never)]
     fn string(&mut self) -> Option<&'t str> {
         let start = self.at;
         let end = start + self.text.as_bytes()[start..].iter().position(|byte| *byte == b'"')?;

@@ -49,7 +49,7 @@ fn the_closing_parts_are_steps_too() {
     let seconds = |line: &str| line.get(..10)?.trim().strip_suffix(" s")?.parse::<f64>().ok();
     let events = before.lines().filter_map(seconds).count();
     assert_eq!(stepped(&RUN, "80", &"\n".repeat(events)).stdout, before);
-    let titles = ["\nOutcome\n", "\nWhose fault\n", "\nWhat would have helped\n"];
+    let titles = ["\nOutcome\n", "\nBlame\n", "\nWhat would have helped\n"];
     for shown in 1..=titles.len() {
         let text = stepped(&RUN, "80", &"\n".repeat(events + shown)).stdout;
         assert_eq!(titles.map(|title| text.contains(title)), [true, shown > 1, shown > 2], "{text}");

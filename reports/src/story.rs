@@ -6,12 +6,14 @@
 //! - `plot` indexes the whole run, so that later stages can look ahead;
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
 //! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
-//! - `setting`, `outcome`, `blame` and `remedy` write the opening and closing sections.
+//! - `setting`, `outcome`, `blame` and `remedy` write the opening and closing sections, and `advice` tests
+//!   the remedy.
 //!
 //! Findings and blame come from the checker. This module only describes them.
 //!
 //! A no-break space (U+00A0) joins each number to its unit. The terminal renderer replaces it after wrapping.
 
+mod advice;
 pub(crate) mod blame;
 mod cast;
 mod focus;
@@ -29,12 +31,15 @@ pub(crate) mod wording;
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
+use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_scenarios::Liveness;
+use fencepost_scenarios::trial::{Baseline, Change};
 
+pub use advice::{Advice, Flag};
 use focus::Focus;
 use narrator::Narrator;
 use plot::Plot;
-pub use remedy::{Advice, Flag};
 
 /// The narrative of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +49,7 @@ pub struct Story {
     steps: Vec<Step>,
     ending: Vec<Section>,
     advice: Option<Advice>,
+    fixes: Vec<Change>,
 }
 
 /// The finding that a story explains.
@@ -132,6 +138,15 @@ impl Story {
         Story::build(&Plot::new(header, entries, workload), analysis, Some(number))
     }
 
+    /// Narrates a simulated run, and tests the advice by running its seed again with each candidate change.
+    /// `number` selects a finding as in [`Story::of_finding`].
+    pub fn tested(run: Baseline<'_>, output: &RunOutput, number: Option<usize>) -> Story {
+        let mut plot = Plot::new(&output.header, &output.entries, output.workload);
+        plot.run = Some(run);
+        plot.availability = Liveness::of(run.config, output, &run.result.analysis).availability;
+        Story::build(&plot, &run.result.analysis, number)
+    }
+
     fn build(plot: &Plot<'_>, analysis: &Analysis, number: Option<usize>) -> Story {
         let narrator = Narrator::of(plot);
         let focus = Focus::of(plot, &narrator, analysis, number);
@@ -139,15 +154,17 @@ impl Story {
             outcome::section(plot, &narrator, analysis),
             blame::section(plot, &narrator, &focus, analysis),
         ];
-        let advice = remedy::advice(plot, &narrator, &focus);
-        ending.extend(advice.as_ref().map(remedy::section));
+        let remedy =
+            remedy::propose(plot, &narrator, &focus, analysis).map(|it| it.tested(plot, focus.finding));
+        ending.extend(remedy.as_ref().map(|remedy| remedy.section.clone()));
+        let (advice, fixes) = remedy.map(|it| (Some(it.advice), it.fixes)).unwrap_or_default();
         let subject = focus.finding.map(|finding| Subject {
             number: focus.number,
             of: analysis.findings_total.max(analysis.findings.len() as u64),
             kind: finding.kind,
         });
         let steps = focus.steps(plot, &narrator);
-        Story { setting: setting::section(plot), subject, steps, ending, advice }
+        Story { setting: setting::section(plot), subject, steps, ending, advice, fixes }
     }
 
     /// Returns the opening section, which introduces the clients, the lock and the fence.
@@ -175,7 +192,12 @@ impl Story {
         &self.ending
     }
 
-    /// Returns the suggested fix, or `None` if there is no finding or it is unexplained.
+    /// Returns the changes that fixed this seed, smallest first. Empty unless the story is [`tested`](Story::tested).
+    pub fn fixes(&self) -> &[Change] {
+        &self.fixes
+    }
+
+    /// Returns the suggested fix, or `None` if nothing went wrong or the cause is unknown.
     pub fn advice(&self) -> Option<&Advice> {
         self.advice.as_ref()
     }

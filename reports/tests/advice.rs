@@ -1,146 +1,128 @@
-//! Verifies that each suggested flag removes the finding that it addresses.
+//! Verifies that advice suits the lock, and that each suggested change fixes its seed.
 
-use std::collections::BTreeSet;
-
-use fencepost_checker::finding::{Blame, FindingKind};
-use fencepost_checker::history::FenceMode;
-use fencepost_checker::{Analysis, analyse};
+use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue;
-use fencepost_models::harness::run::{RunOutput, run};
+use fencepost_models::harness::run::run;
 use fencepost_reports::story::{Flag, Story};
-use fencepost_scenarios::{Row, Scenario, applies, builtin};
+use fencepost_scenarios::runner::{judge, run_seed};
+use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
+use fencepost_scenarios::{Row, Scenario, builtin};
 
-fn examine(scenario: &Scenario, row: Row, seed: u64) -> (RunOutput, Analysis) {
-    let output = run(&scenario.run_config(row, seed));
-    let analysis = analyse(&output.header, &output.entries).unwrap();
-    (output, analysis)
+pub fn tested(scenario: &Scenario, row: Row, seed: u64) -> Story {
+    let config = scenario.run_config(row, seed);
+    let output = run(&config);
+    Story::tested(Baseline::new(scenario, &config, &judge(&config, &output).unwrap()), &output, None)
 }
 
-/// Returns `true` if the run has a finding of this kind that blames the same party.
-fn has(analysis: &Analysis, kind: FindingKind, blame: Blame) -> bool {
-    analysis.findings.iter().any(|it| it.kind == kind && it.blame.party() == blame.party())
+/// Parses a scenario in which two clients each write one debit to an unfenced ledger.
+pub fn small(lock: &str, rest: &str) -> Scenario {
+    let text = format!(
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['off']\n\
+         [parameters]\nclients = 2\njobs = 1\n{rest}"
+    );
+    Scenario::parse("small", "small.toml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Reruns the scenario and seed with a suggested flag.
-fn with(flag: Flag, scenario: &Scenario, row: Row, seed: u64) -> Analysis {
-    let mut scenario = scenario.clone();
-    let row = match flag {
-        Flag::Fence(fence) => Row { fence, ..row },
-        Flag::Lock(name) => Row { lock: catalogue::lock(name).unwrap(), ..row },
-        Flag::Restart(_) | Flag::RetryWrites(_) | Flag::LockAtLeast(_) => {
-            scenario.set(flag.text().strip_prefix("--set ").unwrap()).unwrap();
-            row
-        }
-    };
-    examine(&scenario, row, seed).1
-}
-
-/// The flags, finding kinds and blames that the test covered.
-#[derive(Default)]
-struct Coverage {
-    flags: usize,
-    blames: BTreeSet<String>,
-    text_only: usize,
-}
-
-fn verify_advice(scenario: &Scenario, seeds: u64, coverage: &mut Coverage) {
-    for row in scenario.rows() {
-        for seed in 0..seeds {
-            let (output, analysis) = examine(scenario, row, seed);
-            let mut seen = BTreeSet::new();
-            for (number, finding) in (1..).zip(&analysis.findings) {
-                let name = format!("{:?} {:?}", finding.kind, finding.blame);
-                if !seen.insert(name.clone()) {
-                    continue;
-                }
-                let RunOutput { workload, header, entries, .. } = &output;
-                let story = Story::of_finding(workload, header, entries, &analysis, number);
-                let advice = story.advice().unwrap();
-                coverage.text_only += usize::from(advice.flags.is_empty());
-                for &flag in &advice.flags {
-                    assert_ne!(flag, Flag::Fence(row.fence), "the run already uses this fence");
-                    assert_ne!(flag, Flag::Lock(row.lock.name), "the run already uses this lock");
-                    let fits = !matches!(flag, Flag::Fence(fence) if !applies(row.lock, fence));
-                    assert!(fits, "{} has no tokens for {}", row.lock.name, flag.text());
-                    let helped = !has(&with(flag, scenario, row, seed), finding.kind, finding.blame);
-                    let context = format!("{} seed {seed} {row:?}", scenario.name);
-                    assert!(helped, "{context}: {name} is still there with {}\n{}", flag.text(), advice.text);
-                    coverage.flags += 1;
-                }
-                coverage.blames.insert(name);
-            }
-        }
+/// Checks the advice for seed 0 of a row, and returns the flags of its fixes.
+fn verify(scenario: &Scenario, row: Row) -> Vec<String> {
+    let config = scenario.run_config(row, 0);
+    let output = run(&config);
+    let before = judge(&config, &output).unwrap();
+    let story = Story::tested(Baseline::new(scenario, &config, &before), &output, None);
+    if story.advice().is_none() {
+        assert!(story.subject().is_none(), "{} {row:?}", scenario.name);
+        return Vec::new();
     }
+    let text = story.ending().last().unwrap().paragraphs.join(" ");
+    let context = format!("{} {} {:?}: {text}", scenario.name, row.lock.name, row.fence);
+    let (lock, worker) = (&output.header.locks[0], &output.header.workers[0]);
+    let persistence = &scenario.parameters_of(row.lock).get("redis_persistence").unwrap().written;
+    for (applies, unwanted) in [
+        (lock.by_session || !lock.service, &["enew", " lease"][..]),
+        (worker.renew_every_ns.is_some(), &["Renew the lease", "renew=on"]),
+        (worker.check != CheckDepth::None, &["immediately before each write", "=before-write"]),
+        (worker.check == CheckDepth::Timer, &["with a timer", "=timer"]),
+        (row.fence != FenceMode::Off, &["takes a fence"]),
+        (row.lock.name.starts_with("red") && persistence == "always", &["Sync each"]),
+        (row.lock.name.contains("sentinel-wait"), &["Wait for a replica"]),
+    ] {
+        assert!(!applies || !unwanted.iter().any(|words| text.contains(words)), "{context}");
+    }
+    assert_eq!(text.matches("--").count(), story.fixes().len(), "{context}");
+    for fix in story.fixes() {
+        let (scenario, row) = fix.apply(scenario, row).unwrap();
+        let after = run_seed(&scenario.run_config(row, 0)).unwrap();
+        let kind = story.subject().map(|subject| subject.kind);
+        assert!(after.analysis.findings.iter().all(|it| Some(it.kind) != kind), "{fix}: {context}");
+        assert!(after.digest != before.digest && !after.is_cut_off(), "{fix}: {context}");
+    }
+    story.fixes().iter().map(Change::to_string).collect()
 }
-
-/// Extra scenarios that cover the remaining causes.
-const OTHERS: &[(&str, &str)] = &[
-    (
-        "no fault, no care",
-        "locks = [\"redis-naive\", \"redis-unchecked\", \"redis-no-renewal\"]\n[parameters]\nlease = \"2s\"\n",
-    ),
-    (
-        "killed in the middle of its write",
-        "locks = [\"redis\"]\n[parameters]\nfsync = \"500ms\"\nrestart = \"redo\"\n[[faults]]\nwhat = \"kill\"\n\
-         target = \"holder\"\nat = \"1s..15s\"\nlasts = \"1s\"\n",
-    ),
-    (
-        "the server forgets",
-        "locks = [\"redis\"]\n[[faults]]\nwhat = \"kill\"\ntarget = \"redis\"\nat = \"first-grant + 300ms\"\n\
-         lasts = \"10ms\"\n",
-    ),
-    (
-        "the server's clock jumps",
-        "locks = [\"redis\"]\n[[faults]]\nwhat = \"clock-step\"\ntarget = \"redis\"\nat = \"first-grant + 300ms\"\n\
-         by = \"60s\"\n",
-    ),
-    (
-        "the holder's clock is slow",
-        "locks = [\"redis\", \"redis-no-renewal\"]\n[parameters]\nlease = \"2s\"\n[[faults]]\nwhat = \"clock-rate\"\n\
-         target = \"holder\"\nat = \"first-grant\"\nwall_ppm = -800000\nmonotonic_ppm = -800000\nlasts = \"60s\"\n",
-    ),
-];
 
 #[test]
-fn each_flag_removes_its_finding_in_the_first_scenarios() {
-    verify_scenarios(&builtin::all()[..8]);
+fn advice_suits_every_lock_and_library() {
+    let mut fixes = Vec::new();
+    for lock in catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock)) {
+        let idle = if lock.family.name.starts_with("postgres") { "postgres_idle_timeout = '4s'" } else { "" };
+        let scenario = small(
+            lock.name,
+            &format!(
+                "lease = '4s'\nwork = '9s'\nlimit = '50s'\nretry = '500ms'\n{idle}\n\
+                 [[faults]]\nkind = 'isolate'\ntarget = 'holder'\nat = 'first-grant + 1s'\nduration = '7s'"
+            ),
+        );
+        fixes.extend(verify(&scenario, scenario.rows()[0]));
+    }
+    for expected in [
+        "--set lease=18s",
+        "--set deadline_check=before-write",
+        "--set postgres_idle_timeout=0s",
+        "--fence cas",
+    ] {
+        assert!(fixes.iter().any(|fix| fix == expected), "{expected} is not in {fixes:?}");
+    }
 }
 
 #[test]
 #[ignore = "slow: .ci/full runs it"]
 fn each_flag_removes_its_finding_in_every_scenario() {
-    verify_scenarios(builtin::all());
+    let mut fixes = 0;
+    for builtin in builtin::all() {
+        let scenario = builtin.scenario().unwrap();
+        fixes += scenario.rows().into_iter().map(|row| verify(&scenario, row).len()).sum::<usize>();
+    }
+    assert!(fixes > 100, "{fixes}");
 }
 
-fn verify_scenarios(builtins: &[builtin::Builtin]) {
-    let mut coverage = Coverage::default();
-    for builtin in builtins {
-        verify_advice(&builtin.scenario().unwrap(), 2, &mut coverage);
-    }
-    for (title, rest) in OTHERS {
-        let text = format!("format = 1\ntitle = \"{title}\"\nstory = \"s\"\n{rest}");
-        let scenario = Scenario::parse(title, "other.toml", &text).unwrap_or_else(|error| panic!("{error}"));
-        verify_advice(&scenario, 12, &mut coverage);
-    }
-    assert!(
-        coverage.flags > 500 && coverage.text_only > 0,
-        "{} flags, {} text only",
-        coverage.flags,
-        coverage.text_only
+#[test]
+fn a_clean_run_is_no_fix_if_its_fault_misses_or_its_work_is_unfinished() {
+    let scenario = small(
+        "redis-naive",
+        "lease = '2s'\nwork = '5s'\nlimit = '1min'\npause = '1s'\n\
+         [[faults]]\nkind = 'pause'\ntarget = 'client-1'\nat = '3s'\nduration = '$pause'",
     );
-    let all: String = coverage.blames.iter().map(|name| format!("{name}\n")).collect();
-    for met in ["Holder", "Service", "NoLock", "NoCheck", "RetriedWithoutIdempotence", "Overstayed"] {
-        assert!(all.contains(met), "no finding by {met} in\n{all}");
+    let config = scenario.run_config(scenario.rows()[0], 0);
+    let result = run_seed(&config).unwrap();
+    let set = |name, value: &str| Change::Set(name, value.to_owned());
+    for (change, outcome) in [
+        (set("renew", "on"), Outcome::Fixed),
+        (set("lease", "3s"), Outcome::Persists),
+        (set("work", "10ms"), Outcome::FaultMissed),
+        (set("deadline_check", "before-write"), Outcome::Unfinished),
+        (set("lease", "2000ms"), Outcome::NotApplicable),
+        (set("pause", "1ms"), Outcome::NotApplicable),
+        (set("patroni_watchdog", "on"), Outcome::NotApplicable),
+        (Change::Fence(FenceMode::Off), Outcome::NotApplicable),
+        (Change::Fence(FenceMode::Idempotency), Outcome::NotApplicable),
+    ] {
+        assert_eq!(Baseline::new(&scenario, &config, &result).test(&change, Goal::Data), outcome, "{change}");
     }
 }
 
-/// The test above verifies that both flags help.
 #[test]
 fn a_duplicate_tick_suggests_a_minimum_hold_and_an_idempotency_key() {
     let scenario = builtin::find("tick-skew").unwrap().scenario().unwrap();
-    let row = scenario.rows()[0];
-    let (RunOutput { workload, header, entries, .. }, analysis) = examine(&scenario, row, 0);
-    let story = Story::new(workload, &header, &entries, &analysis);
+    let story = tested(&scenario, scenario.rows()[0], 0);
     let flags = &story.advice().unwrap().flags;
     assert!(
         matches!(flags[..], [Flag::LockAtLeast(200..=500), Flag::Fence(FenceMode::Idempotency)]),

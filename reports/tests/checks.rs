@@ -7,5 +7,6 @@ mod answer;
 mod lessons;
 mod picture;
 mod story;
+mod story_causes;
 mod story_odd;
 mod summary;

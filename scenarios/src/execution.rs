@@ -9,3 +9,4 @@ pub(crate) mod requirement;
 pub(crate) mod row;
 pub mod runner;
 pub mod second;
+pub mod trial;

@@ -14,12 +14,13 @@ use fencepost_reports::page::picture;
 use fencepost_reports::perfetto;
 use fencepost_reports::story::{Story, listed};
 use fencepost_reports::terminal;
-use fencepost_scenarios::command_line::STDIN;
+use fencepost_scenarios::command_line::{self, STDIN};
 use fencepost_scenarios::fault::telling::schedule_in_words;
 use fencepost_scenarios::runner::{self, RunError};
 use fencepost_scenarios::saved::{MODEL_REVISION, SavedRun, StoredHistory, history_of, is_history_of};
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Row, Scenario};
+use fencepost_scenarios::trial::Baseline;
+use fencepost_scenarios::{Example, Exit, Row, Scenario};
 
 use super::example::default_run;
 use super::output::Output;
@@ -89,6 +90,7 @@ struct Replay<'a> {
     header: &'a Header,
     entries: &'a [Entry],
     analysis: &'a Analysis,
+    story: &'a Story,
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
@@ -110,7 +112,12 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         screen.note(&format!(
             "model revision {revision} (current: {MODEL_REVISION}): replaying the stored history"
         ));
-        let replay = Replay { heading: heading(&run, screen.width), workload, header, entries, analysis };
+        let story = &match arguments.finding {
+            None => Story::new(workload, header, entries, analysis),
+            Some(number) => Story::of_finding(workload, header, entries, analysis, number),
+        };
+        let replay =
+            Replay { heading: heading(&run, screen.width), workload, header, entries, analysis, story };
         let parts = render(&replay, arguments, screen)?;
         if narrate(&parts, arguments, screen)? {
             screen.print(&format!("\ndigest {} (stored history, verified)\n", digest.short()))?;
@@ -143,11 +150,15 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
     let result = runner::judge(config, &output).map_err(contradicts)?;
     let RunOutput { workload, header, entries, .. } = &output;
     let heading = heading(&SavedRun::new(scenario, *row, config, first), screen.width);
-    let parts = render(
-        &Replay { heading, workload, header, entries, analysis: &result.analysis },
+    let story = &Story::tested(Baseline::new(scenario, config, &result), &output, arguments.finding);
+    let mut parts = render(
+        &Replay { heading, workload, header, entries, analysis: &result.analysis, story },
         arguments,
         screen,
     )?;
+    if let (Some(advice), Some(command)) = (parts.last_mut(), fixed_replay(simulation, story, screen)) {
+        *advice += &command;
+    }
     let check = match simulation.digest {
         Some(digest) if digest == result.digest => verify_saved(simulation, &output, screen)?,
         Some(_) => "not as saved",
@@ -165,9 +176,17 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
     Ok(0)
 }
 
+/// Returns the command that replays the seed with its smallest tested fix. A saved run takes no flags.
+fn fixed_replay(simulation: &Simulation, story: &Story, screen: &Screen) -> Option<String> {
+    let fix = story.fixes().first().filter(|_| simulation.history.is_none())?;
+    let (scenario, row) = fix.apply(&simulation.scenario, simulation.row)?;
+    let command = command_line::replay(&screen.program, &scenario, row, Example::of(simulation.config.seed));
+    Some(terminal::story::command_lines(&command, screen.width))
+}
+
 /// Writes the requested timeline files and returns the narrative, one part for each step.
 fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<Vec<String>> {
-    let Replay { heading, workload, header, entries, analysis } = replay;
+    let Replay { heading, workload, header, entries, analysis, story } = replay;
     let to_svg = arguments.svg.as_ref().map(|path| Output::of("--svg", path)).transpose()?;
     let to_perfetto = arguments.perfetto.as_ref().map(|path| Output::of("--perfetto", path)).transpose()?;
     if let Some(file) = to_svg {
@@ -176,14 +195,10 @@ fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> an
     if let Some(file) = to_perfetto {
         file.write(&perfetto::trace(header, entries, analysis), screen)?;
     }
-    let story = match arguments.finding {
-        None => Story::new(workload, header, entries, analysis),
-        Some(number) => {
-            ensure_finding(number, analysis)?;
-            Story::of_finding(workload, header, entries, analysis, number)
-        }
-    };
-    let mut parts = terminal::story::parts(&story, screen.width, screen.colour);
+    if let Some(number) = arguments.finding {
+        ensure_finding(number, analysis)?;
+    }
+    let mut parts = terminal::story::parts(story, screen.width, screen.colour);
     parts[0].insert_str(0, heading);
     Ok(parts)
 }

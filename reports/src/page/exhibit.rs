@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
+use fencepost_checker::Analysis;
 use fencepost_checker::history::{Entry, Event, Header, Nemesis};
-use fencepost_checker::{Analysis, analyse};
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::trial::Baseline;
 use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, Verdict, fence_name, runner};
 
 use super::decided::{self, Moment};
@@ -14,7 +15,7 @@ use super::messages;
 use super::picture::{NARROW, WIDE, draw, seconds};
 use crate::scene::Scene;
 use crate::story::wording::instant;
-use crate::story::{Emphasis, Story};
+use crate::story::{Emphasis, Story, blame};
 
 /// The template data for one run.
 pub(super) struct Exhibit {
@@ -124,11 +125,13 @@ fn investigate(scenario: &Scenario, row: Row, seed: u64) -> (Vec<Moment>, String
 impl Exhibit {
     pub(super) fn of(scenario: &Scenario, row: Row, seed: u64, id: &str, program: &Program) -> Exhibit {
         let config = scenario.run_config(row, seed);
-        let RunOutput { workload, header, entries, .. } = run::run_compact(&config);
-        let analysis = analyse(&header, &entries).expect("the scenario run already checked this history");
+        let output = run::run_compact(&config);
+        let result = runner::judge(&config, &output).expect("the scenario run already checked this history");
+        let story = Story::tested(Baseline::new(scenario, &config, &result), &output, None);
+        let (RunOutput { workload, header, entries, .. }, analysis) = (output, result.analysis);
         let (lock, fence) = (row.lock.name, fence_name(row.fence));
         let run = Run { lock, fence, workload, seed, header: &header, entries: &entries, analysis };
-        Exhibit::from_run(run, id, |finding| {
+        Exhibit::from_story(run, &story, id, |finding| {
             command_line::replay(program, scenario, row, Example { seed, finding })
         })
     }
@@ -145,9 +148,12 @@ impl Exhibit {
         id: &str,
         reproduce: impl Fn(Option<usize>) -> String,
     ) -> Exhibit {
+        let story = Story::of_finding(run.workload, run.header, run.entries, &run.analysis, number.unwrap_or(0));
+        Exhibit::from_story(run, &story, id, reproduce)
+    }
+
+    fn from_story(run: Run<'_>, story: &Story, id: &str, reproduce: impl Fn(Option<usize>) -> String) -> Exhibit {
         let Run { lock, fence, workload, seed, header, entries, analysis } = run;
-        let story = number.map(|number| Story::of_finding(workload, header, entries, &analysis, number));
-        let story = story.unwrap_or_else(|| Story::new(workload, header, entries, &analysis));
         let finding = story.subject().map(|subject| subject.number);
         let subject = story.finding(&analysis);
         let matters = |emphasis| {
@@ -185,9 +191,9 @@ impl Exhibit {
         let section = |title: &str| story.ending().iter().find(|it| it.title == title);
         // Omit hints that apply only to the command line.
         let is_for_all = |it: &&String| !it.contains("--finding");
-        let verdict = section("Whose fault")
+        let verdict = section(blame::TITLE)
             .map(|it| it.paragraphs.iter().filter(is_for_all).map(|it| plain(it)).collect());
-        let rest = story.ending().iter().filter(|it| it.title != "Whose fault");
+        let rest = story.ending().iter().filter(|it| it.title != blame::TITLE);
         Exhibit {
             id: id.to_owned(),
             heading: format!("{lock}, fence {fence}, workload {}, seed {seed}", workload.name),

@@ -1,7 +1,7 @@
 //! The closing section that explains the checker's blame.
 
-use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party};
-use fencepost_checker::history::WorkerId;
+use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFault};
+use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
 
 use super::Section;
@@ -10,6 +10,9 @@ use super::narrator::Narrator;
 use super::outcome;
 use super::plot::Plot;
 use super::wording::{enumeration, in_words};
+
+/// The heading of the section.
+pub(crate) const TITLE: &str = "Blame";
 
 pub(super) fn section(
     plot: &Plot<'_>,
@@ -29,7 +32,7 @@ pub(super) fn section(
             paragraphs.extend(others(analysis));
         }
     }
-    Section { title: "Whose fault".to_owned(), paragraphs }
+    Section { title: TITLE.to_owned(), paragraphs }
 }
 
 /// Describes a run without findings.
@@ -49,6 +52,9 @@ fn no_findings(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) ->
         }
     };
     match outcome::unfinished(plot, narrator, analysis) {
+        None if plot.long_outage().is_some() => format!(
+            "The data is intact{exclusion}.{rejected} Blame is assigned only for safety violations, not for outages."
+        ),
         None => format!("No blame: no anomaly occurred{exclusion}.{rejected}"),
         Some(_) if analysis.waiting_at_end > 0 => format!(
             "The data is intact{exclusion}.{rejected} But work stalled: at least one client was still \
@@ -81,6 +87,24 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
                 plot.cast.worker(of)
             )
         }
+        Blame::ClientBug { of, bug: ClientBug::ExtendedAnothersTenure } if plot.is_takeover(finding) => {
+            let is_ahead = plot.faults_until(finding.time_ns).any(|fault| {
+                matches!(*fault, Nemesis::ClockStep { node, by_ns: 1.. } if Some(node) == plot.cast.machine_of(of))
+            });
+            let clock = if is_ahead { ", while its own clock was ahead" } else { "" };
+            format!("The code of {}: it took over a lock that had not expired{clock}.", plot.cast.worker(of))
+        }
+        Blame::ClientBug { of, bug: ClientBug::NoCheck | ClientBug::Overstayed }
+            if plot.cast.is_session(finding.lock) =>
+        {
+            format!(
+                "The code of {}: it kept working without noticing that its session had ended.",
+                plot.cast.worker(of)
+            )
+        }
+        Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted)) if plot.is_family("consul") => {
+            "The lock service: it ended a session within its TTL, because a health check failed.".to_owned()
+        }
         Blame::ClientBug { of, .. } => {
             format!("The code of {}: {}.", plot.cast.worker(of), clause(finding.blame))
         }
@@ -106,15 +130,22 @@ fn clause(blame: Blame) -> String {
 fn holder(plot: &Plot<'_>, finding: &Finding) -> String {
     let who =
         late_holder(plot, finding).map_or_else(|| "the holder".to_owned(), |worker| plot.cast.worker(worker));
+    let term = plot.cast.term(finding.lock);
     let (what, assumption) = match finding.assumption {
         Some(Assumption::BoundedPause) => (
-            format!("{who} was paused in the middle of its work and overran its lease"),
+            format!("{who} was paused in the middle of its work and overran its {term}"),
             "no pause is that long",
         ),
-        Some(Assumption::BoundedDelay) => (
-            format!("a message to or from {who} did not arrive before its lease ended"),
-            "no message takes that long",
-        ),
+        Some(Assumption::BoundedDelay) => match disruption(plot, finding) {
+            Some(cause) => (
+                format!("{cause}, and a request of {who} did not complete before its {term} ended"),
+                "requests complete in time",
+            ),
+            None => (
+                format!("a message to or from {who} did not arrive before its {term} ended"),
+                "no message takes that long",
+            ),
+        },
         Some(Assumption::ClockDoesNotJump) => {
             (format!("the clocks of {who} and the lock service disagreed"), "both clocks advance together")
         }
@@ -127,7 +158,40 @@ fn holder(plot: &Plot<'_>, finding: &Finding) -> String {
         }
     };
     let name = finding.assumption.map(|it| format!(" ({})", it.phrase())).unwrap_or_default();
-    format!("No code is at fault: {what}. A lease assumes, but cannot enforce, that {assumption}{name}.")
+    format!("No code is at fault: {what}. A {term} assumes, but cannot enforce, that {assumption}{name}.")
+}
+
+/// Describes the last fault that could have held up the late holder's requests. Returns `None` if that was a
+/// delayed message, or if there was none.
+fn disruption(plot: &Plot<'_>, finding: &Finding) -> Option<String> {
+    let holder = plot.cast.machine_of(late_holder(plot, finding)?)?;
+    let is_server = |node| plot.cast.workers_on(node).is_empty();
+    let is_on_path = |node| node == holder || is_server(node);
+    let ended_ns = finding.older.and_then(|hold| plot.end_ns(hold)).unwrap_or(finding.time_ns);
+    for fault in plot.faults_until(ended_ns) {
+        let (node, what) = match *fault {
+            Nemesis::HoldMessage { from, to, .. } if is_on_path(from) && is_on_path(to) => return None,
+            Nemesis::Cut { from, to } if is_on_path(from) && is_on_path(to) => {
+                return Some("the network was partitioned".to_owned());
+            }
+            Nemesis::PowerOff { node } if is_server(node) => (node, "lost power"),
+            Nemesis::Kill { node } | Nemesis::Exit { node } if is_server(node) => (node, "went down"),
+            Nemesis::Stop { node, .. } | Nemesis::Busy { node } if is_server(node) => {
+                (node, "stopped responding")
+            }
+            Nemesis::Links { node, lost_percent: 1.., .. } if is_on_path(node) => {
+                (node, "was losing packets")
+            }
+            Nemesis::Links { node, slower_by_ns: 1.., .. } if is_on_path(node) => {
+                (node, "had a slow network")
+            }
+            Nemesis::Disk { node, full: true, .. } if is_server(node) => (node, "had a full disk"),
+            Nemesis::Disk { node, slower_by_ns: 1.., .. } if is_server(node) => (node, "had a slow disk"),
+            _ => continue,
+        };
+        return Some(format!("{} {what}", plot.cast.machine(node)));
+    }
+    None
 }
 
 /// Returns the older holder, or the newer one if the finding has no older grant.
@@ -140,7 +204,19 @@ fn late_holder(plot: &Plot<'_>, finding: &Finding) -> Option<WorkerId> {
 fn also(finding: &Finding) -> Option<String> {
     let mut seen = vec![(finding.blame.party(), clause(finding.blame))];
     let mut clauses = Vec::new();
+    let is_tampered = finding.rule == 1 || finding.also.iter().any(|&(rule, _)| rule == 1);
     for &(rule, blame) in &finding.also {
+        // The service only executed the request for which rule 1 blames a client.
+        if is_tampered
+            && matches!(
+                blame,
+                Blame::Service(ServiceFault::EarlyEnd(
+                    EndCause::Released | EndCause::Deleted | EndCause::Extended
+                ))
+            )
+        {
+            continue;
+        }
         let (party, clause) = (blame.party(), clause(blame));
         let is_new = !seen.contains(&(party, clause.clone()));
         if is_new {

@@ -80,6 +80,16 @@ impl<'a> Cast<'a> {
         self.lock(lock).is_none_or(|lock| lock.ttl_ns > 0 && !lock.by_session)
     }
 
+    /// Returns `true` if the lock lasts as long as its holder's session.
+    pub(super) fn is_session(&self, lock: Option<LockId>) -> bool {
+        self.lock(lock).is_some_and(|lock| lock.by_session)
+    }
+
+    /// Names what limits a tenure: `lease` or `session`.
+    pub(super) fn term(&self, lock: Option<LockId>) -> &'static str {
+        if self.is_session(lock) { "session" } else { "lease" }
+    }
+
     /// Returns `true` if grants carry fencing tokens.
     pub(super) fn has_tokens(&self, lock: Option<LockId>) -> bool {
         self.lock(lock).is_none_or(|lock| lock.tokens != TokenOrigin::None)

@@ -9,7 +9,7 @@ use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::Hold;
 use fencepost_checker::{Analysis, Finding};
 
-use super::fold::{Shown, folded};
+use super::fold::{Shown, folded, without_cycles};
 use super::narrator::{Action, Line, Narrator};
 use super::plot::Plot;
 use super::summary::{self, Gap};
@@ -102,7 +102,7 @@ impl<'a> Focus<'a> {
         }
         let gap = if self.window.is_some() { Gap::After } else { Gap::Whole };
         shown.extend(summary::of(plot, &left_out, gap).map(Shown::Summary));
-        folded(shown)
+        without_cycles(&folded(shown), self.finding.map(|finding| finding.index))
     }
 
     /// Returns the fault lines to show: all within the window, and a limited number outside it.

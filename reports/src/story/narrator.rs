@@ -27,6 +27,10 @@ pub(super) struct Narrator<'a> {
     pub(super) refusals: BTreeMap<OpId, RefuseReason>,
     /// Locks that a server cannot currently grant, and whether a lock-delay is the reason.
     pub(super) blocked: BTreeMap<(NodeId, LockId), bool>,
+    /// Nodes whose disk is degraded.
+    pub(super) faulty_disks: BTreeSet<NodeId>,
+    /// Grants whose holder will ignore its deadline, until that passes.
+    pub(super) unwatched: BTreeSet<Hold>,
     /// The last worker to start each job.
     pub(super) begun: BTreeMap<u64, WorkerId>,
 }
@@ -42,6 +46,8 @@ pub(super) struct Line {
     pub(super) action: Option<Action>,
     /// The text to use when folded, or `None` if the line cannot be folded.
     pub(super) repeat: Option<Repeat>,
+    /// Whether a double holder appears here.
+    pub(super) is_overlap: bool,
     /// Whether another line makes this one redundant.
     pub(super) is_merged: bool,
 }
@@ -143,9 +149,13 @@ impl<'a> Narrator<'a> {
             repairs: Vec::new(),
             sent: BTreeMap::new(),
             refusals: BTreeMap::new(),
+            faulty_disks: BTreeSet::new(),
+            unwatched: BTreeSet::new(),
             begun: BTreeMap::new(),
         };
         for (position, entry) in plot.entries.iter().enumerate() {
+            narrator.state.advance(entry.index);
+            narrator.on_ignored_deadlines(entry);
             // Describe a fault's target in its state before the fault.
             let is_fault = matches!(entry.event, Event::Nemesis(_));
             narrator.state.advance(if is_fault { entry.index } else { entry.index.saturating_add(1) });
@@ -176,6 +186,7 @@ impl<'a> Narrator<'a> {
             beside: None,
             action: None,
             repeat: None,
+            is_overlap: false,
             is_merged: false,
         });
         let last = self.lines.len() - 1;

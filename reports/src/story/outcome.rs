@@ -10,7 +10,9 @@ use fencepost_models::workload::Words;
 use super::Section;
 use super::narrator::Narrator;
 use super::plot::Plot;
-use super::wording::{capitalised, count, debits, in_words, is_or_are, money, numbered, span, was_or_were};
+use super::wording::{
+    capitalised, count, debits, in_words, instant, is_or_are, money, numbered, span, was_or_were,
+};
 
 pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> Section {
     let unfinished = unfinished(plot, narrator, analysis);
@@ -25,12 +27,31 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     }
     paragraphs.extend(overwritten(plot));
     paragraphs.extend(double_holders(plot, analysis));
+    paragraphs.extend(plot.long_outage().map(|outage| {
+        let rest = if plot.availability.open == Some(outage) { "at least " } else { "" };
+        format!(
+            "From {}, no client could get the lock for {rest}{}.",
+            instant(outage.from_ns),
+            span(outage.duration_ns())
+        )
+    }));
+    // A finding already shows how its holder lost the lock.
+    if analysis.findings.is_empty() && plot.availability.locks_lost > 0 {
+        let times = match plot.availability.locks_lost {
+            1 => "once".to_owned(),
+            times => count(times as usize, "time"),
+        };
+        paragraphs.push(format!("A live holder lost the lock {times}."));
+    }
     Section { title: "Outcome".to_owned(), paragraphs }
 }
 
 /// Describes the final state of one ledger.
 fn account(plot: &Plot<'_>, id: ResourceId, ledger: &Account, is_unfinished: bool) -> String {
     let name = plot.cast.resource(Some(id));
+    if !ledger.is_recorded && plot.run.is_some() {
+        return format!("No request reached the {name}.");
+    }
     if !ledger.is_recorded {
         return format!("The history does not record the contents of the {name}.");
     }

@@ -1,6 +1,7 @@
 //! The opening section, which introduces the clients, the lock and the fence.
 
 use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, TokenOrigin, WorkerId};
+use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
 
@@ -95,7 +96,8 @@ fn policy(plot: &Plot<'_>, header: &Header) -> String {
     };
     let act = plot.words().act;
     if header.locks.first().is_some_and(|lock| lock.by_session) {
-        return format!("A client checks that its session is alive before it {act}s.");
+        let checks = if worker.check == CheckDepth::None { "does not check" } else { "checks" };
+        return format!("A client {checks} that its session is alive before it {act}s.");
     }
     let lease_ns = header.locks.first().map(|lock| lock.ttl_ns).filter(|&ttl_ns| ttl_ns > 0);
     let renewal = match worker.renew_every_ns {
@@ -107,6 +109,12 @@ fn policy(plot: &Plot<'_>, header: &Header) -> String {
     };
     let check = match worker.check {
         CheckDepth::None => format!("does not check that it still holds the lock before it {act}s"),
+        _ if plot.misuse() == Some(ClientMisuse::OnlyListens) => {
+            "works until it is notified that the lock is lost".to_owned()
+        }
+        _ if plot.misuse() == Some(ClientMisuse::FinishesFirst) => {
+            "finishes its job even if it loses the lock".to_owned()
+        }
         CheckDepth::Timer => "sets a timer to abort its work at its deadline".to_owned(),
         CheckDepth::BeforeWrite => {
             format!("checks the lease against its own clock before it {act}s")

@@ -33,6 +33,7 @@ struct Tally {
     faults: usize,
     refused: usize,
     anomalies: usize,
+    overlaps: usize,
     /// The clients, with their tokens, that acquired the lock but had not written by the end of the gap.
     still_busy: Vec<(WorkerId, Option<u64>)>,
 }
@@ -40,13 +41,15 @@ struct Tally {
 /// Summarises `left_out`, or returns `None` if it contains nothing to report.
 pub(super) fn of(plot: &Plot<'_>, left_out: &[&Line], gap: Gap) -> Option<Step> {
     let all = Tally::of(left_out);
-    let first = left_out.iter().find(|line| line.action.is_some())?;
+    let first = left_out.iter().find(|line| line.action.is_some() || line.is_overlap)?;
     let last = left_out.last()?;
     let parts = parts(plot, &all);
     if parts.is_empty() {
         return None;
     }
-    let is_calm = all.anomalies + all.gave_up + all.refused + all.faults == 0 && all.still_busy.is_empty();
+    let is_calm = all.gave_up + all.refused == 0
+        && left_out.iter().all(|line| line.step.emphasis == Emphasis::Plain)
+        && all.still_busy.is_empty();
     let (from_ns, to_ns) = (first.step.time_ns, last.step.time_ns);
     let until = if to_ns.saturating_sub(from_ns) > LONG_GAP_NS {
         format!("until {}: ", instant(to_ns))
@@ -86,6 +89,9 @@ fn parts(plot: &Plot<'_>, all: &Tally) -> Vec<String> {
     }
     if all.gave_up > 0 {
         parts.push(format!("{} aborted", count(all.gave_up, "attempt")));
+    }
+    if all.overlaps > 0 && plot.cast.has_service(None) {
+        parts.push(count(all.overlaps, "double holder"));
     }
     if all.faults > 0 {
         parts.push(count(all.faults, "more fault"));
@@ -135,6 +141,7 @@ impl Tally {
         let mut done = Tally::default();
         for line in left_out {
             done.anomalies += usize::from(line.step.emphasis == Emphasis::Harm);
+            done.overlaps += usize::from(line.is_overlap);
             match line.action {
                 Some(Action::Acquired { worker, token }) => {
                     done.still_busy.retain(|(other, _)| *other != worker);

@@ -44,6 +44,24 @@ pub fn parts(story: &Story, width: usize, colour: bool) -> Vec<String> {
     parts.map(|part| part.replace('\u{a0}', " ")).collect()
 }
 
+/// Wraps a command between its flags with shell continuations. Quoted text is never broken.
+pub fn command_lines(command: &str, width: usize) -> String {
+    let indent = "  ";
+    if command.contains('\'') || indent.len() + command.len() <= width {
+        return format!("{indent}{command}\n");
+    }
+    let mut parts = command.split(" --");
+    let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
+    for flag in parts {
+        if line.len() + " --".len() + flag.len() + " \\".len() > width {
+            text += &format!("{line} \\\n");
+            line = format!("{indent} ");
+        }
+        line += &format!(" --{flag}");
+    }
+    format!("{text}{line}\n")
+}
+
 /// Renders selected steps in the layout of a full story.
 pub(super) fn excerpt(steps: &[Step], width: usize, paint: Paint) -> String {
     let columns = Columns::of(steps, width);

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{ClientBug, FindingKind};
 use fencepost_checker::history::{CheckDepth, Event, F, FenceMode, RestartPolicy, RetryPolicy, Worker};
+use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::workload::{Pace, Words};
 
-use super::{Advice, Flag, sound_fence, text_only, with_fence};
+use super::{Flag, Remedy, fences, sound_fence, standard_lock, with_fence};
 use crate::story::plot::Plot;
 use crate::story::wording::span;
 
-pub(super) fn fix(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, bug: ClientBug) -> Advice {
+pub(super) fn fix(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, bug: ClientBug) -> Remedy {
     let ledger = plot.cast.resource(finding.resource);
     let words = match bug {
         ClientBug::NoLock => return no_lock(plot, finding, &ledger),
@@ -19,10 +20,14 @@ pub(super) fn fix(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, b
         | ClientBug::CheckedTooEarly
         | ClientBug::IgnoredCheck
         | ClientBug::WrongCheck
-        | ClientBug::Overstayed => return respect_deadline(plot, finding, policy, &ledger),
+        | ClientBug::Overstayed => return respect_deadline(plot, finding, policy, bug),
         ClientBug::DidNotRead if plot.workload.pace == Pace::AtEachTick => return run_once(plot, finding),
         ClientBug::RetriedWithoutIdempotence => return safe_retry(plot, finding, policy),
         ClientBug::ReleasedWithOpenWrite => return defer_release(plot, finding, policy),
+        ClientBug::ExtendedAnothersTenure if plot.is_takeover(finding) => {
+            "Take a lock over only if it has expired on the server's clock, and test that atomically with the \
+             update. Neither a client's clock nor an earlier read proves that it has."
+        }
         ClientBug::EndedAnothersTenure => {
             "Check ownership on release: delete the key only if it still holds your value."
         }
@@ -54,11 +59,11 @@ pub(super) fn fix(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, b
         ClientBug::AnotherLock => "Guard the same data with the same lock: check that the key names match.",
         ClientBug::WrongRecord => "Compute the new record from the one that was read.",
     };
-    text_only(words.to_owned())
+    Remedy::new(words).flags(standard_lock(plot))
 }
 
 /// Suggests fixes for a client that found the lock free and repeated a tick that had already run.
-fn run_once(plot: &Plot<'_>, finding: &Finding) -> Advice {
+fn run_once(plot: &Plot<'_>, finding: &Finding) -> Remedy {
     let Words { job, act, .. } = plot.words();
     let spread_ns = spread_ns(plot);
     let text = format!(
@@ -69,14 +74,11 @@ fn run_once(plot: &Plot<'_>, finding: &Finding) -> Advice {
         span(spread_ns),
         plot.cast.resource(finding.resource),
     );
-    let mut advice = with_fence(plot, finding, &text, &[]);
     // Add 10 % to the observed spread and round up.
     let at_least_ms = (spread_ns / 1_000_000 * 11 / 10 + 1).next_multiple_of(100);
     let lease_ms = plot.cast.lock(finding.lock).map_or(0, |lock| lock.ttl_ns / 1_000_000);
-    if at_least_ms < lease_ms {
-        advice.flags.insert(0, Flag::LockAtLeast(at_least_ms));
-    }
-    advice
+    let at_least = (at_least_ms < lease_ms).then_some(Flag::LockAtLeast(at_least_ms));
+    Remedy::new(text).flags(at_least).flags(fences(plot, finding, &[]))
 }
 
 /// Returns the longest interval between the first and last acquire request for one job.
@@ -92,21 +94,21 @@ fn spread_ns(plot: &Plot<'_>) -> u64 {
         .unwrap_or_default()
 }
 
-fn safe_retry(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>) -> Advice {
+fn safe_retry(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>) -> Remedy {
     let text = "Retry a request only if the receiver can detect duplicates. After a restart, first check \
         whether the job is already done.";
-    let mut advice = with_fence(plot, finding, text, &[]);
     let redoes = policy.is_some_and(|worker| worker.restart == RestartPolicy::Redo);
-    advice.flags.extend(redoes.then_some(Flag::Restart("ask")).or(disable_retries(policy)));
-    advice
+    Remedy::new(text)
+        .flags(fences(plot, finding, &[]))
+        .flags(redoes.then_some(Flag::Restart("ask")).or(disable_retries(policy)))
 }
 
 /// Suggests fixes for an indeterminate write that arrived after its client released the lock.
-fn defer_release(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>) -> Advice {
-    let text = "Do not release the lock with a write in flight: wait, or let the lease expire.".to_owned();
-    let mut flags = sound_fence(plot, finding);
-    flags.extend(disable_retries(policy));
-    Advice { text, flags }
+fn defer_release(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>) -> Remedy {
+    Remedy::new("Do not release the lock with a write in flight: wait until its outcome is known.")
+        .flags(sound_fence(plot, finding))
+        .flags(disable_retries(policy))
+        .flags(standard_lock(plot))
 }
 
 /// Suggests disabling write retries if the client uses them.
@@ -115,7 +117,7 @@ fn disable_retries(policy: Option<&Worker>) -> Option<Flag> {
     tries_again.then_some(Flag::RetryWrites("never"))
 }
 
-fn no_lock(plot: &Plot<'_>, finding: &Finding, ledger: &str) -> Advice {
+fn no_lock(plot: &Plot<'_>, finding: &Finding, ledger: &str) -> Remedy {
     let Words { act, done, .. } = plot.words();
     let text = match finding.kind {
         FindingKind::Overlap => {
@@ -134,36 +136,84 @@ fn no_lock(plot: &Plot<'_>, finding: &Finding, ledger: &str) -> Advice {
              without a lock."
         ),
     };
-    with_fence(plot, finding, &text, &[FenceMode::Cas])
+    Remedy::new(text).flags(fences(plot, finding, &[FenceMode::Cas]))
 }
 
 /// Suggests fixes for a client that kept running past its deadline.
-fn respect_deadline(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, ledger: &str) -> Advice {
-    let checks_lease = policy.is_some_and(|worker| worker.check == CheckDepth::BeforeWrite);
+fn respect_deadline(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, bug: ClientBug) -> Remedy {
+    let check = policy.map_or(CheckDepth::None, |worker| worker.check);
     let renews = policy.is_some_and(|worker| worker.renew_every_ns.is_some());
-    let mut text = match (renews, checks_lease) {
-        (false, false) => {
-            "Renew the lease while working, check it immediately before each write, and stop if it has \
-             expired."
-        }
-        (false, true) => {
-            "Renew the lease while working, or use one that outlasts the work. A check before the write \
-             only reveals that the work was wasted."
-        }
-        (true, false) => "Check the lease immediately before each write, and stop if it has expired.",
-        (true, true) => {
-            "Check the lease after each unit of work, not only before the write. Between the expiry and \
-             the next check, the client works without the lock."
-        }
+    let mut remedy = if !plot.cast.is_lease(finding.lock) {
+        keep_session(plot)
+    } else if let Some(text) = misuse(plot) {
+        Remedy::new(text).flags(standard_lock(plot))
+    } else if !renews {
+        outlast_the_work(plot)
+    } else if check == CheckDepth::None {
+        Remedy::new("Renewals can fail or come too late.")
+    } else if check == CheckDepth::BeforeWrite && bug == ClientBug::Overstayed {
+        Remedy::new("Stop the work with a timer at the deadline. Until its next check, the client works without the lock.")
+            .set("deadline_check", "timer")
+            .flags(standard_lock(plot))
+    } else {
+        Remedy::new(
+            "Stop at the deadline, counted from when the last successful request was sent. Neither a computation \
+             nor a pending request may postpone that, or come between the check and the write.",
+        )
+        .flags(standard_lock(plot))
+    };
+    if check == CheckDepth::None {
+        let term = plot.cast.term(finding.lock);
+        remedy = remedy
+            .and(&format!("Check the {term} immediately before each write, and stop if it has ended."))
+            .set(
+                "deadline_check",
+                if finding.kind == FindingKind::Overlap { "timer" } else { "before-write" },
+            );
     }
-    .to_owned();
-    if finding.kind == FindingKind::Overlap {
-        let flags = if renews && checks_lease { vec![] } else { vec![Flag::Lock("redis")] };
-        return Advice { text, flags };
-    }
-    text += &format!(
-        " That catches most cases, but a pause between the check and the write needs a fence at the \
-         {ledger}."
+    with_fence(remedy, plot, finding, &[FenceMode::ReadWrite, FenceMode::Cas])
+}
+
+/// Returns the fix for an application's misuse of its library, if that concerns the deadline.
+fn misuse(plot: &Plot<'_>) -> Option<&'static str> {
+    Some(match plot.misuse()? {
+        ClientMisuse::OnlyListens if plot.is_family("zookeeper") => {
+            "Stop working when the connection is SUSPENDED. By the time it is LOST, another client may hold the lock."
+        }
+        ClientMisuse::OnlyListens => {
+            "Stop at the deadline: a notification cannot reach a partitioned client."
+        }
+        ClientMisuse::FinishesFirst => "Abort the job as soon as the library reports that the lock is lost.",
+        ClientMisuse::WaitsForRenewal => "Stop at the deadline even if a renewal is still in flight.",
+        ClientMisuse::ErrorEndsRenewal | ClientMisuse::ErrorEndsAllRenewals => {
+            "Keep renewing after a renewal fails."
+        }
+        ClientMisuse::WallClock => "Measure the deadline on the monotonic clock.",
+        ClientMisuse::AnotherName | ClientMisuse::ReadsFirst => return None,
+    })
+}
+
+/// Suggests fixes for a lock without a lease whose session ended during the work.
+fn keep_session(plot: &Plot<'_>) -> Remedy {
+    let remedy = Remedy::new(
+        "The lock ends with its session. Ping the connection while working, or use an idle timeout that outlasts \
+         the work.",
     );
-    with_fence(plot, finding, &text, &[FenceMode::ReadWrite, FenceMode::Cas])
+    remedy.set("postgres_idle_timeout", "0s").flags(standard_lock(plot))
+}
+
+/// Suggests fixes for a lease that is not renewed.
+pub(super) fn outlast_the_work(plot: &Plot<'_>) -> Remedy {
+    if plot.run.is_some_and(|run| *run.config.work.end() < run.config.lease) {
+        return Remedy::new("Renew the lease while working, so that a delay is less likely to outlast it.")
+            .set("renew", "on");
+    }
+    let remedy = Remedy::new("Renew the lease while working, or use one that outlasts the work.");
+    set_beyond_work(remedy.set("renew", "on"), plot, "lease")
+}
+
+/// Proposes twice the longest work, rounded up to seconds, for the parameter `name`.
+pub(super) fn set_beyond_work(remedy: Remedy, plot: &Plot<'_>, name: &'static str) -> Remedy {
+    let Some(run) = plot.run else { return remedy };
+    remedy.set(name, format!("{}s", run.config.work.end().as_millis().div_ceil(500).max(1)))
 }

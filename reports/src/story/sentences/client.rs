@@ -16,7 +16,34 @@ impl Narrator<'_> {
         let text = format!("concludes on its own that it holds {name}");
         let line = self.push_line(entry, self.plot.cast.worker(belief.worker), text).about(Some(belief.hold));
         if let Some(overlap) = overlap {
-            line.note(Emphasis::Turn, overlap);
+            line.note(Emphasis::Turn, overlap).is_overlap = true;
+        }
+    }
+
+    /// Reports the deadlines before `entry` that a running holder ignored. They leave no entry of their own.
+    pub(in crate::story) fn on_ignored_deadlines(&mut self, entry: &Entry) {
+        let passed = |&hold| {
+            Some((self.state.of(Some(hold)).work.deadline_ns.filter(|&ns| ns < entry.time_ns)?, hold))
+        };
+        let mut passed: Vec<_> = self.unwatched.iter().filter_map(passed).collect();
+        passed.sort_unstable();
+        for (deadline_ns, hold) in passed {
+            self.unwatched.remove(&hold);
+            let status = self.state.of(Some(hold));
+            let Some(worker) = status.worker.filter(|&it| status.believes && !self.is_paused(it)) else {
+                continue;
+            };
+            let text = match self.plot.is_family("zookeeper") {
+                true => {
+                    "has had no response for two thirds of its session timeout: the connection is SUSPENDED"
+                }
+                false => "reaches its deadline without a renewal",
+            };
+            let time_ns = self.lines.last().map_or(0, |line| line.step.time_ns).max(deadline_ns);
+            let line =
+                self.push_line(entry, self.plot.cast.worker(worker), text.to_owned()).about(Some(hold));
+            line.note(Emphasis::Turn, "it should stop here, but keeps working");
+            (line.step.time_ns, line.step.index) = (time_ns, entry.index.saturating_sub(1));
         }
     }
 
@@ -45,12 +72,13 @@ impl Narrator<'_> {
             }
             (false, _) => "checks the lock: no longer held".to_owned(),
         };
+        let term = self.plot.cast.term(Some(check.lock));
         let over = status.over_for_ns(entry.time_ns).filter(|_| check.passed);
         let line = self.push_line(entry, self.plot.cast.worker(check.worker), text).about(Some(check.hold));
         if let Some(over_ns) = over {
             line.note(
                 Emphasis::Turn,
-                format!("but at the lock service, the lease ended {} ago", span(over_ns)),
+                format!("but at the lock service, the {term} ended {} ago", span(over_ns)),
             );
         }
     }
@@ -89,6 +117,9 @@ impl Narrator<'_> {
             CeaseReason::Lost => "stops because it lost the lock",
             CeaseReason::DeadlinePassed if wrote => "stops",
             CeaseReason::DeadlinePassed => "aborts its work without writing",
+            CeaseReason::UnknownOutcome if self.plot.cast.is_session(Some(cease.lock)) => {
+                "stops without releasing the lock, because its request may still arrive"
+            }
             CeaseReason::UnknownOutcome => {
                 "leaves the lock to expire instead of releasing it, because its request may still arrive"
             }

@@ -131,7 +131,9 @@ impl Narrator<'_> {
             status.lock.and_then(|lock| self.state.owner(lock)).filter(|&owner| Some(owner) != op.hold);
         let name = |hold| self.state.of(hold).worker.map(|worker| self.plot.cast.worker(worker));
         match (newer, owner) {
-            (None, None) => status.ended.map(|_| format!("this {kind} is late: its lease has ended")),
+            (None, None) => status
+                .ended
+                .map(|_| format!("this {kind} is late: its {} has ended", self.plot.cast.term(status.lock))),
             (_, Some(owner)) => {
                 let owner = name(Some(owner)).unwrap_or_else(|| "another client".to_owned());
                 Some(format!("this {kind} is stale: {owner} now holds the lock"))
@@ -254,8 +256,14 @@ impl Narrator<'_> {
             .get(&recover.resource)
             .filter(|bar| recover.bar < Some(bar.token))
             .copied();
+        let fates = self.plot.chronicle.debits.values().filter(|fate| self.plot.is_observed(fate.debit.id));
+        let gone = fates.filter(|fate| fate.gone.is_some_and(|gone| gone.index == entry.index));
+        let gone: Vec<_> = gone.map(|fate| fate.debit.id).collect();
         let actor = self.plot.cast.resource(Some(recover.resource));
         let line = self.push_line(entry, actor, text).emphasis(Emphasis::Turn);
+        if !gone.is_empty() {
+            line.note(Emphasis::Turn, format!("the recovered record lacks {}", debits(&gone)));
+        }
         if let Some(bar) = forgot {
             let when = instant(bar.time_ns);
             line.note(

@@ -72,6 +72,14 @@ impl Narrator<'_> {
             }
             Nemesis::Links { node, .. } | Nemesis::Disk { node, .. } | Nemesis::FsyncFailed { node } => {
                 let condition = condition(fault);
+                if matches!(fault, Nemesis::Disk { .. }) {
+                    if !condition.is_usual {
+                        self.faulty_disks.insert(node);
+                    } else if !self.faulty_disks.remove(&node) {
+                        // A disk whose next fsync will fail looks normal until then.
+                        return;
+                    }
+                }
                 FaultText { is_end: condition.is_usual, ..self.node_fault(node, condition.text) }
             }
             Nemesis::HoldMessage { from, to, op } => self.on_message_held(position, entry, (from, to), op),
@@ -171,7 +179,11 @@ impl Narrator<'_> {
         let holds = workers.iter().flat_map(|&worker| self.state.beliefs(worker));
         let Some(status) = holds.last().map(|hold| self.state.of(Some(hold))) else { return String::new() };
         match (status.over_for_ns(now_ns), status.ends_ns()) {
-            (Some(over_ns), _) => format!(". It does not know that its lease ended {} ago", span(over_ns)),
+            (Some(over_ns), _) => format!(
+                ". It does not know that its {} ended {} ago",
+                self.plot.cast.term(status.lock),
+                span(over_ns)
+            ),
             (None, Some(until_ns)) if until_ns > now_ns && self.plot.cast.is_lease(status.lock) => {
                 format!(", {} before its lease expires", span(until_ns - now_ns))
             }
@@ -197,6 +209,9 @@ impl Narrator<'_> {
         }
         match (leaves_lock, is_endless) {
             (false, _) => "",
+            (true, _) if self.plot.cast.is_session(None) => {
+                ". The lock is released when the server notices that the connection is gone"
+            }
             (true, false) => ". The lock is not released: it must expire",
             (true, true) => ". The lock is not released and has no expiry: it stays held",
         }

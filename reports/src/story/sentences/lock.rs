@@ -2,6 +2,7 @@
 
 use fencepost_checker::history::{Decider, EndCause, Entry, F, Hold, LockId, Op, WorkerId};
 use fencepost_models::base::rpc::NoReply;
+use fencepost_models::client::lock::ClientMisuse;
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
@@ -44,6 +45,9 @@ impl Narrator<'_> {
         let deadline_ns = op.deadline_ns.or(op.ttl_ns.map(|ttl_ns| entry.time_ns.saturating_add(ttl_ns)));
         if let Some(hold) = op.hold {
             self.state.work(hold).deadline_ns = deadline_ns;
+            if self.plot.misuse() == Some(ClientMisuse::OnlyListens) {
+                self.unwatched.insert(hold);
+            }
         }
         let status = self.state.of(op.hold);
         let number = status.token.or(op.token);
@@ -74,17 +78,18 @@ impl Narrator<'_> {
         let overlap = self.note_overlap(op.worker, lock);
         let token_disorder = self.token_disorder(op.hold);
         let over = status.over_for_ns(entry.time_ns);
+        let term = self.plot.cast.term(op.lock);
         let action = Action::Acquired { worker: op.worker, token: number };
         let line =
             self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold).action(action);
         if let Some(over_ns) = over {
             line.note(
                 Emphasis::Turn,
-                format!("it does not know that this lease ended {} ago", span(over_ns)),
+                format!("it does not know that this {term} ended {} ago", span(over_ns)),
             );
         }
         if let Some(overlap) = overlap {
-            line.note(Emphasis::Turn, overlap);
+            line.note(Emphasis::Turn, overlap).is_overlap = true;
         }
         if let Some(token_disorder) = token_disorder {
             line.note(Emphasis::Turn, token_disorder);

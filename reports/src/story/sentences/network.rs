@@ -87,6 +87,15 @@ impl Narrator<'_> {
         {
             return format!("{to_and_from} {}", name(node));
         }
+        if let Some(&(from, to)) = links.first()
+            && links.len() > 2
+            && links.iter().all(|&(from, to)| links.contains(&(to, from)))
+            && let Some(node) = [from, to].into_iter().find(|&node| is_isolated(node))
+        {
+            let peers: Vec<String> =
+                links.iter().filter(|link| link.0 == node).map(|link| name(link.1)).collect();
+            return format!("between {} and each of {}", name(node), enumeration(&peers));
+        }
         let mut ways: Vec<String> = links
             .iter()
             .map(|&(from, to)| match links.contains(&(to, from)) {

@@ -1,9 +1,9 @@
 //! Lines for the lock service's grants, renewals and expiries.
 
-use fencepost_checker::history::{Authority, Block, End, EndCause, Entry, Hold, Tenure};
+use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Hold, Tenure};
 
 use crate::story::Emphasis;
-use crate::story::narrator::{Action, Narrator};
+use crate::story::narrator::{Action, Narrator, Repeat};
 use crate::story::plot::{AT_ONCE_NS, Outcome, Plot};
 use crate::story::state::GrantState;
 use crate::story::wording::{instant, span, token};
@@ -64,15 +64,23 @@ impl Narrator<'_> {
         if acknowledged && is_own {
             return;
         }
-        let whose = self.owner_name(&self.state.of(Some(tenure.hold)));
-        let text = match self.requester(tenure.by.hold, tenure.hold) {
-            Some(requester) => format!("extends {whose}'s lease, although the request came from {requester}"),
-            None => format!("extends {whose}'s lease; the response is in flight"),
+        let status = self.state.of(Some(tenure.hold));
+        let whose = self.owner_name(&status);
+        let before = format!("extends {whose}'s {}", self.plot.cast.term(Some(tenure.lock)));
+        let after = match self.requester(tenure.by, tenure.hold) {
+            Some(requester) => format!(", although the request came from {requester}"),
+            None if !status.is_known => format!(", although {whose} does not know that it holds the lock"),
+            None if !status.believes => format!(", although {whose} no longer uses the lock"),
+            None => "; the response is in flight".to_owned(),
         };
-        let emphasis = if is_own { Emphasis::Plain } else { Emphasis::Turn };
-        self.push_line(entry, self.plot.cast.machine(tenure.server), text)
-            .about(Some(tenure.hold))
-            .emphasis(emphasis);
+        let line = self
+            .push_line(entry, self.plot.cast.machine(tenure.server), format!("{before}{after}"))
+            .about(Some(tenure.hold));
+        if is_own {
+            line.repeat = Some(Repeat { before, after });
+        } else {
+            line.emphasis(Emphasis::Turn);
+        }
     }
 
     pub(in crate::story) fn on_end(&mut self, entry: &Entry, end: &End) {
@@ -84,9 +92,9 @@ impl Narrator<'_> {
             return;
         }
         let whose = self.owner_name(&status);
-        let requester = self.requester(end.by.hold, end.hold);
+        let requester = self.requester(end.by, end.hold);
         let requested_by =
-            requester.map(|requester| format!(" at {requester}'s request")).unwrap_or_default();
+            requester.as_ref().map(|requester| format!(" at {requester}'s request")).unwrap_or_default();
         let owed_ns = status.work.expires_ns.and_then(|until| until.checked_sub(entry.time_ns));
         let early = owed_ns.filter(|&ns| ns > AT_ONCE_NS);
         let early = early.map(|ns| format!(", {} too early", span(ns))).unwrap_or_default();
@@ -103,18 +111,28 @@ impl Narrator<'_> {
             EndCause::Expired => {
                 format!("{whose}'s lease expires{early}: the lock is free{waiting}")
             }
-            EndCause::Released => format!("releases {whose}'s lock: it is free{waiting}"),
+            EndCause::Released => format!("releases {whose}'s lock{requested_by}: it is free{waiting}"),
             EndCause::Deleted => format!("deletes {whose}'s lock{requested_by}, without checking the owner"),
-            EndCause::Extended => format!("replaces {whose}'s lock{requested_by}"),
-            EndCause::Evicted => {
-                format!("drops {whose}'s lock (memory eviction or a killed session)")
+            EndCause::Extended => match requester.filter(|_| self.plot.is_acquire(end.by.op)) {
+                Some(requester) if requester == whose => {
+                    format!("lets {whose} replace its own earlier grant")
+                }
+                Some(requester) => format!("lets {requester} take over {whose}'s lock{early}"),
+                None => format!("replaces {whose}'s lock{requested_by}"),
+            },
+            EndCause::Evicted if self.plot.is_family("consul") => {
+                format!("ends {whose}'s session{early}: its health check has failed")
+            }
+            EndCause::Evicted => format!("evicts {whose}'s lock{early}"),
+            EndCause::Forgotten if status.lock.is_some() && status.ended.is_none() => {
+                format!("no longer serves the lock, but another server knows that {whose} holds it")
             }
             EndCause::Forgotten => self.lost_grant(entry, end, &whose),
             EndCause::Clock => {
                 format!("the clock jump expires {whose}'s lease{early}: the lock is free{waiting}")
             }
         };
-        let note = self.unnoticed(&status, &whose, entry.time_ns);
+        let note = self.unnoticed(&status, &whose, entry.time_ns).filter(|_| status.ended.is_some());
         let is_odd = !matches!(end.cause, EndCause::Expired | EndCause::Released);
         let line = self.push_line(entry, self.plot.cast.machine(end.server), text).about(Some(end.hold));
         if is_odd {
@@ -130,7 +148,9 @@ impl Narrator<'_> {
         let Plot { cast, .. } = self.plot;
         let is_one_of_several = cast.has_several_servers(Some(end.lock));
         if !is_one_of_several || self.plot.dies_at(end.server, entry.time_ns) {
-            return format!("loses {whose}'s grant: it was not on disk");
+            let why =
+                if cast.is_session(Some(end.lock)) { "its session is gone" } else { "it was not on disk" };
+            return format!("loses {whose}'s grant: {why}");
         }
         let successor = self.plot.replaces(end.server, end.lock, entry);
         let successor =
@@ -150,7 +170,9 @@ impl Narrator<'_> {
         }
         Some(match status.work.deadline_ns {
             _ if self.is_paused(worker) => format!("{whose} is paused and cannot know"),
-            Some(until_ns) if until_ns > now_ns.saturating_add(AT_ONCE_NS) => {
+            Some(until_ns)
+                if self.plot.cast.is_lease(status.lock) && until_ns > now_ns.saturating_add(AT_ONCE_NS) =>
+            {
                 format!("{whose} believes that it holds the lock until {}", instant(until_ns))
             }
             _ => format!("{whose} is still working as if it held the lock"),
@@ -193,7 +215,9 @@ impl Narrator<'_> {
         let has_delay = before.unwrap_or(begins_delay);
         let Plot { cast, .. } = self.plot;
         let is_one_of_several = cast.has_several_servers(Some(block.lock));
+        let outage = self.remaining_outage(entry, block).filter(|_| !has_delay);
         let text = match (block.blocked, has_delay) {
+            _ if outage.is_some() => "is back in service",
             (true, true) => "starts the lock-delay: the lock has no holder, but cannot be acquired yet",
             (false, true) => "ends the lock-delay: the lock is available again",
             (true, false) if is_one_of_several => "becomes unavailable: no server can grant it",
@@ -207,7 +231,27 @@ impl Narrator<'_> {
         } else {
             cast.machine(block.server)
         };
-        self.push_line(entry, actor, text.to_owned());
+        let line = self.push_line(entry, actor, text.to_owned());
+        if let Some(outage) = outage {
+            line.note(Emphasis::Turn, outage);
+        }
+    }
+
+    /// Returns a note if the service has recovered, but waiting clients still do not get the unused lock within
+    /// two leases.
+    fn remaining_outage(&self, entry: &Entry, block: &Block) -> Option<String> {
+        if block.blocked
+            || self.state.waiting.is_empty()
+            || self.state.of(self.state.owner(block.lock)).believes
+        {
+            return None;
+        }
+        let Some(next_ns) = self.plot.next_acquire_ns(entry) else {
+            return Some("but no client acquires the lock in the rest of the run".to_owned());
+        };
+        let is_late =
+            next_ns.saturating_sub(entry.time_ns) / 2 > self.plot.cast.lock(Some(block.lock))?.ttl_ns;
+        is_late.then(|| format!("but no client acquires the lock until {}", instant(next_ns)))
     }
 
     fn owner_name(&self, status: &GrantState) -> String {
@@ -215,8 +259,10 @@ impl Narrator<'_> {
     }
 
     /// Names the client that acted on `hold` under a different grant, if any.
-    fn requester(&self, by: Option<Hold>, hold: Hold) -> Option<String> {
-        let by = by.filter(|&by| by != hold)?;
-        Some(self.owner_name(&self.state.of(Some(by))))
+    fn requester(&self, by: By, hold: Hold) -> Option<String> {
+        let under = by.hold.filter(|&under| under != hold)?;
+        let sender = by.op.and_then(|op| self.plot.lifecycle(op).op).map(|op| op.worker);
+        let worker = sender.or_else(|| self.plot.worker_of(under));
+        Some(worker.map_or_else(|| "another client".to_owned(), |worker| self.plot.cast.worker(worker)))
     }
 }

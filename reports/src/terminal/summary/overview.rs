@@ -10,6 +10,7 @@ use crate::grouping::{by_lock, locks_by, with_lock, workloads};
 use crate::injected::injected;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
+use crate::terminal::story::command_lines;
 
 /// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table.
 const TABLE_LINES_MAX: usize = 10;
@@ -66,22 +67,4 @@ pub(super) fn next_steps(scenario: &Scenario, results: &Results, view: View<'_>)
         view.width,
     ) + &command_lines(&replay, view.width)
         + &command_lines(&report, view.width)
-}
-
-/// Wraps a command between its flags with shell continuations. Quoted text is never broken.
-fn command_lines(command: &str, width: usize) -> String {
-    let indent = "  ";
-    if command.contains('\'') || indent.len() + command.len() <= width {
-        return format!("{indent}{command}\n");
-    }
-    let mut parts = command.split(" --");
-    let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
-    for flag in parts {
-        if line.len() + " --".len() + flag.len() + " \\".len() > width {
-            text += &format!("{line} \\\n");
-            line = format!("{indent} ");
-        }
-        line += &format!(" --{flag}");
-    }
-    format!("{text}{line}\n")
 }

@@ -1,0 +1,176 @@
+//! Tests a proposed fix by running a failing seed again with one change.
+//!
+//! A run can come out clean for the wrong reason: the fault may miss, or no work may get done. Neither counts as
+//! a fix. A fix for one seed is evidence, not proof.
+
+use std::fmt;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::Library;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::harness::config::RunConfig;
+
+use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::selection::{RowFilter, Selection};
+use crate::execution::row::SeedResult;
+use crate::execution::runner::run_seed;
+use crate::syntax::shell::quoted;
+
+/// A change to a run. It is displayed as the flag that makes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Change {
+    /// A parameter and its new value.
+    Set(&'static str, String),
+    /// Another fence at the resource.
+    Fence(FenceMode),
+    /// Another lock.
+    Lock(&'static LockInfo),
+}
+
+/// The property that a change should restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Goal {
+    /// No debit is lost, overwritten, doubled or invented.
+    Data,
+    /// In addition, there are no double holders.
+    Exclusion,
+    /// In addition, the lock does not stall.
+    Progress,
+}
+
+/// The result of testing a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The goal is met, the same faults fire, and the work finishes.
+    Fixed,
+    /// The goal is not met.
+    Persists,
+    /// A fault of the original run no longer fires.
+    FaultMissed,
+    /// Work is left unfinished.
+    Unfinished,
+    /// Nothing was run: the change is already in effect, does not suit the lock, or alters the fault schedule.
+    NotApplicable,
+}
+
+impl Change {
+    /// Returns the changed scenario and row, or `None` if the change is invalid or already in effect.
+    pub fn apply(&self, scenario: &Scenario, row: Row) -> Option<(Scenario, Row)> {
+        let (mut changed, mut new) = (scenario.clone(), row);
+        match self {
+            Change::Set(name, value) => {
+                parameter(scenario, row.lock, name)?;
+                changed.set(&format!("{name}={value}")).ok()?;
+            }
+            Change::Fence(fence) => new.fence = *fence,
+            Change::Lock(lock) => new.lock = lock,
+        }
+        // Accept exactly what the command line accepts.
+        let filter = RowFilter {
+            locks: vec![new.lock.name.to_owned()],
+            fences: vec![fence_name(new.fence).to_owned()],
+            workloads: vec![new.workload.name.to_owned()],
+            ..RowFilter::default()
+        };
+        Selection::of(&changed, &filter).ok()?;
+        let is_same =
+            new == row && changed.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock));
+        (!is_same).then_some((changed, new))
+    }
+
+    /// Returns a sort key by effort: a setting is smaller than a fence, and a fence than another lock.
+    pub fn size(&self) -> impl Ord + use<> {
+        match self {
+            Change::Set(..) => 0,
+            Change::Fence(_) => 1,
+            Change::Lock(_) => 2,
+        }
+    }
+}
+
+fn parameter<'a>(scenario: &'a Scenario, lock: &LockInfo, name: &str) -> Option<&'a str> {
+    let parameter = scenario.parameters_of(lock).get(name)?;
+    let is_general = parameter.known().is_none_or(|known| known.family.is_none());
+    (is_general || lock.family.settings.iter().any(|it| it.name == name)).then_some(&parameter.written)
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Change::Set(name, value) => write!(f, "--set {}", quoted(&format!("{name}={value}"))),
+            Change::Fence(fence) => write!(f, "--fence {}", fence_name(*fence)),
+            Change::Lock(lock) => match Library::of(lock) {
+                Some(_) => write!(f, "--library {}", lock.name),
+                None => write!(f, "--lock {}", lock.name),
+            },
+        }
+    }
+}
+
+impl Goal {
+    fn is_met(self, result: &SeedResult) -> bool {
+        let counts = &result.analysis.counts;
+        match self {
+            Goal::Data => {
+                counts.lost_debits + counts.destroyed_updates + counts.double_debits + counts.phantom_debits
+                    == 0
+            }
+            Goal::Exclusion => Goal::Data.is_met(result) && counts.double_holders == 0,
+            Goal::Progress => Goal::Exclusion.is_met(result) && !result.is_stuck(),
+        }
+    }
+}
+
+/// A finished run, against which changes are tested.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Baseline<'a> {
+    /// The scenario of the run.
+    pub scenario: &'a Scenario,
+    /// The inputs of the run.
+    pub config: &'a RunConfig,
+    /// The result of the run.
+    pub result: &'a SeedResult,
+}
+
+impl<'a> Baseline<'a> {
+    /// Creates a baseline from a run of `scenario`.
+    pub fn new(scenario: &'a Scenario, config: &'a RunConfig, result: &'a SeedResult) -> Self {
+        Baseline { scenario, config, result }
+    }
+
+    /// Returns the value of a parameter as written, or `None` if the lock does not have it.
+    pub fn parameter(&self, name: &str) -> Option<&'a str> {
+        parameter(self.scenario, self.config.lock, name)
+    }
+
+    /// Runs the same seed and faults with `change`.
+    pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
+        let RunConfig { lock, fence, workload, seed, .. } = *self.config;
+        let changed = change.apply(self.scenario, Row { lock, fence, workload });
+        let config = changed.map(|(scenario, row)| scenario.run_config(row, seed));
+        let is_comparable = |config: &RunConfig| {
+            config.faults == self.config.faults
+                && config.unsupported().len() <= self.config.unsupported().len()
+        };
+        let Some(config) = config.filter(is_comparable) else {
+            return Outcome::NotApplicable;
+        };
+        let Some(result) = run_seed(&config).ok().filter(|result| goal.is_met(result)) else {
+            return Outcome::Persists;
+        };
+        if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
+            return Outcome::FaultMissed;
+        }
+        // A temporary stall is an acceptable price for safety.
+        let result = SeedResult { stuck_allowed_ns: u64::MAX, ..result };
+        if result.is_stuck() || result.analysis.counts.jobs_finished == 0 {
+            Outcome::Unfinished
+        } else {
+            Outcome::Fixed
+        }
+    }
+}

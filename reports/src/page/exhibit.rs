@@ -124,35 +124,41 @@ fn investigate(scenario: &Scenario, row: Row, seed: u64) -> (Vec<Moment>, String
 
 impl Exhibit {
     pub(super) fn of(scenario: &Scenario, row: Row, seed: u64, id: &str, program: &Program) -> Exhibit {
+        let reproduce = |finding| command_line::replay(program, scenario, row, Example { seed, finding });
+        Exhibit::simulated(scenario, row, Example::of(seed), id, reproduce)
+            .expect("the scenario run already checked this history")
+    }
+
+    /// Runs an example and tests its advice. Returns `None` if its history contradicts itself.
+    pub(super) fn simulated(
+        scenario: &Scenario,
+        row: Row,
+        Example { seed, finding }: Example,
+        id: &str,
+        reproduce: impl Fn(Option<usize>) -> String,
+    ) -> Option<Exhibit> {
         let config = scenario.run_config(row, seed);
         let output = run::run_compact(&config);
-        let result = runner::judge(&config, &output).expect("the scenario run already checked this history");
-        let story = Story::tested(Baseline::new(scenario, &config, &result), &output, None);
+        let result = runner::judge(&config, &output).ok()?;
+        let story = Story::tested(Baseline::new(scenario, &config, &result), &output, finding);
         let (RunOutput { workload, header, entries, .. }, analysis) = (output, result.analysis);
         let (lock, fence) = (row.lock.name, fence_name(row.fence));
         let run = Run { lock, fence, workload, seed, header: &header, entries: &entries, analysis };
-        Exhibit::from_story(run, &story, id, |finding| {
-            command_line::replay(program, scenario, row, Example { seed, finding })
-        })
+        Some(Exhibit::from_story(run, &story, id, reproduce))
     }
 
-    /// Builds an exhibit. `reproduce` returns the replay command for a finding number.
+    /// Builds an exhibit from a history. `reproduce` returns the replay command for a finding number.
     pub(super) fn from_run(run: Run<'_>, id: &str, reproduce: impl Fn(Option<usize>) -> String) -> Exhibit {
-        Exhibit::of_finding(run, None, id, reproduce)
-    }
-
-    /// Builds an exhibit about the finding with this number, or else about the worst.
-    pub(super) fn of_finding(
-        run: Run<'_>,
-        number: Option<usize>,
-        id: &str,
-        reproduce: impl Fn(Option<usize>) -> String,
-    ) -> Exhibit {
-        let story = Story::of_finding(run.workload, run.header, run.entries, &run.analysis, number.unwrap_or(0));
+        let story = Story::new(run.workload, run.header, run.entries, &run.analysis);
         Exhibit::from_story(run, &story, id, reproduce)
     }
 
-    fn from_story(run: Run<'_>, story: &Story, id: &str, reproduce: impl Fn(Option<usize>) -> String) -> Exhibit {
+    fn from_story(
+        run: Run<'_>,
+        story: &Story,
+        id: &str,
+        reproduce: impl Fn(Option<usize>) -> String,
+    ) -> Exhibit {
         let Run { lock, fence, workload, seed, header, entries, analysis } = run;
         let finding = story.subject().map(|subject| subject.number);
         let subject = story.finding(&analysis);

@@ -3,13 +3,11 @@
 use std::path::Path;
 
 use askama::Template;
-use fencepost_checker::analyse;
-use fencepost_models::harness::run::{RunOutput, run};
+use fencepost_scenarios::Example;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::fence_name;
 use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
 
-use super::exhibit::{Exhibit, Run};
+use super::exhibit::Exhibit;
 use super::matrix::Field;
 use super::{Frame, SCRIPT};
 use crate::hunt::{coverage, details, heading, path, title, verdict};
@@ -58,10 +56,6 @@ pub fn page<'a>(report: &'a Report, saved_in: Option<&Path>, program: &Program) 
 /// Runs a counterexample again. Returns `None` for an internal error, or if its lock is not installed.
 pub(super) fn exhibit(example: &Counterexample, path: &str, id: &str, program: &Program) -> Option<Exhibit> {
     let scenario = example.parse(path).ok().filter(|_| example.error.is_none())?;
-    let (row, seed) = (*scenario.rows().first()?, example.seed);
-    let RunOutput { workload, header, entries, .. } = run(&scenario.run_config(row, seed));
-    let analysis = analyse(&header, &entries).ok()?;
-    let (lock, fence) = (row.lock.name, fence_name(row.fence));
-    let run = Run { lock, fence, workload, seed, header: &header, entries: &entries, analysis };
-    Some(Exhibit::of_finding(run, example.finding, id, |_| example.replay(program, path)))
+    let run = Example { seed: example.seed, finding: example.finding };
+    Exhibit::simulated(&scenario, *scenario.rows().first()?, run, id, |_| example.replay(program, path))
 }

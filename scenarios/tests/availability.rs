@@ -148,3 +148,8 @@ fn a_leader_steps_down_at_its_renew_deadline() {
         assert_holds(&with(patient, "renew_deadline=4s"), "locks_lost=1 double_holders=0");
     }
 }
+
+#[test]
+fn the_handover_after_the_last_task_is_not_an_open_outage() {
+    assert_holds(&scenario("postgres-for-update", "leader", "", ""), "outage_max_ms<200");
+}

@@ -63,12 +63,11 @@ impl Liveness {
             RunEnd::Stopped => false,
         };
         let limit_ns = reaches_limit.then(|| nanos(config.deadline(&output.entries)));
-        let entries = if config.workload.elects_leader() && !has_work {
-            until_shutdown(&output.entries)
-        } else {
-            &output.entries
-        };
-        let availability = Availability::of(&output.header, entries, limit_ns.unwrap_or(0));
+        let mut availability = Availability::of(&output.header, &output.entries, limit_ns.unwrap_or(0));
+        if config.workload.elects_leader() && availability.open.is_none() && !has_work {
+            availability.longest =
+                Availability::of(&output.header, until_shutdown(&output.entries), 0).longest;
+        }
         let allowance_ns = nanos(allowance(config, output));
 
         let last_ns = |is_one: fn(&Event) -> bool| {

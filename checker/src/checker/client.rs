@@ -233,7 +233,12 @@ impl Checker {
                 Decider::Client => {
                     let excess_ns = told(lease).until_ns.saturating_sub(lease.until_ns);
                     let Holder { node, faults, .. } = Holder::of(&self.header, &self.faults, op.worker);
-                    if excess_ns > 0 && !faults.fell_behind(node, excess_ns, sent_ns, at.time_ns) {
+                    // A lease that starts after the grant rests on a later keepalive, which may be unrecorded.
+                    let is_same_lease = sent_ns <= lease.executed.time_ns;
+                    if excess_ns > 0
+                        && is_same_lease
+                        && !faults.fell_behind(node, excess_ns, sent_ns, at.time_ns)
+                    {
                         grant.holding_mut(op.worker).first_bug.get_or_insert(ClientBug::OverstatedLease);
                     }
                     told(lease).min(lease)

@@ -294,7 +294,8 @@ impl Grant {
             self.deadline_ns = deadline_ns;
             self.sent_ns = Some(sent_ns);
             self.extended_at_ns = now_ns;
-            self.lease_ns = lease_ns;
+            // A renewal may report only what is left of a lease that was extended in the background.
+            self.lease_ns = self.lease_ns.max(lease_ns);
         }
     }
 

@@ -30,7 +30,7 @@ const FLAWED: &str = "
 /// Locks that model a bug that can block a client for ever.
 const BLOCKING: &str = "
     redis-extend-seconds redis-orphan-renewal redis-no-ttl redis-setnx redlock-py zookeeper-no-cleanup
-    redis-reentrant postgres-advisory-pgbouncer postgres-flag";
+    redis-reentrant kubernetes-2017 postgres-advisory-pgbouncer postgres-flag";
 
 type Outcome = Result<(), String>;
 
@@ -269,6 +269,8 @@ impl Run<'_> {
     fn needs(&self, node: &str, impaired: &BTreeMap<&str, bool>) -> bool {
         let series = node.trim_end_matches(char::is_numeric);
         match series {
+            // A slow client can keep its session alive and yet never complete a release.
+            "client-" if !impaired[node] => true,
             // A row lock has no lease, so its holder can block the others indefinitely.
             "client-" => self.config.lock.family.aims.points.iter().any(|point| point.name == "row-locked"),
             "downstream" => self.config.workload.calls_downstream,

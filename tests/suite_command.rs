@@ -323,3 +323,39 @@ fn github_gets_a_summary_and_few_annotations() {
     let summary = fs::read_to_string(summary).unwrap();
     assert!(summary.starts_with("of another step\n### Locks: 1 passed, 1 failed, 1 error\n"), "{summary}");
 }
+
+#[test]
+fn merged_shards_equal_the_whole_suite() {
+    let dir = mixed_suite("suite-shards");
+    let shard = |name: &str, flags: &[&str]| {
+        let file = text(&dir.join(name)).to_owned();
+        let ran = fencepost(&[&["suite", text(&dir), "--json", &file, "--shard"], flags].concat());
+        assert!(ran.stdout.contains(" of 3 files."), "{}", ran.stdout);
+        file
+    };
+    let (first, second) = (shard("1.json", &["1/2"]), shard("2.json", &["2/2"]));
+    let whole = fencepost(&["suite", text(&dir), "--json", "-"]);
+    let merged = fencepost(&["merge", &second, &first, &second, "--json", "-"]);
+    assert_eq!((merged.code, merged.stdout), (whole.code, whole.stdout));
+    let summary = fencepost(&["merge", &first, &second]).stdout;
+    assert!(summary.starts_with("1 passed, 2 did not") && summary.contains("c-wrong.toml"), "{summary}");
+
+    refused(&["merge", &second], &["missing shard 1/2"]);
+    refused(&["merge", &first, &second, "--junit", "-"], &["only to --json"]);
+    refused(&["merge", &first, &shard("seeds.json", &["2/2", "--seeds", "1"])], &["differ in --seeds"]);
+    let edited = dir.join("edited.json");
+    for (old, new, cause) in [
+        ("\"model_revision\": ", "\"model_revision\": 9", "differ in model revision"),
+        ("\"interrupted\": false", "\"interrupted\": true", "was interrupted"),
+    ] {
+        fs::write(&edited, fs::read_to_string(&second).unwrap().replace(old, new)).unwrap();
+        refused(&["merge", &first, text(&edited)], &[cause]);
+    }
+    assert_eq!(
+        fencepost(&["merge", text(&edited), &first, &second]).stdout,
+        summary,
+        "the finished copy wins"
+    );
+    fs::write(dir.join("c-wrong.toml"), scenario(RIGHT)).unwrap();
+    refused(&["merge", &first, &shard("changed.json", &["2/2"])], &["differ in their scenario files"]);
+}

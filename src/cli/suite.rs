@@ -14,7 +14,8 @@ use fencepost_reports::terminal::suite::{line, totals};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::builtin::LoadError;
 use fencepost_scenarios::runner::{Options, RunError};
-use fencepost_scenarios::suite::{self, Document, Entry, Outcome, Report, Status, Trouble};
+use fencepost_scenarios::shard::Shard;
+use fencepost_scenarios::suite::{self, Document, Entry, Outcome, Part, Report, Status, Trouble};
 
 use super::interrupt;
 use super::output::{self, Output};
@@ -30,6 +31,9 @@ pub(super) struct Arguments {
     /// Run seeds 0..N. A scenario is not judged with fewer seeds than it specifies
     #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
+    /// Run only the Kth of N parts of the files, counted from 1; `merge` joins their --json files
+    #[arg(long, value_name = "K/N")]
+    shard: Option<Shard>,
     /// Write the results as JSON; `-` writes them to stdout instead of the text
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -48,7 +52,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     output::ensure_distinct(&outputs)?;
     let has_lines = !outputs.iter().any(|it| it.is_instead_of_text());
 
-    let entries = suite::load(&arguments.paths)?;
+    let mut entries = suite::load(&arguments.paths)?;
+    let files = entries.len();
+    let part = arguments.shard.map(|shard| Part::select(&mut entries, shard));
     let scenarios = entries.iter().filter_map(|entry| entry.scenario.as_ref().ok());
     let runs = scenarios.map(|it| suite::runs(it, arguments.seeds)).sum();
     let progress = screen.progress(Work { name: "suite".to_owned(), runs, smaller: Vec::new() });
@@ -68,14 +74,18 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     drop(progress);
     // Write the files first, because stdout may be closed.
-    let to_json = json.map_or(Ok(()), |output| output.write(&Document::of(&report).text(), screen));
+    let document = || part.map_or_else(|| Document::of(&report), |part| Document::of_part(&report, &part));
+    let to_json = json.map_or(Ok(()), |output| output.write(&document().text(), screen));
     let to_junit = junit_xml.map_or(Ok(()), |output| {
         let text = junit(&report).context("--junit")?;
         output.write(&text, screen)
     });
     let to_github = if arguments.github { write_github(&report, screen) } else { Ok(()) };
     if has_lines && printed.is_ok() {
-        printed = screen.print(&totals(&report));
+        let scope = arguments
+            .shard
+            .map(|shard| format!("Shard {shard} covers {} of {files} files.\n", report.outcomes.len()));
+        printed = screen.print(&(totals(&report) + &scope.unwrap_or_default()));
     }
     if let unfinished @ 1.. = report.count(Status::Unfinished) {
         let all = report.outcomes.len();

@@ -1,7 +1,7 @@
 //! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::suite::{Outcome, Report, Status, Verdict};
+use fencepost_scenarios::suite::{Merged, Outcome, Report, Status, Verdict};
 use fencepost_scenarios::{Example, Row, escape, fence_name};
 
 use crate::numbers::{grouped, wrapped};
@@ -103,4 +103,14 @@ pub fn totals(report: &Report) -> String {
         unfinished => text += &format!(", {unfinished} not finished"),
     }
     text + "\n"
+}
+
+/// Renders the result of merging a suite's shards.
+pub fn merged(merged: &Merged) -> String {
+    let mut text = format!("{} passed, {} did not\n", merged.passed, merged.not_passed.len());
+    text.extend(merged.not_passed.iter().map(|file| format!("  {}\n", escape::name(file))));
+    if !merged.not_passed.is_empty() {
+        text += "The reasons are in the shards' logs and in --json.\n";
+    }
+    text
 }

@@ -1,12 +1,15 @@
 //! Runs a set of scenarios for CI, checking their expectations and their determinism.
 
 mod document;
+mod merge;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use fencepost_checker::Digest;
 use thiserror::Error;
 
+use crate::batch::shard::Shard;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
@@ -18,6 +21,7 @@ use crate::file::folder::{Unreadable, files_below, is_path};
 use crate::output::command_line::{Program, STDIN};
 
 pub use document::{Document, SCHEMA};
+pub use merge::{MergeError, Merged, merge};
 
 /// The number of seeds per row that the determinism check repeats.
 pub const REPEATED_SEEDS: u64 = 50;
@@ -29,6 +33,29 @@ pub struct Entry {
     pub file: String,
     /// The scenario, or the error from loading it.
     pub scenario: Result<Scenario, LoadError>,
+}
+
+/// One shard of a suite. Scenario files are dealt to the shards in turn.
+#[derive(Debug)]
+pub struct Part {
+    shard: Shard,
+    /// The positions of the shard's entries in the whole suite.
+    positions: Vec<u64>,
+    /// The digest of the whole suite's files.
+    inputs: Digest,
+}
+
+impl Part {
+    /// Removes the entries that belong to other shards.
+    pub fn select(entries: &mut Vec<Entry>, shard: Shard) -> Part {
+        let sources: Vec<_> =
+            entries.iter().map(|it| (&it.file, it.scenario.as_ref().ok().map(|it| &it.source))).collect();
+        let inputs = Digest::of(&serde_json::to_vec(&sources).expect("plain data"));
+        let (positions, own) =
+            (0..).zip(entries.drain(..)).filter(|(position, _)| shard.contains(*position)).unzip();
+        *entries = own;
+        Part { shard, positions, inputs }
+    }
 }
 
 /// The results of a suite.

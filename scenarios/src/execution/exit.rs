@@ -22,19 +22,24 @@ pub enum Exit {
 }
 
 impl Exit {
+    const BY_PRECEDENCE: [Exit; 7] = [
+        Exit::Interrupted,
+        Exit::OurFault,
+        Exit::BadInput,
+        Exit::Safety,
+        Exit::Liveness,
+        Exit::Inconclusive,
+        Exit::AsExpected,
+    ];
+
     /// Returns the code with the higher precedence.
     #[must_use]
     pub fn and(self, other: Exit) -> Exit {
-        let rank = |exit: Exit| match exit {
-            Exit::Interrupted => 0,
-            Exit::OurFault => 1,
-            Exit::BadInput => 2,
-            Exit::Safety => 3,
-            Exit::Liveness => 4,
-            Exit::Inconclusive => 5,
-            Exit::AsExpected => 6,
-        };
-        if rank(self) <= rank(other) { self } else { other }
+        Exit::BY_PRECEDENCE.into_iter().find(|exit| [self, other].contains(exit)).unwrap_or(self)
+    }
+
+    pub(crate) fn from_code(code: u8) -> Option<Exit> {
+        Exit::BY_PRECEDENCE.into_iter().find(|exit| exit.code() == code)
     }
 
     /// Returns the numeric code.

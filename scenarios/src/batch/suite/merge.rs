@@ -1,0 +1,122 @@
+//! Joins the JSON results of a suite's shards.
+
+use serde_json::value::RawValue;
+use thiserror::Error;
+
+use super::document::{Fields, SCHEMA, ShardDocument};
+use crate::batch::shard::{ShardError, one_of_each};
+use crate::execution::exit::Exit;
+
+/// The results of a whole suite.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Merged {
+    /// The document that an unsharded run writes.
+    pub json: String,
+    /// The number of scenarios that passed.
+    pub passed: usize,
+    /// The other scenario files, sorted.
+    pub not_passed: Vec<String>,
+    /// The exit status of an unsharded run.
+    pub exit: Exit,
+}
+
+/// The reason why results cannot be merged.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum MergeError {
+    /// A file is not the result of a shard, for the given reason.
+    #[error("{0}: {1}\nexpected the output of `fencepost suite --shard K/N --json FILE`")]
+    Invalid(String, String),
+    /// Two files differ in the named setting.
+    #[error("{0} and {1} differ in {2}\nrun every shard with the same build, files and flags")]
+    Mixed(String, String, &'static str),
+    /// The only result of a shard is partial.
+    #[error("{0}: this shard was interrupted\nrun it again, then merge")]
+    Interrupted(String),
+    /// The set of shards is incomplete.
+    #[error(transparent)]
+    Shards(#[from] ShardError),
+}
+
+/// A parsed result file. Its scenarios stay text, so that merging preserves every byte.
+struct Stored<'a> {
+    name: &'a str,
+    shard: ShardDocument,
+    fields: Fields<&'a RawValue>,
+    exit: Exit,
+}
+
+impl<'a> Stored<'a> {
+    fn parse(name: &'a str, text: &'a str) -> Result<Stored<'a>, MergeError> {
+        let invalid = |cause: &str| MergeError::Invalid(name.to_owned(), cause.to_owned());
+        let mut fields: Fields<&RawValue> =
+            serde_json::from_str(text).map_err(|error| invalid(&error.to_string()))?;
+        let shard = fields.shard.take().filter(|_| fields.schema == SCHEMA);
+        let shard = shard.ok_or_else(|| invalid("this is not a shard of a suite"))?;
+        let exit = Exit::from_code(fields.exit_code).ok_or_else(|| invalid("unknown `exit_code`"))?;
+        if (shard.scenarios.len(), shard.errors.len()) != (fields.scenarios.len(), fields.errors.len()) {
+            return Err(invalid("`shard` does not match `scenarios` and `errors`"));
+        }
+        Ok(Stored { name, shard, fields, exit })
+    }
+
+    fn ensure_compatible(&self, other: &Stored) -> Result<(), MergeError> {
+        let differences = [
+            ("version", self.fields.version != other.fields.version),
+            ("model revision", self.shard.model_revision != other.shard.model_revision),
+            ("engine", self.fields.engine != other.fields.engine),
+            ("--seeds", self.fields.seeds != other.fields.seeds),
+            ("their scenario files", self.shard.inputs != other.shard.inputs),
+        ];
+        match differences.into_iter().find(|(_, differs)| *differs) {
+            Some((setting, _)) => {
+                Err(MergeError::Mixed(self.name.to_owned(), other.name.to_owned(), setting))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// Merges result files, given as pairs of name and text in any order. A shard may be repeated.
+///
+/// # Errors
+/// Fails unless the files include a finished result for every shard of one suite.
+pub fn merge(files: &[(String, String)]) -> Result<Merged, MergeError> {
+    let mut all =
+        files.iter().map(|(name, text)| Stored::parse(name, text)).collect::<Result<Vec<_>, _>>()?;
+    all.windows(2).try_for_each(|pair| pair[0].ensure_compatible(&pair[1]))?;
+    all.sort_by_key(|it| it.fields.interrupted);
+    let mut all = one_of_each(all, |it| it.shard.part)?;
+    if let Some(partial) = all.iter().find(|it| it.fields.interrupted) {
+        return Err(MergeError::Interrupted(partial.name.to_owned()));
+    }
+    let mut not_passed: Vec<String> = all.iter().flat_map(|it| it.shard.not_passed.clone()).collect();
+    not_passed.sort();
+    let exit = all.iter().fold(Exit::AsExpected, |exit, it| exit.and(it.exit));
+    let scenarios = in_order(
+        all.iter_mut().flat_map(|it| it.shard.scenarios.drain(..).zip(it.fields.scenarios.drain(..))),
+    );
+    let errors =
+        in_order(all.iter_mut().flat_map(|it| it.shard.errors.drain(..).zip(it.fields.errors.drain(..))));
+    let total = |count: fn(&Fields<&RawValue>) -> usize| {
+        all.iter().map(|it| count(&it.fields)).fold(0, usize::saturating_add)
+    };
+    let fields = Fields {
+        scenarios,
+        errors,
+        passed: total(|it| it.passed),
+        failed: total(|it| it.failed),
+        inconclusive: total(|it| it.inconclusive),
+        not_judged: total(|it| it.not_judged),
+        exit_code: exit.code(),
+        ..all.swap_remove(0).fields
+    };
+    Ok(Merged { json: fields.text(), passed: fields.passed, not_passed, exit })
+}
+
+fn in_order<T>(positioned: impl Iterator<Item = (u64, T)>) -> Vec<T> {
+    let mut items: Vec<_> = positioned.collect();
+    items.sort_by_key(|(position, _)| *position);
+    items.into_iter().map(|(_, item)| item).collect()
+}

@@ -163,7 +163,14 @@ proptest! {
         again.set(&format!("{}={}", parameter.name, parameter.written)).unwrap();
         // `--set` also replaces the different value that a setup gives to some locks.
         let differs = |lock| scenario.parameters_of(lock).get(&parameter.name).unwrap().span != parameter.span;
-        if fencepost_models::catalogue::LOCKS.iter().any(differs) {
+        // An explicit value also replaces a default that depends on the workload or the lock.
+        let is_derived = match parameter.name.as_str() {
+            "limit" | "give_up_after" => true,
+            "renewals" => scenario.locks.iter().any(|lock| ["consul", "kubernetes"].contains(&lock.family.name)),
+            _ => false,
+        };
+        let replaces_default = is_derived && parameter.origin == Origin::Default;
+        if replaces_default || fencepost_models::catalogue::LOCKS.iter().any(differs) {
             prop_assert!(again.is_modified());
             return Ok(());
         }

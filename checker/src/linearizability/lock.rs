@@ -79,7 +79,8 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
     let mut ended = Vec::new();
     for entry in entries {
         let now = (entry.time_ns, entry.index);
-        let relinquish = |grant| Grant { relinquished: Some(now), ..grant };
+        // A grant at the very instant of a release is concurrent with it, whichever was recorded first.
+        let relinquish = |grant| Grant { relinquished: Some((entry.time_ns, 0)), ..grant };
         match &entry.event {
             Event::Invoke(Op { op, f: F::Acquire | F::Renew, .. }) => {
                 invoked_ns.insert(*op, entry.time_ns);

@@ -4,11 +4,16 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Connection, NoMessage, Node, NodeId};
+use fencepost_sim::{Connection, Keepalive, NoMessage, Node, NodeId};
 
 use super::{Command, Reply, Rows, SERVICE, Value};
 use crate::base::rpc::{NoReply, Traced};
 use crate::resources::ledger;
+
+/// The driver's `tcp_user_timeout` and keepalive, which end a long wait on an unreachable host. Without them, a waiter
+/// would sleep through a failover and never contend on the new primary.
+const SILENCE_MAX: Duration = Duration::from_secs(90);
+const KEEPALIVE: Keepalive = Keepalive { idle: Duration::from_secs(60), interval: Duration::from_secs(10), count: 3 };
 
 /// A driver connection. It is opened explicitly and never reconnects on its own.
 #[derive(Debug)]
@@ -105,11 +110,19 @@ impl Link {
     async fn request(&self, command: Traced<Command>, timeout: Duration) -> Result<Reply, NoReply> {
         let connection = self.connection.take().filter(|connection| !connection.is_reset());
         let connection = connection.ok_or(NoReply::NotSent)?;
+        let detect_silence = |on: bool| {
+            if timeout > SILENCE_MAX {
+                connection.set_keepalive(on.then_some(KEEPALIVE));
+                connection.set_user_timeout(on.then_some(SILENCE_MAX));
+            }
+        };
+        detect_silence(true);
         connection.send(command);
         let reply = connection.recv_within(timeout).await.map_err(|error| match error {
             NoMessage::TimedOut => NoReply::TimedOut,
             NoMessage::Disconnected(_) => NoReply::Disconnected,
         })?;
+        detect_silence(false);
         if let Reply::Error(error) = reply {
             if !error.is_fatal() {
                 self.connection.replace(Some(connection));

@@ -248,7 +248,7 @@ fn name(field: Field, value: &Datum<'_>) -> Result<Name, String> {
     match (value.integer(), value.text()) {
         (Some(number), _) => Ok(Name::Int(number)),
         // A name is printed, and must not be able to control the terminal.
-        (_, Some(text)) if text.bytes().any(|it| it.is_ascii_control()) => {
+        (_, Some(text)) if text.bytes().min() < Some(b' ') => {
             Ok(Name::Text(text.escape_debug().to_string().into()))
         }
         (_, Some(text)) => Ok(Name::Text(text.into())),

@@ -1,6 +1,6 @@
-//! A fast path for the JSON that most logs consist of: objects of integers, nulls and strings without escapes.
+//! A fast path for the JSON that most logs consist of: objects of integers and strings without escapes.
 //!
-//! Parsing dominates the time of a streamed check. Any other text, valid or not, is left to `serde_json`.
+//! Parsing dominates the time of a streamed check. Any other value or line, valid or not, is left to `serde_json`.
 
 use super::datum::Datum;
 
@@ -13,6 +13,12 @@ pub(super) fn object(text: &str) -> Option<Entries<'_>> {
     let mut cursor = (!is_special).then_some(Cursor { text, at: 0 })?;
     cursor.expect(b'{')?;
     cursor.entries(true).filter(|_| cursor.at == text.len())
+}
+
+/// Builds an entry in place. `Vec::push` would build it on the stack and copy it.
+#[inline(always)]
+fn push<'t>(entries: &mut Entries<'t>, name: &'t str, value: impl FnOnce() -> Datum<'t>) {
+    entries.extend(std::iter::once_with(|| (name.into(), value())));
 }
 
 struct Cursor<'t> {
@@ -42,18 +48,17 @@ impl<'t> Cursor<'t> {
             self.expect(b'"')?;
             let name = self.string()?;
             self.expect(b':')?;
-            let value = match self.next()? {
-                b'"' => self.string()?.into(),
-                b'0' => Datum::Int(0),
-                first @ b'1'..=b'9' => Datum::Int(self.integer(first)?),
-                b'{' if may_nest => Datum::Map(self.entries(false)?),
-                b'n' if self.text[self.at..].starts_with("ull") => {
-                    self.at += 3;
-                    Datum::Null
+            let start = self.at;
+            match self.next()? {
+                b'"' => self.string().map(|text| push(&mut entries, name, || text.into()))?,
+                b'{' if may_nest => {
+                    self.entries(false).map(|inner| push(&mut entries, name, || Datum::Map(inner)))?
                 }
-                _ => return None,
-            };
-            entries.push((name.into(), value));
+                first => match self.integer(first) {
+                    Some(number) => push(&mut entries, name, || Datum::Int(number)),
+                    None => self.any_value(start).map(|value| push(&mut entries, name, || value))?,
+                },
+            }
             match self.next()? {
                 b',' => {}
                 last => return (last == b'}').then_some(entries),
@@ -70,14 +75,26 @@ impl<'t> Cursor<'t> {
         self.text.get(start..end)
     }
 
+    /// Parses the rest of a non-negative integer that ends its entry.
     #[inline(always)]
     fn integer(&mut self, first: u8) -> Option<i64> {
-        let mut number = i64::from(first - b'0');
-        while let Some(digit @ b'0'..=b'9') = self.text.as_bytes().get(self.at) {
-            number = number.checked_mul(10)?.checked_add(i64::from(digit - b'0'))?;
-            self.at += 1;
+        let (bytes, mut at) = (self.text.as_bytes(), self.at);
+        let mut number = i64::from(char::from(first).to_digit(10)?);
+        while number > 0 && bytes.get(at)?.is_ascii_digit() {
+            number = number.checked_mul(10)?.checked_add(i64::from(bytes[at] - b'0'))?;
+            at += 1;
         }
-        Some(number)
+        self.at = at;
+        matches!(bytes.get(at), Some(b',' | b'}')).then_some(number)
+    }
+
+    /// Parses the value at `start` with the full parser.
+    #[inline(never)]
+    fn any_value(&mut self, start: usize) -> Option<Datum<'t>> {
+        let mut values = serde_json::Deserializer::from_str(self.text.get(start..)?).into_iter::<Datum<'t>>();
+        let value = values.next()?.ok()?;
+        self.at = start + values.byte_offset();
+        Some(value)
     }
 }
 
@@ -87,7 +104,7 @@ mod tests {
 
     #[test]
     fn agrees_with_serde_json_after_any_single_edit() {
-        let line = r#"{"a":0, "b": {"c":"x y","d":null},"e":922337203685477580}"#;
+        let line = r#"{"a":0, "b": {"c":"x y","d":null},"f":[-1.5,true],"e":922337203685477580}"#;
         assert!(object(line).is_some());
         for at in 0..line.len() {
             for inserted in ('\0'..='é').map(String::from).chain([String::new()]) {

@@ -122,13 +122,10 @@ generated-mutex/i_r0.04_c5_n1000_seed7_bad.jsonl: 2005 to 2006, 1038 to 1041, 10
 ";
 
 /// Only line numbers of the third-party histories are stored here.
-#[allow(clippy::print_stdout, reason = "a skipped test prints a notice")]
 #[test]
-fn counterexamples_of_large_histories_are_minimized() {
-    let Some(dir) = std::env::var_os("FENCEPOST_DATA").map(PathBuf::from) else {
-        println!("NOT RUN: FENCEPOST_DATA is not set");
-        return;
-    };
+#[ignore = "needs FENCEPOST_DATA: .ci/run runs it if that is set"]
+fn third_party_counterexamples_are_minimized() {
+    let dir = PathBuf::from(std::env::var_os("FENCEPOST_DATA").expect("FENCEPOST_DATA is set"));
     let files = [
         "knossos-edn/mutex/bad/etcd.edn",
         "knossos-edn/cas-register/bad/bad-analysis.edn",

@@ -13,13 +13,8 @@ use fencepost_linear::operation::{Operation, Pairing};
 
 use crate::oracle::PATIENT;
 
-#[allow(clippy::print_stdout, reason = "what is left out must be said")]
-fn data() -> Option<PathBuf> {
-    let folder = std::env::var_os("FENCEPOST_DATA").map(PathBuf::from);
-    if folder.is_none() {
-        println!("NOT RUN: FENCEPOST_DATA does not say where the histories are");
-    }
-    folder
+fn data() -> PathBuf {
+    std::env::var_os("FENCEPOST_DATA").expect("FENCEPOST_DATA is set").into()
 }
 
 fn read(path: &Path) -> Vec<Operation> {
@@ -31,8 +26,9 @@ fn read(path: &Path) -> Vec<Operation> {
 }
 
 #[test]
-fn verdicts_match_the_known_ones() {
-    let Some(folder) = data() else { return };
+#[ignore = "needs FENCEPOST_DATA: .ci/run runs it if that is set"]
+fn third_party_verdicts_match() {
+    let folder = data();
     let manifest = std::fs::read_to_string(folder.join("MANIFEST.tsv")).unwrap();
     let mut count = 0;
     for line in manifest.lines().skip(1) {
@@ -62,8 +58,9 @@ fn verdicts_match_the_known_ones() {
 
 /// The expected operations come from other checkers.
 #[test]
-fn the_first_nonlinearizable_operation_matches_the_known_one() {
-    let Some(folder) = data() else { return };
+#[ignore = "needs FENCEPOST_DATA: .ci/run runs it if that is set"]
+fn third_party_checkers_find_the_same_first_violation() {
+    let folder = data();
     let known = [
         ("cas-register/bad/bad-analysis.edn", 14),
         ("cas-register/bad/cas-failure.edn", 491),

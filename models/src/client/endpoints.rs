@@ -89,8 +89,24 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
         self.servers[self.current.get()]
     }
 
+    /// Returns the number of servers.
+    pub(crate) fn count(&self) -> usize {
+        self.servers.len()
+    }
+
+    /// Switches to the server that `other` uses in the same cluster.
+    pub(crate) fn follow(&self, other: &Self) {
+        if self.current != other.current {
+            self.switch_to(other.current.get());
+        }
+    }
+
     fn fail_over(&self) {
-        self.current.set((self.current.get() + 1) % self.servers.len());
+        self.switch_to((self.current.get() + 1) % self.servers.len());
+    }
+
+    fn switch_to(&self, index: usize) {
+        self.current.set(index);
         self.rpc.turn_to(self.servers[self.current.get()]);
         self.stream.turn_to(self.servers[self.current.get()]);
     }

@@ -74,6 +74,18 @@ impl ChubbyLock {
         }
     }
 
+    /// Opens a session at whichever replica is the master, so that a single attempt does not fail at another one.
+    async fn locate_master(&self, header: &Traced<()>) -> Result<SessionId, NoReply> {
+        let mut opened = self.session.open(header).await;
+        for _ in 1..self.endpoints.count() {
+            if opened.is_err() {
+                opened = self.session.open(header).await;
+            }
+        }
+        self.endpoints.follow(&self.session.endpoints);
+        opened
+    }
+
     async fn confirm_session(&self, id: SessionId) -> bool {
         self.session.wait_until_safe().await.is_some_and(|open| open.id == id)
     }
@@ -88,7 +100,7 @@ impl ChubbyLock {
         waits: bool,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let header = ask.header();
-        let id = self.session.open(&header).await?;
+        let id = if waits { self.session.open(&header).await? } else { self.locate_master(&header).await? };
         let response = self.request_lock(&header, id, waits).await;
         // Without a response the client may own the lock unknowingly. Letting the session expire frees it.
         if matches!(response, Err(_) | Ok(Response::Expired)) {

@@ -13,7 +13,8 @@ use crate::resources::ledger;
 /// The driver's `tcp_user_timeout` and keepalive, which end a long wait on an unreachable host. Without them, a waiter
 /// would sleep through a failover and never contend on the new primary.
 const SILENCE_MAX: Duration = Duration::from_secs(90);
-const KEEPALIVE: Keepalive = Keepalive { idle: Duration::from_secs(60), interval: Duration::from_secs(10), count: 3 };
+const KEEPALIVE: Keepalive =
+    Keepalive { idle: Duration::from_secs(60), interval: Duration::from_secs(10), count: 3 };
 
 /// A driver connection. It is opened explicitly and never reconnects on its own.
 #[derive(Debug)]

@@ -32,7 +32,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(45);
 pub(super) struct Session {
     node: Node,
     /// The connection to the master. A *KeepAlive* is always pending on it, even while the session is unused.
-    endpoints: Endpoints<Request, Response>,
+    pub(super) endpoints: Endpoints<Request, Response>,
     lease: Duration,
     timeout: Duration,
     current: Cell<Option<OpenSession>>,

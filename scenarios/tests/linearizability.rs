@@ -1,6 +1,6 @@
 //! The linearizability verdicts of simulated runs.
 
-use fencepost_checker::history::Event;
+use fencepost_checker::history::{Entry, Event, F};
 use fencepost_checker::linearizability::Verdict::{Illegal, Ok, Unknown};
 use fencepost_checker::linearizability::{check, disagreement};
 use fencepost_checker::{Analysis, analyse};
@@ -99,4 +99,19 @@ proptest! {
         let lock = lock.get(&catalogue::LOCKS).name;
         prop_assert_eq!(disagreement_under_random_faults(lock, seed), None, "{}", lock);
     }
+}
+
+#[test]
+fn a_grant_at_the_instant_of_a_release_is_linearizable() {
+    let (mut output, _) = simulate("calm redis off ledger");
+    let entries = &mut output.entries;
+    let is_release = |it: &Entry| matches!(&it.event, Event::Invoke(op) if op.f == F::Release);
+    let is_grant = |it: &Entry| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire);
+    let mut release = entries.remove(entries.iter().position(is_release).unwrap());
+    let grant = entries.iter().position(|it| it.index > release.index && is_grant(it)).unwrap();
+    (release.time_ns, release.index) = (entries[grant].time_ns, entries[grant].index + 1);
+    entries.insert(grant + 1, release);
+    assert_eq!(check(&output.header, entries).lock, Ok);
+    entries[grant + 1].time_ns += 1;
+    assert_eq!(check(&output.header, entries).lock, Illegal);
 }

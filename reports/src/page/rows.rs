@@ -8,7 +8,7 @@ use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fen
 use crate::claim::Claim;
 use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
-use crate::terminal::rows::{harm, harm_title, worst};
+use crate::terminal::rows::{harm_title, worst};
 
 /// The formatted cells of one row.
 pub(super) struct Line {
@@ -27,7 +27,7 @@ pub(super) struct Line {
 
 impl Line {
     pub(super) fn of(scenario: &Scenario, row: &RowResult, program: &Program) -> Line {
-        let count = harm(row.row.workload);
+        let count = Count::harm_of(row.row.workload);
         let (worst, _) = worst(row, count);
         let (verdict, class) = match Claim::of(row) {
             Claim::Failed => ("✗ failed here", "fail"),

@@ -1,7 +1,7 @@
 //! The verbose tables: one per workload, with a row for each lock and fence mode.
 
 use comfy_table::{Cell, CellAlignment};
-use fencepost_models::workload::{Harm, WorkloadInfo};
+use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::{RowResult, fence_name};
 
@@ -23,7 +23,7 @@ pub(crate) fn table(
     paint: Paint,
 ) -> String {
     let wide = width >= WIDE;
-    let harm = harm(workload);
+    let harm = Count::harm_of(workload);
     let mut header = vec!["  fence", "double holders", harm_title(harm), "verdict", "blame"];
     if wide {
         header.splice(3..3, ["stale accepted", "stale rejected"]);
@@ -59,14 +59,6 @@ fn cells(row: &RowResult, harm: Count, notes: &Notes, wide: bool, paint: Paint) 
         cells.splice(3..3, [number(Count::StaleAccepted), number(Count::StaleRejected)]);
     }
     cells
-}
-
-/// Returns the anomaly that an overlap causes in a workload.
-pub(crate) fn harm(workload: &WorkloadInfo) -> Count {
-    match workload.harm {
-        Harm::LostDebits => Count::LostDebits,
-        Harm::DoubleDebits => Count::DoubleDebits,
-    }
 }
 
 pub(crate) fn harm_title(harm: Count) -> &'static str {

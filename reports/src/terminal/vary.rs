@@ -62,7 +62,7 @@ pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<
 fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -> String {
     let Some((_, first)) = points.first() else { return String::new() };
     let row = first.row;
-    let harm = rows::harm(row.workload);
+    let harm = Count::harm_of(row.workload);
     let mut text = format!(
         "{}, {} seeds each\n",
         paint.strong(&format!("{}, fence {}, {}", row.lock.name, fence_name(row.fence), row.workload.name)),

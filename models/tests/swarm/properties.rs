@@ -228,12 +228,10 @@ impl Run<'_> {
             );
         }
         ensure!(self.output.end == RunEnd::Quiescent || !impaired.is_empty(), "the run does not end");
-        let last = self.events().rev().find_map(|event| match event {
-            Event::GiveUp(it) if it.worker.0 == self.case.clients => Some(event),
-            Event::Ok(op) | Event::Info(op) if op.worker.0 == self.case.clients && op.resource.is_some() => {
-                Some(event)
-            }
-            _ => None,
+        let last = self.events().rfind(|event| match event {
+            Event::GiveUp(it) => it.worker.0 == self.case.clients,
+            Event::Ok(op) | Event::Info(op) => op.worker.0 == self.case.clients && op.resource.is_some(),
+            _ => false,
         });
         ensure!(matches!(last, Some(Event::Ok(_))), "work does not resume: {last:?}");
         Ok(())

@@ -8,19 +8,19 @@ use std::error::Error;
 use std::fs;
 
 use fencepost::models::catalogue;
-use fencepost::scenarios::Row;
 use fencepost::scenarios::hunt::{Budget, Finding, Hunt, Property, Report, Request, defaults};
 use fencepost::scenarios::runner::Options;
 use fencepost::scenarios::shard::Shard;
+use fencepost::scenarios::{Row, Scenario};
 
-/// Each sibling, with the locks that add a bug to it.
+/// Each sibling and its settings, with the locks that add a bug to it.
 const VARIANTS: &[(&str, &str)] = &[
     (
         "redis",
         "redis-unchecked redis-naive redis-wall-clock redis-other-name redis-plain-del redis-del-retry \
          redis-shared-value redis-cancelled-release redis-pexpire redis-get-then-set redis-extend-creates \
          redis-extend-seconds redis-token-clock redis-token-expires redis-command-retry redis-no-cleanup \
-         redis-orphan-renewal redis-first-try redis-provisional redis-no-ttl redis-setnx redis-setnx-repair \
+         redis-orphan-renewal redis-first-try redis-provisional redis-setnx redis-setnx-repair \
          redis-reentrant",
     ),
     ("redis-unchecked", "redis-renews-until-error redis-renews-never-again redis-token-apart"),
@@ -28,7 +28,9 @@ const VARIANTS: &[(&str, &str)] = &[
     ("redis-getset", "redis-getset-mine"),
     ("redis-script", "redis-evalsha"),
     ("redis-sentinel", "redis-sentinel-stale"),
-    ("redlock", "redlock-rb redlock-py redlock-node"),
+    ("redis-naive", "redis-no-ttl"),
+    ("redlock", "redlock-node"),
+    ("redlock renew=off deadline_check=off", "redlock-rb redlock-py"),
     (
         "etcd",
         "etcd-unchecked etcd-no-keepalive etcd-3.4.3 etcd-waits-for-one etcd-counts-old-terms etcd-unlock-retry",
@@ -60,7 +62,7 @@ const HUNTS: [(Property, &str); 5] = [
 ];
 
 /// All hunts get each budget in turn, until one finds the defect.
-const TRIALS: [u64; 4] = [128, 512, 2_048, 8_192];
+const TRIALS: [u64; 3] = [128, 512, 2_048];
 
 /// A counterexample must recur in `RECURRENCES` of `SEEDS` seeds, so that the sibling does not pass by chance.
 const SEEDS: u64 = 64;
@@ -74,10 +76,16 @@ fn extend(hunt: &Hunt, report: &mut Report, trials: u64) {
 fn shows_defect(hunt: &Hunt, finding: &Finding, sibling: &str) -> bool {
     let scenario = finding.counterexample.parse("finding.toml").expect("the scenario is valid");
     let group = (finding.anomaly.as_str(), finding.cause.clone());
-    let fails = |row, seed| hunt.violations(&scenario.run_config(row, seed)).iter().any(|it| *it == group);
-    let sibling = Row { lock: catalogue::lock(sibling).expect("the sibling exists"), ..hunt.row() };
-    !(0..SEEDS).any(|seed| fails(sibling, seed))
-        && (0..SEEDS).filter(|seed| fails(hunt.row(), *seed)).nth(RECURRENCES - 1).is_some()
+    let fails =
+        |it: &Scenario, row, seed| hunt.violations(&it.run_config(row, seed)).iter().any(|it| *it == group);
+    let (mut words, mut corrected) = (sibling.split(' '), scenario.clone());
+    let sibling =
+        Row { lock: words.next().and_then(catalogue::lock).expect("the sibling exists"), ..hunt.row() };
+    words.for_each(|setting| corrected.set(setting).expect("the setting is valid"));
+    let breaks_every_lease = finding.cause.contains("assumes a bounded");
+    !breaks_every_lease
+        && !(0..SEEDS).any(|seed| fails(&corrected, sibling, seed))
+        && (0..SEEDS).filter(|seed| fails(&scenario, hunt.row(), *seed)).nth(RECURRENCES - 1).is_some()
 }
 
 /// Returns the table cells for a lock's defect, or `None` for a miss.

@@ -84,6 +84,11 @@ fn each_property_separates_a_lock_that_has_it_from_one_that_does_not() {
 }
 
 #[test]
+fn a_job_can_outlast_an_outage_and_the_recovery_from_it() {
+    json("--lock etcd-unchecked --faults kill --max-faults 1 --seeds 32", 1);
+}
+
+#[test]
 fn the_resource_fails_only_if_allowed() {
     let flags = "--lock none --fence cas --faults kill --seeds 100 --allow backups";
     json(flags, 0);
@@ -170,10 +175,26 @@ fn bad_input_is_refused() {
         ("--fence write", "does not apply"),
         ("--set etcd_servers=5", "no effect on redlock"),
         ("--set lease=1000h", "at most 24h"),
+        ("--set tokens=on", "does not apply to redlock"),
         ("--shard 0/2", "K from 1 to N"),
         ("--seeds 5 --for 1s", "cannot be used with"),
         ("--resume --json -", "regular file"),
     ] {
         refused(&format!("hunt --lock redlock {flags}").split(' ').collect::<Vec<_>>(), &[message]);
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn it_breaks_the_known_locks_given_only_lock_and_fence() {
+    for (row, causes) in [
+        ("redlock", 3),
+        ("consul", 1),
+        ("chubby", 1),
+        ("redis-sentinel --fence read-write", 1),
+        ("postgres-patroni-lease --fence read-write", 1),
+        ("etcd --fence write", 1),
+    ] {
+        assert!(findings(&json(&format!("--seeds 1000 --lock {row}"), 1)).len() >= causes, "{row}");
     }
 }

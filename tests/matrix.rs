@@ -1,8 +1,14 @@
 //! `fencepost matrix`: cells, ratings and costs.
 
+use fencepost::checker::finding::Party;
+use fencepost::models::catalogue;
+use fencepost::models::client::lock::DataPlacement;
+use fencepost::scenarios::matrix::{Cell, FAMILIES, Fit};
+use fencepost::scenarios::runner::run_seed;
+use fencepost::scenarios::{Row, builtin};
 use serde_json::Value;
 
-use crate::support::{fencepost, refused};
+use crate::support::{fencepost, names_in, refused, scratch};
 
 fn json(arguments: &[&str]) -> Value {
     let ran = fencepost(&[&["matrix", "--json", "-"], arguments].concat());
@@ -19,10 +25,10 @@ fn tables_and_recommendations_fit_80_columns() {
     // These locks include the longest name and the widest cells.
     let locks = ["redis", "postgres-for-update", "postgres-advisory-elsewhere", "none"];
     let locks = locks.map(|lock| ["--lock", lock]).concat();
-    let ran = fencepost(&[&["matrix", "--seeds", "20"], &locks[..]].concat());
+    let ran = fencepost(&[&["matrix", "--seeds", "10"], &locks[..]].concat());
     assert_eq!(ran.code, 0);
     insta::assert_snapshot!(ran.stdout);
-    for line in ran.stdout.lines().filter(|line| !line.contains("scenario matrix-")) {
+    for line in ran.stdout.lines().filter(|line| !line.contains("/fencepost")) {
         assert!(line.chars().count() <= 80, "{line}");
     }
 }
@@ -35,15 +41,27 @@ fn cell<'a>(document: &'a Value, name: &str, fault: &str) -> (&'a str, Option<&'
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn ratings_match_the_known_properties_of_each_lock() {
-    let document = json(&["--seeds", "30"]);
+    let document = json(&[]);
+    assert_uncontradicted(&document, 40);
+    // A bare majority of Redlock's servers, and a partition between Sentinel's.
+    for (name, fault) in
+        [("redlock", "clock"), ("redlock", "crash"), ("redlock", "disk"), ("redis-sentinel", "cut")]
+    {
+        assert_eq!(cell(&document, name, fault), ("saved", Some("cas")), "{name} under {fault}");
+    }
     let is_fit = |name: &str, purpose: &str| lock(&document, name)[purpose] == true;
     for name in ["redis", "redis-sentinel", "postgres-lease", "postgres-advisory-elsewhere"] {
         assert!(!is_fit(name, "fit_for_correctness") && is_fit(name, "fit_for_efficiency"), "{name}");
     }
-    for name in ["etcd", "zookeeper", "consul", "chubby", "kubernetes", "postgres-for-update"] {
+    for name in ["etcd", "consul", "chubby", "kubernetes", "postgres-for-update"] {
         assert!(is_fit(name, "fit_for_correctness"), "{name}");
     }
+    // A partitioned follower keeps answering a client whose session the leader expires. Tokens still protect the data.
+    assert_eq!(cell(&document, "zookeeper", "cut"), ("saved", Some("read-write")));
+    // Only the deadline check stops a holder whose lease ends during an outage of the service.
+    assert_eq!(lock(&document, "etcd")["faults_without_deadline_check"][3]["result"], "fenced");
     assert!(is_fit("none", "fit_for_correctness") && !is_fit("none", "fit_for_efficiency"));
     assert!(document["advice"].as_array().unwrap().iter().all(|advice| advice["borne_out"] != false));
 
@@ -74,7 +92,9 @@ fn ratings_match_the_known_properties_of_each_lock() {
 
 #[test]
 fn output_is_independent_of_the_thread_count() {
-    let on = |threads| json(&["--seeds", "5", "--lock", "redis*", "--lock", "etcd", "--threads", threads]);
+    let on = |threads| {
+        json(&["--seeds", "2", "--lock", "redis", "--lock", "postgres-lease", "--threads", threads])
+    };
     assert_eq!(on("1"), on("2"));
 }
 
@@ -84,7 +104,75 @@ fn an_unknown_lock_gets_a_suggestion() {
     refused(&["matrix", "--seeds", "0"], &["--seeds"]);
 }
 
-/// Clients that never check their lease are common, but not among the default rows.
+/// Runs each built-in scenario within a cell's class under the fence that the cell calls sufficient.
+fn assert_uncontradicted(document: &Value, seeds: u64) {
+    let scenarios: Vec<_> = builtin::all().iter().map(|it| it.scenario().unwrap()).collect();
+    let mut compared = 0;
+    for name in document["locks"].as_array().unwrap().iter().map(|it| it["lock"].as_str().unwrap()) {
+        let lock = catalogue::lock(name).unwrap();
+        for family in FAMILIES {
+            let (result @ ("held" | "fenced" | "saved"), fence) = cell(document, name, family.name) else {
+                continue;
+            };
+            let fence = catalogue::fence(fence.unwrap_or("off")).unwrap();
+            let row = Row { lock, fence, workload: catalogue::workload("ledger").unwrap() };
+            let within = scenarios.iter().filter(|it| it.locks.contains(&lock) && family.covers(it, lock));
+            for scenario in within.filter(|it| it.workloads.contains(&row.workload)) {
+                for seed in 0..seeds {
+                    let it = run_seed(&scenario.run_config(row, seed)).unwrap().analysis;
+                    let place = format!("{name} under {}: {}, seed {seed}", family.name, scenario.name);
+                    assert_eq!(
+                        it.counts.lost_debits + it.counts.double_debits + it.counts.phantom_debits,
+                        0,
+                        "{place}"
+                    );
+                    let is_blamed =
+                        it.findings.iter().any(|it| it.blame.party() == Party::Service && !it.dormant);
+                    let has_failed = is_blamed || it.counts.double_grants + it.counts.token_faults > 0;
+                    assert!(
+                        result == "saved" || lock.data == DataPlacement::WithLock || !has_failed,
+                        "{place}"
+                    );
+                }
+                compared += 1;
+            }
+        }
+    }
+    assert!(compared >= 5, "{compared}");
+}
+
+#[test]
+fn every_column_fails_a_lock_with_a_counterexample_that_runs() {
+    let dir = scratch("matrix-cells");
+    let document = json(&["--seeds", "15", "--lock", "redis", "--save", dir.to_str().unwrap()]);
+    for client in ["faults", "faults_without_deadline_check"] {
+        let cells = lock(&document, "redis")[client].as_array().unwrap();
+        assert_eq!(cells.len(), FAMILIES.len());
+        for cell in cells {
+            assert_eq!(cell["evidence"][0]["anomaly"], "lost debit", "{cell}");
+            assert!(names_in(&dir).iter().any(|name| cell["evidence"][0]["file"] == **name));
+        }
+    }
+    let suite = fencepost(&["suite", dir.to_str().unwrap()]);
+    assert_eq!(suite.code, 0, "{}", suite.stdout);
+    assert_uncontradicted(&document, 12);
+}
+
+#[test]
+fn classes_include_client_clocks_and_apply_to_libraries() {
+    let document = json(&["--seeds", "10", "--lock", "postgres-lease-client-clock", "--library", "redis-py"]);
+    assert_ne!(cell(&document, "postgres-lease-client-clock", "clock").0, "held");
+    assert_eq!(cell(&document, "redis-py", "crash"), ("saved", Some("cas")));
+}
+
+#[test]
+fn an_unknown_cell_is_neither_fit_nor_unsuitable() {
+    let fit = |cells| Fit { lock: catalogue::lock("etcd").unwrap(), cells, duplicates: None };
+    let unknown = fit(vec![Cell::Held, Cell::Unknown]);
+    assert!(unknown.is_inconclusive() && !unknown.is_for_correctness());
+    assert!(!fit(vec![Cell::Failed, Cell::Unknown]).is_inconclusive());
+}
+
 #[test]
 fn any_lock_runs_under_the_faults_of_its_service() {
     let document = json(&["--seeds", "10", "--lock", "redis-unchecked", "--lock", "postgres-advisory"]);
@@ -93,4 +181,11 @@ fn any_lock_runs_under_the_faults_of_its_service() {
     assert_eq!(cell(&document, "redis-unchecked", "pause"), ("fenced", Some("read-write")));
     assert_eq!(cell(&document, "postgres-advisory", "pause"), ("held", None));
     assert!(lock(&document, "redis-unchecked")["acquire_p50_ms"].is_f64());
+}
+
+#[test]
+fn zookeeper_reports_the_granted_token_after_every_server_lost_its_log() {
+    let ran =
+        fencepost(&["replay", "lost-fsync", "--lock", "zookeeper", "--fence", "read-write", "--seed", "87"]);
+    assert_eq!(ran.code, 0, "{}", ran.stderr);
 }

@@ -2,19 +2,20 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
-use fencepost_scenarios::matrix::{Cell, Cost, Fit, Matrix};
+use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, SEARCH_RUNS_PER_SEED, Search};
 
-use crate::numbers::long_time;
+use crate::numbers::{grouped, long_time};
 
 /// The legend of the fault table.
-pub(crate) const CELL_LEGEND: &str = "no-loss: no data anomaly under the one schedule tried, even unfenced. \
-    Another schedule may still require a fence. tokens: fencing tokens prevented the loss. cas: only version \
-    checks did, which need no lock. LOST: no fence did. *: the service itself granted the lock twice, or its \
-    tokens did not increase. -: the fault does not apply. ?: inconclusive; its scenario reports why.";
+pub(crate) const CELL_LEGEND: &str = "no-loss: the search found no anomaly, even unfenced. tokens: it broke the \
+    lock, but lost no data with fencing tokens. cas: only version checks held, which need no lock. LOST: no fence \
+    did. *: the service itself failed too: it let a second holder in early, or its tokens did \
+    not increase. -: the fault does not apply. ?: inconclusive. Most applications have no deadline check. A longer \
+    `hunt` can find more.";
 
 /// The legend of the ratings and costs.
 const COLUMN_LEGEND: &str = "Efficiency: one fault causes at most {max} duplicates in 10,000 jobs. Correctness: \
-    no LOST, * or ? under any fault except disk. Neither rating is a proof. Round trips and fsyncs are those \
+    unsuitable after LOST, or after * unless tokens always held; disk is not rated. Neither rating is a proof. Round trips and fsyncs are those \
     that one acquire waits for in sequence. Dead-holder wait: the longest wait for the lock after the holder's \
     host died.";
 
@@ -56,8 +57,43 @@ pub(crate) fn columns(duplicates_max: u64) -> String {
     COLUMN_LEGEND.replace("{max}", &duplicates_max.to_string())
 }
 
+/// Describes the size of a matrix.
+pub(crate) fn about(matrix: &Matrix) -> String {
+    let scripted = matrix.parts.iter().map(|finished| finished.results.runs());
+    let runs = grouped(scripted.chain(matrix.searches().map(|search| search.runs)).sum());
+    let (locks, each) = (matrix.locks.len(), grouped(matrix.seeds * SEARCH_RUNS_PER_SEED));
+    format!(
+        "{locks} locks under {} classes of fault: {runs} runs, {each} searched per clean fence",
+        FAMILIES.len()
+    )
+}
+
+/// Describes the assumption of a fault class and the kinds of fault in it.
+pub(crate) fn assumption(family: &Family) -> String {
+    format!("{} ({})", family.assumption, family.kinds.join(", "))
+}
+
+/// The heading of a line of the fault table, and each cell with its search.
+pub(crate) type FaultLine<'a> = (&'static str, Vec<(Label, Option<&'a Search>)>);
+
+/// Returns a line for each lock, followed by one for its client without a deadline check.
+pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
+    let mut lines = Vec::new();
+    for fit in matrix.fits() {
+        for (heading, is_unchecked) in [(fit.lock.name, false), ("\u{a0}\u{a0}no deadline check", true)] {
+            let searches = FAMILIES.iter().map(|family| matrix.search(fit.lock, family, is_unchecked));
+            if !is_unchecked || searches.clone().any(|it| it.is_some()) {
+                let cells =
+                    searches.zip(&fit.cells).map(|(it, own)| (cell_label(it.map_or(*own, |it| it.cell)), it));
+                lines.push((heading, cells.collect()));
+            }
+        }
+    }
+    lines
+}
+
 /// Returns the label of a cell in the fault table.
-pub(crate) fn cell_label(cell: Cell) -> Label {
+fn cell_label(cell: Cell) -> Label {
     match cell {
         Cell::NotThere => Label::new("-", Tone::Plain),
         Cell::Held => Label::new("no-loss", Tone::Plain),
@@ -80,6 +116,8 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7]
     let data = match (fit.is_for_correctness(), fit.fence()) {
         (true, Some(fence)) => Label::new(format!("no loss seen with {}", check_name(fence)), Tone::Good),
         (true, None) => Label::new("no loss seen", Tone::Plain),
+        (false, _) if fit.is_saved_by_tokens() => Label::new("no loss seen with tokens*", Tone::Warning),
+        (false, _) if fit.is_inconclusive() => Label::new("inconclusive", Tone::Warning),
         (false, _) => Label::new("unsuitable", Tone::Bad),
     };
     let is_for_efficiency = fit.is_for_efficiency(duplicates_max);
@@ -87,6 +125,8 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7]
         plain(fit.lock.name.to_owned()),
         if is_for_efficiency {
             Label::new("few duplicates", Tone::Good)
+        } else if fit.duplicates.is_none() && !fit.lock.family.aims.nodes.is_empty() {
+            Label::new("inconclusive", Tone::Warning)
         } else {
             Label::new("unsuitable", Tone::Bad)
         },

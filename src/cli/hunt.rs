@@ -28,8 +28,11 @@ pub(super) struct Arguments {
     #[arg(value_name = "NAME|FILE.toml")]
     scenario: Option<String>,
     /// The lock to test
-    #[arg(long, required_unless_present_any = ["scenario"])]
+    #[arg(long, required_unless_present_any = ["scenario", "library"])]
     lock: Option<String>,
+    /// The client library to test, with its own defaults (see `fencepost list libraries`)
+    #[arg(long, conflicts_with = "lock", value_parser = scenario::library)]
+    library: Option<String>,
     /// Fence mode [default: off, or the scenario's first]
     #[arg(long)]
     fence: Option<String>,
@@ -119,14 +122,16 @@ fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
         None => scenario::with_overrides(hunt::defaults(), &arguments.set)?,
     };
     let mut request = Request::default();
-    request.lock = arguments.lock.clone();
+    request.lock = arguments.lock.clone().or_else(|| arguments.library.clone());
     request.fence = arguments.fence.clone();
     request.workload = arguments.workload.clone();
     request.property = arguments.property;
     request.faults = arguments.faults.clone();
     request.allow = arguments.allow.clone();
     request.max_faults = arguments.max_faults.into();
-    Ok(Hunt::new(&scenario, &request)?)
+    let hunt = Hunt::new(&scenario, &request)?;
+    scenario::print_notes(&scenario.client_notes(&[hunt.row().lock]), screen);
+    Ok(hunt)
 }
 
 /// Continues a stored report. Without one the hunt starts, so that a scheduler can always pass `--resume`.

@@ -13,23 +13,29 @@ use fencepost_scenarios::runner::Options;
 use super::interrupt;
 use super::output::{self, Output};
 use super::screen::Screen;
-use super::values;
+use super::{hunt, scenario, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Run each cell with the seeds 0..N
+    /// Run each scripted scenario with the seeds 0..N, and search 4N runs per cell and fence
     #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: u64,
     /// Select any lock, or the typical locks of a family (`redis*`); repeatable
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
+    /// Select a client library (see `fencepost list libraries`); repeatable
+    #[arg(long = "library", value_name = "LIBRARY", value_parser = scenario::library)]
+    libraries: Vec<String>,
+    /// Save the counterexamples of each cell as scenario files in DIR
+    #[arg(long, value_name = "DIR")]
+    save: Option<PathBuf>,
     /// Duplicate jobs per 10,000 that one fault may cause under an efficiency lock
     #[arg(long, value_name = "N", default_value_t = DUPLICATES)]
     duplicates: u64,
     /// Write the results as JSON; `-` writes them to stdout instead of the tables
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write a self-contained HTML page that links each cell with an anomaly to an example run
+    /// Write a self-contained HTML page that links each cell with an anomaly to its counterexample
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
 }
@@ -37,7 +43,11 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
     let to_page = arguments.report.as_deref().map(|path| Output::of("--report", path)).transpose()?;
-    let parts = matrix::parts(&arguments.locks, arguments.seeds)?;
+    let parts = matrix::parts(&[&arguments.locks[..], &arguments.libraries].concat(), arguments.seeds)?;
+    arguments.save.as_deref().map(scenario::create_save_dir).transpose()?;
+    if let Some(part) = parts.last() {
+        scenario::print_notes(&part.scenario.client_notes(&part.scenario.locks), screen);
+    }
     let runs = parts.iter().map(matrix::Part::runs).sum();
     let smaller = vec!["--seeds 20".to_owned()];
     let progress = screen.progress(Work { name: "matrix".to_owned(), runs, smaller });
@@ -66,5 +76,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         Some(output) => output.write_page(&page(&matrix, arguments.duplicates, &program), screen),
         None => Ok(()),
     };
-    Ok(output::reported([printed, json_written, page_written], screen).code())
+    let evidence = || matrix.searches().flat_map(|search| &search.evidence);
+    let saved = arguments.save.as_ref().map_or(Ok(()), |dir| {
+        evidence().try_for_each(|it| hunt::outputs::save(&dir.join(&it.file), &it.counterexample))
+    });
+    let mut exit = output::reported([printed, json_written, page_written, saved], screen);
+    for (it, error) in evidence().filter_map(|it| Some((it, it.counterexample.error.as_ref()?))) {
+        screen.error(&format!("internal error in {}, which --save writes: {}: {error}", it.file, it.cause));
+        exit = exit.and(Exit::OurFault);
+    }
+    Ok(exit.code())
 }

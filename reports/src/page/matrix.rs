@@ -1,15 +1,13 @@
-//! The HTML page for the matrix, with an example run for each cell that has an anomaly.
+//! The HTML page for the matrix, with a counterexample for each cell that has an anomaly.
 
 use askama::Template;
-use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::matrix::{Cell, FAMILIES, Family, Matrix};
-use fencepost_scenarios::{RowResult, Scenario};
+use fencepost_scenarios::matrix::{Evidence, FAMILIES, Matrix, Search};
 
 use super::Frame;
 use super::exhibit::Exhibit;
-use crate::fitness::{self, CELL_LEGEND, FITNESS, Label, Tone, cell_label, columns, fitness};
-use crate::numbers::grouped;
+use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, Label, Tone, columns, fitness};
+use crate::hunt::schedule;
 
 /// Expands the linked run in browsers that leave it collapsed.
 const SCRIPT: &str = include_str!("../../templates/matrix.js");
@@ -30,7 +28,7 @@ struct Page {
 /// One lock's results for each fault class.
 struct Line {
     lock: &'static str,
-    fields: Vec<(Field, Option<ExampleRun>)>,
+    fields: Vec<(Field, Vec<ExampleRun>)>,
 }
 
 pub(super) struct Field {
@@ -42,7 +40,9 @@ pub(super) struct Field {
 struct ExampleRun {
     id: String,
     title: String,
-    exhibit: Exhibit,
+    details: Vec<String>,
+    exhibit: Option<Exhibit>,
+    evidence: Evidence,
 }
 
 impl From<Label> for Field {
@@ -60,28 +60,18 @@ impl From<Label> for Field {
 /// Renders the matrix. `duplicates_max` is the number of duplicate jobs per 10,000 that one fault may cause.
 pub fn page(matrix: &Matrix, duplicates_max: u64, program: &Program) -> String {
     let fits = matrix.fits();
-    let runs: u64 = matrix.parts.iter().map(|finished| finished.results.runs()).sum();
-    let line = |fit: &fencepost_scenarios::matrix::Fit| Line {
-        lock: fit.lock.name,
-        fields: fit
-            .cells
-            .iter()
-            .zip(FAMILIES)
-            .map(|(cell, family)| {
-                (cell_label(*cell).into(), example_run(matrix, fit.lock, family, *cell, program))
-            })
-            .collect(),
+    let line = |(lock, cells): FaultLine<'_>| {
+        let examples =
+            |search: Option<&Search>| search.map(|it| example_runs(it, program)).unwrap_or_default();
+        Line {
+            lock,
+            fields: cells.into_iter().map(|(label, search)| (label.into(), examples(search))).collect(),
+        }
     };
     let page = Page {
         title: "Lock comparison",
-        about: format!(
-            "{} locks under {} classes of fault: {} runs, {} seeds per cell",
-            fits.len(),
-            FAMILIES.len(),
-            grouped(runs),
-            grouped(matrix.seeds)
-        ),
-        lines: fits.iter().map(line).collect(),
+        about: fitness::about(matrix),
+        lines: fitness::fault_lines(matrix).into_iter().map(line).collect(),
         words: CELL_LEGEND,
         columns: columns(duplicates_max),
         fitness: fits
@@ -98,28 +88,17 @@ pub fn page(matrix: &Matrix, duplicates_max: u64, program: &Program) -> String {
     page.render().expect("the template is infallible")
 }
 
-/// Returns the worst run of a cell, or `None` if it has no anomaly.
-fn example_run(
-    matrix: &Matrix,
-    lock: &'static LockInfo,
-    family: &Family,
-    cell: Cell,
-    program: &Program,
-) -> Option<ExampleRun> {
-    if matches!(cell, Cell::NotThere | Cell::Held) {
-        return None;
-    }
-    let of_family =
-        matrix.parts.iter().filter(|it| it.part.family.is_some_and(|its| its.name == family.name));
-    let rows: Vec<(&Scenario, &RowResult)> = of_family
-        .flat_map(|it| it.results.rows.iter().map(|row| (&it.part.scenario, row)))
-        .filter(|(_, row)| row.row.lock == lock && row.row.workload.name == "ledger")
-        .collect();
-    // Prefer the strongest fence that failed.
-    let harmed = rows.iter().rfind(|(_, row)| row.first_harmed_seed().is_some());
-    let (scenario, row) =
-        harmed.or_else(|| rows.iter().find(|(_, row)| row.first_example_seed().is_some()))?;
-    let id = format!("{}-{}", lock.name, family.name.replace(' ', "-"));
-    let exhibit = Exhibit::of(scenario, row.row, row.first_example_seed()?, &id, program);
-    Some(ExampleRun { title: format!("{} under {}", lock.name, family.name), id, exhibit })
+fn example_runs(search: &Search, program: &Program) -> Vec<ExampleRun> {
+    let client = if search.is_unchecked { " without a deadline check" } else { "" };
+    let example = |it: &Evidence| {
+        let id = it.file.trim_end_matches(".toml").replace('.', "-");
+        ExampleRun {
+            title: format!("{}{client} under {}, {}", search.lock.name, search.family.name, it.anomaly),
+            details: [vec![it.cause.clone()], schedule(&it.counterexample)].concat(),
+            exhibit: super::hunt::exhibit(&it.counterexample, &it.file, &id, program),
+            evidence: it.clone(),
+            id,
+        }
+    };
+    search.evidence.iter().map(example).collect()
 }

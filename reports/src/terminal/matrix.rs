@@ -5,8 +5,8 @@ use std::fmt::Write;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cost, FAMILIES, Family, Fit, Matrix};
 
-use crate::fitness::{self, CELL_LEGEND, FITNESS, Label, Tone, cell_label, columns, fitness};
-use crate::numbers::{grouped, wrapped};
+use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, Label, Tone, columns, fitness};
+use crate::numbers::wrapped;
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 
@@ -27,18 +27,10 @@ pub struct View<'a> {
 pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let fits = matrix.fits();
-    let runs: u64 = matrix.parts.iter().map(|finished| finished.results.runs()).sum();
-    let title = format!(
-        "{} locks under {} classes of fault: {} runs, {} seeds per cell",
-        fits.len(),
-        FAMILIES.len(),
-        grouped(runs),
-        grouped(matrix.seeds)
-    );
     let plain = |text: &str| paint.faint(&wrapped(text, view.width, "", ""));
     let parts = [
-        paint.strong(&wrapped(&title, view.width, "", "  ")),
-        faults(&fits, paint).trim_end().to_owned(),
+        paint.strong(&wrapped(&fitness::about(matrix), view.width, "", "  ")),
+        faults(matrix, paint).trim_end().to_owned(),
         plain(CELL_LEGEND),
         assumptions(view.width),
         ratings_and_costs(&fits, &matrix.costs, view.duplicates_max, paint).trim_end().to_owned(),
@@ -48,15 +40,15 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     parts.join("\n\n") + "\n"
 }
 
-fn faults(fits: &[Fit], paint: Paint) -> String {
+fn faults(matrix: &Matrix, paint: Paint) -> String {
     let header: Vec<&str> =
         std::iter::once("lock").chain(FAMILIES.iter().map(|family| family.name)).collect();
-    let row = |fit: &Fit| {
-        let labels = fit.cells.iter().map(|cell| painted(&cell_label(*cell), paint));
-        std::iter::once(fit.lock.name.to_owned()).chain(labels).collect::<Vec<_>>()
+    let row = |(heading, cells): FaultLine<'_>| {
+        let labels = cells.iter().map(|(label, _)| painted(label, paint));
+        std::iter::once(heading.replace('\u{a0}', " ")).chain(labels).collect::<Vec<_>>()
     };
-    let table = in_columns(&header, fits.iter().map(row), 1, paint).concat();
-    format!("Fence that prevented data loss, under the one schedule tried per fault:\n{table}")
+    let table = in_columns(&header, fitness::fault_lines(matrix).into_iter().map(row), 1, paint).concat();
+    format!("Weakest fence with which a search within each class lost no data:\n{table}")
 }
 
 pub(super) fn painted(label: &Label, paint: Paint) -> String {
@@ -72,7 +64,7 @@ fn assumptions(width: usize) -> String {
     let column = FAMILIES.iter().map(|family| family.name.len()).max().unwrap_or(0) + 2;
     let line = |family: &Family| {
         let first = format!("  {:column$}", family.name);
-        wrapped(family.assumption, width, &first, &" ".repeat(column + 2))
+        wrapped(&fitness::assumption(family), width, &first, &" ".repeat(column + 2))
     };
     let lines: Vec<String> = FAMILIES.iter().map(line).collect();
     format!("Assumption that each fault violates:\n{}", lines.join("\n"))
@@ -87,7 +79,7 @@ fn ratings_and_costs(fits: &[Fit], costs: &[Cost], duplicates_max: u64, paint: P
         let cells = rows.iter().map(|row| indices.iter().map(|&index| &row[index]).collect::<Vec<_>>());
         in_columns(&header, cells, 2, paint).concat()
     };
-    format!("Ratings, for these schedules only:\n{}\nCosts:\n{}", table(&[0, 1, 2]), table(&[0, 3, 4, 5, 6]))
+    format!("Ratings, for these searches only:\n{}\nCosts:\n{}", table(&[0, 1, 2]), table(&[0, 3, 4, 5, 6]))
 }
 
 fn advice(matrix: &Matrix, view: View<'_>, paint: Paint) -> String {
@@ -97,8 +89,10 @@ fn advice(matrix: &Matrix, view: View<'_>, paint: Paint) -> String {
         let _ = writeln!(text, "{}", wrapped(&line, view.width, "  ", "    "));
     }
     let program = view.program;
-    let others = "Any lock from `list locks` can be run, such as the common kind of client that never \
-        checks its lease:";
-    text + &format!("\nEach cell comes from a scenario. To run one:\n  {program} scenario matrix-pause\n")
-        + &format!("{}\n  {program} matrix --lock redis-unchecked\n", wrapped(others, view.width, "", ""))
+    if let Some(evidence) = matrix.searches().flat_map(|search| &search.evidence).next() {
+        let hint = "Each cell that needs a fence has a shrunk counterexample. Add `--save cells` to write them all, then:";
+        let replay = evidence.counterexample.replay(program, &format!("cells/{}", evidence.file));
+        let _ = writeln!(text, "\n{}\n  {replay}", wrapped(hint, view.width, "", ""));
+    }
+    text + &format!("\nTo rate another lock or a library:\n  {program} matrix --library redisson\n")
 }

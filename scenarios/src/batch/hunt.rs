@@ -134,6 +134,7 @@ impl Hunt {
     /// Fails if the request names something unknown, or an override has no effect on the lock.
     pub fn new(scenario: &Scenario, request: &Request) -> Result<Hunt, HuntError> {
         let row = row(scenario, request)?;
+        scenario.check_client_settings(&[row.lock]).map_err(HuntError::Invalid)?;
         let model = FaultModel::new(request)?;
         let space = Space::new(scenario, row, request.property)?;
         let topology = Topology::probe(&space, &model);
@@ -165,7 +166,7 @@ impl Hunt {
 
     fn trial(&self, number: u64) -> Trial {
         match self.placement(number) {
-            Some(index) => self.placements.trial(index, &self.space, &self.topology),
+            Some(index) => self.placements.trial(index, self),
             None => Swarm::new(self, number).generate(&self.scripted),
         }
     }

@@ -1,18 +1,21 @@
 //! The decision matrix: typical locks under every fault family, and the resulting recommendations.
 //!
-//! A family is an assumption together with the scenarios that violate it. It can need several, because different
-//! kinds of server fail differently.
+//! A family is an assumption together with the kinds of fault that violate it. Each cell comes from a seeded hunt within
+//! its family. The family's scripted scenarios are the starting point of that hunt, and measure duplicate work.
 
 pub mod advice;
 mod cost;
 mod document;
 mod fit;
+mod plan;
+mod search;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use thiserror::Error;
 
+use crate::batch::hunt::search::in_order;
 use crate::definition::scenario::{Row, Scenario, applies};
 use crate::definition::selection::Selection;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
@@ -22,9 +25,13 @@ use crate::syntax::lock_names;
 pub use cost::Cost;
 pub use document::{Document, SCHEMA};
 pub use fit::{Cell, Fit};
+pub use search::{Evidence, Search};
 
 /// The default number of seeds per cell.
 pub const SEEDS: u64 = 100;
+
+/// The number of generated runs per seed that a fence must survive in a cell.
+pub const SEARCH_RUNS_PER_SEED: u64 = 4;
 
 /// The default budget of an efficiency lock: duplicate runs per fault in 10,000 jobs.
 pub const DUPLICATES: u64 = 10;
@@ -36,7 +43,9 @@ pub struct Family {
     pub name: &'static str,
     /// The violated assumption.
     pub assumption: &'static str,
-    /// The scenarios that violate it. Each covers some of the locks.
+    /// The kinds of fault that violate it, on clients and on servers.
+    pub kinds: &'static [&'static str],
+    /// The scripted scenarios. Each covers some of the locks.
     scenarios: &'static [&'static str],
     /// Whether the family affects a lock's ratings.
     pub counts: bool,
@@ -46,19 +55,28 @@ pub struct Family {
 pub const FAMILIES: &[Family] = &[
     Family {
         name: "pause",
+        kinds: &["pause"],
         assumption: "no process is paused for longer than a lease",
         scenarios: &["matrix-pause", "matrix-long-pause"],
         counts: true,
     },
     Family {
         name: "delay",
+        kinds: &["hold-message", "slow-link", "lose-packets"],
         assumption: "no message is delayed for longer than a lease",
         scenarios: &["matrix-delay", "matrix-long-delay", "matrix-delay-in-database"],
         counts: true,
     },
-    Family { name: "clock", assumption: "no clock jumps", scenarios: &["matrix-clock"], counts: true },
+    Family {
+        name: "clock",
+        kinds: &["clock-step", "clock-slew", "clock-strobe"],
+        assumption: "no clock jumps",
+        scenarios: &["matrix-clock"],
+        counts: true,
+    },
     Family {
         name: "crash",
+        kinds: &["terminate", "kill", "power-off"],
         assumption: "no server loses a grant",
         scenarios: &[
             "matrix-crash",
@@ -70,12 +88,14 @@ pub const FAMILIES: &[Family] = &[
     },
     Family {
         name: "cut",
-        assumption: "a client that can reach the data can reach the lock service",
+        kinds: &["cut", "isolate", "flap", "partition"],
+        assumption: "clients, lock servers and the data can reach each other",
         scenarios: &["matrix-cut"],
         counts: true,
     },
     Family {
         name: "disk",
+        kinds: &["lying-fsync", "power-off"],
         assumption: "a disk keeps the writes that it has acknowledged",
         scenarios: &["matrix-disk"],
         counts: false,
@@ -93,6 +113,8 @@ pub struct Part {
     /// The scenario.
     pub scenario: Scenario,
     selection: Selection,
+    /// Empty until the part has run.
+    searches: Vec<Search>,
 }
 
 /// A completed part.
@@ -148,7 +170,7 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
         let rows = scenario.rows().into_iter().filter(|row| is_cell(*row, family.is_some()));
         let selection = Selection { rows: rows.map(|row| (row, seeds)).collect(), first_seed: 0 };
         if !selection.rows.is_empty() {
-            parts.push(Part { family, scenario, selection });
+            parts.push(Part { family, scenario, selection, searches: Vec::new() });
         }
     }
     Ok(parts)
@@ -209,13 +231,53 @@ fn best_fence(lock: &LockInfo) -> FenceMode {
 }
 
 impl Part {
-    /// Returns the number of runs in this part.
+    /// Returns the number of runs in this part, with an estimate for its searches.
     pub fn runs(&self) -> u64 {
-        self.selection.runs()
+        let seeds =
+            self.selection.rows.first().filter(|_| self.family.is_some()).map_or(0, |(_, seeds)| *seeds);
+        self.selection.runs() + search_ticks(seeds) * self.scenario.locks.len() as u64
     }
 }
 
-/// Runs all parts, calling `progress` after each run.
+/// Returns the progress that the searches of one lock and family stand for.
+fn search_ticks(seeds: u64) -> u64 {
+    2 * SEARCH_RUNS_PER_SEED * seeds
+}
+
+impl Matrix {
+    /// Returns the search behind each cell.
+    pub fn searches(&self) -> impl Iterator<Item = &Search> {
+        self.parts.iter().flat_map(|it| &it.part.searches)
+    }
+
+    /// Returns the search of one cell, or `None` if the fault or the kind of client does not apply to the lock.
+    pub fn search(&self, lock: &LockInfo, family: &Family, is_unchecked: bool) -> Option<&Search> {
+        self.searches().find(|it| (it.lock, it.family, it.is_unchecked) == (lock, family, is_unchecked))
+    }
+
+    /// Searches every cell. Returns `false` if it was interrupted.
+    fn search_cells(&mut self, options: &Options, progress: &(dyn Fn() + Sync)) -> Result<bool, RunError> {
+        let builtin: Vec<Scenario> = builtin::all().iter().map(|it| scenario(it.name)).collect();
+        let mut tasks = Vec::new();
+        for (index, finished) in self.parts.iter().enumerate() {
+            tasks.extend(plan::tasks(finished, &builtin, self.seeds).into_iter().map(|task| (index, task)));
+        }
+        let searches = in_order(&options.pool(tasks.len() as u64)?, &tasks, |(_, task)| {
+            let search = task.run(options.stop)?;
+            if !task.is_unchecked {
+                (0..search_ticks(self.seeds)).for_each(|_| progress());
+            }
+            Some(search)
+        });
+        let is_complete = searches.len() == tasks.len();
+        for ((index, _), search) in tasks.iter().zip(searches) {
+            self.parts[*index].part.searches.push(search);
+        }
+        Ok(is_complete)
+    }
+}
+
+/// Runs and searches all parts, calling `progress` once for each of their [runs](Part::runs).
 ///
 /// # Errors
 /// [`RunError`].
@@ -240,6 +302,9 @@ pub fn run(
             return Ok(matrix);
         }
         matrix.parts.push(Finished { part, results });
+    }
+    if !matrix.search_cells(options, progress)? {
+        return Ok(Matrix { interrupted: true, ..matrix });
     }
     let costs = matrix.locks.iter().map(|lock| matrix.cost(lock, options)).collect::<Result<_, _>>()?;
     Ok(Matrix { costs, ..matrix })

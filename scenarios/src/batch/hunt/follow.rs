@@ -31,13 +31,19 @@ impl Hunt {
         }
     }
 
+    /// Returns `true` if the fence relies on tokens, and those of this run did not increase.
+    pub(crate) fn has_bad_tokens(&self, observation: &Observation) -> bool {
+        self.row().fence.promise().has_bar()
+            && observation.result.as_ref().is_some_and(|it| it.analysis.contract.tokens == Line::Broken)
+    }
+
     /// Returns the number of variations that a run earns, by how near it came to passing the fence.
     fn variations(&self, observation: &Observation) -> usize {
         let Some(result) = observation.result.as_ref().filter(|_| self.property == Property::Data) else {
             return 0;
         };
         let (analysis, counts) = (&result.analysis, &result.analysis.counts);
-        if analysis.contract.tokens == Line::Broken && self.row().fence.promise().has_bar() {
+        if self.has_bad_tokens(observation) {
             48
         } else if counts.stale_accepted + counts.stale_rejected > 0 || !analysis.contract.broken().is_empty()
         {

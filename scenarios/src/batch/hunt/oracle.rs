@@ -114,7 +114,7 @@ impl Hunt {
         violations.map(|it| (it.anomaly, it.cause)).collect()
     }
 
-    pub(super) fn observe_config(&self, config: &RunConfig, stop: Stop) -> Option<Observation> {
+    pub(crate) fn observe_config(&self, config: &RunConfig, stop: Stop) -> Option<Observation> {
         match panic::caught(|| self.check(config, stop)) {
             Ok(Ok(observation)) => observation,
             Ok(Err(it)) => {
@@ -134,7 +134,10 @@ impl Hunt {
         let (violations, is_tested) = match self.property {
             Property::Data => (corruptions(&result), analysis.data_known && counts.writes_applied > 0),
             Property::Exclusion => (overlaps(&result), counts.grants > 1),
-            Property::Contract => (breaches(&result), counts.grants > 0 && Promise::ALL.iter().any(is_kept)),
+            Property::Contract => (
+                analysis.contract.broken().into_iter().map(breach).collect(),
+                counts.grants > 0 && Promise::ALL.iter().any(is_kept),
+            ),
             Property::Liveness => self.liveness(config, &output, &result),
         };
         let is_decided = !violations.is_empty() || is_tested && !result.is_cut_off();
@@ -222,7 +225,7 @@ fn findings(result: &SeedResult, anomaly: fn(&Finding) -> Anomaly) -> Vec<Violat
     violations
 }
 
-fn overlaps(result: &SeedResult) -> Vec<Violation> {
+pub(crate) fn overlaps(result: &SeedResult) -> Vec<Violation> {
     let mut violations = findings(result, |finding| match (finding.kind, finding.dormant) {
         (FindingKind::Overlap, false) => Some(("double holder", Count::DoubleHolders)),
         (FindingKind::Overlap, true) => Some(("dormant double holder", Count::DoubleHolders)),
@@ -235,10 +238,8 @@ fn overlaps(result: &SeedResult) -> Vec<Violation> {
     violations
 }
 
-fn breaches(result: &SeedResult) -> Vec<Violation> {
-    let violation =
-        |it: Promise| Violation::new("broken guarantee", format!("{}: {}", it.name(), it.breach()));
-    result.analysis.contract.broken().into_iter().map(violation).collect()
+pub(crate) fn breach(promise: Promise) -> Violation {
+    Violation::new("broken guarantee", format!("{}: {}", promise.name(), promise.breach()))
 }
 
 fn cause(blame: Blame) -> String {

@@ -91,7 +91,9 @@ impl Shrinker<'_> {
     fn reduce(&mut self, seeds: u64, candidates: impl Fn(&Trial) -> Vec<Trial>) -> Option<()> {
         'simpler: loop {
             for candidate in candidates(&self.best) {
-                for seed in (candidate.seed..candidate.seed + seeds).map(|seed| seed % SEEDS) {
+                for seed in
+                    [candidate.seed].into_iter().chain((1..seeds).map(|step| (candidate.seed + step) % SEEDS))
+                {
                     let trial = Trial { seed, ..candidate.clone() };
                     if self.tried.len() >= RUNS_MAX || self.tried.contains(&trial) {
                         continue;

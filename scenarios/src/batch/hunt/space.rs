@@ -33,7 +33,8 @@ pub(super) struct Space {
     pub shared: String,
     fixed: Vec<Knob>,
     fixed_limit_ns: Option<i64>,
-    /// For each seed, the configuration with only the shared parameters.
+    /// The scenario with only the shared parameters, and its configuration for each of the [`SEEDS`].
+    base: Scenario,
     configs: Vec<RunConfig>,
     baselines: Vec<Trial>,
     /// The service's own timers, such as a failure detection timeout or a lock-delay.
@@ -66,6 +67,7 @@ impl Space {
             fixed: Knob::ALL.into_iter().filter(|knob| fixed(knob.name()).is_some()).collect(),
             fixed_limit_ns: fixed(LIMIT).map(|it| it.span.high),
             configs: (0..SEEDS).map(|seed| base.run_config(row, seed)).collect(),
+            base,
             baselines: (0..SEEDS).map(baseline).collect(),
             timers_ns: Vec::new(),
             ignored_timers: Vec::new(),
@@ -113,8 +115,11 @@ impl Space {
     }
 
     pub fn config(&self, trial: &Trial) -> RunConfig {
-        let base = &self.configs[trial.seed as usize];
-        RunConfig { limit: duration(self.limit_ns(trial)), ..trial.applied_to(base) }
+        let config = match self.configs.get(trial.seed as usize) {
+            Some(base) => trial.applied_to(base),
+            None => trial.applied_to(&self.base.run_config(self.row, trial.seed)),
+        };
+        RunConfig { limit: duration(self.limit_ns(trial)), ..config }
     }
 
     /// Returns the durations at which the behaviour of the lock can change.

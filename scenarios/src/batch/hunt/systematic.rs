@@ -1,12 +1,13 @@
 //! The systematic pass: every single fault on every role at every trigger, on both sides of every threshold.
 
-use fencepost_sim::fault::{Fault, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use fencepost_sim::{RngDomain, RngStream};
 
-use super::effect;
 use super::space::Space;
-use super::topology::{Applicable, Topology, Victim};
+use super::topology::{Applicable, START_NS, Topology, Victim};
 use super::trial::{Knob, MS, Trial};
+use super::{Hunt, effect};
+use crate::definition::fault::kinds;
 use crate::syntax::quantity::Span;
 
 /// One fault, as indices into a [`Topology`].
@@ -18,7 +19,7 @@ struct Placement {
     form: usize,
     trigger: usize,
     size_ns: i64,
-    /// Whether a job lasts as long as the fault, instead of having its usual duration.
+    /// Whether a job outlasts the fault, instead of having its usual duration.
     has_long_work: bool,
 }
 
@@ -51,7 +52,8 @@ impl Placements {
         self.0.len() as u64
     }
 
-    pub fn trial(&self, index: u64, space: &Space, topology: &Topology) -> Trial {
+    pub fn trial(&self, index: u64, hunt: &Hunt) -> Trial {
+        let Hunt { space, topology, model, .. } = hunt;
         let placement = self.0[index as usize];
         let (victim, forms) = &topology.kinds[placement.kind].victims[placement.victim];
         let victim = &topology.victims[*victim];
@@ -59,14 +61,30 @@ impl Placements {
         let form = Fault { what, target: victim.target.clone(), when, lasts_ns: None };
         let mut trial =
             Trial { faults: vec![effect::sized(&form, placement.size_ns)], ..space.baseline(index) };
+        let can_lose_power = model.max_faults > 1 && model.has(kinds::of::<i64>(&FaultKind::PowerOff));
+        if form.what == FaultKind::LyingFsync && can_lose_power {
+            trial.faults = with_power_loss(&trial.faults[0], space.horizon_ns(&trial));
+        }
         if placement.has_long_work {
-            let work = placement.size_ns.max(trial[Knob::Lease].low * 3 / 4);
+            // A service that was down expires the lease only after it has recovered.
+            let (lease, size) = (trial[Knob::Lease].low, placement.size_ns);
+            let recovery = if victim.is_client || size < lease { 0 } else { space.horizon_ns(&trial) };
+            let work = size.max(lease * 3 / 4) + recovery;
             space.set(&mut trial, Knob::Work, Span::exactly(work));
             space.set(&mut trial, Knob::Jobs, Span::exactly(1));
         }
         space.pace_retries(&mut trial);
         trial
     }
+}
+
+/// A lying disk shows only when the power fails. Makes the disks lie from the start, and places a power loss instead.
+fn with_power_loss(lie: &Fault, lasts_ns: i64) -> Vec<Fault> {
+    let mut early = Fault { when: Trigger::Time { ns: START_NS }, lasts_ns: Some(lasts_ns), ..lie.clone() };
+    if let Target::Some { share, .. } = &mut early.target {
+        *share = Share::All;
+    }
+    vec![early, Fault { what: FaultKind::PowerOff, ..lie.clone() }]
 }
 
 /// Returns a size just below and just above each threshold, and one beyond all of them.

@@ -70,9 +70,10 @@ pub const ADVICE: &[Advice] = &[
 ];
 
 impl Advice {
-    /// Returns the ratings of the recommended locks that the matrix ran.
+    /// Returns the ratings of the recommended locks that the matrix ran and could rate.
     pub fn evidence(&self, matrix: &Matrix) -> Vec<Fit> {
-        matrix.fits().into_iter().filter(|fit| self.locks.contains(&fit.lock.name)).collect()
+        let is_rated = |fit: &Fit| self.purpose != Purpose::Correctness || !fit.is_inconclusive();
+        matrix.fits().into_iter().filter(|fit| self.locks.contains(&fit.lock.name) && is_rated(fit)).collect()
     }
 
     /// Returns `true` if a lock's rating confirms the recommendation.
@@ -80,7 +81,7 @@ impl Advice {
     pub fn is_borne_out_by(&self, fit: &Fit, duplicates_max: u64) -> bool {
         match self.purpose {
             Purpose::Efficiency => fit.is_for_efficiency(duplicates_max),
-            Purpose::Correctness => fit.is_for_correctness(),
+            Purpose::Correctness => fit.is_for_correctness() || fit.is_saved_by_tokens(),
             Purpose::NoLock => true,
         }
     }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::advice::ADVICE;
-use super::{Cell, Cost, FAMILIES, Family, Fit, Matrix, best_fence};
+use super::{Cell, Cost, Evidence, FAMILIES, Family, Fit, Matrix, Search, best_fence};
 use crate::definition::scenario::fence_name;
 use crate::output::command_line::Program;
 use crate::output::json::{RowDocument, row_document};
@@ -28,6 +28,9 @@ struct LockDocument {
     lock: &'static str,
     best_fence: &'static str,
     faults: Vec<CellDocument>,
+    /// Empty if the client has no deadline check that can be turned off.
+    faults_without_deadline_check: Vec<CellDocument>,
+    inconclusive: bool,
     fit_for_correctness: bool,
     fit_for_efficiency: bool,
     duplicates_per_fault: Option<f64>,
@@ -44,10 +47,12 @@ struct CellDocument {
     result: &'static str,
     /// The sufficient fence, or `None` if no fence was needed or none helped.
     fence: Option<&'static str>,
+    runs_searched: u64,
+    evidence: Vec<Evidence>,
 }
 
 impl CellDocument {
-    fn of((family, cell): (&Family, &Cell)) -> CellDocument {
+    fn of(family: &Family, cell: Cell, search: Option<&Search>) -> CellDocument {
         let result = match cell {
             Cell::NotThere => "not-there",
             Cell::Held => "held",
@@ -56,7 +61,13 @@ impl CellDocument {
             Cell::Failed => "failed",
             Cell::Unknown => "unknown",
         };
-        CellDocument { fault: family.name, result, fence: cell.fence().map(fence_name) }
+        CellDocument {
+            fault: family.name,
+            result,
+            fence: cell.fence().map(fence_name),
+            runs_searched: search.map_or(0, |it| it.runs),
+            evidence: search.map(|it| it.evidence.clone()).unwrap_or_default(),
+        }
     }
 }
 
@@ -81,7 +92,7 @@ impl Document {
     /// Builds the document for a matrix.
     pub fn of(matrix: &Matrix, duplicates_max: u64, program: &Program) -> Self {
         let fits = matrix.fits();
-        let lock = |(fit, cost): (&Fit, &Cost)| lock_document(fit, cost, duplicates_max);
+        let lock = |(fit, cost): (&Fit, &Cost)| lock_document(matrix, fit, cost, duplicates_max);
         let advice = ADVICE.iter().map(|advice| {
             let evidence = advice.evidence(matrix);
             let is_borne_out = evidence.iter().all(|fit| advice.is_borne_out_by(fit, duplicates_max));
@@ -116,12 +127,20 @@ impl Document {
     }
 }
 
-fn lock_document(fit: &Fit, cost: &Cost, duplicates_max: u64) -> LockDocument {
+fn lock_document(matrix: &Matrix, fit: &Fit, cost: &Cost, duplicates_max: u64) -> LockDocument {
     let ms = |ns: Option<u64>| ns.map(|ns| ns as f64 / 1e6);
+    let cell = |(family, cell): (&Family, &Cell)| {
+        CellDocument::of(family, *cell, matrix.search(fit.lock, family, false))
+    };
+    let unchecked = FAMILIES.iter().filter_map(|family| matrix.search(fit.lock, family, true));
     LockDocument {
         lock: fit.lock.name,
         best_fence: fence_name(best_fence(fit.lock)),
-        faults: FAMILIES.iter().zip(&fit.cells).map(CellDocument::of).collect(),
+        faults: FAMILIES.iter().zip(&fit.cells).map(cell).collect(),
+        faults_without_deadline_check: unchecked
+            .map(|it| CellDocument::of(it.family, it.cell, Some(it)))
+            .collect(),
+        inconclusive: fit.is_inconclusive(),
         fit_for_correctness: fit.is_for_correctness(),
         fit_for_efficiency: fit.is_for_efficiency(duplicates_max),
         duplicates_per_fault: fit.duplicates,

@@ -1,11 +1,10 @@
 //! Rates locks for correctness and efficiency.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::client::lock::LockInfo;
 
 use super::{FAMILIES, Family, Matrix};
-use crate::definition::expectation::Party;
-use crate::execution::row::{RowResult, Verdict};
+use crate::execution::row::RowResult;
 
 /// The result of one lock under one fault family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +12,7 @@ pub enum Cell {
     /// The fault does not apply to the lock.
     #[doc(alias = "NotApplicable")]
     NotThere,
-    /// The data was correct without a fence.
+    /// The search found no anomaly, even without a fence.
     Held,
     /// The data was correct with this fence: tokens or, if those were not enough, versions. Without it the data was
     /// wrong, or correct only by chance.
@@ -22,7 +21,7 @@ pub enum Cell {
     Saved(FenceMode),
     /// The data was wrong with every fence.
     Failed,
-    /// Inconclusive: the fault never fired, or nothing was written.
+    /// Inconclusive: no fault fired, nothing was written, or the model failed.
     Unknown,
 }
 
@@ -48,9 +47,23 @@ pub struct Fit {
 }
 
 impl Fit {
-    /// Returns `true` if the data stayed correct and only holders or clients were blamed.
+    /// Returns `true` if the data stayed correct and the service did not fail.
     pub fn is_for_correctness(&self) -> bool {
         self.counted().all(|cell| matches!(cell, Cell::NotThere | Cell::Held | Cell::Fenced(_)))
+    }
+
+    /// Returns `true` if fencing tokens were needed and kept the data correct, even where the service failed.
+    pub fn is_saved_by_tokens(&self) -> bool {
+        let is_enough = |cell: Cell| {
+            matches!(cell, Cell::NotThere | Cell::Held) || cell.fence() == Some(FenceMode::ReadWrite)
+        };
+        self.fence().is_some() && self.counted().all(is_enough)
+    }
+
+    /// Returns `true` if only inconclusive cells keep the lock from being fit for correctness.
+    pub fn is_inconclusive(&self) -> bool {
+        !self.is_for_correctness()
+            && !self.counted().any(|cell| matches!(cell, Cell::Saved(_) | Cell::Failed))
     }
 
     /// Returns the strongest fence that any rated family needed.
@@ -81,7 +94,7 @@ impl Matrix {
         Fit { lock, cells, duplicates }
     }
 
-    /// Returns the rows of a lock under a fault family.
+    /// Returns the scripted rows of a lock under a fault family.
     pub fn rows(&self, lock: &'static LockInfo, family: &Family) -> impl Iterator<Item = &RowResult> {
         let of_family =
             self.parts.iter().filter(|it| it.part.family.is_some_and(|its| its.name == family.name));
@@ -89,41 +102,12 @@ impl Matrix {
     }
 
     fn cell(&self, lock: &'static LockInfo, family: &Family) -> Cell {
-        let rows = self.rows(lock, family).filter(|row| row.row.workload.name == "ledger");
-        let rows: Vec<&RowResult> = rows.collect();
-        let any = |predicate: &dyn Fn(&RowResult) -> bool| rows.iter().any(|row| predicate(row));
-        // Rows are ordered from no fence to the strongest.
-        let Some((unfenced, fenced)) = rows.split_first() else { return Cell::NotThere };
-        if any(&|row| row.faults.iter().any(|fault| !fault.applies)) {
-            return Cell::NotThere;
-        }
-        if any(&|row| row.data() == Verdict::Unknown) {
-            return Cell::Unknown;
-        }
-        let is_guaranteed = lock.data == DataPlacement::WithLock || unfenced.exclusion() != Verdict::Fail;
-        if is_guaranteed && !any(&|row| row.data() == Verdict::Fail || is_broken(row)) {
-            return Cell::Held;
-        }
-        let enough = fenced.iter().find(|row| row.data() == Verdict::Pass).map(|row| row.row.fence);
-        match enough {
-            None => Cell::Failed,
-            Some(fence) if any(&is_broken) => Cell::Saved(fence),
-            Some(fence) => Cell::Fenced(fence),
-        }
+        let unsearched = if self.interrupted { Cell::Unknown } else { Cell::NotThere };
+        self.search(lock, family, false).map_or(unsearched, |search| search.cell)
     }
 
     /// Returns the duplicate runs per fault under the `idempotency` fence, where they only waste work.
     fn duplicates(&self, lock: &'static LockInfo, family: &Family) -> Option<f64> {
         self.rows(lock, family).find(|row| row.row.fence == FenceMode::Idempotency)?.duplicates_per_fault()
     }
-}
-
-/// Returns `true` if the service, its tokens or the resource violated a guarantee. If lock and data share a store,
-/// only the resource counts, because no client relies on the lock alone.
-fn is_broken(row: &RowResult) -> bool {
-    let parties: &[Party] = match row.row.lock.data {
-        DataPlacement::WithLock => &[Party::Resource],
-        DataPlacement::Beside | DataPlacement::Elsewhere => &[Party::Service, Party::Token, Party::Resource],
-    };
-    parties.iter().any(|party| row.blamed_seeds(*party) > 0)
 }

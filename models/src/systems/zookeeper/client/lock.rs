@@ -84,7 +84,8 @@ impl InterProcessMutex {
             let children = self.children(header).await?;
             let position = children.iter().position(|child| child.path == node.path);
             match position.ok_or(NotLocked::SessionExpired)? {
-                0 => return Ok(Some(Acquired { protection, node, checks })),
+                // The token is read after acquiring: servers that lost their log may have created the znode twice.
+                0 => return Ok(Some(Acquired { protection, node: children[0].clone(), checks })),
                 _ if !waits => {
                     self.release(header).await?;
                     return Ok(None);

@@ -1,0 +1,83 @@
+//! Plans the searches of the matrix. Each first tries the built-in scenarios within its fault class, some of which
+//! need more luck than a short hunt has.
+
+use fencepost_checker::history::{CheckDepth, FenceMode};
+use fencepost_models::catalogue::{self, behaviour};
+use fencepost_models::client::lock::LockInfo;
+use fencepost_sim::fault::Target;
+
+use super::search::Task;
+use super::{Family, Finished, SEARCH_RUNS_PER_SEED};
+use crate::definition::fault::strike::can_strike;
+use crate::definition::fault::{Template, kinds};
+use crate::definition::parameters::{Origin, Parameter};
+use crate::definition::scenario::{Row, Scenario};
+use crate::syntax::distinct::distinct;
+use crate::syntax::quantity::Kind;
+
+const UNCHECKED: &str = "deadline_check=off";
+
+fn unfenced(lock: &'static LockInfo) -> Row {
+    Row { lock, fence: FenceMode::Off, workload: catalogue::workload("ledger").expect("it is built in") }
+}
+
+impl Family {
+    /// Returns `true` if a scenario is within this class for a lock: it injects only such faults, keeps the resource
+    /// healthy, and changes only the load and the timing.
+    pub fn covers(&self, scenario: &Scenario, lock: &'static LockInfo) -> bool {
+        let is_within = |fault: &Template| {
+            self.kinds.contains(&kinds::of(&fault.what).name)
+                && !matches!(&fault.target, Target::Node(name) if name == "ledger")
+                && can_strike(fault, unfenced(lock)).is_ok()
+        };
+        let is_neutral = |parameter: &Parameter| {
+            let Some(known) = parameter.known().filter(|_| parameter.origin != Origin::Default) else {
+                return true;
+            };
+            let is_foreign =
+                known.family.is_some() && lock.family.settings.iter().all(|it| it.name != known.name);
+            // A duration that is zero by default turns a feature on.
+            let is_timing = known.kind == Kind::Duration && known.default != "0s";
+            let is_load = ["clients", "jobs", "renewals"].contains(&known.name);
+            is_foreign || is_timing || is_load || parameter.written == known.default
+        };
+        let faults = scenario.faults_of(lock);
+        !faults.is_empty()
+            && faults.iter().all(is_within)
+            && scenario.parameters_of(lock).iter().all(is_neutral)
+    }
+}
+
+/// Returns the searches for the locks of a part: with each client as it is, and without its deadline check.
+pub(super) fn tasks(finished: &Finished, builtin: &[Scenario], seeds: u64) -> Vec<Task> {
+    let Finished { part, results } = finished;
+    let Some(family) = part.family else { return Vec::new() };
+    let known_seeds = (seeds / 6).max(4);
+    let mut tasks = Vec::new();
+    for &lock in &part.scenario.locks {
+        let rows = results.rows.iter().filter(|it| it.row.lock == lock);
+        let failing = rows.flat_map(|row| [row.first_harmed_seed(), row.first_violating_seed]).flatten();
+        let mut known = vec![(part.scenario.clone(), distinct((0..known_seeds).chain(failing)))];
+        let is_relevant = |it: &&Scenario| {
+            it.locks.iter().any(|listed| listed.family == lock.family)
+                && it.workloads.contains(&unfenced(lock).workload)
+                && family.covers(it, lock)
+        };
+        known.extend(builtin.iter().filter(is_relevant).map(|it| (it.clone(), (0..known_seeds).collect())));
+        let unchecked = known.iter().map(|(it, seeds)| Some((without_check(it, lock)?, seeds.clone())));
+        let unchecked: Option<Vec<_>> = unchecked.collect();
+        let budget = seeds * SEARCH_RUNS_PER_SEED;
+        let task = |known, is_unchecked| Task { lock, family, is_unchecked, known, budget };
+        tasks.push(task(known, false));
+        tasks.extend(unchecked.map(|known| task(known, true)));
+    }
+    tasks
+}
+
+/// Turns a lock's deadline check off. Returns `None` if it has none that can be turned off.
+fn without_check(scenario: &Scenario, lock: &'static LockInfo) -> Option<Scenario> {
+    let checks = |scenario: &Scenario| scenario.run_config(unfenced(lock), 0).check() != CheckDepth::None;
+    let mut unchecked = (behaviour::has_lease(lock) && checks(scenario)).then(|| scenario.clone())?;
+    unchecked.set(UNCHECKED).ok()?;
+    (!checks(&unchecked)).then_some(unchecked)
+}

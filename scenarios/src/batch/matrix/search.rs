@@ -1,0 +1,221 @@
+//! Decides one cell: hunts within a fault class under ever stronger fences, until one loses no data.
+
+use fencepost_checker::analysis::Promise;
+use fencepost_checker::finding::Party;
+use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+
+use super::{Cell, Family, best_fence};
+use crate::batch::hunt::oracle::{Observation, Stop, Violation, breach, overlaps};
+use crate::batch::hunt::trial::Trial;
+use crate::batch::hunt::{Counterexample, Hunt, Property, Request};
+use crate::definition::scenario::{Scenario, fence_name};
+use crate::execution::row::SeedResult;
+use crate::syntax::distinct::distinct;
+
+/// The number of seeds of a known scenario that breaks the tokens on which the fence relies.
+const NEAR_MISS_SEEDS: u64 = 100;
+
+/// The search behind one cell.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Search {
+    /// The lock under test.
+    pub lock: &'static LockInfo,
+    /// The fault class.
+    pub family: &'static Family,
+    /// Whether the client's deadline check was turned off.
+    pub is_unchecked: bool,
+    /// The result.
+    pub cell: Cell,
+    /// The number of runs, without those for shrinking.
+    pub runs: u64,
+    /// A loss under the strongest fence that failed, or else a double holder; then the service's own failure, if any.
+    pub evidence: Vec<Evidence>,
+}
+
+/// A reason why a cell is not clean.
+#[derive(Clone, Debug, serde::Serialize)]
+#[non_exhaustive]
+pub struct Evidence {
+    /// The name under which the counterexample is saved.
+    pub file: String,
+    /// The fence mode of the counterexample.
+    pub fence: &'static str,
+    /// The anomaly, such as `lost debit`.
+    pub anomaly: &'static str,
+    /// The blamed party and its error, or the broken guarantee.
+    pub cause: String,
+    /// The shrunk scenario.
+    pub counterexample: Counterexample,
+}
+
+/// The inputs of a [`Search`].
+pub(super) struct Task {
+    pub lock: &'static LockInfo,
+    pub family: &'static Family,
+    pub is_unchecked: bool,
+    /// Scenarios and their seeds, which run before the hunt. The hunt starts from the first scenario.
+    pub known: Vec<(Scenario, Vec<u64>)>,
+    /// The number of generated runs that a fence must survive.
+    pub budget: u64,
+}
+
+/// A failing run that has not been shrunk.
+struct Witness<'a> {
+    scenario: &'a Scenario,
+    fence: FenceMode,
+    property: Property,
+    trial: Trial,
+    violation: Violation,
+}
+
+#[derive(Default)]
+struct Seen<'a> {
+    runs: u64,
+    /// Whether a run under the current fence was judged.
+    is_judged: bool,
+    loss: Option<Witness<'a>>,
+    overlap: Option<Witness<'a>>,
+    breach: Option<Witness<'a>>,
+}
+
+impl Task {
+    /// Returns `None` if the search was cancelled.
+    pub fn run(&self, stop: Stop) -> Option<Search> {
+        let mut seen = Seen::default();
+        let cell = self.weakest_fence(&mut seen, stop)?;
+        let witnesses = [seen.loss.or(seen.overlap).zip(Some("")), seen.breach.zip(Some(".service"))]
+            .into_iter()
+            .flatten();
+        let evidence =
+            witnesses.map(|(witness, suffix)| self.shrunk(witness, suffix, stop)).collect::<Option<_>>()?;
+        let Task { lock, family, is_unchecked, .. } = *self;
+        Some(Search { lock, family, is_unchecked, cell, runs: seen.runs, evidence })
+    }
+
+    fn weakest_fence<'a>(&'a self, seen: &mut Seen<'a>, stop: Stop) -> Option<Cell> {
+        for fence in distinct([FenceMode::Off, best_fence(self.lock), FenceMode::Cas]) {
+            let is_lost = self.loses_data(fence, seen, stop)?;
+            let is_error = seen.loss.as_ref().is_some_and(|it| it.violation.detail.is_some());
+            return Some(match fence {
+                _ if is_error || !is_lost && !seen.is_judged => Cell::Unknown,
+                _ if is_lost => continue,
+                // The unfenced data survived only by chance.
+                FenceMode::Off if seen.overlap.is_some() || seen.breach.is_some() => continue,
+                FenceMode::Off => Cell::Held,
+                _ if seen.breach.is_some() => Cell::Saved(fence),
+                _ => Cell::Fenced(fence),
+            });
+        }
+        Some(Cell::Failed)
+    }
+
+    fn hunt(&self, scenario: &Scenario, fence: FenceMode, property: Property) -> Hunt {
+        let request = Request {
+            fence: Some(fence_name(fence).to_owned()),
+            workload: Some("ledger".to_owned()),
+            faults: self.family.kinds.iter().map(|kind| (*kind).to_owned()).collect(),
+            property,
+            ..Request::new(self.lock.name)
+        };
+        Hunt::new(scenario, &request).expect("the matrix selects only rows that exist")
+    }
+
+    fn loses_data<'a>(&'a self, fence: FenceMode, seen: &mut Seen<'a>, stop: Stop) -> Option<bool> {
+        let (base, _) = &self.known[0];
+        let hunt = self.hunt(base, fence, Property::Data);
+        seen.is_judged = false;
+        for (scenario, seeds) in &self.known {
+            let mut has_bad_tokens = false;
+            for (tried, seed) in
+                seeds.iter().copied().chain((0..NEAR_MISS_SEEDS).filter(|it| !seeds.contains(it))).enumerate()
+            {
+                if tried >= seeds.len() && !has_bad_tokens {
+                    break;
+                }
+                let config = scenario.run_config(hunt.row(), seed);
+                let observation = hunt.observe_config(&config, stop)?;
+                has_bad_tokens |= hunt.has_bad_tokens(&observation);
+                if seen.add(&hunt, scenario, &Trial::of(&config), observation) {
+                    return Some(true);
+                }
+            }
+        }
+        let (end, mut number) = (seen.runs + self.budget, 0);
+        while seen.runs < end {
+            let mut runs = hunt.explore(number, stop)?.into_iter();
+            if runs.any(|(trial, observation)| seen.add(&hunt, base, &trial, observation)) {
+                return Some(true);
+            }
+            number += 1;
+        }
+        Some(false)
+    }
+
+    fn shrunk(&self, witness: Witness<'_>, suffix: &str, stop: Stop) -> Option<Evidence> {
+        let Witness { scenario, fence, property, trial, violation } = witness;
+        let hunt = self.hunt(scenario, fence, property);
+        let trial = hunt.shrink(trial, violation.group(), stop)?;
+        let client = if self.is_unchecked { ".unchecked" } else { "" };
+        Some(Evidence {
+            file: format!("{}.{}{client}{suffix}.toml", self.lock.name, self.family.name),
+            fence: fence_name(fence),
+            counterexample: hunt.counterexample(&trial, violation.group(), true),
+            anomaly: violation.anomaly,
+            cause: violation.cause,
+        })
+    }
+}
+
+impl<'a> Seen<'a> {
+    /// Records a run. Returns `true` if it lost data or hit an internal error.
+    fn add(
+        &mut self,
+        hunt: &Hunt,
+        scenario: &'a Scenario,
+        trial: &Trial,
+        mut observation: Observation,
+    ) -> bool {
+        let fence = hunt.row().fence;
+        let witness =
+            |property, violation| Witness { scenario, fence, property, trial: trial.clone(), violation };
+        self.runs += 1;
+        self.is_judged |= observation.is_judged;
+        if let Some(result) = &observation.result {
+            // If lock and data share a store, no client relies on the lock alone.
+            let is_relied_on = hunt.row().lock.data != DataPlacement::WithLock;
+            if self.overlap.is_none() && is_relied_on {
+                self.overlap = overlaps(result).pop().map(|it| witness(Property::Exclusion, it));
+            }
+            if self.breach.is_none() {
+                let failure = service_failure(result, &observation.violations, is_relied_on);
+                self.breach = failure.map(|(property, violation)| witness(property, violation));
+            }
+        }
+        let Some(violation) = observation.violations.pop() else { return false };
+        self.loss = Some(witness(Property::Data, violation));
+        true
+    }
+}
+
+/// Returns a double grant, a token that does not increase, a broken fence, or another error of the service that let
+/// two clients act. A grant that ends early without such an effect does not count.
+fn service_failure(
+    result: &SeedResult,
+    losses: &[Violation],
+    is_relied_on: bool,
+) -> Option<(Property, Violation)> {
+    let counts = |it: &Promise| {
+        *it == Promise::Resource || is_relied_on && matches!(it, Promise::Exclusion | Promise::Tokens)
+    };
+    if let Some(promise) = result.analysis.contract.broken().into_iter().find(counts) {
+        return Some((Property::Contract, breach(promise)));
+    }
+    let blames_service = |violation: &Violation| {
+        let finding = violation.finding.map(|number| &result.analysis.findings[number - 1]);
+        finding.is_some_and(|it| is_relied_on && it.blame.party() == Party::Service && !it.dormant)
+    };
+    let overlaps = overlaps(result).into_iter().map(|it| (Property::Exclusion, it));
+    overlaps.chain(losses.iter().map(|it| (Property::Data, it.clone()))).find(|(_, it)| blames_service(it))
+}

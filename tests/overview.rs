@@ -144,3 +144,24 @@ fn an_edited_copy_shows_its_real_faults_and_attributes_its_claims() {
     assert!(text.contains("Injected: pause of the holder at work"), "{text}");
     assert!(text.contains("postgres-for-update, according to the file: withstands"), "{text}");
 }
+
+#[test]
+fn a_lease_that_expires_without_a_contender_does_not_read_as_clean() {
+    let daily = "--workload tick --set work=8h --set lease=4h --set tick_every=24h";
+    let text = one_line(&run(&format!("scenario calm --library shedlock-jdbc --seeds 1 {daily}")).stdout);
+    assert!(text.contains("but a live holder lost the lock") && !text.contains("no anomaly"), "{text}");
+}
+
+#[test]
+fn a_failed_outage_limit_leads_to_a_replay_that_shows_the_outage() {
+    let row = "rolling-restart --library client-go --fence off --seed 2";
+    let gate = one_line(&run(&format!("scenario {row} --require outage_max_ms<10000")).stdout);
+    assert!(gate.contains(" in seed 2") && !gate.contains("first in seed"), "{gate}");
+    assert!(one_line(&run(&format!("replay {row}")).stdout).contains("no client could get the lock for"));
+}
+
+#[test]
+fn a_deadline_check_is_not_advised_for_a_job_that_outlasts_its_lease() {
+    let text = one_line(&run("replay calm --library redis-py --set lease=5s --set work=3s..8s").stdout);
+    assert!(text.contains("--set renew=on") && !text.contains("deadline_check"), "{text}");
+}

@@ -9,7 +9,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::{Count, Party};
+use fencepost_scenarios::expectation::{Count, Measure, Party};
 use fencepost_scenarios::{LinearizabilityCounts, Results, RowResult, Scenario, Verdict, fence_name};
 
 use crate::claim::{Claim, is_protected};
@@ -170,11 +170,13 @@ pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Prog
         let fired = rows.iter().flat_map(|row| &row.faults).any(|fault| fault.runs > 0);
         let explanation = scenario.explanation_of(rows[0].row.lock);
         let stalled = explanation.is_none() && rows.iter().any(|row| row.liveness() == Verdict::Fail);
-        is_clean(rows).then_some((explanation, fired, stalled))
+        let lost_lock = |row: &&RowResult| row.measure(Measure::LocksLost).is_some_and(|it| it.value > 0);
+        let lost = explanation.is_none() && !stalled && rows.iter().any(lost_lock);
+        is_clean(rows).then_some((explanation, fired, stalled, lost))
     };
     let attribution = if scenario.is_builtin() { "" } else { ", according to the file" };
     let mut notes = Vec::new();
-    for ((explanation, fired, stalled), locks) in locks_by(results, key) {
+    for ((explanation, fired, stalled, lost), locks) in locks_by(results, key) {
         let example = explanation.as_ref().and_then(|it| it.counterexample.as_ref());
         let command = example.map(|example| command_line::counterexample(program, scenario, &locks, example));
         let verdict = match &explanation {
@@ -184,6 +186,11 @@ pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Prog
             Some(it) if it.withstands => format!("withstands this fault: {}.", it.reason),
             Some(it) => format!("weak spot not reached: {}. To reach it:", it.reason),
             None if stalled => "no double holder or wrong debit, but liveness failed.".to_owned(),
+            None if lost => {
+                "no double holder in these runs, but a live holder lost the lock. That is safe only \
+                             if it stops before another client acquires it."
+                    .to_owned()
+            }
             None if fired => {
                 "no anomaly in these runs. The scenario does not say whether the design withstands the \
                               fault or these parameters miss its weak spot."

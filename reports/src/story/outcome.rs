@@ -14,6 +14,9 @@ use super::wording::{
     capitalised, count, debits, in_words, instant, is_or_are, money, numbered, span, was_or_were,
 };
 
+/// The shortest outage that is more than an ordinary handover.
+const NOTABLE_OUTAGE_NS: u64 = 1_000_000_000;
+
 pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> Section {
     let unfinished = unfinished(plot, narrator, analysis);
     let accounts = (0..).map(ResourceId).zip(&plot.chronicle.accounts);
@@ -27,7 +30,12 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     }
     paragraphs.extend(overwritten(plot));
     paragraphs.extend(double_holders(plot, analysis));
-    paragraphs.extend(plot.long_outage().map(|outage| {
+    // Without a finding, a shorter outage may be the whole reason for the replay.
+    let short_outage = plot
+        .availability
+        .longest
+        .filter(|it| analysis.findings.is_empty() && it.duration_ns() >= NOTABLE_OUTAGE_NS);
+    paragraphs.extend(plot.long_outage().or(short_outage).map(|outage| {
         let rest = if plot.availability.open == Some(outage) { "at least " } else { "" };
         format!(
             "From {}, no client could get the lock for {rest}{}.",

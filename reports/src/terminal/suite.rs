@@ -41,7 +41,7 @@ pub(crate) fn problems(verdict: &Verdict, program: &Program) -> Vec<(String, Opt
     };
     let not_judged = verdict.why_not_judged().into_iter().map(|why| (format!("not judged: {why}"), None));
     let failures = verdict.failures.iter().map(|failure| {
-        let seed = failure.example.map(|it| format!(", first in seed {}", it.seed)).unwrap_or_default();
+        let seed = failure.seed_clause();
         let message = format!(
             "{}: {} {} expected, {} found{seed}",
             failure.row_name(),

@@ -165,6 +165,15 @@ fn contract(row: &RowResult) -> Contract {
 }
 
 impl Failure {
+    /// Formats the example's seed as a trailing clause, which is empty without an example.
+    pub fn seed_clause(&self) -> String {
+        // An outage figure belongs to one run, which need not be the first that exceeds the limit.
+        let is_outage =
+            matches!(Measure::named(&self.key), Some(Measure::OutageP50Ms | Measure::OutageMaxMs));
+        let lead = if is_outage { "" } else { ", first" };
+        self.example.map(|it| format!("{lead} in seed {}", it.seed)).unwrap_or_default()
+    }
+
     /// Formats the row: `redis, fence off, ledger`.
     pub fn row_name(&self) -> String {
         let Row { lock, fence, workload } = self.row;

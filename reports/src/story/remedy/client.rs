@@ -162,7 +162,11 @@ fn respect_deadline(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>,
         )
         .flags(standard_lock(plot))
     };
-    if check == CheckDepth::None {
+    // A check alone would abort such a job on every attempt. A simulated retry hides that by drawing a new duration.
+    let outlasts_lease = !renews
+        && plot.cast.is_lease(finding.lock)
+        && plot.run.is_some_and(|run| *run.config.work.end() >= run.config.lease);
+    if check == CheckDepth::None && !outlasts_lease {
         let term = plot.cast.term(finding.lock);
         remedy = remedy
             .and(&format!("Check the {term} immediately before each write, and stop if it has ended."))

@@ -66,7 +66,7 @@ pub(super) fn alarms(
             (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
             (_, false) => undecided(failure),
         };
-        let seed = failure.example.map(|it| format!(", first in seed {}", it.seed)).unwrap_or_default();
+        let seed = failure.seed_clause();
         let line = format!(
             "{what}: {}: {} {}, found {}{seed}",
             failure.row_name(),

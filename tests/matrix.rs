@@ -185,7 +185,15 @@ fn any_lock_runs_under_the_faults_of_its_service() {
 
 #[test]
 fn zookeeper_reports_the_granted_token_after_every_server_lost_its_log() {
-    let ran =
-        fencepost(&["replay", "lost-fsync", "--lock", "zookeeper", "--fence", "read-write", "--seed", "87"]);
+    let ran = fencepost(&[
+        "replay",
+        "tests/inputs/zookeeper-lost-log.toml",
+        "--lock",
+        "zookeeper",
+        "--fence",
+        "read-write",
+        "--seed",
+        "87",
+    ]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
 }

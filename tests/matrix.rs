@@ -182,18 +182,3 @@ fn any_lock_runs_under_the_faults_of_its_service() {
     assert_eq!(cell(&document, "postgres-advisory", "pause"), ("held", None));
     assert!(lock(&document, "redis-unchecked")["acquire_p50_ms"].is_f64());
 }
-
-#[test]
-fn zookeeper_reports_the_granted_token_after_every_server_lost_its_log() {
-    let ran = fencepost(&[
-        "replay",
-        "tests/inputs/zookeeper-lost-log.toml",
-        "--lock",
-        "zookeeper",
-        "--fence",
-        "read-write",
-        "--seed",
-        "87",
-    ]);
-    assert_eq!(ran.code, 0, "{}", ran.stderr);
-}

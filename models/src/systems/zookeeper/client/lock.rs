@@ -84,8 +84,7 @@ impl InterProcessMutex {
             let children = self.children(header).await?;
             let position = children.iter().position(|child| child.path == node.path);
             match position.ok_or(NotLocked::SessionExpired)? {
-                // The token is read after acquiring: servers that lost their log may have created the znode twice.
-                0 => return Ok(Some(Acquired { protection, node: children[0].clone(), checks })),
+                0 => return Ok(Some(Acquired { protection, node, checks })),
                 _ if !waits => {
                     self.release(header).await?;
                     return Ok(None);

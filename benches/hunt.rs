@@ -76,8 +76,7 @@ fn extend(hunt: &Hunt, report: &mut Report, trials: u64) {
 fn shows_defect(hunt: &Hunt, finding: &Finding, sibling: &str) -> bool {
     let scenario = finding.counterexample.parse("finding.toml").expect("the scenario is valid");
     let group = (finding.anomaly.as_str(), finding.cause.clone());
-    let fails =
-        |it: &Scenario, row, seed| hunt.violations(&it.run_config(row, seed)).iter().any(|it| *it == group);
+    let fails = |it: &Scenario, row, seed| hunt.violations(&it.run_config(row, seed)).contains(&group);
     let (mut words, mut corrected) = (sibling.split(' '), scenario.clone());
     let sibling =
         Row { lock: words.next().and_then(catalogue::lock).expect("the sibling exists"), ..hunt.row() };

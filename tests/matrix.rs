@@ -182,3 +182,18 @@ fn any_lock_runs_under_the_faults_of_its_service() {
     assert_eq!(cell(&document, "postgres-advisory", "pause"), ("held", None));
     assert!(lock(&document, "redis-unchecked")["acquire_p50_ms"].is_f64());
 }
+
+#[test]
+fn diverged_zookeeper_replicas_are_no_internal_error() {
+    let ran = fencepost(&[
+        "replay",
+        "tests/inputs/zookeeper-lost-log.toml",
+        "--lock",
+        "zookeeper",
+        "--fence",
+        "read-write",
+        "--seed",
+        "87",
+    ]);
+    assert_eq!(ran.code, 0, "{}", ran.stderr);
+}

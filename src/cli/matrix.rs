@@ -81,16 +81,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         evidence().try_for_each(|it| hunt::outputs::save(&dir.join(&it.file), &it.counterexample))
     });
     let mut exit = output::reported([printed, json_written, page_written, saved], screen);
-    for search in matrix.searches() {
-        for it in &search.evidence {
-            let Some(error) = &it.counterexample.error else { continue };
-            screen
-                .error(&format!("internal error in {}, which --save writes: {}: {error}", it.file, it.cause));
-            // An inconclusive cell of an unrated class leaves every rating valid.
-            if search.family.counts {
-                exit = exit.and(Exit::OurFault);
-            }
-        }
+    for (it, error) in evidence().filter_map(|it| Some((it, it.counterexample.error.as_ref()?))) {
+        screen.error(&format!("internal error in {}, which --save writes: {}: {error}", it.file, it.cause));
+        exit = exit.and(Exit::OurFault);
     }
     Ok(exit.code())
 }

@@ -43,7 +43,7 @@ impl Recorder {
         &self.probe
     }
 
-    /// Omits the service's tokens from the history, because no client uses them.
+    /// Omits the service's tokens from the rest of the history.
     pub(crate) fn discard_tokens(&self) {
         self.discards_tokens.set(true);
     }

@@ -77,10 +77,16 @@ impl Registry {
     }
 
     /// Starts observing `group`. Must be called exactly once, before the run.
-    pub(crate) fn watch<M: LockState>(self: &Rc<Self>, group: &Group<M>, servers: &[NodeId]) {
+    pub(crate) fn watch<M: LockState>(self: &Rc<Self>, group: &Rc<Group<M>>, servers: &[NodeId]) {
         self.tenures.set(TenureRecorder::new(&self.recorder, servers)).expect("only one group is watched");
-        let registry = self.clone();
-        group.observe(move |applied| registry.applied(applied));
+        let (registry, observed) = (self.clone(), Rc::downgrade(group));
+        group.observe(move |applied| {
+            // Replicas that have diverged can give one grant different tokens. Only the client's is then meaningful.
+            if applied.is_first && observed.upgrade().is_some_and(|group| !group.breaches().is_empty()) {
+                registry.recorder.discard_tokens();
+            }
+            registry.applied(applied);
+        });
     }
 
     fn tenures(&self) -> &TenureRecorder {

@@ -182,3 +182,18 @@ fn no_fence_is_suggested_for_a_restored_backup() {
         assert_story(&scenario, 0, &["A restored backup lacks every write"], &["--fence", "Sync each"]);
     }
 }
+
+#[test]
+fn a_grant_that_is_released_at_once_is_no_double_holder() {
+    assert_story(
+        &input("pgbouncer-late-grant"),
+        0,
+        &["does not know that this session ended"],
+        &["double holder"],
+    );
+}
+
+#[test]
+fn a_lease_that_expires_after_its_task_is_not_lost() {
+    assert_story(&input("at-least"), 0, &["there is nothing to release"], &["lost the lock"]);
+}

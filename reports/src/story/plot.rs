@@ -179,6 +179,16 @@ impl<'a> Plot<'a> {
         later.iter().find(|it| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire)).map(|it| it.time_ns)
     }
 
+    /// Returns `true` if `worker` releases or abandons `lock` later in the same instant as `entry`.
+    pub(super) fn stops_holding_at(&self, entry: &Entry, worker: WorkerId, lock: LockId) -> bool {
+        let later = &self.entries[self.entries.partition_point(|it| it.index <= entry.index)..];
+        later.iter().take_while(|it| it.time_ns == entry.time_ns).any(|it| match &it.event {
+            Event::Invoke(op) => (op.f, op.worker, op.lock) == (F::Release, worker, Some(lock)),
+            Event::Cease(cease) => (cease.worker, cease.lock) == (worker, lock),
+            _ => false,
+        })
+    }
+
     /// Returns the time at which the service finally ended a grant.
     pub(super) fn end_ns(&self, hold: Hold) -> Option<u64> {
         Some(self.chronicle.grant(hold)?.owned.last()?.to?.0.time_ns)

@@ -11,7 +11,7 @@ use crate::story::wording::span;
 
 impl Narrator<'_> {
     pub(in crate::story) fn on_believe(&mut self, entry: &Entry, belief: &Belief) {
-        let overlap = self.note_overlap(belief.worker, belief.lock);
+        let overlap = self.note_overlap(entry, belief.worker, belief.lock);
         let name = self.plot.cast.lock_name(Some(belief.lock));
         let text = format!("concludes on its own that it holds {name}");
         let line = self.push_line(entry, self.plot.cast.worker(belief.worker), text).about(Some(belief.hold));

@@ -75,7 +75,7 @@ impl Narrator<'_> {
             }
             text
         };
-        let overlap = self.note_overlap(op.worker, lock);
+        let overlap = self.note_overlap(entry, op.worker, lock);
         let token_disorder = self.token_disorder(op.hold);
         let over = status.over_for_ns(entry.time_ns);
         let term = self.plot.cast.term(op.lock);
@@ -114,9 +114,16 @@ impl Narrator<'_> {
     }
 
     /// Returns a note if other clients also believe that they hold the lock, and updates the peak count.
-    pub(in crate::story) fn note_overlap(&mut self, worker: WorkerId, lock: LockId) -> Option<String> {
+    pub(in crate::story) fn note_overlap(
+        &mut self,
+        entry: &Entry,
+        worker: WorkerId,
+        lock: LockId,
+    ) -> Option<String> {
         let mut believers = self.state.other_believers(worker, lock);
-        if believers.is_empty() {
+        // As in the checker, an overlap must last for some time.
+        believers.retain(|other| !self.plot.stops_holding_at(entry, *other, lock));
+        if believers.is_empty() || self.plot.stops_holding_at(entry, worker, lock) {
             return None;
         }
         if !self.plot.cast.has_service(Some(lock)) {
@@ -261,7 +268,11 @@ impl Narrator<'_> {
         let is_released = matches!(status.ended, Some((_, EndCause::Released)));
         // A client that has already sent its release learns of the loss from that response.
         let is_past = op.f == F::Renew && !status.believes;
-        if status.knew_before(entry) || is_released || is_past {
+        // A lease that ends during its release was not lost.
+        let times = self.plot.lifecycle(op.op).invoked_ns.zip(status.ended);
+        let was_done =
+            op.f == F::Release && times.is_some_and(|(invoked_ns, (ended_ns, _))| invoked_ns < ended_ns);
+        if status.knew_before(entry) || is_released || is_past || was_done {
             return None;
         }
         let (over_ns, sent_ns) = (status.over_for_ns(entry.time_ns), status.work.sent_ns);

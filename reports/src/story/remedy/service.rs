@@ -21,7 +21,7 @@ pub(super) fn fix(plot: &Plot<'_>, finding: &Finding, fault: ServiceFault) -> Re
         .flags(standard_lock(plot)),
         ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(plot, finding, "grant"),
         ServiceFault::DoubleGrant => Remedy::new(
-            "Two grants were valid at once. A server must not grant or renew the lock unless a quorum confirms \
+            "Two grants were valid at once. A server must not act on the lock unless a quorum confirms \
              that it is still the primary.",
         )
         .set("redis_min_replicas", "1")

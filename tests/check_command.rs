@@ -304,3 +304,16 @@ fn the_documented_native_history_is_valid() {
     assert!(code == 0 && text.contains("1 completed operation, 0 findings; kept: exclusion"), "{text}");
     assert_eq!(check_edn("header-only", example.lines().next().unwrap(), &[]).0, 5);
 }
+
+#[test]
+fn a_requirement_on_several_files_does_not_silently_check_each_alone() {
+    let dir = crate::support::scratch("check-per-host");
+    for (host, start, end) in [("a", "00", "40"), ("b", "31", "50")] {
+        let hold =
+            format!("host,lock,start,end\n{host},x,2026-03-01T10:00:{start}Z,2026-03-01T10:00:{end}Z\n");
+        std::fs::write(dir.join(format!("{host}.csv")), hold).unwrap();
+    }
+    let gate = [dir.to_str().unwrap(), "--ttl=30s", "--require=double_holders=0"];
+    let code = |flag| check(&[&gate[..], &[flag]].concat()).status.code();
+    assert_eq!(["--quiet", "--merge", "--no-merge"].map(code), [Some(2), Some(1), Some(0)]);
+}

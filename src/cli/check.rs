@@ -52,6 +52,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     if arguments.export.is_some() && histories.len() > 1 {
         bail!("--export takes one history, but {} were given; --merge joins them", histories.len());
     }
+    if !arguments.require.is_empty() && histories.len() > 1 && !arguments.no_merge {
+        bail!(
+            "--require would miss double holders across these {} files; pass one of:\n  \
+             --merge: they are the logs of one system's hosts\n  --no-merge: they are independent histories",
+            histories.len()
+        );
+    }
     let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
     let is_short = screen.is_quiet() || histories.len() > DETAILED_MAX;
     let view = View { width: screen.width, colour: screen.colour, is_short };
@@ -69,7 +76,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         verdicts.push(checked.document);
         parts.extend(checked.part);
     }
-    if verdicts.iter().filter(|it| it.get("lock").is_some()).count() > 1 {
+    if !arguments.no_merge && verdicts.iter().filter(|it| it.get("lock").is_some()).count() > 1 {
         screen.note("note: each file was checked alone; --merge finds double holders across files");
     }
     let document = json!({ "schema": "fencepost.check/1", "histories": verdicts, "exit_code": exit.code() });

@@ -27,6 +27,9 @@ pub(in crate::cli) struct Arguments {
     /// Join all files into one history, by time
     #[arg(long)]
     pub(super) merge: bool,
+    /// Confirm that the files are independent histories, to each of which --require applies
+    #[arg(long, conflicts_with = "merge")]
+    pub(super) no_merge: bool,
     /// Time limit of each search, in seconds or with a unit
     #[arg(long, value_name = "D", value_parser = duration, default_value = "60")]
     timeout: i64,

@@ -39,8 +39,7 @@ pub(super) fn fix(plot: &Plot<'_>, finding: &Finding, policy: Option<&Worker>, b
              read the clock after the row is locked."
         }
         ClientBug::WrongConclusion => {
-            "Rely only on your own grants. After the last response, check that the grant is still valid \
-             and that the lease has time left."
+            "Rely only on your own grants. After the last response, check that the grant is still valid."
         }
         ClientBug::Token(_) => "Use a token that is issued atomically with the grant.",
         ClientBug::ActedAfterRelease => "Release the lock only after all work is complete.",

@@ -12,13 +12,17 @@ pub struct Assumption {
 
 /// A list of distinct assumptions.
 #[derive(Debug, Default)]
-pub(crate) struct Assumptions(pub(crate) Vec<Assumption>);
+pub(crate) struct Assumptions {
+    pub(crate) list: Vec<Assumption>,
+    /// Signs that the input is not what its author meant, and may hide an overlap.
+    pub(crate) blind_spots: Vec<String>,
+}
 
 impl Assumptions {
     pub(crate) fn add(&mut self, topic: &'static str, text: impl AsRef<str>) {
         let text = text.as_ref();
-        if !self.0.iter().any(|it| it.topic == topic && it.text == text) {
-            self.0.push(Assumption { topic, text: text.to_owned() });
+        if !self.list.iter().any(|it| it.topic == topic && it.text == text) {
+            self.list.push(Assumption { topic, text: text.to_owned() });
         }
     }
 }

@@ -9,6 +9,7 @@ pub(crate) mod writes;
 
 use fencepost_linear::event::{Event, Value};
 
+use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 use crate::history::{jepsen, order, pairing};
 use crate::options::{Field, Options, Order};
@@ -75,20 +76,34 @@ fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>
     if report.lock.as_ref().is_some_and(|it| it.ttl_ns.is_some()) || options.clock_skew_ns.is_some() {
         doubt_units(&context, options, doubts);
     }
-    if context.has_bare_values && !context.is_hazelcast && options.fields.iter().all(|it| it.0 != Field::Lock)
-    {
+    doubt_fields(&report, &mut context, options, doubts);
+    let Assumptions { list: assumptions, blind_spots } = context.assumptions;
+    Ok(Report { assumptions, blind_spots, labels: context.labels, ..report })
+}
+
+fn doubt_fields(report: &Report, context: &mut Context, options: &Options, doubts: &mut Vec<Doubt>) {
+    let mut doubt = |question, field: Field, columns: [&str; 2]| {
+        let [chosen, other] = columns.map(|column| format!("--field {field}={column}"));
+        if !options.maps(field) {
+            doubts.push(Doubt::new(question, [&chosen, &other], options.with_field(field, columns[1])));
+        }
+    };
+    if context.has_bare_values && !context.is_hazelcast && !options.maps(Field::Lock) {
         context.assumptions.add("values", "a plain value does not name the lock (--field lock=value)");
         // Separating locks can only remove a conflict between clients.
         if report.status() == Status::Illegal || report.double_holders() > 0 {
-            let fields = [&options.fields[..], &[(Field::Lock, "value".to_owned())]].concat();
-            doubts.push(Doubt::new(
-                "`value` may name the lock",
-                ["--field lock=", "--field lock=value"],
-                Options { fields, ..options.clone() },
-            ));
+            doubt("`value` may name the lock", Field::Lock, ["", "value"]);
         }
     }
-    Ok(Report { assumptions: context.assumptions.0, labels: context.labels, ..report })
+    let Some(holders) = &report.holders else { return };
+    if context.has_key_and_lock {
+        doubt("`key` may be unrelated to the lock, such as a request ID", Field::Key, ["key", ""]);
+    }
+    if let Some(column) =
+        context.implicit_owner.as_ref().filter(|_| holders.silent > 0 && !context.labels.files.is_empty())
+    {
+        doubt("a hold may continue in another file, as in a rotated log", Field::Owner, ["", column]);
+    }
 }
 
 /// Streams the history if its first events allow that, and starts again in memory if later ones do not.

@@ -42,6 +42,24 @@ pub struct Options {
     pub budget: Budget,
 }
 
+impl Options {
+    /// Returns `true` if `fields` settles the column of `field`.
+    pub(crate) fn maps(&self, field: Field) -> bool {
+        self.fields.iter().any(|it| it.0 == field)
+    }
+
+    /// Returns `true` if `fields` says that the history lacks `field`.
+    pub(crate) fn omits(&self, field: Field) -> bool {
+        self.fields.iter().any(|it| it.0 == field && it.1.is_empty())
+    }
+
+    /// Returns a copy that reads `field`, and no other, from `column`.
+    pub(crate) fn with_field(&self, field: Field, column: &str) -> Options {
+        let others = self.fields.iter().filter(|it| column.is_empty() || !it.1.eq_ignore_ascii_case(column));
+        Options { fields: others.cloned().chain([(field, column.to_owned())]).collect(), ..self.clone() }
+    }
+}
+
 macro_rules! named {
     ($(#[$doc:meta])* $type:ident { $($variant:ident $name:literal,)+ }) => {
         $(#[$doc])*

@@ -43,6 +43,10 @@ pub(crate) struct Context {
     pub(crate) is_hazelcast: bool,
     /// Whether the value of a lock operation is a scalar that may name the lock.
     pub(crate) has_bare_values: bool,
+    /// Whether the records have both a `key` and a `lock` column.
+    pub(crate) has_key_and_lock: bool,
+    /// The name of the process column, if there is no owner column.
+    pub(crate) implicit_owner: Option<String>,
     scale: Option<time::Scale>,
     has_numeric_times: bool,
     has_bare_ttls: bool,
@@ -107,6 +111,6 @@ fn scan_file(
         CONTINUE
     })?;
     columns.report_ignored(&mut remarks);
-    remarks.0.iter().for_each(|it| context.assumptions.add(it.topic, &it.text));
+    remarks.list.iter().for_each(|it| context.assumptions.add(it.topic, &it.text));
     Ok(flow)
 }

@@ -1,7 +1,7 @@
 //! Input with two plausible readings gets a verdict only if they agree.
 
 use fencepost_linear::event::Value;
-use fencepost_logs::{Order, Status, Unit};
+use fencepost_logs::{Field, Order, Status, Unit};
 
 use crate::{assert_refused, report, try_check};
 
@@ -59,11 +59,11 @@ fn every_lock_and_set_model_honours_the_key() {
     {
         for (key, status) in [("y", Status::Ok), ("x", Status::Illegal)] {
             let text = format!("owner,start_s,end_s,key,lock,token,ttl\na,1,9,x,l,1,1m\nb,3,6,{key},l,2,1m");
-            assert_eq!(
-                try_check(text, |it| it.model = Some(model.to_owned())).unwrap().status(),
-                status,
-                "{model}"
-            );
+            let report = try_check(text, |it| {
+                it.model = Some(model.to_owned());
+                it.fields.push((Field::Key, "key".to_owned()));
+            });
+            assert_eq!(report.unwrap().status(), status, "{model}");
         }
     }
     let sets = "process,f,key,value,start,end\n1,add,x,1,0,1\n1,read,x,[1],2,3\n1,read,y,[],4,5";

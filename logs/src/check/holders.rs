@@ -221,10 +221,16 @@ impl Tracker {
 fn report_names<'n>(locks: impl Iterator<Item = &'n Name>, assumptions: &mut Assumptions) {
     let mut similar: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for name in locks.map(Name::to_string) {
-        let letters = name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
-        similar.entry(letters).or_default().insert(name);
+        let lower = name.to_lowercase();
+        let words: Vec<&str> =
+            lower.split(|c: char| !c.is_alphanumeric()).filter(|it| !it.is_empty()).collect();
+        similar.entry(words.join(" ")).or_default().insert(name);
     }
     let (alike, other): (Vec<_>, Vec<_>) = similar.into_values().partition(|names| names.len() > 1);
+    if let Some(names) = alike.first() {
+        let names: Vec<String> = names.iter().take(2).map(|name| format!("{name:?}")).collect();
+        assumptions.blind_spots.push(format!("{} were checked as separate locks.", names.join(" and ")));
+    }
     let mut names = alike.into_iter().chain(other).flatten().map(|name| format!("{name:?}"));
     let listed: Vec<String> = names.by_ref().take(NAMES_MAX).collect();
     if listed.len() > 1 {

@@ -26,6 +26,8 @@ pub struct Report {
     pub debits: Option<Debits>,
     /// Warnings about lenient defaults that decide the verdict.
     pub notes: Vec<String>,
+    /// Signs that the input is not what its author meant, and may hide a double holder.
+    pub blind_spots: Vec<String>,
     /// The choices made in reading and checking the history.
     pub assumptions: Vec<Assumption>,
     /// The names behind the process and line numbers in the other fields.
@@ -111,6 +113,11 @@ impl Report {
             "stale_accepted" => stale(Kind::Ok),
             "stale_rejected" => stale(Kind::Fail),
             "lost_debits" => debits(|it| it.lost.len() as u64),
+            "double_debits"
+                if self.debits.as_ref().is_some_and(|it| !it.has_invoices && it.double.is_empty()) =>
+            {
+                None
+            }
             "double_debits" => debits(|it| it.double.len() as u64),
             "phantom_debits" => debits(|it| it.phantom),
             _ => None,

@@ -90,6 +90,8 @@ pub struct Debits {
     pub phantom: u64,
     /// Number of acknowledged debits that no read follows. They may be lost, and may have overwritten others.
     pub unverified: u64,
+    /// Whether any debit names its invoice. Otherwise a second charge with a new ID goes unnoticed.
+    pub has_invoices: bool,
 }
 
 impl Debits {
@@ -116,6 +118,7 @@ impl Debits {
             let is_unverified =
                 !is_booked && outcome.as_ref().map(|it| it.at) > last_reads.get(key).map(|it| it.invoked);
             debits.unverified += u64::from(is_unverified);
+            debits.has_invoices |= input.field("invoice").is_some_and(|it| *it != Value::Nil);
             let invoice =
                 input.field("invoice").filter(|it| **it != Value::Nil && (is_booked || is_unverified));
             if invoice.is_some_and(|invoice| *invoices.entry((key, invoice)).or_insert(id) != id) {

@@ -22,7 +22,7 @@ const SYNONYMS: &[(Field, &[&str])] = &[
     (Field::Time, &["timestamp", "ts"]),
     (Field::Start, &["starttime", "startedat", "acquiredat"]),
     (Field::End, &["endtime", "endedat", "releasedat"]),
-    (Field::Lock, &["lockname"]),
+    (Field::Lock, &["lockname", "resource"]),
     (Field::Owner, &["holder"]),
     (Field::Token, &["fence", "fencingtoken"]),
 ];
@@ -191,6 +191,10 @@ impl<'o> Columns<'o> {
     pub(super) fn new(survey: Survey, options: &'o Options, context: &mut Context) -> Result<Self> {
         let mut this = Columns { survey, options, shape: Shape::Event };
         if this.survey.records == 0 {
+            context
+                .assumptions
+                .blind_spots
+                .extend(context.labels.files.last().map(|file| format!("{file} has no records.")));
             return Ok(this);
         }
         this.assign_requested()?;
@@ -203,6 +207,7 @@ impl<'o> Columns<'o> {
         this.assign(Field::F)?;
         let (shape, required): (_, &[Field]) = match (this.has(Field::Start), this.has(Field::F)) {
             (false, _) if this.has(Field::End) => (Shape::Hold, &[Field::Start]),
+            (false, _) if options.omits(Field::Type) => (Shape::Event, &[Field::Time, Field::F]),
             (false, _) => (Shape::Event, &[Field::Type, Field::F]),
             (true, true) => (Shape::Operation, &[Field::End]),
             (true, false) => (Shape::Hold, &[Field::End]),
@@ -221,10 +226,18 @@ impl<'o> Columns<'o> {
         let client = if this.has(Field::Owner) { Field::Owner } else { Field::Process };
         if let Some(field) = required.iter().chain([&client]).find(|field| !this.has(**field)) {
             let all = this.list(|_| true);
+            let or = if *field == Field::Type {
+                ", or pass --field type= if each record is a whole operation that succeeded"
+            } else {
+                ""
+            };
             return Err(Error::new(format!(
-                "no `{field}` among the fields {all}; name it with --field {field}=NAME"
+                "no `{field}` among the fields {all}; name it with --field {field}=NAME{or}"
             )));
         }
+        context.has_key_and_lock |= this.has(Field::Key) && this.has(Field::Lock);
+        let process = this.survey.columns.iter().find(|it| it.field == Some(Field::Process));
+        context.implicit_owner = process.filter(|_| !this.has(Field::Owner)).map(|it| it.name.clone());
         this.report(&mut context.assumptions);
         Ok(this)
     }
@@ -244,7 +257,7 @@ impl<'o> Columns<'o> {
 
     /// Assigns a field to the columns with its name, or else to the one that its values or a synonym suggest.
     fn assign(&mut self, field: Field) -> Result<()> {
-        if self.has(field) || self.options.fields.iter().any(|it| it.0 == field) {
+        if self.has(field) || self.options.maps(field) {
             return Ok(());
         }
         let rank = |column: &Column| match Meaning::of(&column.name).filter(|it| it.field == field) {
@@ -312,10 +325,7 @@ impl<'o> Columns<'o> {
 
     /// Assigns a column that the first records do not have.
     fn assign_late(&mut self, index: usize) {
-        let is_free = |it: &Meaning| {
-            !(it.is_synonym && self.has(it.field))
-                && self.options.fields.iter().all(|(field, _)| *field != it.field)
-        };
+        let is_free = |it: &Meaning| !(it.is_synonym && self.has(it.field)) && !self.options.maps(it.field);
         let meaning = Meaning::of(&self.survey.columns[index].name).filter(is_free);
         self.survey.columns[index].field = meaning.map(|it| it.field).filter(|field| self.uses(*field));
     }
@@ -346,7 +356,9 @@ impl<'o> Columns<'o> {
         }
         let outcome = if self.has(Field::Type) { "" } else { "; without a `type`, all succeeded" };
         match self.shape {
-            Shape::Event => {}
+            Shape::Event if self.has(Field::Type) => {}
+            Shape::Event => assumptions
+                .add("records", format!("one per operation, which took effect exactly at its time{outcome}")),
             Shape::Operation => assumptions.add("records", format!("one per operation{outcome}")),
             Shape::Hold => {
                 assumptions.add("records", format!("one per hold, from grant to release{outcome}"))

@@ -83,9 +83,12 @@ impl Mapper {
             time_ns,
             line,
         };
-        if self.shape == Shape::Event || process == Process::Nemesis {
+        if (self.shape == Shape::Event && self.has_types) || process == Process::Nemesis {
             events.push(event);
             return Ok(());
+        }
+        if self.shape == Shape::Event {
+            return self.expand(event, time_ns.ok_or("this record has no `time`")?, time_ns, events);
         }
         let start_ns = self.clock.time(required(Field::Start)?, context)?;
         let end_ns = row.get(Field::End).map(|it| self.clock.time(it, context)).transpose()?;
@@ -278,7 +281,12 @@ fn kind(value: &Datum<'_>) -> Result<Kind, String> {
 fn function(value: &Datum<'_>) -> Result<F, String> {
     let text = value.text().ok_or_else(|| format!("`f` must be a name such as acquire, not {value}"))?;
     Ok(match F::from(text) {
-        F::Other(_) => F::from(&*keyword(text).escape_debug().to_string()),
+        F::Other(_) => match &*keyword(text) {
+            "acquired" => F::Acquire,
+            "released" => F::Release,
+            "renewed" | "extend" | "extended" => F::Renew,
+            other => F::from(&*other.escape_debug().to_string()),
+        },
         known => known,
     })
 }

@@ -120,6 +120,9 @@ impl Part {
                     ("unknown", "! Double holders, although the service was linearizable")
                 }
                 (Status::Ok, Some((_, 1..))) => ("unknown", "? Possible double holders"),
+                (Status::Ok, _) if !report.blind_spots.is_empty() => {
+                    ("unknown", "? No violation, but see the notes")
+                }
                 (status, _) => status_label(status),
             };
         let (note, mut pictures) = match Scene::recorded(report) {

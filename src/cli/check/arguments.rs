@@ -66,8 +66,8 @@ struct InputFlags {
     /// Order of the events, if timestamps and lines disagree
     #[arg(long, value_name = "time|lines")]
     order: Option<Order>,
-    /// Largest difference between two hosts' clocks; an overlap that it can explain is only possible
-    #[arg(long, value_name = "D", value_parser = duration)]
+    /// Largest difference between two hosts' clocks, such as 50ms; an overlap that it can explain is only possible
+    #[arg(long, value_name = "D", value_parser = skew)]
     clock_skew: Option<i64>,
     /// Treat each value as a `[key value]` pair and check each key independently [default: inferred]
     #[arg(long)]
@@ -116,6 +116,14 @@ fn duration(text: &str) -> Result<i64, String> {
     let span = quantity::parse(Kind::Duration, &text).ok().filter(|span| span.is_single() && span.low >= 0);
     span.map(|span| span.low)
         .ok_or_else(|| "expected seconds or a duration of up to 10 years, such as 50ms or 1m30s".to_owned())
+}
+
+/// Parses a clock skew. A bare number would as likely mean milliseconds as seconds.
+fn skew(text: &str) -> Result<i64, String> {
+    match text.parse::<f64>() {
+        Ok(number) if number > 0.0 => Err(format!("add a unit, as in {text}ms")),
+        _ => duration(text),
+    }
 }
 
 fn field(text: &str) -> Result<(Field, String), String> {

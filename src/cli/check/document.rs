@@ -25,7 +25,7 @@ pub(super) fn of(name: &str, report: &Report, has_details: bool) -> Value {
         return document;
     }
     document["why"] = why(name, report).into();
-    document["notes"] = json!(report.notes);
+    document["notes"] = json!([&report.notes[..], &report.blind_spots].concat());
     document["assumptions"] =
         report.assumptions.iter().map(|it| json!({ "topic": it.topic, "text": it.text })).collect();
     let count = |name: &&str| {

@@ -25,7 +25,7 @@ pub fn recorded(name: &str, report: &Report, view: View) -> String {
 pub(crate) fn render(name: &str, report: &Report, view: View, timeline: Option<(Scene, String)>) -> String {
     let mut page = Page { report, view, text: String::new() };
     page.headline(name);
-    report.notes.iter().for_each(|note| page.line(1, &format!("Note: {note}")));
+    report.notes.iter().chain(&report.blind_spots).for_each(|note| page.line(1, &format!("Note: {note}")));
     if view.is_short {
         return page.text;
     }
@@ -59,7 +59,7 @@ impl Page<'_> {
         let (report, paint) = (self.report, Paint::new(self.view.colour));
         let overlaps = report.count("double_holders").filter(|it| *it.end() > 0);
         let word = match report.status() {
-            Status::Ok if overlaps.is_some() => paint.doubt("WARNING"),
+            Status::Ok if overlaps.is_some() || !report.blind_spots.is_empty() => paint.doubt("WARNING"),
             Status::Ok => paint.good("ok"),
             Status::Illegal => paint.harm("ILLEGAL"),
             _ => paint.doubt("unknown"),
@@ -78,6 +78,9 @@ impl Page<'_> {
         line.extend(
             overlaps.filter(|_| self.view.is_short).map(|it| format!("; double holders: {}", bounds(&it))),
         );
+        if let Some(holders) = report.holders.as_ref().filter(|it| self.view.is_short && it.silent > 0) {
+            line += &format!("; {} taken over without a release", counted(holders.silent, "hold"));
+        }
         self.line(0, &line);
     }
 
@@ -131,6 +134,9 @@ impl Page<'_> {
             debits.double.iter().map(|id| format!("debit {id} is a second charge")),
             debits.double.len(),
         );
+        if !debits.has_invoices {
+            self.line(2, "not checked: second charges, because no debit's value has an `invoice`");
+        }
         if debits.unverified > 0 {
             let unverified = counted(debits.unverified, "debit");
             self.line(

@@ -3,6 +3,7 @@
 pub mod builtin;
 pub(crate) mod diagnostic;
 pub mod folder;
+mod migrate;
 pub(crate) mod narrow;
 pub(crate) mod overrides;
 mod read;

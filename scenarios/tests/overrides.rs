@@ -196,3 +196,25 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_custom_parameter_survives_a_predefined_one_of_its_name() {
+    let file = |name: &str| {
+        let text = format!(
+            "format = 1\ntitle = 'For {{{name}}}'\nstory = 's'\nlocks = ['redis']\n[parameters]\n{name} = '12s..15s'\n\
+             [[faults]]\nwhat = 'pause'\ntarget = 'holder'\nat = '1s'\nlasts = '${name}'"
+        );
+        Scenario::parse("old", "old.toml", &text).unwrap_or_else(|error| panic!("{error}"))
+    };
+    let meaning = |scenario: &Scenario| {
+        let config = scenario.run_config(scenario.rows()[0], 3);
+        (scenario.title(), config.faults, config.settings)
+    };
+    for setting in fencepost_models::catalogue::behaviour::SETTINGS {
+        let (mut old, mut reference) = (file(setting.name), file("stall"));
+        assert_eq!(meaning(&old), meaning(&reference), "{}", setting.name);
+        old.set(&format!("{}=2s", setting.name)).unwrap();
+        reference.set("stall=2s").unwrap();
+        assert_eq!(meaning(&reread(&old)), meaning(&reference), "{}", setting.name);
+    }
+}

@@ -75,7 +75,7 @@ impl Scenario {
     /// unchanged.
     pub fn set(&mut self, flag: &str) -> Result<(), SetError> {
         let (key, value) = flag.split_once('=').ok_or_else(|| SetError::NoValue { flag: flag.to_owned() })?;
-        let (key, value) = (key.trim(), value.trim());
+        let (key, value) = (&*super::migrate::current_name(&self.parameters, key.trim()), value.trim());
         let parameter = self.parameters.get(key).ok_or_else(|| SetError::UnknownKey {
             flag: flag.to_owned(),
             key: key.to_owned(),

@@ -30,6 +30,7 @@ impl Scenario {
     /// `label` names the text in error messages, and is usually its path. Anything unknown or without possible
     /// effect is an error.
     pub fn parse(name: &str, label: &str, text: &str) -> Result<Scenario, ScenarioError> {
+        let text = &*super::migrate::rename_collisions(text);
         let table = DeTable::parse(text).map_err(|error| {
             let at = error.span().unwrap_or(0..0);
             ScenarioError::new(

@@ -63,6 +63,7 @@ impl Vary {
     pub fn parse(scenario: &Scenario, flag: &str) -> Result<Vary, VaryError> {
         let (key, text) = flag.split_once('=').ok_or_else(|| VaryError::NoValues(flag.to_owned()))?;
         let key = key.trim();
+        let key = &*super::migrate::current_name(&scenario.parameters, key);
         let parameter = scenario.parameters.get(key).ok_or_else(|| VaryError::UnknownKey {
             flag: flag.to_owned(),
             key: key.to_owned(),

@@ -30,8 +30,14 @@ pub(crate) fn verdict(report: &Report) -> Label {
         ),
         (0, 0, judged) => {
             let judged = counted(judged, "judged run");
-            let tone = if report.complete { Tone::Good } else { Tone::Warning };
-            (format!("No violation of {property} in {judged}. This is not a proof."), tone)
+            let is_partial = report.coverage.placements_tried < report.coverage.placements;
+            let tone = if report.complete && !is_partial { Tone::Good } else { Tone::Warning };
+            let scope = if is_partial {
+                " Some single faults were not tried; the default budget covers them all."
+            } else {
+                ""
+            };
+            (format!("No violation of {property} in {judged}. This is not a proof.{scope}"), tone)
         }
         (0, _, _) => {
             (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Tone::Bad)

@@ -49,8 +49,9 @@ impl Space {
         let is_chosen = |name: &str| name == LIMIT || Knob::ALL.iter().any(|knob| knob.name() == name);
         let shared = given.iter().filter(|it| !is_chosen(&it.name));
         let shared: String = shared.map(|it| format!("{} = {}\n", it.name, it.literal())).collect();
-        let base =
-            Scenario::parse("hunt", "hunt", &format!("{}[parameters]\n{shared}", head(row, "Hunt", "Hunt")));
+        // Each trial replaces the limit. It is explicit, as in a saved counterexample, so that it does not scale.
+        let text = format!("{}[parameters]\n{LIMIT} = \"10min\"\n{shared}", head(row, "Hunt", "Hunt"));
+        let base = Scenario::parse("hunt", "hunt", &text);
         let base = base.map_err(|error| HuntError::Invalid(error.in_short()))?;
         let baseline = |seed| {
             let mut trial = Trial { faults: Vec::new(), ..Trial::of(&scenario.run_config(row, seed)) };

@@ -325,7 +325,7 @@ impl<'o> Columns<'o> {
 
     /// Assigns a column that the first records do not have.
     fn assign_late(&mut self, index: usize) {
-        let is_free = |it: &Meaning| !(it.is_synonym && self.has(it.field)) && !self.options.maps(it.field);
+        let is_free = |it: &Meaning| !(self.options.maps(it.field) || (it.is_synonym && self.has(it.field)));
         let meaning = Meaning::of(&self.survey.columns[index].name).filter(is_free);
         self.survey.columns[index].field = meaning.map(|it| it.field).filter(|field| self.uses(*field));
     }

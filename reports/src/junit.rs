@@ -4,6 +4,7 @@
 //! CI servers sort by.
 
 pub mod hunt;
+pub mod live;
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Property;
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::suite::{Outcome, Report, Trouble, Verdict};
-use fencepost_scenarios::{RowResult, escape, fence_name};
+use fencepost_scenarios::{RowResult, Scenario, escape, fence_name};
 use quick_junit::{
     NonSuccessKind, Property as JunitProperty, SerializeError, TestCase, TestCaseStatus, TestSuite,
 };
@@ -77,7 +78,7 @@ fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestCaseStat
     }
     let failures: Vec<&Failure> = verdict.failures.iter().filter(|failure| failure.row == row.row).collect();
     if !failures.is_empty() {
-        return failed(verdict, &failures, program);
+        return failed(&verdict.scenario, &failures, program);
     }
     if let Some(reason) = verdict.why_inconclusive(row) {
         return skipped(&reason);
@@ -91,14 +92,13 @@ fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestCaseStat
     TestCaseStatus::success()
 }
 
-fn failed(verdict: &Verdict, failures: &[&Failure], program: &Program) -> TestCaseStatus {
+fn failed(scenario: &Scenario, failures: &[&Failure], program: &Program) -> TestCaseStatus {
     let found = |failure: &&Failure| {
         format!("{}: {} expected, {} found", failure.key, failure.expected, failure.found)
     };
     let with_command = |failure: &&Failure| {
-        let replay = failure
-            .example
-            .map(|example| command_line::replay(program, &verdict.scenario, failure.row, example));
+        let replay =
+            failure.example.map(|example| command_line::replay(program, scenario, failure.row, example));
         found(failure) + &replay.map(|command| format!("\n  {command}")).unwrap_or_default()
     };
     let is_safety = failures.iter().any(|failure| failure.property == Property::Safety);

@@ -5,6 +5,7 @@ mod fired;
 pub(crate) mod interval;
 pub mod judge;
 pub mod obstacle;
+mod recorded;
 pub(crate) mod requirement;
 pub(crate) mod row;
 pub mod runner;

@@ -54,7 +54,7 @@ mod output;
 mod syntax;
 
 pub use batch::{hunt, matrix, shard, suite};
-pub use definition::{client, expectation, keys, parameters, selection};
+pub use definition::{client, expectation, keys, measurement, parameters, selection};
 pub use execution::{judge, obstacle, runner, second, trial};
 pub use file::{builtin, folder, settings, vary};
 pub use output::{command_line, json, saved, whole_file};

@@ -10,6 +10,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_reports::numbers::wrapped;
 use fencepost_reports::page::picture;
 use fencepost_reports::perfetto;
 use fencepost_reports::story::{Story, listed};
@@ -102,6 +103,14 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     reject_row_flags(arguments, path)?;
     let (run, revision) = SavedRun::read_with_revision(path)?;
     let (is_current, history) = (revision == Some(MODEL_REVISION), history_of(path));
+    let measured = SavedRun::measurement_notes(path)?;
+    if !measured.is_empty() && (arguments.trace.is_some() || run.digest.is_none() || !history.is_file()) {
+        bail!(
+            "{}: this run was recorded on real servers and cannot be simulated\n\
+             replay it with its history.jsonl and `digest`, and without --trace",
+            path.display()
+        );
+    }
     // A trace is not stored, so it takes a simulation.
     if let Some(digest) = run.digest.filter(|_| !is_current && arguments.trace.is_none() && history.is_file())
     {
@@ -109,15 +118,18 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         let workload = catalogue::workload(&run.workload)
             .with_context(|| format!("{}: there is no workload {:?}", path.display(), run.workload))?;
         let revision = revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
-        screen.note(&format!(
-            "model revision {revision} (current: {MODEL_REVISION}): replaying the stored history"
-        ));
+        if measured.is_empty() {
+            screen.note(&format!(
+                "model revision {revision} (current: {MODEL_REVISION}): replaying the stored history"
+            ));
+        }
+        let notes: String = measured.iter().map(|it| wrapped(it, screen.width, "", "  ") + "\n").collect();
+        let heading = notes + &heading(&run, screen.width);
         let story = &match arguments.finding {
             None => Story::new(workload, header, entries, analysis),
             Some(number) => Story::of_finding(workload, header, entries, analysis, number),
         };
-        let replay =
-            Replay { heading: heading(&run, screen.width), workload, header, entries, analysis, story };
+        let replay = Replay { heading, workload, header, entries, analysis, story };
         let parts = render(&replay, arguments, screen)?;
         if narrate(&parts, arguments, screen)? {
             screen.print(&format!("\ndigest {} (stored history, verified)\n", digest.short()))?;
@@ -343,7 +355,7 @@ fn heading(run: &SavedRun, width: usize) -> String {
     let mut text = title.replace(char::is_control, "\u{fffd}") + "\n";
     for fault in schedule_in_words(faults) {
         let line = format!("fault: {fault}");
-        text += &fencepost_reports::numbers::wrapped(&line, width, "", "  ");
+        text += &wrapped(&line, width, "", "  ");
         text.push('\n');
     }
     text + "\n"

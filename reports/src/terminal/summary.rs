@@ -3,6 +3,7 @@
 mod grid;
 mod judged;
 mod overview;
+mod prediction;
 mod setting;
 mod verdicts;
 
@@ -123,6 +124,9 @@ fn seeds_of(results: &Results) -> String {
 }
 
 fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
+    if scenario.measurement().is_some() {
+        return overview::next_steps(scenario, results, view);
+    }
     let took = view.took.map_or_else(String::new, |(took, threads)| {
         let threads = if threads == 1 { "1 thread".to_owned() } else { format!("{threads} threads") };
         format!(" in {:.1} s on {threads}", took.as_secs_f64())

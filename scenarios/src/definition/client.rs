@@ -57,7 +57,11 @@ fn describe(config: &RunConfig, is_interval_known: bool) -> [String; 3] {
 
 impl Scenario {
     /// Returns the [`library_notes`](Self::library_notes), followed by the [`setting_notes`](Self::setting_notes).
+    /// They describe models, so a measured scenario has none.
     pub fn client_notes(&self, locks: &[&'static LockInfo]) -> Vec<String> {
+        if self.measurement.is_some() {
+            return Vec::new();
+        }
         [self.library_notes(locks), self.setting_notes(locks)].concat()
     }
 

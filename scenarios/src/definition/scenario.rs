@@ -1,6 +1,6 @@
 //! A scenario: locks and workloads, faults, and what is expected of them.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, base_lock, behaviour};
@@ -11,6 +11,7 @@ use fencepost_models::workload::WorkloadInfo;
 use crate::definition::expectation::{Bounds, Check, Comparison, Count, Expectation, Measure};
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::Template;
+use crate::definition::measurement::Measurement;
 use crate::definition::parameters::Parameters;
 use crate::definition::setup::Setup;
 use crate::definition::template;
@@ -75,6 +76,7 @@ pub struct Scenario {
     pub(crate) original_setups: Vec<Setup>,
     /// The distinct names of the overridden parameters.
     pub(crate) overridden: Vec<String>,
+    pub(crate) measurement: Option<Arc<Measurement>>,
 }
 
 /// The number of seeds per row. Locks that are slow to simulate can get fewer.
@@ -122,7 +124,7 @@ impl Scenario {
         template::filled(&self.description, &self.parameters)
     }
 
-    fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
+    pub(super) fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
         let own = |lock: &LockInfo| {
             self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
         };

@@ -129,6 +129,7 @@ fn document<'t>(
         label: label.to_owned(),
         text: reader.text.to_owned(),
         overridden: Vec::new(),
+        measurement: None,
     };
     if scenario.rows().is_empty() {
         let at = table.get(keys::FENCES.name).map_or(0..0, |it| it.span());

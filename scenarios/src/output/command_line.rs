@@ -11,6 +11,7 @@ use crate::definition::selection::Selection;
 use crate::execution::row::Example;
 use crate::execution::runner::Results;
 use crate::file::vary::Vary;
+use crate::output::saved::folder_name;
 use crate::syntax::distinct::distinct;
 use crate::syntax::shell::quoted;
 
@@ -48,6 +49,10 @@ pub fn note(scenario: &Scenario) -> Option<&'static str> {
 
 /// Returns the command that runs a scenario with its current overrides.
 pub fn scenario(program: &Program, scenario: &Scenario) -> String {
+    if let Some(measurement) = scenario.measurement() {
+        let arguments: Vec<String> = measurement.arguments.iter().map(|it| quoted(it)).collect();
+        return format!("{program} {}{}", arguments.join(" "), from_stdin(scenario));
+    }
     format!(
         "{program} scenario {}{}{}",
         quoted(&scenario.argument),
@@ -56,10 +61,19 @@ pub fn scenario(program: &Program, scenario: &Scenario) -> String {
     )
 }
 
-/// Returns the command that replays one run, and selects its finding if there is one.
+/// Returns the command that replays one run, and selects its finding if there is one. For a real run that was not
+/// saved, returns a shell comment that says so.
 pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example) -> String {
     let Example { seed, finding } = example;
     let finding = finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
+    if let Some(measurement) = scenario.measurement() {
+        let Some(directory) = &measurement.saved_in else {
+            return "# a seed does not reproduce a real run: keep runs with --save DIR".to_owned();
+        };
+        let name =
+            folder_name([&scenario.name, row.lock.name, fence_name(row.fence), row.workload.name], seed);
+        return format!("{program} replay {}{finding}", quoted(&directory.join(name).to_string_lossy()));
+    }
     format!(
         "{program} replay {} --seed {seed}{}{finding}{}",
         quoted(&scenario.argument),
@@ -72,7 +86,7 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
 pub fn short_replay(program: &Program, scenario: &Scenario, row: Row, seed: u64) -> String {
     let default =
         scenario.rows_of(&[row.lock], &scenario.workloads, scenario.fences.as_deref()).into_iter().next();
-    if default != Some(row) {
+    if default != Some(row) || scenario.measurement().is_some() {
         return replay(program, scenario, row, Example::of(seed));
     }
     let (name, lock) = (quoted(&scenario.argument), lock_flag(row.lock.name));

@@ -2,7 +2,7 @@
 //!
 //! Fields are added, never renamed or reused. The output contains no wall time or machine details: the same
 //! scenario and seeds give identical bytes at any thread count, except that `reproduce` names the program as it was
-//! started. `docs/scenario.schema.json` describes the format.
+//! started. Only a measurement on real servers differs from run to run. `docs/scenario.schema.json` describes the format.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,7 @@ use crate::definition::expectation::{Count, Measure, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::Strikes;
 use crate::definition::fault::telling::in_words;
+use crate::definition::measurement::Measurement;
 use crate::definition::parameters::{Parameter, Parameters};
 use crate::definition::scenario::{Scenario, fence_name};
 use crate::execution::exit::Exit;
@@ -36,6 +37,8 @@ pub struct Document<'a> {
     schema: &'static str,
     version: &'static str,
     engine: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    live: Option<&'a Measurement>,
     scenario: ScenarioDocument<'a>,
     seeds: SeedRange,
     interrupted: bool,
@@ -157,7 +160,8 @@ pub fn document<'a>(
     Document {
         schema: SCHEMA,
         version: env!("CARGO_PKG_VERSION"),
-        engine: EngineKind::default().name(),
+        engine: if scenario.measurement().is_some() { "live" } else { EngineKind::default().name() },
+        live: scenario.measurement(),
         scenario: ScenarioDocument {
             name: &scenario.name,
             digest: Digest::of(scenario.source_with_overrides().as_bytes()),
@@ -242,6 +246,7 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
         digest: row.digest(),
         reproduce: row
             .first_violating_seed
+            .filter(|_| scenario.measurement().is_none_or(|it| it.saved_in.is_some()))
             .map(|seed| command_line::replay(program, scenario, row.row, Example::of(seed))),
     }
 }

@@ -67,6 +67,9 @@ struct RunFile {
     version: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     model_revision: Option<u32>,
+    /// The notes of a measurement on real servers. Empty for a simulation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    live: Vec<String>,
     scenario: SavedScenario,
     lock: String,
     fence: String,
@@ -91,7 +94,20 @@ impl From<SavedRun> for RunFile {
         let model_revision = catalogue::lock(&lock)
             .is_some_and(|it| LOCKS.contains(catalogue::base_lock(it)))
             .then_some(MODEL_REVISION);
-        RunFile { schema, version, model_revision, scenario, lock, fence, workload, seed, faults, digest }
+        let live = Vec::new();
+        RunFile {
+            schema,
+            version,
+            model_revision,
+            live,
+            scenario,
+            lock,
+            fence,
+            workload,
+            seed,
+            faults,
+            digest,
+        }
     }
 }
 
@@ -212,7 +228,7 @@ impl SavedRun {
 
     /// Returns the name of the run's directory.
     pub fn folder_name(&self) -> String {
-        format!("{}-{}-{}-{}-{}", self.scenario.name, self.lock, self.fence, self.workload, self.seed)
+        folder_name([&self.scenario.name, &self.lock, &self.fence, &self.workload], self.seed)
     }
 
     /// Writes `run.json` and `history.jsonl` to a subdirectory of `parent`, and returns its path. Each file is
@@ -221,13 +237,34 @@ impl SavedRun {
     /// # Errors
     /// [`SaveError`] names the file.
     pub fn write(&self, parent: &Path, output: &RunOutput) -> Result<PathBuf, SaveError> {
+        self.write_as(&self.clone().into(), parent, output)
+    }
+
+    /// Writes a real run like [`write`](Self::write), with the notes of its measurement and without a model revision.
+    ///
+    /// # Errors
+    /// [`SaveError`] names the file.
+    pub fn write_measured(
+        &self,
+        parent: &Path,
+        output: &RunOutput,
+        notes: &[String],
+    ) -> Result<PathBuf, SaveError> {
+        self.write_as(
+            &RunFile { model_revision: None, live: notes.to_vec(), ..self.clone().into() },
+            parent,
+            output,
+        )
+    }
+
+    fn write_as(&self, run: &RunFile, parent: &Path, output: &RunOutput) -> Result<PathBuf, SaveError> {
         let directory = parent.join(self.folder_name());
         fs::create_dir_all(&directory).map_err(|error| SaveError { path: directory.clone(), error })?;
         write_atomically(&directory.join("history.jsonl"), |file| {
             jsonl::write(&output.header, &output.entries, file)
         })?;
         write_atomically(&directory.join("run.json"), |file| {
-            serde_json::to_writer_pretty(&mut *file, &RunFile::from(self.clone()))?;
+            serde_json::to_writer_pretty(&mut *file, run)?;
             file.write_all(b"\n")
         })?;
         Ok(directory)
@@ -240,6 +277,20 @@ impl SavedRun {
     pub fn labels(path: &Path) -> Result<Labels, SavedError> {
         let (path, text) = read_run_file(path)?;
         parsed(&path, &text)
+    }
+
+    /// Reads the notes of a run that was measured on real servers. A simulated run has none.
+    ///
+    /// # Errors
+    /// [`SavedError`].
+    pub fn measurement_notes(path: &Path) -> Result<Vec<String>, SavedError> {
+        #[derive(Deserialize)]
+        struct Notes {
+            #[serde(default)]
+            live: Vec<String>,
+        }
+        let (path, text) = read_run_file(path)?;
+        parsed(&path, &text).map(|Notes { live }| live)
     }
 
     /// Reads a run. `path` is a `run.json` or its directory.
@@ -316,6 +367,11 @@ impl SavedRun {
         let exists = applies(lock, fence) && workload.can_have(fence);
         exists.then_some(Row { lock, fence, workload })
     }
+}
+
+/// Names a run's directory after its scenario, lock, fence, workload and seed.
+pub(super) fn folder_name(names: [&str; 4], seed: u64) -> String {
+    format!("{}-{seed}", names.join("-"))
 }
 
 /// Returns the display path and contents of a `run.json`, given the file or its directory.

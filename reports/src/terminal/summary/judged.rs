@@ -101,7 +101,8 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     let fails = |by| failures.iter().any(|failure| failure.by == by);
     let is_explained = results.rows.iter().all(|row| row.first_unexplained.is_none());
     let is_stuck = results.rows.iter().any(RowResult::is_unexpectedly_stuck);
-    let is_conclusive = !is_stuck && !results.rows.iter().any(RowResult::is_inconclusive);
+    let is_conclusive =
+        !results.interrupted && !is_stuck && !results.rows.iter().any(RowResult::is_inconclusive);
     let mut lines = Vec::new();
     if !required.is_empty() && !fails(ExpectationSource::Requirement) && is_conclusive {
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
@@ -119,6 +120,10 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     lines.push(
         match judged {
             false if results.interrupted => INTERRUPTED,
+            _ if scenario.measurement().is_some() && required.is_empty() => {
+                "Nothing was required. To fail on anomalies, add --require lost_debits=0."
+            }
+            _ if scenario.measurement().is_some() => return lines,
             _ if scenario.expectations.is_empty() && is_stuck => return lines,
             _ if scenario.expectations.is_empty() => {
                 "The scenario has no expectations, so there was nothing to judge."

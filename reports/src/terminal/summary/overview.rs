@@ -4,7 +4,7 @@ use fencepost_scenarios::{Results, Scenario, command_line};
 
 use super::grid::{Grid, legend};
 use super::setting::with_units;
-use super::{View, verdicts};
+use super::{View, prediction, verdicts};
 use crate::conclusion::{self, CleanNote};
 use crate::grouping::{by_lock, locks_by, with_lock, workloads};
 use crate::injected::injected;
@@ -43,13 +43,16 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let note = |CleanNote { text, command }| {
         paragraphs([text], width) + &command.map(|it| command_lines(&it, width)).unwrap_or_default()
     };
+    let measurement = scenario.measurement();
     vec![
         super::setting::title(scenario, width, paint)
             + "\n"
+            + &paragraphs(measurement.iter().flat_map(|it| it.notes.clone()), width)
             + &paragraphs(injected(scenario, results), width),
         tables.join("\n") + &paint.faint(&wrapped(&legend(&grids), width, "", "")),
         paragraphs(findings, width),
         conclusion::clean_notes(scenario, results, view.program).into_iter().map(note).collect(),
+        measurement.map(|it| prediction::table(&it.comparisons, width, paint)).unwrap_or_default(),
     ]
 }
 
@@ -61,6 +64,14 @@ pub(super) fn next_steps(scenario: &Scenario, results: &Results, view: View<'_>)
     };
     let note = command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default();
     let replay = command_line::short_replay(view.program, scenario, row.row, seed);
+    if let Some(measurement) = scenario.measurement() {
+        let unsaved =
+            "A seed does not reproduce a real run. To keep the runs, add --save DIR or --report FILE.html.";
+        return match measurement.saved_in {
+            Some(_) => format!("Step through a recorded run:\n{}", command_lines(&replay, view.width)),
+            None => paragraphs([unsaved.to_owned()], view.width),
+        };
+    }
     let report = command_line::report(view.program, scenario, results);
     paragraphs(
         [format!("Add --verbose for details, step through a run, or write a report{note}:")],

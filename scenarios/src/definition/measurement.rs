@@ -1,0 +1,93 @@
+//! The record of a scenario's runs on real servers. Such runs cannot be simulated again, so every output takes their
+//! histories and their description from here.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use fencepost_models::harness::run::RunOutput;
+use serde::Serialize;
+
+use crate::definition::scenario::{Row, Scenario, fence_name};
+
+/// The conditions and histories of real runs.
+#[derive(Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Measurement {
+    /// The server and its version, or `None` if the adapter brought its own service.
+    pub server: Option<String>,
+    /// The client library and its version.
+    pub client: String,
+    /// The factor by which the scenario's times were multiplied.
+    pub time_scale: f64,
+    /// Sentences that state what ran, and what was scaled, emulated or omitted.
+    pub notes: Vec<String>,
+    /// The counts that were not observed, and whose zeros therefore mean nothing.
+    pub unobserved: &'static [&'static str],
+    /// The measured and simulated rates. Empty if the client has no model.
+    pub comparisons: Vec<Comparison>,
+    /// The error that ended the measurement early, if any.
+    pub error: Option<String>,
+    /// The command-line arguments that started the measurement, without the program.
+    #[serde(skip)]
+    pub arguments: Vec<String>,
+    /// The directory in which the runs are saved, if any.
+    #[serde(skip)]
+    pub saved_in: Option<PathBuf>,
+    /// Every finished run, with its row and seed.
+    #[serde(skip)]
+    pub runs: Vec<(Row, u64, RunOutput)>,
+}
+
+/// The measured and the simulated rate of one anomaly in one row.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Comparison {
+    /// The name of the row's workload.
+    pub workload: &'static str,
+    /// The name of the row's fence.
+    pub fence: &'static str,
+    /// The name of the anomaly's count.
+    pub count: &'static str,
+    /// The rate on real servers.
+    pub real: Rate,
+    /// The rate in the simulation.
+    pub model: Rate,
+    /// Whether the 95 % intervals of the two rates overlap.
+    pub agrees: bool,
+}
+
+impl Comparison {
+    pub(crate) fn new(row: Row, count: &'static str, [real, model]: [Rate; 2], agrees: bool) -> Self {
+        Comparison { workload: row.workload.name, fence: fence_name(row.fence), count, real, model, agrees }
+    }
+}
+
+/// A share of runs.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Rate {
+    /// The number of runs with the anomaly.
+    pub hits: u64,
+    /// The number of all runs.
+    pub runs: u64,
+}
+
+impl Measurement {
+    /// Returns a recorded run, or `None` if it did not finish.
+    pub fn run(&self, row: Row, seed: u64) -> Option<&RunOutput> {
+        self.runs.iter().find(|it| (it.0, it.1) == (row, seed)).map(|it| &it.2)
+    }
+}
+
+impl Scenario {
+    /// Marks the scenario as having run on real servers.
+    #[must_use]
+    pub fn measured(self, measurement: Measurement) -> Scenario {
+        Scenario { measurement: Some(Arc::new(measurement)), ..self }
+    }
+
+    /// Returns the record of the real runs, or `None` if the scenario is simulated.
+    pub fn measurement(&self) -> Option<&Measurement> {
+        self.measurement.as_deref()
+    }
+}

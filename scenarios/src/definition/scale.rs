@@ -1,0 +1,77 @@
+//! Derives a scenario with another time scale.
+
+use fencepost_models::client::lock::LockInfo;
+use fencepost_sim::fault::Trigger;
+
+use crate::definition::fault::{Number, Template, kinds};
+use crate::definition::keys::Value;
+use crate::definition::parameters::{Origin, Parameter, Parameters};
+use crate::definition::scenario::Scenario;
+use crate::syntax::quantity::{Kind, Span};
+
+impl Scenario {
+    /// Returns the experiment of one lock, with new `values` for some parameters, and with `faults`, whose literal
+    /// durations pass through `scale`.
+    ///
+    /// Expectations and explanations hold only for the original, and are dropped. The text remains that of the
+    /// original, so [`set`](Self::set) must come first.
+    pub fn rescaled(
+        &self,
+        lock: &'static LockInfo,
+        values: &[(&str, Span)],
+        faults: &[Template],
+        scale: impl Fn(Span) -> Span,
+    ) -> Scenario {
+        let own = Parameters::completed(self.parameters_of(lock).iter().cloned().collect(), &[lock]);
+        let replaced = |old: &Parameter| match values.iter().rfind(|(name, _)| *name == old.name) {
+            None => old.clone(),
+            Some(&(_, span)) => {
+                // A library would replace a default with its own.
+                let origin = if old.origin == Origin::Default { Origin::File } else { old.origin };
+                Parameter { span, written: span.written(old.kind), origin, ..old.clone() }
+            }
+        };
+        let parameters = Parameters::completed(own.iter().map(replaced).collect(), &[lock]);
+        let injects = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).clone();
+        // A literal number in the sentence may be a duration.
+        let is_still_true =
+            |text: &String| faults == self.faults_of(lock) && !text.contains(char::is_numeric);
+        Scenario {
+            locks: vec![lock],
+            faults: faults.iter().map(|fault| scaled(fault, &parameters, &scale)).collect(),
+            parameters,
+            injects: injects.filter(is_still_true),
+            published: None,
+            variants: Vec::new(),
+            setups: Vec::new(),
+            library_parameters: Default::default(),
+            explanations: Vec::new(),
+            controls: Vec::new(),
+            expectations: Vec::new(),
+            bounds: Vec::new(),
+            ..self.clone()
+        }
+    }
+}
+
+fn scaled(fault: &Template, parameters: &Parameters, scale: impl Fn(Span) -> Span) -> Template {
+    let of_kind = kinds::of(&fault.what).numbers().into_iter();
+    let of_kind =
+        of_kind.map(|key| matches!(key.value, Value::Number(bound) if bound.kind == Kind::Duration));
+    let of_trigger: &[bool] = match fault.when {
+        Trigger::Time { .. } => &[true],
+        Trigger::Point { .. } => &[false],
+        Trigger::Event { .. } => &[false, true],
+    };
+    // In the order of `Fault::map`: kind, trigger, duration.
+    let mut is_duration = of_kind.chain(of_trigger.iter().copied()).chain([true]);
+    fault.map(|number| {
+        let parameter = number.parameter.as_ref().and_then(|name| parameters.get(name));
+        let spans = match (is_duration.next(), parameter) {
+            (_, Some(parameter)) => vec![parameter.span],
+            (Some(true), None) => number.spans.iter().copied().map(&scale).collect(),
+            (_, None) => number.spans.clone(),
+        };
+        Number { spans, parameter: number.parameter.clone() }
+    })
+}

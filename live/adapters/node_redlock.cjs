@@ -1,0 +1,70 @@
+// Fencepost adapter for node-redlock's acquire(), which does not renew.
+"use strict";
+
+const { readFileSync } = require("node:fs");
+const { join } = require("node:path");
+const { createInterface } = require("node:readline");
+const { Redis } = require("ioredis");
+const { default: Redlock, ExecutionError } = require("redlock");
+
+// The package does not export its manifest.
+const { version } = JSON.parse(readFileSync(join(require.resolve("redlock"), "../../../package.json"), "utf8"));
+
+class Client {
+  /** @param {{endpoints: string[], lock: string, lease_ms: number, retry_ms: number}} setup */
+  constructor(setup) {
+    this.setup = setup;
+    this.servers = setup.endpoints.map((url) =>
+      new Redis(url, { commandTimeout: 500 }).on("error", (error) => console.error(error.message)),
+    );
+    this.redlock = new Redlock(this.servers, { retryDelay: setup.retry_ms, retryJitter: setup.retry_ms / 2 });
+  }
+
+  /** @param {number} waitMs */
+  async acquire(waitMs) {
+    const deadline = performance.now() + waitMs;
+    do {
+      const retryCount = Math.min(10, Math.ceil((deadline - performance.now()) / this.setup.retry_ms));
+      try {
+        this.lock = await this.redlock.acquire([this.setup.lock], this.setup.lease_ms, {
+          retryCount: Math.max(0, retryCount),
+        });
+        return "ok";
+      } catch (error) {
+        if (!(error instanceof ExecutionError)) throw error;
+      }
+    } while (performance.now() < deadline);
+    return "fail";
+  }
+
+  close() {
+    for (const server of this.servers) server.disconnect();
+  }
+}
+
+async function main() {
+  /** @type {Client | undefined} */
+  let client;
+  for await (const line of createInterface({ input: process.stdin })) {
+    const request = JSON.parse(line);
+    const response = { id: request.id, outcome: "ok" };
+    try {
+      if (request.op === "setup") {
+        client?.close();
+        client = new Client(request);
+        Object.assign(response, { protocol: 1, library: `node-redlock ${version}` });
+      } else if (request.op === "acquire") {
+        Object.assign(response, { outcome: await client?.acquire(request.wait_ms) });
+      } else if (request.op === "release") {
+        await client?.lock?.release();
+      }
+    } catch (error) {
+      if (!(error instanceof ExecutionError)) throw error;
+      Object.assign(response, { outcome: "info", error: error.message });
+    }
+    console.log(JSON.stringify(response));
+  }
+  client?.close();
+}
+
+main();

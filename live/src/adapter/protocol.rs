@@ -1,0 +1,122 @@
+//! The messages of the adapter protocol.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::process::printable;
+use crate::server::Kind;
+
+pub(super) const VERSION: u64 = 1;
+
+/// The parameters of one client in one run.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    /// The kind of cluster, or `None` if the adapter brings its own service.
+    pub server: Option<Kind>,
+    /// The URLs of the servers.
+    pub endpoints: Vec<String>,
+    /// The index of the client.
+    pub client: usize,
+    /// The name of the lock.
+    pub lock: String,
+    /// The lease to request.
+    pub lease: Duration,
+    /// The interval between attempts, for a library that polls.
+    pub retry: Duration,
+}
+
+impl Setup {
+    pub(super) fn fields(&self) -> Value {
+        json!({
+            "protocol": VERSION,
+            "server": self.server.map_or("none", Kind::name),
+            "endpoints": self.endpoints,
+            "client": self.client,
+            "lock": self.lock,
+            "lease_ms": milliseconds(self.lease),
+            "retry_ms": milliseconds(self.retry),
+        })
+    }
+}
+
+/// Never returns 0, which many libraries take to mean "forever", nor more than a 32-bit timer holds.
+pub(super) fn milliseconds(duration: Duration) -> i32 {
+    i32::try_from(duration.as_millis()).unwrap_or(i32::MAX).max(1)
+}
+
+/// An adapter's description of itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Ready {
+    /// The name and version of the library.
+    pub library: Option<String>,
+    /// Whether the adapter implements `check`.
+    pub can_check: bool,
+}
+
+/// A successful acquisition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Grant {
+    /// The fencing token, if the library has one.
+    pub token: Option<u64>,
+    /// The granted lease, or `None` if it is the requested one.
+    pub lease: Option<Duration>,
+}
+
+/// The outcome of a request, as in Jepsen. The strings are the adapter's explanations and can be empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome<T = ()> {
+    /// The operation took effect.
+    Ok(T),
+    /// The operation did not take effect.
+    Fail(String),
+    /// The operation may or may not have taken effect.
+    Info(String),
+}
+
+impl<T> Outcome<T> {
+    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Outcome<U> {
+        match self {
+            Self::Ok(value) => Outcome::Ok(convert(value)),
+            Self::Fail(error) => Outcome::Fail(error),
+            Self::Info(error) => Outcome::Info(error),
+        }
+    }
+}
+
+/// Unknown fields are errors, because a misspelt `token` or `check` would silently change the experiment.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Response {
+    id: u64,
+    outcome: String,
+    error: Option<String>,
+    pub(super) protocol: Option<u64>,
+    pub(super) library: Option<String>,
+    pub(super) check: Option<bool>,
+    pub(super) token: Option<u64>,
+    pub(super) lease_ms: Option<u64>,
+}
+
+impl Response {
+    /// Parses the response to request `id`, or returns the reason why the line is not one.
+    pub(super) fn parse(line: &[u8], id: u64) -> Result<Outcome<Self>, String> {
+        if !line.trim_ascii_start().starts_with(b"{") {
+            return Err("expected a JSON object; logs belong on stderr".to_owned());
+        }
+        let response: Self = serde_json::from_slice(line).map_err(|error| printable(&error.to_string()))?;
+        if response.id != id {
+            return Err(format!("expected id {id}, found {}; respond once to each request", response.id));
+        }
+        let error = printable(response.error.as_deref().unwrap_or_default());
+        match response.outcome.as_str() {
+            "ok" => Ok(Outcome::Ok(response)),
+            "fail" => Ok(Outcome::Fail(error)),
+            "info" => Ok(Outcome::Info(error)),
+            _ => Err(r#"the outcome must be "ok", "fail" or "info""#.to_owned()),
+        }
+    }
+}

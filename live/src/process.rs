@@ -1,0 +1,196 @@
+//! Child processes and temporary directories that do not outlive this process.
+
+mod error;
+mod groups;
+#[cfg_attr(unix, path = "process/unix.rs")]
+#[cfg_attr(not(unix), path = "process/unsupported.rs")]
+pub(crate) mod os;
+mod tail;
+mod watchdog;
+
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use std::{env, io, thread};
+
+pub(crate) use error::Context;
+pub use error::{Error, Result};
+use groups::Signal;
+pub(crate) use tail::{Tail, printable};
+pub(crate) use watchdog::Directory;
+use watchdog::Watchdog;
+
+/// The time limit for a program to start, or for a short command to finish.
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A child in its own process group. Dropping it kills the child and its descendants.
+pub(crate) struct Process {
+    name: String,
+    pub(crate) tail: Tail,
+    state: Mutex<State>,
+}
+
+struct State {
+    child: Child,
+    /// `None` once the child is reaped, after which its ID may belong to another process.
+    watchdog: Option<Watchdog>,
+    stopped_groups: Vec<u32>,
+}
+
+impl Process {
+    /// Starts a command, with its stderr in the tail. Without `pipes` (stdin, stdout), stdout goes there too.
+    pub(crate) fn spawn(name: &str, command: Command, pipes: Option<(Stdio, Stdio)>) -> Result<Self> {
+        Self::try_spawn(name, command, pipes).context(format!("start {name}"))
+    }
+
+    fn try_spawn(name: &str, mut command: Command, pipes: Option<(Stdio, Stdio)>) -> io::Result<Self> {
+        let mut watchdog = Watchdog::for_groups()?;
+        let (output, stderr) = io::pipe()?;
+        let tail = Tail::follow(output)?;
+        let (stdin, stdout) = pipes.unwrap_or((Stdio::null(), stderr.try_clone()?.into()));
+        let child = os::spawn_group(command.stdin(stdin).stdout(stdout).stderr(stderr))?;
+        watchdog.watch(&[child.id()]);
+        let state = State { child, watchdog: Some(watchdog), stopped_groups: Vec::new() };
+        Ok(Self { name: name.to_owned(), tail, state: Mutex::new(state) })
+    }
+
+    pub(crate) fn pause(&self) {
+        lock(&self.state).stop();
+    }
+
+    pub(crate) fn resume(&self) {
+        let state = &mut *lock(&self.state);
+        for group in state.stopped_groups.drain(..).rev() {
+            os::signal_group(group, Signal::Continue);
+        }
+        if let Some(watchdog) = &mut state.watchdog {
+            watchdog.watch(&[state.child.id()]);
+        }
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        !lock(&self.state).stopped_groups.is_empty()
+    }
+
+    /// Kills the child and its descendants, and waits until they have exited.
+    pub(crate) fn kill(&self) {
+        lock(&self.state).kill();
+    }
+
+    /// Returns the status if the child has exited, and then kills what it left behind.
+    pub(crate) fn reap(&self) -> Option<ExitStatus> {
+        let mut state = lock(&self.state);
+        let status = state.child.try_wait().ok()??;
+        state.kill();
+        Some(status)
+    }
+
+    /// Kills the process and returns an error with the tail of its output.
+    pub(crate) fn fail(&self, problem: &str) -> Error {
+        self.kill();
+        self.tail.wait_for_end();
+        Error::Failed { problem: format!("{} {problem}", self.name), tail: self.tail.last_lines() }
+    }
+
+    /// Returns an error if the child has exited.
+    pub(crate) fn verify(&self) -> Result<()> {
+        self.reap().map_or(Ok(()), |status| Err(self.fail(&format!("exited unexpectedly ({status})"))))
+    }
+
+    /// Polls until `is_reached`. The `goal` completes "did not" in the error.
+    pub(crate) fn wait_until(&self, goal: &str, mut is_reached: impl FnMut() -> bool) -> Result<()> {
+        if poll(START_TIMEOUT, || self.reap().is_some() || is_reached()) {
+            self.verify()
+        } else {
+            Err(self.fail(&format!("did not {goal} within {} s", START_TIMEOUT.as_secs())))
+        }
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+impl State {
+    fn stop(&mut self) {
+        let Some(watchdog) = &mut self.watchdog else { return };
+        // Stopped first, so that it cannot fork while its descendants are listed.
+        os::signal_group(self.child.id(), Signal::Stop);
+        self.stopped_groups = groups::descending_from(self.child.id());
+        watchdog.watch(&self.stopped_groups);
+        for &group in &self.stopped_groups {
+            os::signal_group(group, Signal::Stop);
+        }
+    }
+
+    fn kill(&mut self) {
+        self.stop();
+        let Some(watchdog) = self.watchdog.take() else { return };
+        let killed = std::mem::take(&mut self.stopped_groups);
+        for &group in killed.iter().rev() {
+            os::signal_group(group, Signal::Kill);
+        }
+        drop(watchdog);
+        // Bounded, because a child that changed its user cannot be signalled.
+        poll(Duration::from_secs(5), || {
+            !matches!(self.child.try_wait(), Ok(None)) && groups::have_exited(&killed)
+        });
+    }
+}
+
+/// Runs a short command and returns its stdout and stderr.
+pub(crate) fn run(command: Command) -> Result<String> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let process = Process::spawn(&name, command, None)?;
+    poll(START_TIMEOUT, || process.reap().is_some());
+    match process.reap() {
+        Some(status) if status.success() => {
+            process.tail.wait_for_end();
+            Ok(process.tail.text())
+        }
+        Some(status) => Err(process.fail(&format!("failed ({status})"))),
+        None => Err(process.fail(&format!("did not finish within {} s", START_TIMEOUT.as_secs()))),
+    }
+}
+
+/// Returns the absolute directories of `PATH`.
+pub(crate) fn search_path() -> Vec<PathBuf> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&path).filter_map(|directory| std::path::absolute(directory).ok()).collect()
+}
+
+/// Returns the first file called `name` in `directories`, or an error that gives the `install` command.
+pub(crate) fn find(name: &str, directories: &[PathBuf], install: &str) -> Result<PathBuf> {
+    let found = directories.iter().map(|directory| directory.join(name)).find(|path| path.is_file());
+    found.ok_or_else(|| Error::Missing { name: name.to_owned(), install: install.to_owned() })
+}
+
+/// Returns the paths in a directory, or none if it is unreadable.
+pub(crate) fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+/// Returns `true` as soon as `is_done` does, or `false` after `timeout`.
+pub(crate) fn poll(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
+    let start = Instant::now();
+    while !is_done() {
+        if start.elapsed() > timeout {
+            return false;
+        }
+        thread::sleep((start.elapsed() / 4).clamp(Duration::from_millis(1), Duration::from_millis(50)));
+    }
+    true
+}
+
+/// Locks a mutex even if it is poisoned, because clean-up also runs after a panic.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Starts a detached thread.
+pub(crate) fn background(task: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    thread::Builder::new().spawn(task).map(drop)
+}

@@ -1,0 +1,77 @@
+//! The end of a child's log, in bounded memory.
+
+use std::collections::VecDeque;
+use std::io::{self, PipeReader, Write};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::{background, lock, poll};
+
+const KEPT_BYTES: usize = 64 << 10;
+const SHOWN_LINES: usize = 12;
+const SHOWN_COLUMNS: usize = 200;
+
+#[derive(Clone, Default)]
+pub(crate) struct Tail(Arc<Mutex<Buffer>>);
+
+#[derive(Default)]
+struct Buffer {
+    bytes: VecDeque<u8>,
+    total: u64,
+    has_ended: bool,
+}
+
+impl Tail {
+    pub(super) fn follow(mut pipe: PipeReader) -> io::Result<Self> {
+        let tail = Self::default();
+        let mut sink = tail.clone();
+        background(move || {
+            let _ = io::copy(&mut pipe, &mut sink);
+            lock(&sink.0).has_ended = true;
+        })?;
+        Ok(tail)
+    }
+
+    pub(crate) fn text(&self) -> String {
+        String::from_utf8_lossy(lock(&self.0).bytes.make_contiguous()).into_owned()
+    }
+
+    /// Returns the number of bytes written so far, including discarded ones.
+    pub(crate) fn total(&self) -> u64 {
+        lock(&self.0).total
+    }
+
+    /// Waits briefly for the last output of a process that has exited.
+    pub(super) fn wait_for_end(&self) {
+        poll(Duration::from_secs(2), || lock(&self.0).has_ended);
+    }
+
+    pub(super) fn last_lines(&self) -> Vec<String> {
+        let text = self.text();
+        let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+        lines[lines.len().saturating_sub(SHOWN_LINES)..].iter().copied().map(printable).collect()
+    }
+}
+
+impl Write for Tail {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut buffer = lock(&self.0);
+        buffer.total += bytes.len() as u64;
+        buffer.bytes.extend(bytes);
+        let excess = buffer.bytes.len().saturating_sub(KEPT_BYTES);
+        buffer.bytes.drain(..excess);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Shortens a child's text to one line without control characters.
+pub(crate) fn printable(text: &str) -> String {
+    let mut characters = text.trim_end().chars().map(|c| if c.is_control() { ' ' } else { c });
+    let mut line: String = characters.by_ref().take(SHOWN_COLUMNS).collect();
+    line.extend(characters.next().map(|_| '…'));
+    line
+}

@@ -1,0 +1,55 @@
+//! Process groups, signals and users on Unix.
+
+use std::fs::Permissions;
+use std::io;
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command};
+
+use rustix::process::{self, Pid, Resource, Rlimit};
+
+use super::Signal;
+
+/// The user and group ID of `nobody`.
+const NOBODY: u32 = if cfg!(target_os = "macos") { u32::MAX - 1 } else { 65534 };
+
+pub(super) fn spawn_group(command: &mut Command) -> io::Result<Child> {
+    command.process_group(0).spawn()
+}
+
+pub(super) fn signal_group(group: u32, signal: Signal) {
+    let signal = match signal {
+        Signal::Stop => process::Signal::STOP,
+        Signal::Continue => process::Signal::CONT,
+        Signal::Kill => process::Signal::KILL,
+    };
+    if let Some(group) = i32::try_from(group).ok().and_then(Pid::from_raw) {
+        // Fails if the group has already exited.
+        let _ = process::kill_process_group(group, signal);
+    }
+}
+
+pub(super) fn make_private(directory: &Path) -> io::Result<()> {
+    std::fs::set_permissions(directory, Permissions::from_mode(0o700))
+}
+
+/// Runs the command as `nobody` if this process is root.
+pub(crate) fn drop_root(command: &mut Command) {
+    if process::geteuid().is_root() {
+        command.uid(NOBODY).gid(NOBODY);
+    }
+}
+
+/// Gives a file to the user that [`drop_root`] selects.
+pub(crate) fn disown(path: &Path) -> io::Result<()> {
+    if process::geteuid().is_root() { chown(path, Some(NOBODY), Some(NOBODY)) } else { Ok(()) }
+}
+
+/// Tries to raise the limit on open files: the proxies of a few clusters exceed the usual 256 or 1024.
+pub(crate) fn raise_file_limit() {
+    const WANTED: u64 = 10_240;
+    let Rlimit { current, maximum } = process::getrlimit(Resource::Nofile);
+    let current = current.map(|current| current.max(WANTED).min(maximum.unwrap_or(u64::MAX)));
+    let _ = process::setrlimit(Resource::Nofile, Rlimit { current, maximum });
+}

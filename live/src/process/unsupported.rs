@@ -1,0 +1,27 @@
+//! The counterpart of `unix.rs` for systems without process groups, where no child can start.
+
+use std::io;
+use std::path::Path;
+use std::process::{Child, Command};
+
+fn unsupported<T>() -> io::Result<T> {
+    Err(io::Error::new(io::ErrorKind::Unsupported, "live runs need Unix signals; on Windows, use WSL"))
+}
+
+pub(super) fn spawn_group(_: &mut Command) -> io::Result<Child> {
+    unsupported()
+}
+
+pub(super) fn signal_group(_: u32, _: super::Signal) {}
+
+pub(super) fn make_private(_: &Path) -> io::Result<()> {
+    unsupported()
+}
+
+pub(crate) fn drop_root(_: &mut Command) {}
+
+pub(crate) fn disown(_: &Path) -> io::Result<()> {
+    unsupported()
+}
+
+pub(crate) fn raise_file_limit() {}

@@ -1,0 +1,62 @@
+//! Clean-up for exits that skip destructors: `process::exit`, an abort or a fatal signal.
+
+use std::io::{self, Write};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use tempfile::TempDir;
+
+use super::os;
+
+/// A shell that runs an action when its stdin closes, that is, when this process exits. Dropping it cancels the action.
+pub(super) struct Watchdog(Child);
+
+impl Watchdog {
+    /// The action sees the last line of input as `$last`, and `path` as `$1`.
+    fn spawn(action: &str, path: Option<&Path>) -> io::Result<Self> {
+        let script =
+            format!("trap '' HUP INT TERM; last=; while read -r line; do last=$line; done; {action}");
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", &script, "fencepost-watchdog"]).args(path);
+        os::spawn_group(command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null())).map(Self)
+    }
+
+    pub(super) fn for_groups() -> io::Result<Self> {
+        Self::spawn(r#"for group in $last; do kill -s KILL -- "-$group"; done"#, None)
+    }
+
+    /// Replaces the process groups to kill.
+    pub(super) fn watch(&mut self, groups: &[u32]) {
+        let line = groups.iter().map(u32::to_string).collect::<Vec<_>>().join(" ") + "\n";
+        if let Some(stdin) = &mut self.0.stdin {
+            let _ = stdin.write_all(line.as_bytes());
+        }
+    }
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// A private temporary directory that is removed however this process exits.
+pub(crate) struct Directory {
+    directory: TempDir,
+    _watchdog: Watchdog,
+}
+
+impl Directory {
+    pub(crate) fn new() -> io::Result<Self> {
+        let directory = TempDir::with_prefix("fencepost-live-")?;
+        os::make_private(directory.path())?;
+        // The first attempt can race with a server that is not yet dead.
+        let action = r#"command -p rm -rf "$1" || { command -p sleep 1; command -p rm -rf "$1"; }"#;
+        Ok(Self { _watchdog: Watchdog::spawn(action, Some(directory.path()))?, directory })
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        self.directory.path()
+    }
+}

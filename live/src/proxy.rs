@@ -1,0 +1,163 @@
+//! Loopback TCP proxies that partition and delay the links between clients and servers.
+
+mod connection;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::sync::{Arc, Condvar, Mutex, Weak};
+use std::time::{Duration, Instant};
+
+use crate::process::{background, lock};
+use connection::Connection;
+
+/// One end of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Peer {
+    /// The client with this index.
+    Client(usize),
+    /// The node with this index.
+    Node(usize),
+}
+
+/// One direction between two peers.
+#[derive(Default)]
+pub(crate) struct Link {
+    /// The number of partitions in force. A partition holds bytes back, as TCP's retransmission does.
+    pub(crate) cuts: usize,
+    pub(crate) delay: Duration,
+    pub(crate) last_sent: Option<Instant>,
+}
+
+/// The origin of a proxy's connections.
+pub(crate) enum Source {
+    Known(Peer),
+    /// Node `i`, once it has sent the text at index `i`. Servers advertise one address to all their peers, so only
+    /// the handshake identifies the link.
+    Handshake(Vec<String>),
+}
+
+/// The configuration of one proxy.
+pub(crate) struct Route {
+    pub(crate) source: Source,
+    pub(crate) node: usize,
+    pub(crate) port: u16,
+    /// Replacements in the node's responses.
+    pub(crate) rewrites: Vec<(String, String)>,
+}
+
+/// The proxies of a cluster. Dropping it closes them.
+#[derive(Default)]
+pub(crate) struct Network {
+    shared: Arc<Shared>,
+    ports: Vec<u16>,
+}
+
+#[derive(Default)]
+struct Shared {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    links: BTreeMap<(Peer, Peer), Link>,
+    /// The nodes that have bound their ports. The port of any other could belong to an unrelated program.
+    attached: BTreeSet<usize>,
+    connections: Vec<Weak<Connection>>,
+    is_closed: bool,
+    /// A failure of a proxy, which the peers would mistake for a fault.
+    error: Option<io::Error>,
+}
+
+/// A proxy's port, bound before its route is known.
+pub(crate) struct Listener {
+    socket: TcpListener,
+    pub(crate) port: u16,
+}
+
+impl Listener {
+    pub(crate) fn bind() -> io::Result<Self> {
+        let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        Ok(Self { port: socket.local_addr()?.port(), socket })
+    }
+}
+
+impl Network {
+    pub(crate) fn serve(&mut self, listener: Listener, route: Route) -> io::Result<()> {
+        let (shared, route) = (Arc::clone(&self.shared), Arc::new(route));
+        let Listener { socket, port } = listener;
+        background(move || {
+            for caller in socket.incoming().take_while(|_| !lock(&shared.state).is_closed) {
+                if let Err(error) = caller.and_then(|caller| Connection::open(caller, &route, &shared))
+                    && !is_caused_by_peer(&error)
+                {
+                    lock(&shared.state).error = Some(error);
+                    std::thread::sleep(Duration::from_millis(10));
+                }
+            }
+        })?;
+        self.ports.push(port);
+        Ok(())
+    }
+
+    /// Reads or changes a link.
+    pub(crate) fn with_link<T>(&self, from: Peer, to: Peer, access: impl FnOnce(&mut Link) -> T) -> T {
+        let result = access(lock(&self.shared.state).links.entry((from, to)).or_default());
+        self.shared.changed.notify_all();
+        result
+    }
+
+    /// Starts forwarding connections to a node.
+    pub(crate) fn attach(&self, node: usize) {
+        lock(&self.shared.state).attached.insert(node);
+    }
+
+    /// Closes a node's connections and discards the bytes in flight.
+    pub(crate) fn detach(&self, node: usize) {
+        lock(&self.shared.state).attached.remove(&node);
+        self.close(|connection| connection.involves(node));
+    }
+
+    /// Returns an error if a proxy has dropped a connection by itself, for example for lack of file descriptors.
+    pub(crate) fn verify(&self) -> io::Result<()> {
+        lock(&self.shared.state).error.take().map_or(Ok(()), Err)
+    }
+
+    fn close(&self, is_selected: impl Fn(&Connection) -> bool) {
+        let state = lock(&self.shared.state);
+        for connection in state.connections.iter().filter_map(Weak::upgrade) {
+            if is_selected(&connection) {
+                connection.close();
+            }
+        }
+        self.shared.changed.notify_all();
+    }
+}
+
+impl Drop for Network {
+    fn drop(&mut self) {
+        let mut state = lock(&self.shared.state);
+        state.is_closed = true;
+        state.attached.clear();
+        // Wakes the threads in `accept`. They keep their ports until the lock is released.
+        for &port in &self.ports {
+            let _ = connect(port);
+        }
+        drop(state);
+        self.close(|_| true);
+    }
+}
+
+/// Connects to a loopback port. The timeout applies if a paused server's backlog is full.
+pub(crate) fn connect(port: u16) -> io::Result<TcpStream> {
+    TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), Duration::from_secs(1))
+}
+
+fn is_caused_by_peer(error: &io::Error) -> bool {
+    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, TimedOut};
+    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | TimedOut)
+}

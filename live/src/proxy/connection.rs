@@ -1,0 +1,164 @@
+//! Forwards one TCP connection. Each direction has a reader and a writer, so that delays do not accumulate.
+
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, OnceLock, PoisonError};
+use std::time::Instant;
+
+use super::{Peer, Route, Shared, Source, connect};
+use crate::process::{background, lock};
+
+const CHUNK_BYTES: usize = 16 << 10;
+/// The number of held chunks at which the sender gets backpressure.
+const QUEUED_CHUNKS: usize = 256;
+
+pub(super) struct Connection {
+    caller: TcpStream,
+    server: TcpStream,
+    source: OnceLock<Peer>,
+    route: Arc<Route>,
+    shared: Arc<Shared>,
+    is_closed: AtomicBool,
+}
+
+#[derive(Clone, Copy)]
+enum Direction {
+    Request,
+    Response,
+}
+
+struct Chunk {
+    /// Empty at the end of the stream.
+    bytes: Vec<u8>,
+    due: Instant,
+}
+
+impl Connection {
+    /// Forwards `caller` in the background, or closes it if the node is down.
+    pub(super) fn open(caller: TcpStream, route: &Arc<Route>, shared: &Arc<Shared>) -> io::Result<()> {
+        if !lock(&shared.state).attached.contains(&route.node) {
+            return Ok(());
+        }
+        let connection = Arc::new(Self {
+            caller,
+            server: connect(route.port)?,
+            source: OnceLock::new(),
+            route: Arc::clone(route),
+            shared: Arc::clone(shared),
+            is_closed: AtomicBool::new(false),
+        });
+        connection.identify(&[]);
+        let mut state = lock(&shared.state);
+        // The node may have been killed during `connect`.
+        if !state.attached.contains(&route.node) {
+            return Ok(());
+        }
+        state.connections.retain(|connection| connection.strong_count() > 0);
+        state.connections.push(Arc::downgrade(&connection));
+        drop(state);
+        for direction in [Direction::Request, Direction::Response] {
+            let (sender, receiver) = sync_channel(QUEUED_CHUNKS);
+            let (reader, writer) = (Arc::clone(&connection), Arc::clone(&connection));
+            background(move || reader.read(direction, &sender))?;
+            background(move || writer.write(direction, receiver))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn involves(&self, node: usize) -> bool {
+        self.route.node == node || self.source.get() == Some(&Peer::Node(node))
+    }
+
+    pub(super) fn close(&self) {
+        self.is_closed.store(true, Ordering::Relaxed);
+        let _ = self.caller.shutdown(Shutdown::Both);
+        let _ = self.server.shutdown(Shutdown::Both);
+    }
+
+    fn read(&self, direction: Direction, queue: &SyncSender<Chunk>) {
+        let (mut stream, _) = direction.orient(&self.caller, &self.server);
+        let mut buffer = [0; CHUNK_BYTES];
+        loop {
+            let length = match stream.read(&mut buffer) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                result => result.unwrap_or(0),
+            };
+            let mut chunk = Chunk { bytes: buffer[..length].to_vec(), due: Instant::now() };
+            match direction {
+                Direction::Request => self.identify(&chunk.bytes),
+                Direction::Response => self.rewrite(&mut chunk.bytes),
+            }
+            if let Some(ends) = self.ends(direction) {
+                let mut state = lock(&self.shared.state);
+                let link = state.links.entry(ends).or_default();
+                link.last_sent = (length > 0).then_some(chunk.due).or(link.last_sent);
+                chunk.due += link.delay;
+            }
+            if queue.send(chunk).is_err() || length == 0 {
+                return;
+            }
+        }
+    }
+
+    fn write(&self, direction: Direction, queue: Receiver<Chunk>) {
+        let (_, mut stream) = direction.orient(&self.caller, &self.server);
+        let _ = stream.set_nodelay(true);
+        for chunk in queue {
+            self.hold(direction, chunk.due);
+            if stream.write_all(&chunk.bytes).is_err() {
+                break;
+            }
+        }
+        let _ = stream.shutdown(Shutdown::Write);
+    }
+
+    /// Blocks until `due` has passed and the link is not cut, or until the connection is closed.
+    fn hold(&self, direction: Direction, due: Instant) {
+        let Some(ends) = self.ends(direction) else { return };
+        let Shared { state, changed } = &*self.shared;
+        let is_open = || !self.is_closed.load(Ordering::Relaxed);
+        let delay = due.saturating_duration_since(Instant::now());
+        let (state, _) = changed
+            .wait_timeout_while(lock(state), delay, |_| is_open())
+            .unwrap_or_else(PoisonError::into_inner);
+        drop(changed.wait_while(state, |state| is_open() && state.links.entry(ends).or_default().cuts > 0));
+    }
+
+    fn ends(&self, direction: Direction) -> Option<(Peer, Peer)> {
+        Some(direction.orient(*self.source.get()?, Peer::Node(self.route.node)))
+    }
+
+    /// Handshakes and rewritten responses are short single writes, which loopback does not split.
+    fn identify(&self, request: &[u8]) {
+        let source = self.source.get().copied().or_else(|| match &self.route.source {
+            Source::Known(peer) => Some(*peer),
+            Source::Handshake(texts) => {
+                let request = String::from_utf8_lossy(request);
+                texts.iter().position(|text| request.contains(text)).map(Peer::Node)
+            }
+        });
+        if let Some(source) = source {
+            self.source.get_or_init(|| source);
+        }
+    }
+
+    fn rewrite(&self, response: &mut Vec<u8>) {
+        for (from, to) in &self.route.rewrites {
+            if let Ok(text) = str::from_utf8(response) {
+                *response = text.replace(from, to).into_bytes();
+            }
+        }
+    }
+}
+
+impl Direction {
+    /// Returns the sender and the receiver.
+    fn orient<T>(self, caller: T, server: T) -> (T, T) {
+        match self {
+            Self::Request => (caller, server),
+            Self::Response => (server, caller),
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! Real lock servers on loopback, and the faults that can be injected into them.
+
+mod aof;
+mod clock;
+mod config;
+mod etcd;
+mod node;
+mod postgres;
+mod redis;
+mod system;
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use crate::process::{Context, Error, Process, Result, lock, os};
+pub use crate::proxy::Peer;
+use crate::proxy::{Listener, Network, Route, Source};
+pub use config::{Config, Fault, Kind, Persistence};
+use node::Node;
+use system::System;
+
+/// Running servers, with a proxy on every link. Dropping it kills them and removes their data.
+///
+/// Methods panic if the index of a node or client is out of range.
+pub struct Cluster {
+    config: Config,
+    system: Box<dyn System>,
+    network: Network,
+    nodes: Vec<Node>,
+    endpoints: Vec<Vec<String>>,
+}
+
+impl Cluster {
+    /// Starts the servers and waits until they can serve requests and fail over.
+    pub fn start(config: &Config) -> Result<Self> {
+        os::raise_file_limit();
+        if config.clock_steps {
+            config.kind.check(Fault::ClockStep)?;
+        }
+        // Another program can take a port before the server binds it.
+        for _ in 0..3 {
+            match Self::start_once(config) {
+                Err(Error::Failed { tail, .. })
+                    if tail.iter().any(|line| line.contains("already in use")) => {}
+                result => return result,
+            }
+        }
+        Self::start_once(config)
+    }
+
+    fn start_once(config: &Config) -> Result<Self> {
+        let mut cluster = Self {
+            config: config.clone(),
+            system: system::find(config.kind)?,
+            network: Network::default(),
+            nodes: Vec::new(),
+            endpoints: Vec::new(),
+        };
+        cluster.add_nodes().context("prepare the servers")?;
+        for client in 0..config.clients {
+            cluster.add_client(client).context("start a proxy")?;
+        }
+        for node in &cluster.nodes {
+            cluster.system.initialise(&cluster, node)?;
+            cluster.restart(node.index)?;
+        }
+        for node in &cluster.nodes {
+            node.wait_until("join the cluster", || cluster.system.has_joined(&cluster, node))?;
+        }
+        Ok(cluster)
+    }
+
+    fn bind_for_each_node(&self) -> io::Result<Vec<Listener>> {
+        (0..self.config.kind.nodes()).map(|_| Listener::bind()).collect()
+    }
+
+    fn add_nodes(&mut self) -> io::Result<()> {
+        let listeners = self.bind_for_each_node()?;
+        for (index, listener) in listeners.iter().enumerate() {
+            self.nodes.push(Node::new(&self.config, index, listener.port)?);
+        }
+        let handshakes: Vec<_> = self.nodes.iter().map(|node| self.system.handshake(node)).collect();
+        for (node, listener) in self.nodes.iter().zip(listeners) {
+            let source = Source::Handshake(handshakes.clone());
+            let route = Route { source, node: node.index, port: node.peer_port(), rewrites: Vec::new() };
+            self.network.serve(listener, route)?;
+        }
+        Ok(())
+    }
+
+    fn add_client(&mut self, client: usize) -> io::Result<()> {
+        let listeners = self.bind_for_each_node()?;
+        let ports: Vec<_> = listeners.iter().map(|listener| listener.port).collect();
+        let mut endpoints = Vec::new();
+        for (node, listener) in self.nodes.iter().zip(listeners) {
+            if node.is_sentinel || self.config.kind != Kind::Sentinel {
+                endpoints.push(self.system.url(listener.port));
+            }
+            let rewrites =
+                if node.is_sentinel { redis::redirections(&self.nodes, &ports) } else { Vec::new() };
+            let source = Source::Known(Peer::Client(client));
+            self.network.serve(listener, Route { source, node: node.index, port: node.port(), rewrites })?;
+        }
+        self.endpoints.push(endpoints);
+        Ok(())
+    }
+
+    /// Returns the URLs at which a client reaches the servers or, if there are any, the sentinels.
+    pub fn endpoints(&self, client: usize) -> Vec<String> {
+        self.endpoints[client].clone()
+    }
+
+    /// Returns the running primary or leader, or `None` during an election and for Redlock.
+    pub fn leader(&self) -> Option<usize> {
+        self.system.leader(self).filter(|&node| self.is_running(node))
+    }
+
+    /// Returns `false` from a kill until the restart.
+    pub fn is_running(&self, node: usize) -> bool {
+        self.nodes[node].process().is_some()
+    }
+
+    /// Returns an error if a server or proxy has failed by itself.
+    pub fn verify(&self) -> Result<()> {
+        self.network.verify().context("forward a connection")?;
+        self.nodes.iter().filter_map(Node::process).try_for_each(|process| process.verify())
+    }
+
+    /// Kills a node with SIGKILL. Its files keep everything that it has written.
+    pub fn kill(&self, node: usize) {
+        self.pause(node);
+        self.network.detach(node);
+        self.nodes[node].replace_process(None);
+    }
+
+    /// Emulates a power loss: kills a node and truncates its append-only file, if it has one. The share `kept`,
+    /// from 0 to 1, of the unsynced bytes survives. Returns the number of bytes lost.
+    pub fn power_off(&self, node: usize, kept: f64) -> Result<u64> {
+        let Some(aof) = &self.nodes[node].aof else {
+            self.kill(node);
+            return Ok(0);
+        };
+        aof.lose_unsynced(kept, || self.kill(node)).context("truncate the append-only file")
+    }
+
+    /// Starts a node with its previous ports and files, unless it is running.
+    pub fn restart(&self, node: usize) -> Result<()> {
+        let node = &self.nodes[node];
+        let _starting = lock(&node.starting);
+        if node.process().is_some() {
+            return Ok(());
+        }
+        let mut command = self.system.command(self, node);
+        if let Some(clock) = &node.clock {
+            clock.preload(&mut command)?;
+        }
+        let name = format!("{} node {}", self.config.kind.name(), node.index + 1);
+        let process = Process::spawn(&name, command, None)?;
+        process.wait_until("start", || process.tail.text().contains(self.system.listening_message(node)))?;
+        self.system.after_start(node);
+        node.replace_process(Some(process));
+        self.network.attach(node.index);
+        Ok(())
+    }
+
+    /// Stops all processes of a node with SIGSTOP.
+    pub fn pause(&self, node: usize) {
+        if let Some(process) = self.nodes[node].process() {
+            process.pause();
+        }
+    }
+
+    /// Continues a paused node.
+    pub fn resume(&self, node: usize) {
+        if let Some(process) = self.nodes[node].process() {
+            process.resume();
+        }
+    }
+
+    /// Steps a node's wall clock. A server that is neither down nor paused must then report the new time.
+    pub fn step_clock(&self, node: usize, by_ms: i64) -> Result<()> {
+        let node = &self.nodes[node];
+        let disabled = || Error::Unsupported("the servers were started without libfaketime".to_owned());
+        let clock = node.clock.as_ref().ok_or_else(disabled)?;
+        clock.step(by_ms).context("step the clock")?;
+        node.wait_until("follow the clock step", || {
+            !node.is_responsive() || clock.agrees_with(|| self.system.time(node))
+        })
+    }
+
+    /// Promotes a PostgreSQL standby.
+    pub fn promote(&self, node: usize) -> Result<()> {
+        self.config.kind.check(Fault::Promote)?;
+        postgres::promote(&self.nodes[node])
+    }
+
+    /// Holds back the bytes that `from` sends to `to`, until each cut is healed.
+    pub fn cut(&self, from: Peer, to: Peer) {
+        self.network.with_link(from, to, |link| link.cuts += 1);
+    }
+
+    /// Reverts one [`cut`](Self::cut).
+    pub fn heal(&self, from: Peer, to: Peer) {
+        self.network.with_link(from, to, |link| link.cuts = link.cuts.saturating_sub(1));
+    }
+
+    /// Sets the delay of the bytes that `from` sends to `to` from now on.
+    pub fn delay(&self, from: Peer, to: Peer, by: Duration) {
+        self.network.with_link(from, to, |link| link.delay = by);
+    }
+
+    /// Returns the last time that a client sent bytes to a server other than a sentinel.
+    pub fn last_sent(&self, client: usize) -> Option<Instant> {
+        let sent_to =
+            |node| self.network.with_link(Peer::Client(client), Peer::Node(node), |link| link.last_sent);
+        (0..self.config.kind.servers()).filter_map(sent_to).max()
+    }
+}

@@ -1,0 +1,141 @@
+//! The kinds of cluster and their settings.
+
+use std::time::Duration;
+
+use super::{clock, system};
+use crate::process::{Error, Result};
+
+/// A server program and topology.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Kind {
+    /// One Redis server.
+    Redis,
+    /// One Valkey server.
+    Valkey,
+    /// A Redis primary, two replicas and three sentinels.
+    Sentinel,
+    /// Five independent Redis servers.
+    Redlock,
+    /// Three etcd members.
+    Etcd,
+    /// One PostgreSQL server.
+    Postgres,
+    /// A PostgreSQL primary and an asynchronous standby.
+    PostgresStandby,
+}
+
+/// A fault that only some kinds of cluster support.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Fault {
+    /// A step of a server's wall clock.
+    ClockStep,
+    /// The promotion of a standby.
+    Promote,
+}
+
+impl Kind {
+    /// Every kind.
+    pub const ALL: [Self; 7] = [
+        Self::Redis,
+        Self::Valkey,
+        Self::Sentinel,
+        Self::Redlock,
+        Self::Etcd,
+        Self::Postgres,
+        Self::PostgresStandby,
+    ];
+
+    /// Returns the name used on the command line and in the adapter protocol.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Redis => "redis",
+            Self::Valkey => "valkey",
+            Self::Sentinel => "sentinel",
+            Self::Redlock => "redlock",
+            Self::Etcd => "etcd",
+            Self::Postgres => "postgres",
+            Self::PostgresStandby => "postgres-standby",
+        }
+    }
+
+    /// Returns the number of nodes that store locks. They have the lowest indices, starting with any primary.
+    pub fn servers(self) -> usize {
+        match self {
+            Self::Redis | Self::Valkey | Self::Postgres => 1,
+            Self::PostgresStandby => 2,
+            Self::Sentinel | Self::Etcd => 3,
+            Self::Redlock => 5,
+        }
+    }
+
+    /// Returns the number of nodes, including sentinels.
+    pub fn nodes(self) -> usize {
+        self.servers() + if self == Self::Sentinel { 3 } else { 0 }
+    }
+
+    /// Returns the installed product and its version, such as `Redis 7.0.15`.
+    pub fn version(self) -> Result<String> {
+        system::find(self)?.version()
+    }
+
+    /// Returns an error with the reason if the fault cannot be injected. Starts no server.
+    pub fn check(self, fault: Fault) -> Result<()> {
+        let reason = match (fault, self) {
+            (Fault::ClockStep, Self::Etcd) => {
+                "libfaketime cannot step etcd's clock, which Go reads without libc"
+            }
+            (Fault::ClockStep, _) if cfg!(target_os = "linux") => return clock::library().map(drop),
+            (Fault::ClockStep, _) => "clock steps need Linux",
+            (Fault::Promote, Self::PostgresStandby) => return Ok(()),
+            (Fault::Promote, _) => "only postgres-standby has a standby to promote",
+        };
+        Err(Error::Unsupported(reason.to_owned()))
+    }
+}
+
+/// The persistence of Redis and Valkey.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Persistence {
+    /// A restarted server is empty.
+    None,
+    /// An append-only file with `appendfsync everysec`.
+    EverySec,
+    /// An append-only file with `appendfsync always`.
+    Always,
+}
+
+/// The settings of a cluster.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Config {
+    /// The program and topology.
+    pub kind: Kind,
+    /// The number of clients, each of which gets its own proxies.
+    pub clients: usize,
+    /// The persistence of Redis and Valkey. Default: none.
+    pub persistence: Persistence,
+    /// Whether the servers run with libfaketime. Default: `false`.
+    pub clock_steps: bool,
+    /// Sentinel's `down-after-milliseconds`. Default: 1 s.
+    pub down_after: Duration,
+    /// PostgreSQL's `synchronous_commit`. Default: `true`.
+    pub synchronous_commit: bool,
+}
+
+impl Config {
+    /// Returns the default settings.
+    pub fn new(kind: Kind, clients: usize) -> Self {
+        let down_after = Duration::from_secs(1);
+        Self {
+            kind,
+            clients,
+            persistence: Persistence::None,
+            clock_steps: false,
+            down_after,
+            synchronous_commit: true,
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! PostgreSQL, with an optional streaming standby.
+
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
+
+use super::system::{System, banner, with_version};
+use super::{Cluster, Node};
+use crate::process::{Context, Result, entries, find, os, run, search_path};
+
+/// The file that exists until a standby is promoted.
+const STANDBY_SIGNAL: &str = "data/standby.signal";
+
+pub(super) struct Postgres {
+    server: PathBuf,
+    /// Keeps out other local users, since a superuser can run programs.
+    password: String,
+}
+
+impl Postgres {
+    pub(super) fn find() -> Result<Self> {
+        let mut debian: Vec<_> = entries(Path::new("/usr/lib/postgresql")).collect();
+        debian.sort_by_key(|path| {
+            Reverse(path.file_name().and_then(|name| name.to_str()?.parse::<u32>().ok()))
+        });
+        let mut directories = search_path();
+        directories.extend(debian.iter().map(|version| version.join("bin")));
+        let server =
+            find("postgres", &directories, "apt install postgresql   # or: brew install postgresql")?;
+        let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()));
+        Ok(Self {
+            server: server.canonicalize().context("locate PostgreSQL")?,
+            password: format!("{:016x}", random.context("generate a password")?),
+        })
+    }
+
+    /// Returns a command for one of PostgreSQL's programs, most of which refuse to run as root.
+    fn tool(&self, name: &str, node: &Node) -> Command {
+        let mut command = node.command(&self.server.with_file_name(name));
+        command.env("PGDATA", node.path("data")).env("HOME", node.path(""));
+        command.envs([("PGHOST", "127.0.0.1"), ("PGUSER", "postgres"), ("PGPASSWORD", &self.password)]);
+        os::drop_root(&mut command);
+        command
+    }
+
+    fn query(&self, node: &Node, sql: &str) -> Option<String> {
+        let mut psql = self.tool("psql", node);
+        psql.args(["-XAtw", "-p", &node.port().to_string(), "-c", sql]);
+        Some(run(psql).ok()?.trim().to_owned())
+    }
+
+    fn create_primary(&self, node: &Node) -> Result<String> {
+        let file = node.path("password");
+        fs::write(&file, &self.password).and_then(|()| os::disown(&file)).context("configure PostgreSQL")?;
+        let mut initdb = self.tool("initdb", node);
+        initdb.args(["--username=postgres", "--pwfile=password", "--auth=password"]);
+        initdb.args(["--encoding=UTF8", "--no-sync", "--wal-segsize=1"]);
+        run(initdb)
+    }
+
+    fn create_standby(&self, node: &Node, primary: &Node) -> Result<String> {
+        let mut backup = self.tool("pg_basebackup", node);
+        backup.args(["--pgdata=data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync"]);
+        backup.arg(format!(
+            "--dbname=port={} application_name={}",
+            primary.advertised_port,
+            self.handshake(node)
+        ));
+        run(backup)
+    }
+}
+
+impl System for Postgres {
+    fn version(&self) -> Result<String> {
+        Ok(with_version("PostgreSQL", &banner(&self.server)?))
+    }
+
+    fn url(&self, port: u16) -> String {
+        format!("postgresql://postgres:{}@127.0.0.1:{port}/postgres", self.password)
+    }
+
+    fn handshake(&self, node: &Node) -> String {
+        format!("postgres-{}", node.index + 1)
+    }
+
+    fn initialise(&self, cluster: &Cluster, node: &Node) -> Result<()> {
+        os::disown(&node.path("")).context("give PostgreSQL its directory")?;
+        match node.index {
+            0 => self.create_primary(node).map(drop),
+            _ => self.create_standby(node, &cluster.nodes[0]).map(drop),
+        }
+    }
+
+    fn command(&self, cluster: &Cluster, node: &Node) -> Command {
+        let mut command = self.tool("postgres", node);
+        command.args([
+            "--listen_addresses=127.0.0.1",
+            "--unix_socket_directories=",
+            "--logging_collector=off",
+        ]);
+        // With `mmap`, shared memory is in the data directory and is removed with it.
+        command.args(["--dynamic_shared_memory_type=mmap", "--shared_buffers=16MB"]);
+        command.arg(format!("--port={}", node.port()));
+        command.arg(format!("--synchronous_commit={}", cluster.config.synchronous_commit));
+        command
+    }
+
+    fn listening_message(&self, _: &Node) -> &'static str {
+        "database system is ready to accept"
+    }
+
+    /// Marks the server's System V segment for removal when the server exits. SIGKILL would otherwise leak it.
+    fn after_start(&self, node: &Node) {
+        let lock_file = fs::read_to_string(node.path("data/postmaster.pid")).unwrap_or_default();
+        if let Some(segment) = lock_file.lines().nth(6).and_then(|line| line.split_whitespace().nth(1)) {
+            let mut ipcrm = Command::new("ipcrm");
+            os::drop_root(ipcrm.args(["-m", segment]));
+            let _ = run(ipcrm);
+        }
+    }
+
+    fn has_joined(&self, _: &Cluster, node: &Node) -> bool {
+        node.index == 0
+            || self.query(node, "SELECT status FROM pg_stat_wal_receiver").as_deref() == Some("streaming")
+    }
+
+    fn leader(&self, cluster: &Cluster) -> Option<usize> {
+        cluster.nodes.iter().rposition(|node| !node.path(STANDBY_SIGNAL).exists())
+    }
+
+    fn time(&self, node: &Node) -> Option<f64> {
+        self.query(node, "SELECT extract(epoch FROM clock_timestamp())")?.parse().ok()
+    }
+}
+
+/// Promotes a standby and waits until it accepts writes.
+pub(super) fn promote(node: &Node) -> Result<()> {
+    let mut pg_ctl = Postgres::find()?.tool("pg_ctl", node);
+    pg_ctl.args(["promote", "--wait"]);
+    run(pg_ctl).map(drop)
+}

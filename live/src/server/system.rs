@@ -1,0 +1,74 @@
+//! The interface between a cluster and a server program.
+
+use std::path::Path;
+use std::process::Command;
+
+use super::etcd::Etcd;
+use super::postgres::Postgres;
+use super::redis::Redis;
+use super::{Cluster, Kind, Node};
+use crate::process::{Result, run};
+
+pub(super) trait System: Send + Sync {
+    fn version(&self) -> Result<String>;
+
+    /// Returns the URL for a client that connects to `port`.
+    fn url(&self, port: u16) -> String;
+
+    /// Returns text that only this node sends when it connects to another node.
+    fn handshake(&self, node: &Node) -> String;
+
+    /// Creates a node's files before its first start. The nodes with lower indices are running.
+    fn initialise(&self, _: &Cluster, _: &Node) -> Result<()> {
+        Ok(())
+    }
+
+    fn command(&self, cluster: &Cluster, node: &Node) -> Command;
+
+    /// Returns text that the node logs once it owns its ports. Nothing connects to them earlier.
+    fn listening_message(&self, node: &Node) -> &'static str;
+
+    fn after_start(&self, _: &Node) {}
+
+    /// Returns `true` once a node of a new cluster replicates and can take part in a failover.
+    fn has_joined(&self, cluster: &Cluster, node: &Node) -> bool;
+
+    fn leader(&self, cluster: &Cluster) -> Option<usize>;
+
+    /// Queries a node's wall clock, in seconds since the Unix epoch.
+    fn time(&self, _: &Node) -> Option<f64> {
+        None
+    }
+}
+
+/// Locates the programs that a kind of cluster needs.
+pub(super) fn find(kind: Kind) -> Result<Box<dyn System>> {
+    Ok(match kind {
+        Kind::Redis | Kind::Sentinel | Kind::Redlock => Box::new(Redis::find("redis")?),
+        Kind::Valkey => Box::new(Redis::find("valkey")?),
+        Kind::Etcd => Box::new(Etcd::find()?),
+        Kind::Postgres | Kind::PostgresStandby => Box::new(Postgres::find()?),
+    })
+}
+
+/// Returns the output of `--version`.
+pub(super) fn banner(program: &Path) -> Result<String> {
+    let mut command = isolated(program);
+    command.arg("--version");
+    run(command)
+}
+
+/// Returns `product`, followed by the first version number in `banner`.
+pub(super) fn with_version(product: &str, banner: &str) -> String {
+    let number = banner.split([' ', '=', '\n']).find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
+    format!("{product} {}", number.unwrap_or("(unknown version)"))
+}
+
+/// Returns a command without variables such as `PGHOST` and `ETCD_DISCOVERY`, which could name the user's own servers.
+pub(super) fn isolated(program: &Path) -> Command {
+    let kept = ["PATH", "HOME", "LD_LIBRARY_PATH", "ETCD_UNSUPPORTED_ARCH"];
+    let mut command = Command::new(program);
+    command.env_clear().env("LC_ALL", "C");
+    command.envs(kept.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+    command
+}

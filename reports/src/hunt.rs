@@ -6,17 +6,13 @@ use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
 use fencepost_scenarios::shard::Shard;
 
 use crate::fitness::{Label, Tone};
-use crate::numbers::grouped;
+use crate::numbers::{counted, grouped};
 
 pub(crate) fn title(report: &Report) -> String {
     let it = &report.settings;
     let shard =
         if report.shard == Shard::WHOLE { String::new() } else { format!(", shard {}", report.shard) };
     format!("Hunt: {}, fence {}, workload {}{shard}", it.lock, it.fence, it.workload)
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
 }
 
 pub(crate) fn verdict(report: &Report) -> Label {

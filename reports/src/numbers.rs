@@ -15,6 +15,11 @@ pub fn grouped(number: u64) -> String {
     text
 }
 
+/// Formats a count with a noun that has a regular plural: `1 run`, `1,200 runs`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
 /// Formats a count with the 95 % confidence interval of its rate: `281 (90–96 %)`, `0 (< 1.3 %)`.
 pub fn rate(hits: u64, trials: u64) -> String {
     format!("{} ({})", grouped(hits), interval(hits, trials))

@@ -352,7 +352,7 @@ fn ensure_finding(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
 fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
     let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
-    let mut text = title.replace(char::is_control, "\u{fffd}") + "\n";
+    let mut text = fencepost_scenarios::escape::name(&title) + "\n";
     for fault in schedule_in_words(faults) {
         let line = format!("fault: {fault}");
         text += &wrapped(&line, width, "", "  ");

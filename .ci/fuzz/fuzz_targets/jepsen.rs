@@ -2,11 +2,11 @@
 
 #![no_main]
 
-mod common;
+mod check_text;
 
 use fencepost_linear::formats::{Format, Reader};
 
 libfuzzer_sys::fuzz_target!(|text: &[u8]| {
-    common::check(if text.starts_with(b"{") { "; :process\n" } else { "INFO jepsen\n" }, text);
+    check_text::check(if text.starts_with(b"{") { "; :process\n" } else { "INFO jepsen\n" }, text);
     Reader::of(text, Format::Edn).for_each(drop);
 });

@@ -2,11 +2,11 @@
 
 #![no_main]
 
-mod common;
+mod check_text;
 
 use fencepost_linear::formats::{Format, Reader};
 
 libfuzzer_sys::fuzz_target!(|text: &[u8]| {
-    common::check("", text);
+    check_text::check("", text);
     Reader::of(text, Format::Jsonl).for_each(drop);
 });

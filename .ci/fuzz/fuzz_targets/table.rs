@@ -2,6 +2,6 @@
 
 #![no_main]
 
-mod common;
+mod check_text;
 
-libfuzzer_sys::fuzz_target!(|text: &[u8]| common::check("Title\n", text));
+libfuzzer_sys::fuzz_target!(|text: &[u8]| check_text::check("Title\n", text));

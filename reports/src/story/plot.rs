@@ -173,16 +173,20 @@ impl<'a> Plot<'a> {
         })
     }
 
+    fn entries_after(&self, entry: &Entry) -> impl Iterator<Item = &Entry> {
+        self.entries[self.entries.partition_point(|it| it.index <= entry.index)..].iter()
+    }
+
     /// Returns the time of the first successful acquire after `entry`.
     pub(super) fn next_acquire_ns(&self, entry: &Entry) -> Option<u64> {
-        let later = &self.entries[self.entries.partition_point(|it| it.index <= entry.index)..];
-        later.iter().find(|it| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire)).map(|it| it.time_ns)
+        self.entries_after(entry)
+            .find(|it| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire))
+            .map(|it| it.time_ns)
     }
 
     /// Returns `true` if `worker` releases or abandons `lock` later in the same instant as `entry`.
     pub(super) fn stops_holding_at(&self, entry: &Entry, worker: WorkerId, lock: LockId) -> bool {
-        let later = &self.entries[self.entries.partition_point(|it| it.index <= entry.index)..];
-        later.iter().take_while(|it| it.time_ns == entry.time_ns).any(|it| match &it.event {
+        self.entries_after(entry).take_while(|it| it.time_ns == entry.time_ns).any(|it| match &it.event {
             Event::Invoke(op) => (op.f, op.worker, op.lock) == (F::Release, worker, Some(lock)),
             Event::Cease(cease) => (cease.worker, cease.lock) == (worker, lock),
             _ => false,

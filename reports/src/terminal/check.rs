@@ -15,7 +15,7 @@ use fencepost_linear::operation::Operation;
 use fencepost_logs::Labels;
 use fencepost_scenarios::quantity::written_duration;
 
-use crate::numbers::{grouped, wrapped};
+use crate::numbers::{counted, grouped, wrapped};
 use crate::terminal::paint::Paint;
 pub use native::{Native, own};
 pub use recorded::recorded;
@@ -69,10 +69,6 @@ fn model(Judgement { model, ttl_ns, .. }: &Judgement) -> String {
 
 fn size(events: u64, operations: u64) -> String {
     format!("{}, {}", counted(events, "event"), counted(operations, "completed operation"))
-}
-
-fn counted(number: u64, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(number), if number == 1 { "" } else { "s" })
 }
 
 /// Restores the input's names in a message, and keeps each line number beside its word.

@@ -315,5 +315,5 @@ fn a_requirement_on_several_files_does_not_silently_check_each_alone() {
     }
     let gate = [dir.to_str().unwrap(), "--ttl=30s", "--require=double_holders=0"];
     let code = |flag| check(&[&gate[..], &[flag]].concat()).status.code();
-    assert_eq!(["--quiet", "--merge", "--no-merge"].map(code), [Some(2), Some(1), Some(0)]);
+    assert_eq!(["--quiet", "--merge", "--no-merge"].map(code), [Some(2), Some(1), Some(5)]);
 }

@@ -111,7 +111,8 @@ impl Job<'_> {
             document: document::of(name, &report, self.arguments.json.is_some()),
             part: self.arguments.report.is_some().then(|| Part::recorded(name, &report)),
         };
-        require::apply(&self.arguments.require, |count| report.count(count), checked, self.view)
+        let is_shared = report.holders.as_ref().is_some_and(|it| it.is_shared);
+        require::apply(&self.arguments.require, |count| report.count(count), is_shared, checked, self.view)
     }
 
     fn without_verdict(&self, name: &str, error: &anyhow::Error, screen: &Screen) -> Checked {

@@ -62,6 +62,8 @@ pub struct Holders {
     pub grants: u64,
     /// Number of locks granted.
     pub locks: usize,
+    /// Whether some lock was granted to several clients, or twice at once. Otherwise no double holder could occur.
+    pub is_shared: bool,
     /// Number of holds that were never released, and whose lock was granted to another client afterwards.
     pub silent: u64,
     /// Number of clients that may hold a lock at once.
@@ -79,10 +81,12 @@ pub(super) struct Tracker {
     processes: FxHashMap<Process, (Name, Name)>,
     ended: Vec<Hold>,
     grants: u64,
+    is_shared: bool,
 }
 
 #[derive(Default)]
 struct LockState {
+    first_client: Option<Name>,
     /// The unreleased holds of each client, oldest first.
     open: FxHashMap<Name, Vec<Hold>>,
     count: usize,
@@ -102,6 +106,7 @@ impl Tracker {
             processes: FxHashMap::default(),
             ended: Vec::new(),
             grants: 0,
+            is_shared: false,
         }
     }
 
@@ -148,6 +153,8 @@ impl Tracker {
     fn acquire(&mut self, hold: Hold, has_holds: bool) {
         self.grants += 1;
         let state = self.locks.entry(hold.lock.clone()).or_default();
+        self.is_shared =
+            self.is_shared || *state.first_client.get_or_insert_with(|| hold.client.clone()) != hold.client;
         state.count += 1;
         if state.count > self.rules.permits {
             state.crowded_at = Some(hold.from.index);
@@ -213,7 +220,8 @@ impl Tracker {
             first += lock.len();
         }
         holders.overlaps.sort_by_key(|it| holds[it.newer].from);
-        Holders { holds, ..holders }
+        let is_shared = self.is_shared || !holders.overlaps.is_empty();
+        Holders { holds, is_shared, ..holders }
     }
 }
 

@@ -1,10 +1,12 @@
 //! Checks histories in Fencepost's own format against the lock contract.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, Read};
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use anyhow::ensure;
+use fencepost_checker::history::{self, Entry, Event};
 use fencepost_checker::linearizability::lock_events;
 use fencepost_checker::{Analysis, jsonl};
 use fencepost_linear::event::{F, Kind, Value};
@@ -71,7 +73,19 @@ pub(super) fn check(name: &str, source: &Source<'_>, job: &Job<'_>) -> anyhow::R
             .filter(|_| has_page)
             .map(|(header, entries)| Part::own(name, header, entries, &analysis)),
     };
-    require::apply(&job.arguments.require, |name| count(&analysis, name), checked, job.view)
+    let is_shared = history.is_none_or(|(_, entries)| has_shared_lock(entries));
+    require::apply(&job.arguments.require, |name| count(&analysis, name), is_shared, checked, job.view)
+}
+
+/// Returns `true` if two workers acquired the same lock.
+fn has_shared_lock(entries: &[Entry]) -> bool {
+    let mut first_workers = BTreeMap::new();
+    entries.iter().any(|entry| match &entry.event {
+        Event::Ok(op) if op.f == history::F::Acquire => {
+            *first_workers.entry(op.lock).or_insert(op.worker) != op.worker
+        }
+        _ => false,
+    })
 }
 
 fn count(Analysis { counts, data_known, .. }: &Analysis, name: &str) -> Option<RangeInclusive<u64>> {

@@ -33,10 +33,12 @@ impl Requirement {
     }
 }
 
-/// Evaluates the requirements and adds their outcomes to every output.
+/// Evaluates the requirements and adds their outcomes to every output. Unless some lock `is_shared` between clients,
+/// the absence of double holders and stale writes shows nothing.
 pub(super) fn apply(
     requirements: &[Requirement],
     bounds: impl Fn(&str) -> Option<RangeInclusive<u64>>,
+    is_shared: bool,
     mut checked: Checked,
     view: View,
 ) -> anyhow::Result<Checked> {
@@ -45,15 +47,17 @@ pub(super) fn apply(
         let found = bounds(count)
             .with_context(|| format!("--require {text}: the history lacks the records to count {count}"))?;
         let may = |expected| found.clone().any(|it| comparison.holds(it) == expected);
+        let is_untested = !is_shared && *found.end() == 0 && !count.ends_with("_debits");
         let (outcome, word, exit) = match (may(true), may(false)) {
-            (_, false) => ("held", paint.good("ok"), Exit::AsExpected),
+            (_, false) if !is_untested => ("held", paint.good("ok"), Exit::AsExpected),
             (false, _) => ("failed", paint.harm("FAILED"), Exit::Safety),
             _ => ("unknown", paint.doubt("unknown"), Exit::Inconclusive),
         };
         let (low, high) = found.into_inner();
         let line = format!(
-            "--require {text}: found {}",
-            if low == high { low.to_string() } else { format!("{low} to {high}") }
+            "--require {text}: found {}{}",
+            if low == high { low.to_string() } else { format!("{low} to {high}") },
+            if is_untested { ", but no lock had two clients" } else { "" },
         );
         checked.exit = checked.exit.and(exit);
         checked.text += &format!("{word}  {line}\n");

@@ -109,6 +109,9 @@ impl Page<'_> {
             definite.into_iter().chain(possible).map(|it| overlap(holders, it)),
             holders.overlaps.len(),
         );
+        if !holders.is_shared {
+            self.line(2, "not tested: no lock was granted to two clients");
+        }
         if holders.silent > 0 {
             let holds = counted(holders.silent, "hold");
             self.line(2, &format!("not counted: {holds} taken over from a client that never released it and may have crashed"));

@@ -42,6 +42,11 @@ fn saved_findings_are_minimal_and_work_in_replay_and_suite() {
     assert_eq!(read("a.html").matches("Replay it in a terminal").count(), count);
     let suite = run(&dir, "suite found");
     assert_eq!(suite.code, 0, "{}", suite.stdout);
+    assert!(
+        suite.stdout.contains(&format!("Debits were lost or doubled in {count} of the passing")),
+        "{}",
+        suite.stdout
+    );
     let commands: Vec<&str> =
         ran.stdout.lines().filter_map(|line| Some(&line[line.find("replay found/")?..])).collect();
     assert_eq!(commands.len(), count);
@@ -89,6 +94,17 @@ fn a_job_can_outlast_an_outage_and_the_recovery_from_it() {
 }
 
 #[test]
+fn a_pause_exposes_a_deadline_on_the_wall_clock() {
+    let blames_the_clock = |lock| {
+        let document = json(&format!("--lock {lock} --faults pause,clock-step --seeds 400"), 1);
+        findings(&document)
+            .iter()
+            .any(|it| it["counterexample"]["faults"][0].to_string().contains("clock-step of the holder"))
+    };
+    assert!(blames_the_clock("redis-wall-clock") && !blames_the_clock("redis"));
+}
+
+#[test]
 fn the_resource_fails_only_if_allowed() {
     let flags = "--lock none --fence cas --faults kill --seeds 100 --allow backups";
     json(flags, 0);
@@ -132,11 +148,14 @@ fn shards_threads_and_resumption_give_the_same_bytes() {
     rejected(run(&dir, "merge 1.json whole.json"), "divide the work differently");
     rejected(hunt("--seeds 200 --fence cas --json whole.json --resume"), "`fence` is \"off\"");
     rejected(hunt("--seeds 200 --shard 2/3 --json 1.json --resume"), "holds shard 1/3");
+    rejected(hunt("--seeds 200 --shard 2/3 --json 1.json"), "give each shard its own file");
+    rejected(hunt("--faults cut --json whole.json --resume"), "only one has \"cut\" in `faults`");
+    rejected(hunt("--set lease=5s --json whole.json --resume"), "only one sets `lease`");
     rejected(hunt("--seeds 20 --json whole.json --resume"), "already covers 200");
     for (old, new, why) in [
         ("\"model_revision\": ", "\"model_revision\": 9", "`model_revision`"),
         ("\"max_faults\": 4", "\"max_faults\": 2", "`max_faults`"),
-        ("\"trials\": 200", "\"trials\": 300", "`budget`"),
+        ("\"trials\": 200", "\"trials\": 300", "--seeds 200 and the other --seeds 300"),
         ("\"complete\": true", "\"complete\": false", "shard 2/3 is unfinished"),
         ("\"shard\": \"2/3\"", "\"shard\": \"4/3\"", "edited.json"),
     ] {
@@ -177,6 +196,7 @@ fn bad_input_is_refused() {
         ("--set lease=1000h", "at most 24h"),
         ("--set tokens=on", "does not apply to redlock"),
         ("--shard 0/2", "K from 1 to N"),
+        ("--shard 1/2", "--json"),
         ("--seeds 5 --for 1s", "cannot be used with"),
         ("--resume --json -", "regular file"),
     ] {

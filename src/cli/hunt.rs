@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use fencepost_scenarios::hunt::{self, Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
@@ -61,7 +61,7 @@ pub(super) struct Arguments {
     #[arg(long = "for", value_name = "DURATION", conflicts_with = "seeds", value_parser = values::ttl)]
     for_ns: Option<i64>,
     /// Run only the Kth of N parts, counted from 1; `merge` joins their --json files
-    #[arg(long, value_name = "K/N")]
+    #[arg(long, value_name = "K/N", requires = "json")]
     shard: Option<Shard>,
     /// Continue from the --json file, if it exists
     #[arg(long, requires = "json")]
@@ -89,6 +89,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let path = outputs.checkpoint_file().context("--resume needs a regular file for --json")?;
         resumed(&hunt, path, budget, shard).with_context(|| path.display().to_string())?
     } else {
+        outputs.checkpoint_file().map_or(Ok(()), |path| ensure_own_file(path, shard))?;
         hunt.start(budget, shard)
     };
     if report.coverage.runs > 0 {
@@ -132,6 +133,15 @@ fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
     let hunt = Hunt::new(&scenario, &request)?;
     scenario::print_notes(&scenario.client_notes(&[hunt.row().lock]), screen);
     Ok(hunt)
+}
+
+/// Fails if the file holds the results of another shard, which writing to it would lose.
+fn ensure_own_file(path: &Path, shard: Shard) -> anyhow::Result<()> {
+    let stored = std::fs::read_to_string(path).ok().and_then(|text| Report::parse(&text).ok());
+    if let Some(other) = stored.map(|it| it.shard).filter(|it| *it != shard) {
+        bail!("--json {}: it holds shard {other}, not {shard}\ngive each shard its own file", path.display());
+    }
+    Ok(())
 }
 
 /// Continues a stored report. Without one the hunt starts, so that a scheduler can always pass `--resume`.

@@ -29,7 +29,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         let text = fs::read_to_string(path).with_context(|| name.clone())?;
         files.push((name, text));
     }
-    let merge = if files.iter().any(|(_, text)| is_suite(text)) { merge_suite } else { merge_hunt };
+    let merge = if files.first().is_some_and(|(_, text)| is_suite(text)) { merge_suite } else { merge_hunt };
     Ok(merge(&files, &arguments.outputs, screen)?.code())
 }
 

@@ -10,7 +10,7 @@ use clap::Args;
 use fencepost_reports::github::{annotations, summary};
 use fencepost_reports::junit::junit;
 use fencepost_reports::terminal::pace::Work;
-use fencepost_reports::terminal::suite::{line, totals};
+use fencepost_reports::terminal::suite::{allowed_losses, line, totals};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::builtin::LoadError;
 use fencepost_scenarios::runner::{Options, RunError};
@@ -85,7 +85,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let scope = arguments
             .shard
             .map(|shard| format!("Shard {shard} covers {} of {files} files.\n", report.outcomes.len()));
-        printed = screen.print(&(totals(&report) + &scope.unwrap_or_default()));
+        printed = screen.print(&(allowed_losses(&report) + &totals(&report) + &scope.unwrap_or_default()));
     }
     if let unfinished @ 1.. = report.count(Status::Unfinished) {
         let all = report.outcomes.len();

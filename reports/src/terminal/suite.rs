@@ -81,6 +81,15 @@ fn inconclusive(verdict: &Verdict) -> Vec<(String, Option<String>)> {
     all.into_iter().map(|message| (message, None)).collect()
 }
 
+/// Notes that passing does not mean safe, if a scenario passed with corrupted data.
+pub fn allowed_losses(report: &Report) -> String {
+    let passed = report.outcomes.iter().filter(|it| it.status() == Status::Passed).flat_map(|it| &it.verdict);
+    match passed.filter(|it| it.results.rows.iter().any(|row| row.first_harmed_seed().is_some())).count() {
+        0 => String::new(),
+        files => format!("\nDebits were lost or doubled in {files} of the passing files, which allow that."),
+    }
+}
+
 /// Renders the number of scenarios with each status.
 pub fn totals(report: &Report) -> String {
     let mut text =

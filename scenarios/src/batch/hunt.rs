@@ -138,7 +138,7 @@ impl Hunt {
         let model = FaultModel::new(request)?;
         let space = Space::new(scenario, row, request.property)?;
         let topology = Topology::probe(&space, &model);
-        let placements = Placements::new(&space, &topology);
+        let placements = Placements::new(&space, &topology, &model);
         let scripted = (0..space::SEEDS).filter(|_| scenario.has_faults()).map(|seed| {
             let allowed =
                 scenario.run_config(row, seed).faults.into_iter().filter(|it| model.allows(it, row));

@@ -14,7 +14,10 @@ use crate::batch::shard::{Shard, one_of_each};
 pub fn merge(mut reports: Vec<(String, Report)>) -> Result<Report, HuntError> {
     for pair in reports.windows(2) {
         let ((name, one), (other_name, other)) = (&pair[0], &pair[1]);
-        let budgets = || differ("budget", &json!(one.budget), &json!(other.budget));
+        let budgets = || {
+            let [own, others] = [one.budget, other.budget].map(flag);
+            (own != others).then(|| format!("one has {own} and the other {others}"))
+        };
         if let Some(difference) = one.difference(other).or_else(budgets) {
             return Err(HuntError::Invalid(format!(
                 "{name} and {other_name} come from different hunts: {difference}\n\
@@ -32,8 +35,27 @@ pub fn merge(mut reports: Vec<(String, Report)>) -> Result<Report, HuntError> {
     Ok(reports.reduce(Report::joined).expect("a complete set has a shard"))
 }
 
+fn flag(budget: Budget) -> String {
+    match budget {
+        Budget::Trials(trials) => format!("--seeds {trials}"),
+        Budget::Milliseconds(ms) => format!("--for {ms}ms"),
+    }
+}
+
+/// Describes the first difference between two values. Of a list or table, it names one item.
 fn differ(key: &str, one: &Value, other: &Value) -> Option<String> {
-    (one != other).then(|| format!("`{key}` is {one} in one and {other} in the other"))
+    match (one, other) {
+        _ if one == other => None,
+        (Value::Object(own), Value::Object(others)) => {
+            own.keys().chain(others.keys()).find_map(|key| differ(key, &one[key], &other[key]))
+        }
+        (Value::Array(own), Value::Array(others)) => {
+            let item = own.iter().chain(others).find(|it| !own.contains(it) || !others.contains(it));
+            Some(item.map_or(format!("their `{key}` differ"), |it| format!("only one has {it} in `{key}`")))
+        }
+        (Value::Null, value) | (value, Value::Null) => Some(format!("only one sets `{key}`, to {value}")),
+        _ => Some(format!("`{key}` is {one} in one and {other} in the other")),
+    }
 }
 
 impl Report {

@@ -79,6 +79,11 @@ impl FaultModel {
         })
     }
 
+    /// Returns `true` if a run may have this fault beside another.
+    pub fn can_add(&self, fault: &FaultKind) -> bool {
+        self.max_faults > 1 && self.has(kinds::of(fault))
+    }
+
     pub fn has(&self, kind: &FaultKindInfo) -> bool {
         self.kinds.iter().any(|it| it.name == kind.name)
     }

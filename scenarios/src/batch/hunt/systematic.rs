@@ -1,14 +1,16 @@
 //! The systematic pass: every single fault on every role at every trigger, on both sides of every threshold.
 
-use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 use fencepost_sim::{RngDomain, RngStream};
 
+use super::model::FaultModel;
 use super::space::Space;
 use super::topology::{Applicable, START_NS, Topology, Victim};
 use super::trial::{Knob, MS, Trial};
 use super::{Hunt, effect};
-use crate::definition::fault::kinds;
 use crate::syntax::quantity::Span;
+
+const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 
 /// One fault, as indices into a [`Topology`].
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +23,8 @@ struct Placement {
     size_ns: i64,
     /// Whether a job outlasts the fault, instead of having its usual duration.
     has_long_work: bool,
+    /// Whether the victim is also paused for `size_ns`.
+    is_paused: bool,
 }
 
 /// All placements, ordered so that any prefix samples every kind.
@@ -28,7 +32,7 @@ struct Placement {
 pub(super) struct Placements(Vec<Placement>);
 
 impl Placements {
-    pub fn new(space: &Space, topology: &Topology) -> Placements {
+    pub fn new(space: &Space, topology: &Topology, model: &FaultModel) -> Placements {
         let sizes = sizes(space);
         let mut random = RngStream::new(0, RngDomain::Faults, 0);
         let mut ranked = Vec::new();
@@ -41,7 +45,11 @@ impl Placements {
                 let is_moderate = |ns: i64| ns > sizes[0] && ns < sizes[sizes.len() - 1];
                 all.sort_by_key(|it| is_moderate(it.size_ns) || it.has_long_work && it.size_ns == sizes[0]);
                 let weight = effect::weight(applicable.kind);
-                ranked.extend(all.into_iter().enumerate().map(|(rank, it)| (rank * 64 / weight, it)));
+                let can_pause = is_client && model.can_add(&PAUSE);
+                let paused = if can_pause { with_pause(&all, applicable, &sizes) } else { Vec::new() };
+                for queue in [all, paused] {
+                    ranked.extend(queue.into_iter().enumerate().map(|(rank, it)| (rank * 64 / weight, it)));
+                }
             }
         }
         ranked.sort_by_key(|(rank, _)| *rank);
@@ -61,8 +69,10 @@ impl Placements {
         let form = Fault { what, target: victim.target.clone(), when, lasts_ns: None };
         let mut trial =
             Trial { faults: vec![effect::sized(&form, placement.size_ns)], ..space.baseline(index) };
-        let can_lose_power = model.max_faults > 1 && model.has(kinds::of::<i64>(&FaultKind::PowerOff));
-        if form.what == FaultKind::LyingFsync && can_lose_power {
+        if placement.is_paused {
+            trial.faults.push(effect::sized(&Fault { what: PAUSE, ..form.clone() }, placement.size_ns));
+        }
+        if form.what == FaultKind::LyingFsync && model.can_add(&FaultKind::PowerOff) {
             trial.faults = with_power_loss(&trial.faults[0], space.horizon_ns(&trial));
         }
         if placement.has_long_work {
@@ -85,6 +95,14 @@ fn with_power_loss(lie: &Fault, lasts_ns: i64) -> Vec<Fault> {
         *share = Share::All;
     }
     vec![early, Fault { what: FaultKind::PowerOff, ..lie.clone() }]
+}
+
+/// A clock that steps back misleads a client only if it hides elapsed time. Pairs each longest step with such a pause.
+fn with_pause(all: &[Placement], of: &Applicable, sizes: &[i64]) -> Vec<Placement> {
+    let steps_back =
+        |it: &&Placement| matches!(of.victims[it.victim].1[it.form], FaultKind::ClockStep { by_ns: ..0 });
+    let longest = all.iter().filter(|it| Some(&it.size_ns) == sizes.last() && !it.has_long_work);
+    longest.filter(steps_back).map(|it| Placement { is_paused: true, ..*it }).collect()
 }
 
 /// Returns a size just below and just above each threshold, and one beyond all of them.
@@ -119,6 +137,7 @@ fn of_kind(
                     trigger,
                     size_ns,
                     has_long_work,
+                    is_paused: false,
                 };
                 all.extend(sizes.iter().flat_map(|ns| [placement(*ns, false), placement(*ns, true)]));
             }

@@ -115,7 +115,8 @@ fn downtime_after_a_leader_crash() {
         ("etcd", 1.0..13.5),
         // Five ticks of 2 s.
         ("zookeeper", 10.0..18.0),
-        ("consul", 5.0..42.0),
+        // An election of 5 to 10 s. After a lost release: two leases, the lock-delay, and up to 5 s until the next try.
+        ("consul", 5.0..50.0),
     ] {
         let waited = died(lock);
         println!("{lock}: {waited:.2} s");

@@ -265,6 +265,12 @@ pub trait Lock: 'static {
         None
     }
 
+    /// Returns `true` if the holder continues the renewal schedule of the session in which it waited. Otherwise
+    /// the schedule starts at the grant.
+    fn continues_renewals(&self) -> bool {
+        false
+    }
+
     /// Returns the clock drift allowance that the library subtracts from the validity time it reports. `None`
     /// means that it reports no validity time, so the full lease applies.
     fn margin(&self, _lease: Duration) -> Option<Duration> {

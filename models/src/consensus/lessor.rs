@@ -166,6 +166,8 @@ impl<M: Leased> Lessor<M> {
     }
 
     async fn expire_leases(self: Rc<Self>) {
+        // All nodes start together. Without a random phase, this timer would stay in step with the clients' keepalives.
+        self.node.idle(self.node.draw_duration(Duration::ZERO..=self.config.look_every)).await;
         loop {
             self.node.idle(self.config.look_every).await;
             let now_ns = self.node.monotonic_ns();

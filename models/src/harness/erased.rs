@@ -57,6 +57,7 @@ trait DynLock {
     fn is_lost(&self) -> bool;
     fn lease(&self, requested: Duration) -> Duration;
     fn renew_deadline(&self) -> Option<Duration>;
+    fn continues_renewals(&self) -> bool;
     fn margin(&self, lease: Duration) -> Option<Duration>;
 }
 
@@ -103,6 +104,10 @@ impl<L: Lock> DynLock for L {
 
     fn renew_deadline(&self) -> Option<Duration> {
         Lock::renew_deadline(self)
+    }
+
+    fn continues_renewals(&self) -> bool {
+        Lock::continues_renewals(self)
     }
 
     fn margin(&self, lease: Duration) -> Option<Duration> {
@@ -157,6 +162,10 @@ impl Lock for AnyLock {
 
     fn renew_deadline(&self) -> Option<Duration> {
         self.0.renew_deadline()
+    }
+
+    fn continues_renewals(&self) -> bool {
+        self.0.continues_renewals()
     }
 
     fn margin(&self, lease: Duration) -> Option<Duration> {

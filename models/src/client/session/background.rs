@@ -13,8 +13,10 @@ use crate::client::lock::{ClientMisuse, Lock, Renewed};
 impl<L: Lock> Held<L> {
     /// Renews the lease periodically until the worker is done with the lock or loses it.
     pub(super) async fn watchdog(self: Rc<Self>, every: Duration) {
-        loop {
-            self.session.node.sleep(every).await;
+        let age = Duration::from_nanos(self.session.node.monotonic_ns().saturating_sub(self.grant.sent_ns));
+        let first = if self.session.lock.continues_renewals() { every.saturating_sub(age) } else { every };
+        for delay in std::iter::once(first).chain(std::iter::repeat(every)) {
+            self.session.node.sleep(delay).await;
             let should_continue = !self.ended.get()
                 && match self.session.renew_deadline {
                     Some(deadline) => self.renew_within(deadline, every).await,

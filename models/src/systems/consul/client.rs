@@ -218,6 +218,10 @@ impl Lock for ConsulLock {
         self.session.abandon();
     }
 
+    fn continues_renewals(&self) -> bool {
+        true
+    }
+
     /// The session's TTL starts before the grant.
     fn margin(&self, _: Duration) -> Option<Duration> {
         Some(Duration::ZERO)

@@ -1,4 +1,4 @@
-//! `scenario --vary`: one parameter over several values.
+//! `scenario --vary`: one or two parameters over several values.
 
 use crate::support::{fencepost, refused};
 
@@ -121,6 +121,9 @@ fn invalid_sweeps_are_rejected() {
         (&["--vary", "lease=0s..5s/1s"], "at least 1ms"),
         (&["--vary", "lease=1s,2s", "--set", "lease=3s"], "leave one of them out"),
         (&["--vary", "lease=1s,2s", "--json", "-"], "cannot be used with"),
+        (&["--vary", "lease=1s,2s", "--vary", "lease=3s,4s"], "leave one of them out"),
+        (&["--vary", "lease=1s..40s/1s", "--vary", "pause=1s..40s/1s"], "1600 combinations"),
+        (&["--vary", "lease=1s,2s", "--vary", "pause=1s,2s", "--vary", "jobs=1,2"], "at most two"),
         (&["--csv", "-"], "--vary"),
     ] {
         refused(&[&["scenario", "gc-pause"], arguments].concat(), &[expected]);
@@ -138,4 +141,72 @@ fn the_heading_omits_a_title_that_quotes_the_varied_parameter() {
     let sweep = |flag| fencepost(&["scenario", file.to_str().unwrap(), "--vary", flag]).stdout;
     assert!(sweep("lease=5s,6s").starts_with("t, over lease\n"));
     assert!(sweep("jobs=1,2").starts_with("t: Lease 10 s, over jobs\n"));
+}
+
+/// On real etcd, overlaps begin between these two pauses. The library renews this lease once a second.
+#[test]
+fn the_expiry_timer_of_etcd_is_not_in_step_with_the_keepalives() {
+    let row = "--lock etcd-unchecked --fence off --workload ledger --seeds 150 --csv -";
+    let flags = "--set lease=2s --set jobs=2 --set work=100ms..400ms --vary pause=950ms,1400ms";
+    let csv = diagram(&format!("{row} {flags}")).stdout;
+    assert_eq!(column(&csv, "exclusion"), ["pass", "fail"]);
+}
+
+fn diagram(flags: &str) -> crate::support::Ran {
+    fencepost(&format!("scenario gc-pause {flags}").split(' ').collect::<Vec<_>>())
+}
+
+/// The lock passes on at a fixed time after the last renewal, and the pause begins at most one renewal interval after
+/// it. Shorter pauses never cause a double holder. Longer ones always do, once a waiter has noticed.
+#[test]
+fn the_boundary_lies_where_theory_puts_it() {
+    // Leases until expiry, seconds of lock-delay, renewals per lease, and seconds until a waiter notices: Redis clients
+    // poll, etcd expires and renews leases on 500 ms timers, and Consul's client retries every 5 s during a lock-delay.
+    for (lock, expiry, delay, renewals, notice, pauses) in [
+        ("redis", 1.0, 0.0, 3.0, 0.5, "7500ms,12500ms,15500ms,24500ms"),
+        ("etcd", 1.0, 0.0, 3.0, 1.0, "7000ms,13000ms,15000ms,25000ms"),
+        ("consul", 2.0, 15.0, 2.0, 5.5, "32500ms,44500ms,50500ms,68500ms"),
+    ] {
+        let flags = format!(
+            "--lock {lock} --vary pause={pauses} --vary lease=12s,24s --set work=1s..12s --set jobs=2 --seeds 12"
+        );
+        let csv = diagram(&format!("{flags} --csv -")).stdout;
+        let numbers = |name| {
+            column(&csv, name).into_iter().map(|it| it.trim_end_matches(['m', 's']).parse::<f64>().unwrap())
+        };
+        assert_eq!(numbers("pause").count(), 8);
+        for ((pause_ms, lease), found) in
+            numbers("pause").zip(numbers("lease")).zip(numbers("double_holders_seeds"))
+        {
+            let (pause, free_after) = (pause_ms / 1_000.0, lease * expiry + delay);
+            let expected = match pause {
+                _ if pause < free_after - lease / renewals => 0.0,
+                _ if pause >= free_after + notice => 12.0,
+                _ => panic!("theory does not decide {lock} with pause {pause} and lease {lease}"),
+            };
+            assert_eq!(found, expected, "{lock} with pause {pause} and lease {lease}");
+        }
+    }
+}
+
+#[test]
+fn a_phase_diagram_separates_lost_data_from_double_holders() {
+    let ran = diagram(
+        "--lock redis --fence off --fence cas --vary pause=2s..24s/2s --vary lease=5s,10s,20s --seeds 5",
+    );
+    assert_eq!(ran.code, 0);
+    let command = ran.stdout.lines().find_map(|line| Some(&line[line.find("replay ")?..])).unwrap();
+    assert!(fencepost(&command.split(' ').collect::<Vec<_>>()).stdout.contains("lost"), "{command}");
+    insta::assert_snapshot!(ran.stdout);
+}
+
+#[test]
+fn a_phase_diagram_does_not_pass_untested_cells_or_rows() {
+    let ran = diagram("--lock redis --vary pause=1s,2s --vary limit=100ms,10min");
+    assert_eq!(ran.code, 5);
+    assert!(ran.stdout.contains("INCONCLUSIVE, first with pause=1s, limit=100ms"), "{}", ran.stdout);
+    // Only the second workload has double debits.
+    let ran =
+        diagram("--lock redis --vary pause=20s,30s --vary lease=5s,6s --seeds 20 --require double_debits=0");
+    assert!(ran.code == 1 && ran.stdout.contains("not met in 1 more cell"), "{}", ran.stdout);
 }

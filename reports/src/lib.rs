@@ -20,6 +20,7 @@ pub mod lesson;
 pub mod numbers;
 pub mod page;
 pub mod perfetto;
+mod phase;
 mod scene;
 pub mod story;
 pub mod terminal;

@@ -8,5 +8,6 @@ pub(crate) mod narrow;
 pub(crate) mod overrides;
 mod read;
 pub mod settings;
+pub mod sweep;
 pub mod vary;
 pub mod written;

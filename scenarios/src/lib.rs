@@ -56,7 +56,7 @@ mod syntax;
 pub use batch::{hunt, matrix, shard, suite};
 pub use definition::{client, expectation, keys, measurement, parameters, selection};
 pub use execution::{judge, obstacle, runner, second, trial};
-pub use file::{builtin, folder, settings, vary};
+pub use file::{builtin, folder, settings, sweep, vary};
 pub use output::{command_line, json, saved, whole_file};
 pub use syntax::{bound, escape, nearest, quantity};
 

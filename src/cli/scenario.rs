@@ -20,7 +20,6 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
 use fencepost_scenarios::second::{self, EngineComparison};
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::vary::Vary;
 use fencepost_scenarios::{Exit, Results, Scenario, client, command_line, json, whole_file};
 use fencepost_sim::EngineKind;
 
@@ -49,9 +48,9 @@ pub(super) struct Arguments {
     /// Also print the scenario's description, every row with its confidence intervals, and its variants
     #[arg(long, short, conflicts_with_all = ["quiet", "vary", "print", "print_config"])]
     verbose: bool,
-    /// Sweep one parameter: lease=5s..40s/5s, or lease=5s,10s,30s
+    /// Sweep a parameter: lease=5s..40s/5s, or lease=5s,10s,30s. A second --vary gives a phase diagram
     #[arg(long, value_name = "KEY=FROM..TO/STEP", conflicts_with_all = ["json", "save", "print"])]
-    vary: Option<String>,
+    vary: Vec<String>,
     /// With --vary: write all counts as CSV; `-` writes them to stdout instead of the tables
     #[arg(long, value_name = "FILE", requires = "vary")]
     csv: Option<PathBuf>,
@@ -100,19 +99,22 @@ struct RowArguments {
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let scenario = load(&arguments.scenario, &arguments.rows.set, screen)?;
     if arguments.print || arguments.print_config {
+        if arguments.report.is_some() {
+            screen.note("--report was not written, because nothing is run");
+        }
         screen.print(&dry_run(&scenario, arguments, screen)?)?;
         return Ok(0);
     }
     let required = arguments.require.iter().map(|text| Requirement::parse(text));
     let required = required.collect::<Result<Vec<_>, _>>()?;
+    if !arguments.vary.is_empty() {
+        let (flags, csv) = (&arguments.vary, arguments.csv.as_deref());
+        let request = vary::Request { flags, rows: wanted(arguments), required: &required, csv };
+        return vary::run(&scenario, &request, threads, screen);
+    }
     let selection = Selection::of(&scenario, &wanted(arguments))?;
     let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
     scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
-    if let Some(flag) = &arguments.vary {
-        check_sweep(&scenario, &selection, flag, screen)?;
-        let request = vary::Request { flag, required: &required, csv: arguments.csv.as_deref() };
-        return vary::run(&scenario, &selection, &request, threads, screen);
-    }
     arguments.save.as_deref().map(create_save_dir).transpose()?;
     let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
 
@@ -190,35 +192,6 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 /// Validates the argument of `--library`, which then serves as a lock name.
 pub(super) fn library(name: &str) -> Result<String, String> {
     client::library_named(name).map(|library| library.lock.name.to_owned())
-}
-
-/// Checks that the selected rows exist at every value of a sweep, and notes how their clients behave.
-fn check_sweep(
-    scenario: &Scenario,
-    selection: &Selection,
-    flag: &str,
-    screen: &Screen,
-) -> anyhow::Result<()> {
-    let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
-    let mut notes = scenario.library_notes(&locks);
-    for note in &mut notes {
-        note.insert_str(0, "Apart from the sweep, ");
-    }
-    for point in Vary::parse(scenario, flag)?.scenarios(scenario)? {
-        if selection.rows.iter().any(|(row, _)| !point.supports(row.lock, row.fence)) {
-            bail!(
-                "--vary {flag}: some of the fences need tokens\nselect others, as with `--fence off --fence cas`"
-            );
-        }
-        point.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
-        for note in point.setting_notes(&locks) {
-            if !notes.contains(&note) {
-                notes.push(note);
-            }
-        }
-    }
-    print_notes(&notes, screen);
-    Ok(())
 }
 
 /// Prints each note as a paragraph on stderr.

@@ -1,4 +1,4 @@
-//! `fencepost scenario --vary`: sweeps one parameter.
+//! `fencepost scenario --vary`: sweeps one or two parameters.
 
 use std::path::Path;
 
@@ -6,86 +6,123 @@ use anyhow::{Context, bail};
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::summary::View;
-use fencepost_reports::terminal::vary::{self as report, Point};
+use fencepost_reports::terminal::vary as report;
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::vary::Vary;
-use fencepost_scenarios::{Exit, Results, Scenario, parameters};
+use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::sweep::Sweep;
+use fencepost_scenarios::{Exit, Results, Row, Scenario};
 
 use super::interrupt;
 use super::output::{self, Output};
+use super::scenario::print_notes;
 use super::screen::Screen;
+
+/// The default limit on the seeds of one cell of a phase diagram.
+const CELL_SEEDS: u64 = 20;
 
 /// The flags that control a sweep.
 #[derive(Debug)]
 pub(super) struct Request<'a> {
-    pub(super) flag: &'a str,
+    pub(super) flags: &'a [String],
+    pub(super) rows: RowFilter,
     pub(super) required: &'a [Requirement],
     pub(super) csv: Option<&'a Path>,
 }
 
 pub(super) fn run(
     scenario: &Scenario,
-    selection: &Selection,
     request: &Request<'_>,
     threads: usize,
     screen: &mut Screen,
 ) -> anyhow::Result<u8> {
-    let vary = Vary::parse(scenario, request.flag)?;
-    let is_set = |it: &parameters::Parameter| it.origin == parameters::Origin::Override;
-    if scenario.parameters.get(&vary.key).is_some_and(is_set) {
-        bail!("--vary {} and --set both give `{}` a value: leave one of them out", request.flag, vary.key);
-    }
-    let scenarios = vary.scenarios(scenario)?;
+    let selection = Selection::of(scenario, &request.rows)?;
+    let (sweep, selection) = match request.flags {
+        [only] => (Sweep::parse(scenario, only, None)?, selection),
+        [first, second] => (Sweep::parse(scenario, first, Some(second))?, narrowed(selection, request)),
+        _ => bail!("--vary takes at most two parameters: give the others one value with --set"),
+    };
+    print_notes(&client_notes(scenario, &sweep, &selection)?, screen);
     let to_csv = request.csv.map(|path| Output::of("--csv", path)).transpose()?;
 
-    let results = run_all(&scenarios, selection, threads, screen)?;
-    let points: Vec<Point<'_>> =
-        vary.values.iter().zip(&results).map(|(value, results)| Point { value, results }).collect();
+    let results = run_all(&sweep, &selection, threads, screen)?;
+    let failures: Vec<_> = results.iter().map(|it| judge::requirements(request.required, it)).collect();
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, took: None, program: &program };
-    let mut exit = Exit::AsExpected;
-    let mut text = report::table(scenario, &vary, &points, view);
-    for (point, one) in points.iter().zip(&scenarios) {
-        let failures = judge::requirements(request.required, point.results);
-        exit = exit.and(judge::exit(point.results, &failures));
-        text += &report::alarms(one, &vary, point, &failures, view);
+    let mut written = Vec::new();
+    if !to_csv.iter().any(Output::is_instead_of_text) {
+        written.push(screen.print(&report::text(scenario, &sweep, &results, &failures, view)));
     }
-    let is_text = !to_csv.as_ref().is_some_and(Output::is_instead_of_text);
-    let printed = if is_text { screen.print(&text) } else { Ok(()) };
-    let csv_written = match &to_csv {
-        Some(output) => {
-            let csv = report::csv(&vary, &points).context("--csv")?;
-            output.write(&csv, screen)
-        }
-        None => Ok(()),
-    };
-    exit = exit.and(output::reported([printed, csv_written], screen));
-    if results.len() < scenarios.len() {
-        let (done, all) = (grouped(results.len() as u64), grouped(scenarios.len() as u64));
+    written.extend(to_csv.map(|it| it.write(&report::sweep_csv(&sweep, &results).context("--csv")?, screen)));
+    let exits = results.iter().zip(&failures).map(|(results, failures)| judge::exit(results, failures));
+    let mut exit = exits.fold(output::reported(written, screen), Exit::and);
+    if results.len() < sweep.points.len() {
+        let (done, all) = (grouped(results.len() as u64), grouped(sweep.points.len() as u64));
         screen.note(&format!("interrupted: showing {done} of {all} values"));
         exit = exit.and(Exit::Interrupted);
     }
     Ok(exit.code())
 }
 
-/// Runs the scenario for each value in turn, until interrupted.
+/// Keeps a phase diagram short: where no flag selects them, each lock gets its first fence and workload, and few seeds.
+/// Requirements apply to all rows and seeds, as they do without a sweep.
+fn narrowed(mut selection: Selection, request: &Request<'_>) -> Selection {
+    if !request.required.is_empty() {
+        return selection;
+    }
+    let RowFilter { fences, workloads, seeds, .. } = &request.rows;
+    let is_like = |one: &Row, other: &Row| {
+        one.lock == other.lock
+            && (fences.is_empty() || one.fence == other.fence)
+            && (workloads.is_empty() || one.workload == other.workload)
+    };
+    for (row, count) in std::mem::take(&mut selection.rows) {
+        if !selection.rows.iter().any(|(kept, _)| is_like(kept, &row)) {
+            selection.rows.push((row, count));
+        }
+    }
+    selection.at_most(seeds.unwrap_or(CELL_SEEDS))
+}
+
+/// Describes how the clients behave. Fails unless the selected rows exist at every point.
+fn client_notes(scenario: &Scenario, sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<String>> {
+    let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
+    let libraries = scenario.library_notes(&locks);
+    let mut notes: Vec<String> =
+        libraries.iter().map(|note| format!("Apart from the sweep, {note}")).collect();
+    for point in &sweep.points {
+        if selection.rows.iter().any(|(row, _)| !point.scenario.supports(row.lock, row.fence)) {
+            bail!(
+                "--vary {}: some of the fences need tokens\nselect others, as with `--fence off --fence cas`",
+                sweep.label(point)
+            );
+        }
+        point.scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
+        for note in point.scenario.setting_notes(&locks) {
+            if !notes.contains(&note) {
+                notes.push(note);
+            }
+        }
+    }
+    Ok(notes)
+}
+
+/// Runs the scenario at each point in turn, until interrupted.
 fn run_all(
-    scenarios: &[Scenario],
+    sweep: &Sweep,
     selection: &Selection,
     threads: usize,
     screen: &Screen,
 ) -> anyhow::Result<Vec<Results>> {
     interrupt::listen()?;
-    let name = scenarios.first().map(|scenario| scenario.name.clone()).unwrap_or_default();
-    let runs = selection.runs() * scenarios.len() as u64;
+    let name = sweep.points[0].scenario.name.clone();
+    let runs = selection.runs() * sweep.points.len() as u64;
     let progress = screen.progress(Work { name, runs, smaller: Vec::new() });
     let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
     let mut results = Vec::new();
-    for scenario in scenarios {
-        let found = run_scenario(scenario, selection, &options, &|| progress.tick())?;
-        // The rates of a partially run value are not comparable.
+    for point in &sweep.points {
+        let found = run_scenario(&point.scenario, selection, &options, &|| progress.tick())?;
+        // The rates of a partially run point are not comparable.
         if found.interrupted {
             break;
         }

@@ -1,16 +1,19 @@
-//! The output of `fencepost scenario --vary`: a curve per row, or a table per lock if there are many rows.
+//! The output of `fencepost scenario --vary`: a curve per row, a table per lock, or phase diagrams.
 
 mod answers;
+mod diagram;
+mod records;
 
 use std::fmt::Write;
 
 use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::judge::Failure;
+use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::vary::Vary;
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, command_line, fence_name};
 
 use crate::conclusion::availability;
-use crate::numbers::{grouped, rate, wrapped};
+use crate::numbers::{counted, grouped, rate, wrapped};
 use crate::terminal::paint::Paint;
 use crate::terminal::rows;
 use crate::terminal::summary::{self, View};
@@ -29,6 +32,34 @@ const ROWS_MAX: usize = 8;
 
 /// Maximum bar width, in columns.
 const BAR_MAX: usize = 30;
+
+/// Maximum number of points of a phase diagram whose failed requirements are listed.
+const ALARMS_MAX: usize = 3;
+
+/// Renders a sweep of `scenario` from the results and the failed requirements of each finished point.
+pub fn text(
+    scenario: &Scenario,
+    sweep: &Sweep,
+    results: &[Results],
+    failures: &[Vec<Failure>],
+    view: View<'_>,
+) -> String {
+    let (mut text, listed) = match &sweep.axes[..] {
+        [vary] => {
+            let points = vary.values.iter().zip(results).map(|(value, results)| Point { value, results });
+            (table(scenario, vary, &points.collect::<Vec<_>>(), view), usize::MAX)
+        }
+        _ => (diagram::diagrams(sweep, results, view), ALARMS_MAX),
+    };
+    let mut failed = sweep.points.iter().zip(failures).filter(|(_, failures)| !failures.is_empty());
+    for (point, failures) in failed.by_ref().take(listed) {
+        text += &alarms_at(&point.scenario, &sweep.label(point), failures, view);
+    }
+    match failed.count() as u64 {
+        0 => text,
+        more => text + &format!("\nThe requirements were not met in {}.\n", counted(more, "more cell")),
+    }
+}
 
 /// Renders a block per row, or per lock if there are many rows, with a line for each value.
 pub fn table(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>) -> String {
@@ -119,63 +150,15 @@ fn bar(row: &RowResult, count: Count, width: usize) -> String {
 /// # Errors
 /// Fails if serialization does.
 pub fn csv(vary: &Vary, points: &[Point<'_>]) -> Result<String, csv::Error> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record(columns(vary))?;
-    for Point { value, results } in points {
-        for row in &results.rows {
-            writer.write_record(fields(value, row))?;
-        }
-    }
-    let bytes = writer.into_inner().map_err(|error| error.into_error())?;
-    Ok(String::from_utf8(bytes).expect("all fields are text"))
+    records::csv(std::slice::from_ref(vary), points.iter().map(|it| (vec![it.value.to_owned()], it.results)))
 }
 
-fn columns(vary: &Vary) -> Vec<String> {
-    let mut header: Vec<String> = [
-        vary.key.as_str(),
-        "lock",
-        "fence",
-        "workload",
-        "seeds",
-        "exclusion",
-        "data",
-        "liveness",
-        "fault_struck",
-    ]
-    .map(str::to_owned)
-    .to_vec();
-    for count in Count::ALL {
-        let name = count.name();
-        header.extend([
-            name.to_owned(),
-            format!("{name}_seeds"),
-            format!("{name}_low"),
-            format!("{name}_high"),
-        ]);
-    }
-    header
-}
-
-/// Returns the CSV record for one row and value.
-fn fields(value: &str, row: &RowResult) -> Vec<String> {
-    let fired = row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
-    let mut fields = vec![
-        value.to_owned(),
-        row.row.lock.name.to_owned(),
-        fence_name(row.row.fence).to_owned(),
-        row.row.workload.name.to_owned(),
-        row.seeds.to_string(),
-        row.exclusion().name().to_owned(),
-        row.data().name().to_owned(),
-        row.liveness().name().to_owned(),
-        fired.map(|runs| runs.to_string()).unwrap_or_default(),
-    ];
-    for count in Count::ALL {
-        let (tally, [low, high]) = (row.tally(*count), row.interval(*count).into());
-        let (low, high): (f64, f64) = (low, high);
-        fields.extend([tally.total.to_string(), tally.seeds.to_string(), low.to_string(), high.to_string()]);
-    }
-    fields
+/// Renders a sweep like [`csv()`], with a leading column for each parameter.
+///
+/// # Errors
+/// Fails if serialization does.
+pub fn sweep_csv(sweep: &Sweep, results: &[Results]) -> Result<String, csv::Error> {
+    records::csv(&sweep.axes, sweep.points.iter().map(|it| it.values.clone()).zip(results))
 }
 
 /// Renders the requirements that failed for one value, with replay commands.
@@ -186,14 +169,16 @@ pub fn alarms(
     failures: &[Failure],
     view: View<'_>,
 ) -> String {
+    alarms_at(scenario, &format!("{}={}", vary.key, point.value), failures, view)
+}
+
+fn alarms_at(scenario: &Scenario, values: &str, failures: &[Failure], view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let mut text = String::new();
     for failure in failures {
         let what = if failure.is_broken { "NOT AS REQUIRED" } else { summary::undecided(failure) };
         let line = format!(
-            "{what} with {}={}: {}: {} {}, found {}",
-            vary.key,
-            point.value,
+            "{what} with {values}: {}: {} {}, found {}",
             failure.row_name(),
             failure.key,
             failure.expected,

@@ -81,15 +81,15 @@ impl Vary {
     /// # Errors
     /// [`VaryError::Unfit`] if a value makes the scenario invalid.
     pub fn scenarios(&self, scenario: &Scenario) -> Result<Vec<Scenario>, VaryError> {
-        let with = |value: &String| {
-            let mut scenario = scenario.clone();
-            let flag = format!("{}={value}", self.key);
-            match scenario.set(&flag) {
-                Ok(()) => Ok(scenario),
-                Err(error) => Err(VaryError::Unfit { flag, error: Box::new(error) }),
-            }
-        };
-        self.values.iter().map(with).collect()
+        self.values.iter().map(|value| self.applied(scenario, value)).collect()
+    }
+
+    pub(super) fn applied(&self, scenario: &Scenario, value: &str) -> Result<Scenario, VaryError> {
+        let (mut scenario, flag) = (scenario.clone(), format!("{}={value}", self.key));
+        match scenario.set(&flag) {
+            Ok(()) => Ok(scenario),
+            Err(error) => Err(VaryError::Unfit { flag, error: Box::new(error) }),
+        }
     }
 }
 

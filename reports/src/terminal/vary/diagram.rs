@@ -1,0 +1,55 @@
+//! The phase diagrams of a sweep over two parameters.
+
+use fencepost_scenarios::Results;
+use fencepost_scenarios::sweep::Sweep;
+
+use crate::numbers::wrapped;
+use crate::phase::{self, CAVEAT, Cell, Diagram, Phase};
+use crate::terminal::columns::in_columns;
+use crate::terminal::paint::Paint;
+use crate::terminal::summary::View;
+
+/// The width of a symbol and a percentage.
+const CELL_WIDTH: usize = 4;
+const GAP: u16 = 2;
+
+pub(super) fn diagrams(sweep: &Sweep, results: &[Results], view: View<'_>) -> String {
+    let (paint, diagrams) = (Paint::new(view.colour), Diagram::all(sweep, results));
+    let wrap = |text: &str| wrapped(text, view.width, "", "");
+    let mut text = paint.strong(&wrapped(&phase::heading(sweep), view.width, "", "  ")) + "\n";
+    for diagram in &diagrams {
+        text += &format!("\n{}\n{}", paint.strong(&diagram.title), grid(diagram, view.width, paint));
+        text.extend(diagram.warning().map(|it| paint.doubt(&wrap(&it)) + "\n"));
+        text.extend(diagram.replay(view.program).map(|it| format!("  {it}\n")));
+    }
+    let key = |phase: Phase| format!("{} {}", phase.symbol(), phase.name()).replace(' ', "\u{a0}");
+    let legend: Vec<String> = phase::legend(&diagrams).into_iter().map(key).collect();
+    text + &format!("\n{}\n{}\n", wrap(&legend.join("   ")), paint.faint(&wrap(CAVEAT)))
+}
+
+/// Lays out the cells, in several tables if they exceed the width.
+fn grid(diagram: &Diagram<'_>, width: usize, paint: Paint) -> String {
+    let (corner, values) = (diagram.corner(), &diagram.sweep.axes[0].values);
+    let label_width = diagram.lines().map(|(label, _)| label.len()).fold(corner.len(), usize::max);
+    let cell_width = values.iter().map(String::len).fold(CELL_WIDTH, usize::max);
+    let columns = (width.saturating_sub(label_width) / (cell_width + usize::from(GAP))).max(1);
+    let table = |(index, values): (usize, &[String])| {
+        let titles = values.iter().map(|it| format!("{it:cell_width$}"));
+        let header: Vec<String> = [corner.clone()].into_iter().chain(titles).collect();
+        let lines = diagram.lines().map(|(label, cells)| {
+            let cells = cells.iter().skip(index * columns).take(columns).map(|it| cell(it, paint));
+            [label.to_owned()].into_iter().chain(cells).collect::<Vec<_>>()
+        });
+        in_columns(&header, lines, GAP, paint).concat()
+    };
+    values.chunks(columns).enumerate().map(table).collect::<Vec<_>>().join("\n")
+}
+
+fn cell(cell: &Cell<'_>, paint: Paint) -> String {
+    let text = cell.phase.symbol().to_owned() + &cell.percent().map(|it| it.to_string()).unwrap_or_default();
+    match cell.phase {
+        Phase::DataLoss => paint.harm(&text),
+        Phase::DoubleHolder | Phase::Stuck | Phase::Inconclusive => paint.doubt(&text),
+        Phase::NoAnomaly => text,
+    }
+}

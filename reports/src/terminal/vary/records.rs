@@ -1,0 +1,63 @@
+//! The CSV form of a sweep.
+
+use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::{Results, RowResult, fence_name};
+
+/// Writes a record for each row of each point. A point has one value per axis.
+pub(super) fn csv<'a>(
+    axes: &[Vary],
+    points: impl Iterator<Item = (Vec<String>, &'a Results)>,
+) -> Result<String, csv::Error> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record(axes.iter().map(|it| &it.key).chain(&columns()))?;
+    for (values, results) in points {
+        for row in &results.rows {
+            writer.write_record(values.iter().chain(&fields(row)))?;
+        }
+    }
+    let bytes = writer.into_inner().map_err(|error| error.into_error())?;
+    Ok(String::from_utf8(bytes).expect("all fields are text"))
+}
+
+fn columns() -> Vec<String> {
+    let mut header: Vec<String> =
+        ["lock", "fence", "workload", "seeds", "exclusion", "data", "liveness", "fault_struck"]
+            .map(str::to_owned)
+            .to_vec();
+    for count in Count::ALL {
+        let name = count.name();
+        header.extend([
+            name.to_owned(),
+            format!("{name}_seeds"),
+            format!("{name}_low"),
+            format!("{name}_high"),
+        ]);
+    }
+    header.extend(Measure::ALL.iter().map(|it| it.name().to_owned()));
+    header.push("outage_is_lower_bound".to_owned());
+    header
+}
+
+fn fields(row: &RowResult) -> Vec<String> {
+    let fired = row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
+    let mut fields = vec![
+        row.row.lock.name.to_owned(),
+        fence_name(row.row.fence).to_owned(),
+        row.row.workload.name.to_owned(),
+        row.seeds.to_string(),
+        row.exclusion().name().to_owned(),
+        row.data().name().to_owned(),
+        row.liveness().name().to_owned(),
+        fired.map(|runs| runs.to_string()).unwrap_or_default(),
+    ];
+    for count in Count::ALL {
+        let (tally, [low, high]) = (row.tally(*count), row.interval(*count).into());
+        let (low, high): (f64, f64) = (low, high);
+        fields.extend([tally.total.to_string(), tally.seeds.to_string(), low.to_string(), high.to_string()]);
+    }
+    let readings = || Measure::ALL.iter().map(|it| row.measure(*it));
+    fields.extend(readings().map(|reading| reading.map(|it| it.value.to_string()).unwrap_or_default()));
+    fields.push(readings().flatten().any(|it| it.is_lower_bound).to_string());
+    fields
+}

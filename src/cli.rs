@@ -13,6 +13,7 @@ mod program;
 mod progress;
 mod replay;
 mod report;
+mod review;
 mod scenario;
 mod screen;
 mod steps;
@@ -81,6 +82,8 @@ impl Common {
 enum Command {
     /// Run a scenario over its seeds and summarize the anomalies
     Scenario(scenario::Arguments),
+    /// Test one design against the main faults, find the smallest fix, and size its lease
+    Review(review::Arguments),
     /// Search for faults that break a lock, and shrink them to small scenarios
     Hunt(hunt::Arguments),
     /// List scenarios, locks, fences, faults and parameters
@@ -143,6 +146,7 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
     let result = match &cli.command {
         None => welcome::run(&mut screen),
         Some(Command::Scenario(arguments)) => scenario::run(arguments, threads, &mut screen),
+        Some(Command::Review(arguments)) => review::run(arguments, threads, &mut screen),
         Some(Command::Hunt(arguments)) => hunt::run(arguments, threads, &mut screen),
         Some(Command::Merge(arguments)) => merge::run(arguments, &mut screen),
         Some(Command::List(arguments)) => list::run(arguments, &mut screen),

@@ -24,6 +24,7 @@ mod error;
 mod history;
 mod labels;
 mod options;
+pub mod pauses;
 mod read;
 
 pub use assumptions::Assumption;

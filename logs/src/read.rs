@@ -9,7 +9,7 @@ mod mapping;
 mod plain;
 pub(crate) mod source;
 mod table;
-mod time;
+pub(crate) mod time;
 
 use std::ops::ControlFlow;
 

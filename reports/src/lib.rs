@@ -21,6 +21,7 @@ pub mod numbers;
 pub mod page;
 pub mod perfetto;
 mod phase;
+pub mod review;
 mod scene;
 pub mod story;
 pub mod terminal;

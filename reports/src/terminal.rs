@@ -9,6 +9,7 @@ pub mod matrix;
 pub mod pace;
 pub mod paint;
 pub mod published;
+pub mod review;
 pub mod settings;
 pub mod story;
 pub mod suite;

@@ -2,5 +2,6 @@
 
 pub mod hunt;
 pub mod matrix;
+pub mod review;
 pub mod shard;
 pub mod suite;

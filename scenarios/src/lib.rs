@@ -53,7 +53,7 @@ mod file;
 mod output;
 mod syntax;
 
-pub use batch::{hunt, matrix, shard, suite};
+pub use batch::{hunt, matrix, review, shard, suite};
 pub use definition::{client, expectation, keys, measurement, parameters, selection};
 pub use execution::{judge, obstacle, runner, second, trial};
 pub use file::{builtin, folder, settings, sweep, vary};

@@ -2,7 +2,7 @@
 
 mod arguments;
 mod document;
-mod inputs;
+pub(super) mod inputs;
 mod own;
 mod require;
 

@@ -107,7 +107,7 @@ impl Decimal {
 
 /// A kind of timestamp. Timestamps of different kinds cannot be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scale {
+pub(crate) enum Scale {
     Relative,
     Absolute,
     Local,
@@ -240,7 +240,7 @@ impl Clock {
 }
 
 /// Parses a date that starts with the year, and its time of day.
-fn date(text: &str) -> Option<(i64, Scale)> {
+pub(crate) fn date(text: &str) -> Option<(i64, Scale)> {
     if let Ok(time) = DateTime::parse_from_rfc3339(text) {
         return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
     }

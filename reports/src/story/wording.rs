@@ -45,7 +45,7 @@ pub(super) fn count(number: usize, noun: &str) -> String {
 }
 
 /// `client-1`, `client-1 and client-3`, `client-1, client-2 and client-3`.
-pub(super) fn enumeration(parts: &[String]) -> String {
+pub(crate) fn enumeration(parts: &[String]) -> String {
     match parts {
         [] => String::new(),
         [only] => only.clone(),

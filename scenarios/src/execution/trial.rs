@@ -6,7 +6,6 @@
 use std::fmt;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
 
@@ -14,6 +13,7 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::execution::row::SeedResult;
 use crate::execution::runner::run_seed;
+use crate::syntax::lock_names::lock_flag;
 use crate::syntax::shell::quoted;
 
 /// A change to a run. It is displayed as the flag that makes it.
@@ -102,10 +102,7 @@ impl fmt::Display for Change {
         match self {
             Change::Set(name, value) => write!(f, "--set {}", quoted(&format!("{name}={value}"))),
             Change::Fence(fence) => write!(f, "--fence {}", fence_name(*fence)),
-            Change::Lock(lock) => match Library::of(lock) {
-                Some(_) => write!(f, "--library {}", lock.name),
-                None => write!(f, "--lock {}", lock.name),
-            },
+            Change::Lock(lock) => f.write_str(&lock_flag(lock.name)),
         }
     }
 }

@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use fencepost_models::catalogue;
-
 use crate::definition::explanation::Counterexample;
 use crate::definition::parameters::{self, Origin};
 use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
@@ -15,6 +13,7 @@ use crate::output::saved::folder_name;
 use crate::syntax::distinct::distinct;
 use crate::syntax::shell::quoted;
 
+pub use crate::syntax::lock_names::lock_flag;
 pub use crate::syntax::shell::STDIN;
 
 /// The shell command that started the program, used as the prefix of suggested commands.
@@ -141,12 +140,6 @@ pub fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> St
         one_row(scenario, row),
         from_stdin(scenario),
     )
-}
-
-/// Returns the flag that selects a lock or library by name.
-pub fn lock_flag(name: &str) -> String {
-    let is_library = catalogue::lock(name).is_some_and(|lock| catalogue::base_lock(lock) != lock);
-    format!("--{} {name}", if is_library { "library" } else { "lock" })
 }
 
 fn from_stdin(scenario: &Scenario) -> &'static str {

@@ -32,3 +32,9 @@ pub(crate) fn suggestion(name: &str) -> String {
 
 /// Where to find the names that [`suggestion`] leaves out.
 pub(crate) const LIST_HINT: &str = "`fencepost list locks` shows all locks";
+
+/// Returns the flag that selects a lock or library by name.
+pub fn lock_flag(name: &str) -> String {
+    let is_library = catalogue::lock(name).is_some_and(|lock| catalogue::base_lock(lock) != lock);
+    format!("--{} {name}", if is_library { "library" } else { "lock" })
+}

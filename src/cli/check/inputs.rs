@@ -29,7 +29,7 @@ pub(super) fn histories(paths: &[PathBuf], merge: bool) -> anyhow::Result<Vec<(S
     Ok(vec![(format!("{} merged files", files.len()), files)])
 }
 
-fn name(path: &Path) -> String {
+pub(in crate::cli) fn name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
 }
 
@@ -73,7 +73,12 @@ pub(super) fn open(files: &[PathBuf], memory: usize, quiet: bool) -> anyhow::Res
     Ok(sources)
 }
 
-fn source<'p>(name: &str, path: &'p Path, memory: usize, quiet: bool) -> anyhow::Result<Source<'p>> {
+pub(in crate::cli) fn source<'p>(
+    name: &str,
+    path: &'p Path,
+    memory: usize,
+    quiet: bool,
+) -> anyhow::Result<Source<'p>> {
     if path == Path::new("-") {
         return buffered(name, io::stdin(), memory);
     }

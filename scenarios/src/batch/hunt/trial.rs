@@ -9,7 +9,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use crate::syntax::quantity::{Kind, Span};
 
 pub(super) const MS: i64 = 1_000_000;
-pub(super) const SECOND: i64 = 1_000 * MS;
+pub(crate) const SECOND: i64 = 1_000 * MS;
 
 /// A parameter that a hunt chooses for each run. The settings of the lock service and the client's behaviour define
 /// the system under test, so they are not among these.
@@ -128,7 +128,7 @@ pub(super) fn delay_ns(trigger: &Trigger) -> i64 {
     }
 }
 
-pub(super) fn nanos(duration: Duration) -> i64 {
+pub(crate) fn nanos(duration: Duration) -> i64 {
     i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX)
 }
 

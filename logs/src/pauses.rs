@@ -1,0 +1,102 @@
+//! Reads stop-the-world pauses from JVM unified logs, Go `gctrace` output and lists of durations.
+//!
+//! ```
+//! use fencepost_logs::{Source, pauses::Pauses};
+//!
+//! let log = "[0.005s][info][gc] Using G1\n\
+//!            [2.005s][info][gc] GC(0) Pause Full (System.gc()) 25M->20M(64M) 8.388ms\n";
+//! let pauses = Pauses::read(&[Source::bytes("gc.log", log)], None)?;
+//! assert_eq!((pauses.durations_ns, pauses.period_ns), (vec![8_388_000], Ok(2_000_000_000)));
+//! # Ok::<(), fencepost_logs::Error>(())
+//! ```
+
+mod go;
+mod jvm;
+mod list;
+mod log;
+
+use std::io::BufRead;
+
+use crate::error::{Error, Result};
+use crate::options::Unit;
+use crate::read::source::Source;
+use list::List;
+use log::Log;
+
+/// A pause longer than a day is a timestamp, or has the wrong unit.
+const LONGEST_NS: i64 = 86_400_000_000_000;
+
+/// The pauses in one or more files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Pauses {
+    /// The duration of each pause in nanoseconds, ascending.
+    pub durations_ns: Vec<i64>,
+    /// The running time that the files cover, summed over processes, in nanoseconds; or why it is unknown.
+    pub period_ns: Result<i64, String>,
+    /// The distinct formats of the files.
+    pub formats: Vec<&'static str>,
+    /// Sentences about delays that the files show, but that are not counted.
+    pub warnings: Vec<String>,
+}
+
+impl Pauses {
+    /// Reads rotated files, or those of several processes. `unit` applies to the bare numbers in a list.
+    ///
+    /// # Errors
+    /// Fails if a file has no pause, a list has an invalid line, or no number needs `unit`.
+    pub fn read(sources: &[Source<'_>], unit: Option<Unit>) -> Result<Pauses> {
+        let mut all =
+            Pauses { durations_ns: Vec::new(), period_ns: Ok(0), formats: Vec::new(), warnings: Vec::new() };
+        let mut uses_unit = false;
+        for source in sources {
+            let named = |text: &str| format!("{}: {text}", source.name());
+            let (one, has_bare_numbers) = read_file(source, unit).map_err(|error| error.map(named))?;
+            uses_unit |= has_bare_numbers;
+            all.durations_ns.extend(one.durations_ns);
+            all.period_ns =
+                all.period_ns.and_then(|ns| Ok(ns.saturating_add(one.period_ns.map_err(|it| named(&it))?)));
+            all.formats.extend(one.formats);
+            all.warnings.extend(one.warnings.iter().map(|it| named(it)));
+        }
+        if unit.is_some() && !uses_unit {
+            return Err(Error::new(
+                "--pause-unit has no effect, because every pause has its own unit; omit it",
+            ));
+        }
+        all.durations_ns.sort_unstable();
+        all.formats.sort_unstable();
+        all.formats.dedup();
+        Ok(all)
+    }
+
+    /// Returns the longest pause, in nanoseconds.
+    pub fn longest_ns(&self) -> i64 {
+        self.durations_ns.iter().copied().max().unwrap_or(0)
+    }
+}
+
+/// Returns the pauses of one file, and whether it is a list with bare numbers.
+fn read_file(source: &Source<'_>, unit: Option<Unit>) -> Result<(Pauses, bool)> {
+    let (mut log, mut list, mut number) = (Log::default(), List::new(unit), 0);
+    for bytes in source.text()?.split(b'\n') {
+        // Application output in the same file may have any encoding.
+        for line in String::from_utf8_lossy(&bytes?).trim_end_matches('\r').split('\r') {
+            number += 1;
+            match jvm::parse(line).or_else(|| go::parse(line)) {
+                Some(record) => log.push(number, record),
+                None => list.push(number, line),
+            }
+        }
+    }
+    let has_bare_numbers = !log.is_recognised() && list.has_bare_numbers;
+    let pauses = if log.is_recognised() { log.finish()? } else { list.finish()? };
+    Ok((pauses, has_bare_numbers))
+}
+
+/// Parses a non-negative number of `unit`s into nanoseconds. The JVM follows the locale's decimal separator.
+fn decimal_ns(text: &str, unit: Unit) -> Option<i64> {
+    let is_number = text.starts_with(|it: char| it.is_ascii_digit() || it == '.');
+    let number: f64 = text.replace(',', ".").parse().ok().filter(|_| is_number)?;
+    Some((number * unit.ns() as f64).round() as i64)
+}

@@ -1,0 +1,147 @@
+//! Measures how a design treats a holder that stops, in runs with one holder and one waiter. The simulator thereby
+//! accounts for renewal, minimum TTLs, late expiry and lock-delays.
+
+use std::time::Duration;
+
+use fencepost_checker::Digest;
+use fencepost_checker::history::FenceMode;
+use fencepost_models::base::setting::SettingKind;
+use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run_compact;
+use fencepost_models::workload::WORKLOADS;
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+
+use super::{Design, ReviewError, headline};
+use crate::batch::hunt::oracle::Stop;
+use crate::batch::hunt::trial::nanos;
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::row::{Liveness, SeedResult};
+use crate::execution::runner::{self, RunError};
+
+/// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
+pub(super) const INSTANTS: u32 = 47;
+/// The stride that pairs instants with job lengths. A ratio near the golden one spreads the pairs evenly.
+const STRIDE: u32 = 29;
+/// An outage varies little, so it is measured at every seventh instant.
+const OUTAGE_STEP: u32 = 7;
+/// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
+const GRACE: Duration = Duration::from_secs(20 * 60);
+
+pub(super) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
+
+/// The longest wait for a lock whose holder has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Outage {
+    /// Whether the waiter never obtained the lock, so that the duration is a lower bound.
+    pub is_open: bool,
+    /// The duration, in nanoseconds.
+    pub ns: u64,
+}
+
+pub(super) struct Probe {
+    scenario: Scenario,
+    row: Row,
+    stop: Stop,
+    /// The lease that the service grants, which may differ from the requested one. Zero if there is none.
+    pub lease: Duration,
+    pub renews: bool,
+    /// The number of nodes in the lock service.
+    pub servers: u64,
+}
+
+impl Probe {
+    pub fn new(design: &Design, stop: Stop) -> Result<Probe, ReviewError> {
+        let scenario = headline::configured(headline::GC_PAUSE, design)?;
+        let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
+        let lease = Duration::from_nanos(design.parameters().lease().high.unsigned_abs());
+        let limit = Duration::from_millis(1);
+        let config = RunConfig { lease, limit, ..scenario.run_config(row, 0) };
+        let header = run_compact(&config).header;
+        let granted_ns = header.locks.first().filter(|_| has_lease(row.lock)).map_or(0, |it| it.ttl_ns);
+        let is_server = |name: &str| !name.starts_with("client-") && !matches!(name, "ledger" | "downstream");
+        Ok(Probe {
+            scenario,
+            row,
+            stop,
+            lease: Duration::from_nanos(granted_ns),
+            renews: config.renew_every().is_some(),
+            servers: header.nodes.iter().filter(|it| is_server(it)).count() as u64,
+        })
+    }
+
+    /// Returns `true` if the lease is not renewed, and a job can outlast it.
+    pub fn is_outlasted(&self) -> bool {
+        !self.renews
+            && (1..=self.scenario.parameters_of(self.row.lock).work().high).contains(&nanos(self.lease))
+    }
+
+    /// Returns the longest outage after a permanent fault of the holder, or `None` if the fault never fired.
+    pub fn outage(&self, fault: &FaultKind) -> Result<Option<Outage>, ReviewError> {
+        let mut longest = None;
+        // Without a lease the runs are hours long, and it only matters whether a response is in flight.
+        let step = if self.lease.is_zero() { INSTANTS.div_ceil(2) } else { OUTAGE_STEP };
+        for instant in (0..INSTANTS).step_by(step as usize) {
+            let (result, liveness) = self.run(&self.config(instant, fault.clone(), None))?;
+            let is_open = liveness.availability.open.is_some();
+            longest =
+                longest.max(result.struck[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }));
+            if is_open {
+                break;
+            }
+        }
+        Ok(longest)
+    }
+
+    /// Returns `true` if a pause that begins at one of the [`INSTANTS`] leads to a double holder.
+    pub fn overlaps(&self, instant: u32, pause_ns: i64) -> Result<bool, ReviewError> {
+        let (result, _) = self.run(&self.config(instant, PAUSE, Some(pause_ns)))?;
+        Ok(result.analysis.counts.double_holders > 0)
+    }
+
+    fn config(&self, instant: u32, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
+        let base = self.scenario.run_config(self.row, instant.into());
+        let job = job_length(&base, instant * STRIDE % INSTANTS);
+        // A session can outlive its grants, so even a short job may be anywhere in the renewal cycle.
+        let (period, job) = if self.renews { (self.lease * 2, job.min(self.lease * 2)) } else { (job, job) };
+        let elapsed = period * instant / INSTANTS;
+        let work = elapsed + job * (INSTANTS - instant) / INSTANTS + Duration::from_millis(1);
+        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: nanos(elapsed) };
+        let faults = vec![Fault { what, target: Target::Role("holder".to_owned()), when, lasts_ns }];
+        let timers =
+            self.row.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
+        let longest_timer = timers.map(|it| base.settings.duration(it)).max().unwrap_or_default();
+        let limit = work * 2 + self.lease * 3 + longest_timer + GRACE;
+        RunConfig {
+            clients: 2,
+            jobs: 1,
+            attempts: 1,
+            work: work..=work,
+            faults,
+            limit,
+            give_up_after: limit,
+            ..base
+        }
+    }
+
+    fn run(&self, config: &RunConfig) -> Result<(SeedResult, Liveness), ReviewError> {
+        let output = runner::simulate(config, self.stop, None);
+        let result = runner::judge_until(config, &output, Digest::of(&[]), self.stop)
+            .map_err(|contradiction| RunError::Contradiction {
+                row: self.row,
+                seed: config.seed,
+                contradiction,
+            })?
+            .ok_or(ReviewError::Interrupted)?;
+        let liveness = Liveness::of(config, &output, &result.analysis);
+        Ok((result, liveness))
+    }
+}
+
+/// Returns a quantile of the length of the job in progress at a random time, which favours long jobs.
+fn job_length(config: &RunConfig, rank: u32) -> Duration {
+    let [low, high] = [config.work.start(), config.work.end()].map(|it| it.as_nanos().pow(2));
+    let square = low + (high - low) / u128::from(2 * INSTANTS) * u128::from(2 * rank + 1);
+    Duration::from_nanos(square.isqrt() as u64)
+}

@@ -1,0 +1,133 @@
+//! `fencepost review`: tests one team's design, or several side by side.
+
+mod pauses;
+
+use std::path::PathBuf;
+
+use clap::{ArgGroup, Args};
+use fencepost_reports::review::{Sizing, Summary, advice};
+use fencepost_reports::terminal;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::review::{self, Design, Review, ReviewError};
+use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::selection::RowFilter;
+use indicatif::{ProgressBar, ProgressFinish};
+
+use super::output::{self, Output};
+use super::screen::Screen;
+use super::{interrupt, scenario};
+use pauses::PauseArguments;
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("subject").required(true).multiple(true)))]
+pub(super) struct Arguments {
+    /// The lock to review (see `fencepost list locks`); repeat it to compare several
+    #[arg(long = "lock", value_name = "LOCK", group = "subject")]
+    locks: Vec<String>,
+    /// The library to review, with its own defaults (see `fencepost list libraries`); repeatable
+    #[arg(long = "library", value_name = "LIBRARY", group = "subject", value_parser = scenario::library)]
+    libraries: Vec<String>,
+    /// The check that your storage makes (see `fencepost list fences`)
+    #[arg(long, default_value = "off")]
+    fence: String,
+    /// The work done under the lock [default: ledger, or invoice with --fence idempotency]
+    #[arg(long)]
+    workload: Option<String>,
+    /// A value of your design, such as lease=30s, work=1s..2s or redis_persistence=always; repeatable
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Write a summary for a design document; `-` writes it to stdout instead of the text
+    #[arg(long, value_name = "FILE.md")]
+    markdown: Option<PathBuf>,
+    /// Write the results as JSON; `-` writes them to stdout instead of the text
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    #[command(flatten)]
+    pauses: PauseArguments,
+}
+
+pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    let designs = designs(arguments, screen)?;
+    let observed = arguments.pauses.read(&designs, screen)?;
+    let outputs = Outputs::open(arguments)?;
+    interrupt::listen()?;
+    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+
+    let spinner = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
+    let spinner = spinner.with_finish(ProgressFinish::AndClear);
+    let (mut reviews, mut curves) = (Vec::new(), Vec::new());
+    let ended = designs.iter().try_for_each(|design| {
+        let progress = |it: &Design| spinner.set_message(format!("testing {}", it.flags()));
+        reviews.push(Review::run(design, advice, &options, &progress)?);
+        if let Some((pauses, _)) = &observed {
+            spinner.set_message("replaying the pauses");
+            let leases_ns = arguments.pauses.leases_ns(design, pauses);
+            curves.push((design.clone(), design.size_lease(&leases_ns, &pauses.durations_ns, &options)?));
+        }
+        Ok(())
+    });
+    drop(spinner);
+    let exit = match ended {
+        Ok(()) => review::exit(&reviews),
+        Err(ReviewError::Interrupted) => {
+            screen.note(&format!("interrupted: showing {} of {} reviews", reviews.len(), designs.len()));
+            Exit::Interrupted
+        }
+        // This error determines its own exit status.
+        Err(ReviewError::Run(error)) => return Err(error.into()),
+        Err(error) => return Err(error.into()),
+    };
+
+    let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
+    let program = screen.program.clone();
+    let summary = Summary::new(&reviews, sizing.as_ref(), &program);
+    Ok(summary.map_or(exit, |it| outputs.write(&it, exit, screen)).code())
+}
+
+fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>> {
+    let filter = RowFilter {
+        locks: [&arguments.locks[..], &arguments.libraries].concat(),
+        fences: vec![arguments.fence.clone()],
+        workloads: Vec::from_iter(arguments.workload.clone()),
+        ..RowFilter::default()
+    };
+    let settings = scenario::with_overrides(Design::defaults(), &arguments.set)?;
+    let designs = Design::select(&settings, &filter)?;
+    let locks = Vec::from_iter(designs.iter().map(|it| it.row().lock));
+    scenario::print_notes(&settings.setting_notes(&locks), screen);
+    Ok(designs)
+}
+
+/// The validated destinations.
+struct Outputs {
+    markdown: Option<Output>,
+    json: Option<Output>,
+}
+
+impl Outputs {
+    fn open(arguments: &Arguments) -> anyhow::Result<Outputs> {
+        let open =
+            |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
+        let outputs = Outputs {
+            markdown: open("--markdown", &arguments.markdown)?,
+            json: open("--json", &arguments.json)?,
+        };
+        output::ensure_distinct(&outputs.files())?;
+        Ok(outputs)
+    }
+
+    fn files(&self) -> Vec<&Output> {
+        [&self.markdown, &self.json].into_iter().flatten().collect()
+    }
+
+    /// Attempts every output, the files first because stdout may be closed, and returns the exit status.
+    fn write(&self, summary: &Summary<'_>, exit: Exit, screen: &mut Screen) -> Exit {
+        let mut results =
+            Vec::from_iter(self.markdown.iter().map(|it| it.write(&summary.markdown(), screen)));
+        results.extend(self.json.iter().map(|it| it.write(&summary.json(exit), screen)));
+        if !self.files().iter().any(|it| it.is_instead_of_text()) {
+            results.push(screen.print(&terminal::review::text(summary, screen.width, screen.colour)));
+        }
+        exit.and(output::reported(results, screen))
+    }
+}

@@ -1,0 +1,175 @@
+//! `fencepost review`: verdicts, fixes and the commands that it prints.
+
+mod sizing;
+
+use fencepost_reports::review::advice;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::review::{Design, Outcome, Review};
+use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::selection::RowFilter;
+use serde_json::Value;
+
+use crate::support::{Ran, fencepost, refused, scratch};
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// Runs a review, and returns its text and its JSON.
+fn run(test: &str, flags: &[&str]) -> (Ran, Value) {
+    let path = scratch(test).join("review.json");
+    let ran = fencepost(&[&["review", "--json", path.to_str().unwrap()], flags].concat());
+    let json = std::fs::read(path).unwrap_or_else(|_| panic!("{}", ran.stderr));
+    let mut prose = ran.stdout.lines().filter(|it| !it.contains(" replay ") && !it.contains(" hunt --"));
+    assert!(ran.stdout.lines().count() <= 40 && prose.all(|it| it.chars().count() <= 80), "{}", ran.stdout);
+    (ran, serde_json::from_slice(&json).unwrap())
+}
+
+fn design(lock: &str, fence: &str, settings: &str) -> Design {
+    let mut scenario = Design::defaults();
+    words(settings).iter().for_each(|it| scenario.set(it).unwrap());
+    let filter =
+        RowFilter { locks: vec![lock.to_owned()], fences: vec![fence.to_owned()], ..RowFilter::default() };
+    Design::select(&scenario, &filter).unwrap().remove(0)
+}
+
+fn review(lock: &str, fence: &str, settings: &str) -> Review {
+    Review::run(&design(lock, fence, settings), advice, &Options::default(), &|_| {}).unwrap()
+}
+
+#[test]
+fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
+    let (ran, json) = run("review-library", &words("--library spring-redis"));
+    let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);
+    assert_eq!((ran.code, original["lease_ns"].as_u64()), (1, Some(60_000_000_000)));
+    // Unscaled, neither the pause nor the clock step would outlast this lease.
+    assert!(original["faults"].as_array().unwrap().iter().all(|it| it["outcome"] == "fails"));
+    assert_eq!(fix["flags"], "--library spring-redis --fence cas");
+    assert!(ran.stdout.contains("effects outside the protected storage"));
+
+    let command = |name| words(ran.stdout[ran.stdout.rfind(name).unwrap()..].lines().next().unwrap());
+    let replay = fencepost(&command(" replay gc-pause "));
+    assert!(replay.stdout.contains("lost debit"), "{}{}", replay.stdout, replay.stderr);
+    let hunt = fencepost(&[command(" hunt --"), words("--seeds 1000 --threads 1 --json -")].concat());
+    assert_eq!(serde_json::from_str::<Value>(&hunt.stdout).unwrap(), fix["hunt"]);
+}
+
+#[test]
+fn a_change_that_fixes_only_the_pause_is_rejected() {
+    let review = review("redis", "off", "");
+    let tokens = review.rejected.iter().find(|it| it.changes[0].to_string() == "--fence read-write").unwrap();
+    assert_eq!(
+        (&tokens.assessment.faults[0].outcome, tokens.assessment.exit()),
+        (&Outcome::Overlapped, Exit::Safety)
+    );
+    assert_eq!(review.best().design.flags(), "--lock redis --fence cas");
+}
+
+#[test]
+fn a_setting_is_preferred_to_another_fence() {
+    let flags = review("redis", "read-write", "").best().design.flags();
+    assert_eq!(flags, "--lock redis --fence read-write --set redis_persistence=always");
+}
+
+#[test]
+fn the_pause_outlasts_a_lock_delay() {
+    let original = review("consul", "read-write", "consul_lock_delay=60s").original;
+    assert_eq!((&original.faults[0].outcome, original.exit()), (&Outcome::Overlapped, Exit::AsExpected));
+    // Consul waits for two leases and then the lock-delay.
+    assert_eq!(original.outage.unwrap().ns / 1_000_000_000, 80);
+}
+
+#[test]
+fn the_servers_keep_the_configuration_of_the_design() {
+    let (ran, _) = run("review-postgres", &words("--lock postgres-for-update"));
+    assert_eq!(ran.code, 0, "lost-fsync alone would turn synchronous_commit off");
+    let text = words(&ran.stdout).join(" ");
+    for expected in ["postgres_synchronous_commit=on", "no replica is ever promoted", "an outage of 2.2 h"] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
+#[test]
+fn faults_that_never_fire_are_not_a_pass() {
+    let (ran, json) = run("review-unfired", &words("--lock redis --fence cas --set limit=50ms"));
+    assert_eq!((ran.code, &json["recommended"]), (5, &Value::Null));
+    assert!(
+        json["reviews"][0]["original"]["faults"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|it| it["outcome"] == "not-tested")
+    );
+}
+
+#[test]
+fn a_pause_that_no_other_client_meets_is_not_a_pass() {
+    let flags = "--lock redis --workload tick --fence idempotency --set lease=5min --set tick_every=10s";
+    let (ran, json) = run("review-ticks", &words(flags));
+    assert_eq!(
+        (ran.code, json["reviews"][0]["original"]["faults"][0]["outcome"].as_str()),
+        (5, Some("not-tested"))
+    );
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn tokens_that_a_failover_repeats_are_no_fix() {
+    for lock in ["redis-sentinel", "postgres-patroni-lease"] {
+        let review = review(lock, "off", "");
+        assert_eq!(review.best().design.flags(), format!("--lock {lock} --fence cas"));
+    }
+}
+
+#[test]
+fn a_setting_applies_to_the_locks_that_have_it() {
+    let mut scenario = Design::defaults();
+    words("lease=5s redis_persistence=always").iter().for_each(|it| scenario.set(it).unwrap());
+    let locks = ["redis", "etcd", "postgres-advisory"].map(str::to_owned).to_vec();
+    let designs = Design::select(&scenario, &RowFilter { locks, ..RowFilter::default() }).unwrap();
+    let settings = Vec::from_iter(designs.iter().map(|it| it.settings().join(" ")));
+    assert_eq!(settings, ["lease=5s redis_persistence=always", "lease=5s", ""]);
+}
+
+#[test]
+fn flags_without_effect_are_refused() {
+    for (flags, expected) in [
+        ("", "--lock"),
+        ("--lock etcd --set redis_persistence=always", "does not apply to etcd"),
+        ("--lock postgres-advisory --set lease=5s", "has no lease"),
+        ("--lock redis --lock redlock --fence write", "need a lock with tokens"),
+        ("--lock redis --set lease=1000h", "at most 24h"),
+        ("--lock redis --set lease=30ms", "check the unit"),
+        ("--lock redis --set clients=1", "never contended"),
+        ("--lock redis --held 5%", "--pauses"),
+        ("--lock redis --pauses tests/pauses/go.log --held 0.5", "such as 25%"),
+        ("--lock redis --pauses tests/pauses/g1-25.log --observed 1ms", "add up to"),
+        ("--lock redis --pauses tests/pauses/zgc-17-undecorated.log", "--observed 24h"),
+        ("--lock none --pauses tests/pauses/go.log --leases 5s", "without a lease"),
+    ] {
+        refused(&[vec!["review"], words(flags)].concat(), &[expected]);
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_comparison_is_the_same_on_any_number_of_threads() {
+    let flags = words("--lock redlock --lock consul --lock etcd");
+    let [one, two] = ["1", "2"].map(|it| run("review-threads", &[&flags[..], &["--threads", it]].concat()));
+    assert_eq!(one.1["recommended"], "--lock etcd --fence read-write");
+    assert_eq!((one.0.stdout, one.1), (two.0.stdout, two.1));
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn every_library_fits_a_screen_and_has_a_fix() {
+    for library in fencepost_models::catalogue::libraries() {
+        let (ran, json) = run("review-libraries", &["--library", library.lock.name]);
+        assert_eq!(
+            (ran.code, &json["reviews"][0]["fix"]["passed"]),
+            (1, &Value::Bool(true)),
+            "{}",
+            ran.stdout
+        );
+    }
+}

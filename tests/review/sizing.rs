@@ -1,0 +1,67 @@
+//! Lease sizing, against closed forms that the implementation does not use.
+
+use fencepost_scenarios::review::Exposure;
+use fencepost_scenarios::runner::Options;
+
+use super::{design, run, words};
+use crate::support::scratch;
+
+const MS: i64 = 1_000_000;
+
+fn exposure(lock: &str, settings: &str, lease_s: i64, pauses_ms: &[i64]) -> Exposure {
+    let pauses_ns = Vec::from_iter(pauses_ms.iter().map(|ms| ms * MS));
+    let risks =
+        design(lock, "off", settings).size_lease(&[lease_s * 1_000 * MS], &pauses_ns, &Options::default());
+    risks.unwrap()[0].exposure
+}
+
+#[test]
+fn the_chance_of_an_overlap_follows_renewal_and_expiry() {
+    let uniform = Vec::from_iter((1..=1_000).map(|it| it * 40));
+    for (lock, settings, lease_s, pauses_ms, chance) in [
+        // Renewed every 10 s, the lease has 20 to 30 s left.
+        ("redis", "", 30, &[22_500][..], 0.25),
+        ("redis", "", 30, &[31_000], 1.0),
+        ("redis", "", 30, &uniform, 15.0 / 40.0),
+        ("redis", "renewals=2", 30, &[22_500], 0.5),
+        // The pause delays the job. Jobs of more than 15 s fill (20² − 15²) / (20² − 10²) of the time.
+        ("redis-no-renewal", "work=10s..20s", 30, &[15_000], 175.0 / 300.0),
+        // Consul raises the TTL to 10 s, renews every 5 s, expires after 20 s and then waits 15 s.
+        ("consul", "work=1ms", 1, &[32_500], 0.5),
+        ("postgres-advisory-elsewhere", "postgres_idle_timeout=10s", 1, &[11_000], 1.0),
+    ] {
+        let found = exposure(lock, settings, lease_s, pauses_ms);
+        let Exposure::Overlaps { expected, .. } = found else { panic!("{lock} {settings}: {found:?}") };
+        let measured = expected / pauses_ms.len() as f64;
+        assert!((measured - chance).abs() < 0.05, "{lock} {settings}: {measured}, not {chance}");
+    }
+}
+
+#[test]
+fn there_is_no_estimate_beyond_the_longest_pause_or_for_a_job_that_outlasts_its_lease() {
+    assert_eq!(exposure("redis", "", 30, &[19_900]), Exposure::NoData);
+    assert_eq!(exposure("postgres-for-update", "", 1, &[600_000]), Exposure::NoData);
+    assert_eq!(exposure("redis-no-renewal", "", 3, &[1]), Exposure::WithoutPause);
+}
+
+#[test]
+fn the_daily_rate_follows_the_stated_assumptions() {
+    let [list, markdown] = {
+        let dir = scratch("review-list");
+        ["pauses.txt", "review.md"].map(|it| dir.join(it))
+    };
+    std::fs::write(&list, "12s\n".repeat(80) + "20ms\n").unwrap();
+    let flags = words(
+        "--lock redis --fence cas --observed 2d --processes 4 --held 50% --contention 10% --leases 30s",
+    );
+    let files = vec!["--pauses", list.to_str().unwrap(), "--markdown", markdown.to_str().unwrap()];
+    let (ran, json) = run("review-rate", &[flags, files].concat());
+    let rates = [0, 1].map(|index| json["sizing"]["leases"][index]["double_holders_per_day"].as_f64());
+    assert_eq!(rates, [Some(0.5), None]);
+    assert!(ran.stdout.contains("held 50 %") && !ran.stdout.contains("safe"), "{}", ran.stdout);
+    let markdown = std::fs::read_to_string(markdown).unwrap();
+    assert!(
+        markdown.contains("| 10 s\\* | 0.50 | 80 pauses |") && markdown.contains("| 30 s | no data |"),
+        "{markdown}"
+    );
+}

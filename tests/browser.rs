@@ -1,36 +1,45 @@
-//! Browser tests of the HTML pages: keyboard navigation, small screens and escaping.
+//! Browser tests of the HTML pages: selection, lessons, keyboard navigation, small screens and escaping.
 //!
 //! Without `chromedriver`, which `.ci/setup` installs, the tests print a notice and skip. Set `FENCEPOST_AXE` to
 //! the path of `axe.min.js` to check accessibility too.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::browser::browser;
+use crate::support::browser::{Browser, browser};
+use crate::support::{fencepost, scratch};
 
-/// Writes a scenario's report and returns its path.
-fn page(scenario: &str, name: &str) -> PathBuf {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pages");
-    fs::create_dir_all(&dir).unwrap();
-    let page = dir.join(name);
-    let run = [
-        "scenario",
-        scenario,
-        "--lock",
-        "redis",
-        "--workload",
-        "ledger",
-        "--seeds",
-        "20",
-        "--quiet",
-        "--report",
-    ];
-    let ran = Command::new(env!("CARGO_BIN_EXE_fencepost")).args(run).arg(&page).output().unwrap();
-    assert!(page.exists(), "{}", String::from_utf8_lossy(&ran.stderr));
+const ENTER: &str = "\u{e007}";
+const HOME: &str = "\u{e011}";
+const LEFT: &str = "\u{e012}";
+const RIGHT: &str = "\u{e014}";
+
+/// Writes the page of a command and returns its path.
+fn written(arguments: &[&str], name: &str) -> PathBuf {
+    let page = scratch(&format!("page-{name}")).join(name);
+    let ran = fencepost(&[arguments, &["--quiet", "--report", page.to_str().unwrap()]].concat());
+    assert!(page.exists(), "{}", ran.stderr);
     page
+}
+
+fn page(scenario: &str, name: &str) -> PathBuf {
+    written(&["scenario", scenario, "--lock=redis", "--lock=redlock", "--workload=ledger", "--seeds=5"], name)
+}
+
+/// Asserts that an element ends on the first screen, and that the page does not scroll sideways.
+#[track_caller]
+fn assert_fits(browser: &Browser, selector: &str, (width, height): (u32, u32)) {
+    browser.resize(width, height);
+    let bottom = browser.run(&format!(
+        "return scrollY + document.querySelector('{selector}').getBoundingClientRect().bottom"
+    ));
+    assert!((1.0..=f64::from(height)).contains(&bottom.as_f64().unwrap()), "{selector} at {width}: {bottom}");
+    assert!(
+        browser.run("return document.documentElement.scrollWidth").as_u64().unwrap() <= u64::from(width),
+        "{width}"
+    );
 }
 
 #[test]
@@ -43,11 +52,12 @@ fn report_is_deterministic_and_complete_without_javascript() {
     for expected in [
         "class=\"overlap\"",
         "Decided here:</b> client-2 IS PAUSED by garbage collection",
-        "Mutual exclusion: FAILED",
+        "Against this fault, make the storage check",
         "read-write",
     ] {
         assert!(text.find(expected).is_some_and(|offset| offset < script), "{expected}");
     }
+    let text = text.replace("href=\"#", "");
     let outside = ["src=", "href=", "@import", "url(http", "fetch("];
     assert!(outside.iter().all(|it| !text.contains(it)), "the page loads no external resources");
 }
@@ -82,7 +92,7 @@ fn keys_navigate_the_steps_and_the_url_restores_the_view() {
     browser.press("f");
     assert_eq!(browser.run(longest).as_f64().unwrap().round(), paused.round());
     let shown =
-        "return [...document.querySelectorAll('#a .steps li')].filter(it => it.checkVisibility()).length";
+        "return [...document.querySelectorAll('.steps li')].filter(it => it.checkVisibility()).length";
     let all = browser.run(shown).as_u64().unwrap();
     browser.run("const box = document.querySelector('.filter input'); box.value = 'ledger'; box.dispatchEvent(new Event('input'))");
     let some = browser.run(shown).as_u64().unwrap();
@@ -92,62 +102,89 @@ fn keys_navigate_the_steps_and_the_url_restores_the_view() {
 }
 
 #[test]
-fn the_overlap_is_on_the_first_screen_and_nothing_overflows() {
+fn the_decision_comes_first_and_each_lock_has_its_own_counterexample() {
     let Some(browser) = browser() else { return };
-    let page = page("gc-pause", "sizes.html");
-    for (width, height) in [(1440, 900), (1024, 768), (390, 844)] {
-        browser.resize(width, height);
-        browser.open(&page, "");
-        let bottom = "return Math.max(...[...document.querySelectorAll('rect.overlap')].map(it => it.getBoundingClientRect())\
-                      .filter(it => it.width > 0).slice(0, 1).map(it => it.bottom))";
-        let bottom = browser.run(bottom).as_f64().unwrap();
-        assert!(bottom > 0.0 && bottom < f64::from(height), "{width}: {bottom}");
-        let over = browser.run("return document.documentElement.scrollWidth - innerWidth").as_i64().unwrap();
-        assert!(over <= 0, "{width}: {over} pixels are beyond the edge");
-    }
+    let page = written(&["scenario", "gc-pause", "--seeds=2"], "locks.html");
+    browser.open(&page, "");
+    assert_fits(&browser, ".decision", (390, 844));
+    assert_fits(&browser, ".decision", (1024, 768));
+    assert_fits(&browser, ".comparison", (1440, 900));
+    assert!(browser.visible(".steps, .appendix table").is_empty(), "the details start collapsed");
+    let assert_shown = |lock: &str, fence: &str| {
+        let [failing, fixed] = &browser.visible(".exhibit figcaption")[..] else {
+            panic!("{lock} has no pair")
+        };
+        assert!(failing.starts_with(&format!("{lock}, fence off")) && failing.contains('✗'), "{failing}");
+        assert!(fixed.starts_with(&format!("Same run with --fence {fence} ✓")), "{fixed}");
+    };
+    assert_shown("redis", "read-write");
+    browser.click(".comparison a[href='#lock-redlock']");
+    assert_shown("redlock", "cas");
+    browser.run("document.querySelector('.tabs a[href$=etcd]').focus()");
+    browser.press(ENTER);
+    assert_shown("etcd", "read-write");
+    browser.press("n");
+    browser.open(&page, browser.run("return location.hash").as_str().unwrap());
+    assert!(
+        browser.visible("#lock-etcd .here")[0].contains("IS PAUSED"),
+        "the keys and the URL follow the selection"
+    );
+    assert_eq!(browser.complaints(), Vec::<Value>::new());
+
+    browser.emulate("setScriptExecutionDisabled", json!({ "value": true }));
+    browser.open(&page, "");
+    assert_eq!(browser.visible(".panel").len(), 13, "without JavaScript, every lock is shown");
 }
 
 #[test]
-fn lesson_slider_changes_the_overlap() {
+fn lessons_are_answered_and_played_one_per_screen() {
     let Some(browser) = browser() else { return };
-    let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("lessons.html");
-    let run = ["teach", "pause", "--quiet", "--report"];
-    assert!(
-        Command::new(env!("CARGO_BIN_EXE_fencepost")).args(run).arg(&page).output().unwrap().status.success()
-    );
+    let page = written(&["teach"], "lessons.html");
     browser.open(&page, "");
-    let overlaps = "return [...document.querySelectorAll('.wide rect.overlap')].filter(it => it.checkVisibility()).length";
-    assert_eq!(browser.run(overlaps), 0, "the answer starts hidden");
-    browser.run("document.querySelector('summary').click(); document.querySelector('input').focus()");
-    assert!(browser.run(overlaps).as_u64().unwrap() > 1);
-    // Home: the shortest pause.
-    let knob = browser.ask("element", json!({ "using": "css selector", "value": "input" }));
-    let knob = knob.as_object().unwrap().values().next().unwrap().as_str().unwrap().to_owned();
-    browser.ask(&format!("element/{knob}/value"), json!({ "text": "\u{e011}" }));
-    assert_eq!(browser.run("return document.querySelector('output').textContent"), "1s");
-    assert_eq!(browser.run(overlaps), 0);
+    for lesson in fencepost::reports::lesson::COURSE {
+        assert_eq!(browser.visible("h1"), [lesson.title]);
+        assert!(browser.visible(".outcome, .takeaway, .choice p").is_empty(), "{}", lesson.name);
+        browser.click(&format!("#{} .right summary", lesson.name));
+        assert_eq!(browser.visible(".outcome, .takeaway, .right p").len(), 3);
+        assert_fits(&browser, "footer", (1280, 720));
+        browser.press(RIGHT);
+    }
+    browser.open(&page, "#fence");
+    browser.press(LEFT);
+    browser.click("#pause .choice summary");
+    assert_eq!(browser.visible(".choice p"), ["✗ No. The write goes to the ledger, not to Redis."]);
+
+    let caption = || browser.visible("figcaption p").concat();
+    assert!(caption().contains("RESUMES") && browser.visible("circle.harm").is_empty());
+    browser.click("#pause [name=step]");
+    browser.press("j");
+    assert!(caption().contains("ACCEPTS") && browser.visible("circle.harm").len() == 1);
+    browser.press("kk");
+    assert!(caption().contains("RESUMES"));
+    browser.click("#pause [name=play]");
+    browser.wait_for("document.querySelector('#pause .asked').hidden");
+    browser.press("p");
+    let paused = caption();
+    browser.wait_for("performance.now() > (window.until ??= performance.now() + 1000)");
+    assert_eq!((caption(), browser.visible("[name=play]").concat()), (paused, "Play".to_owned()));
+
+    browser.run("document.querySelector('#pause input').focus()");
+    browser.press(&[HOME, RIGHT].concat());
+    assert_eq!(browser.visible("output"), ["3s"], "the slider keeps the arrow keys while it has the focus");
+    assert!(browser.visible("rect.overlap").is_empty() && caption().contains("data correct"));
     assert_eq!(browser.complaints(), Vec::<Value>::new());
 }
 
 #[test]
 fn a_cell_of_the_matrix_opens_its_run() {
     let Some(browser) = browser() else { return };
-    let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("matrix.html");
-    let run = ["matrix", "--lock", "redis", "--lock", "etcd", "--seeds", "5", "--quiet", "--report"];
-    assert!(
-        Command::new(env!("CARGO_BIN_EXE_fencepost")).args(run).arg(&page).output().unwrap().status.success()
-    );
-    browser.resize(390, 844);
-    browser.open(&page, "");
-    let over = browser.run("return document.documentElement.scrollWidth - innerWidth").as_i64().unwrap();
-    assert!(over <= 0, "{over} pixels are beyond the edge");
-    let shown =
-        "return [...document.querySelectorAll('rect.overlap')].filter(it => it.checkVisibility()).length";
-    assert_eq!(browser.run(shown), 0);
-    browser.run("document.querySelector('td a').click()");
-    // `hashchange` fires asynchronously.
-    browser.ask("execute/async", json!({ "script": "setTimeout(arguments[0], 100)", "args": [] }));
-    assert!(browser.run(shown).as_u64().unwrap() > 0, "redis under a pause");
+    browser.open(&written(&["matrix", "--lock=redis", "--seeds=3"], "matrix.html"), "");
+    assert_fits(&browser, ".heat", (390, 844));
+    assert!(browser.visible(".heat .pass").is_empty(), "neither a zero nor a need for tokens is green");
+    browser.click(".heat a[title='redis under clock']");
+    let [title] = &browser.visible(".panel h2")[..] else { panic!("one cell is selected") };
+    assert!(title.starts_with("redis under clock ! needs"), "{title}");
+    assert!(!browser.visible("rect.overlap").is_empty());
     assert_eq!(browser.complaints(), Vec::<Value>::new());
 }
 
@@ -181,7 +218,7 @@ fn report_has_no_serious_accessibility_violations() {
     let page = page("gc-pause", "axe.html");
     for scheme in ["light", "dark"] {
         let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
-        browser.ask("goog/cdp/execute", json!({ "cmd": "Emulation.setEmulatedMedia", "params": media }));
+        browser.emulate("setEmulatedMedia", media);
         browser.open(&page, "");
         browser.run(&axe);
         let audit = "const done = arguments[0]; axe.run().then(it => done(it.violations.filter(it => ['serious', 'critical'].includes(it.impact))\

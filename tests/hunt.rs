@@ -39,7 +39,7 @@ fn saved_findings_are_minimal_and_work_in_replay_and_suite() {
     let count = findings(&document).len();
     assert_eq!(names_in(&dir.join("found")).len(), count);
     assert_eq!(read("a.xml").matches("<failure").count(), count);
-    assert_eq!(read("a.html").matches("Replay it in a terminal").count(), count);
+    assert_eq!(read("a.html").matches("class=\"pair\"").count(), count);
     let suite = run(&dir, "suite found");
     assert_eq!(suite.code, 0, "{}", suite.stdout);
     assert!(

@@ -1,8 +1,91 @@
-//! HTML pages for saved runs and external histories.
+//! The content of the HTML pages: conclusions, examples, saved runs and external histories.
 
 use std::fs;
 
 use crate::support::{fencepost, names_in, refused, scratch};
+
+/// Returns the report of `fencepost scenario FLAGS`.
+fn scenario_report(flags: &str) -> String {
+    let page = scratch(&format!("report-{}", flags.replace(' ', "_"))).join("page.html");
+    let arguments = ["scenario", "--quiet", "--seeds=4", "--report", page.to_str().unwrap()];
+    let ran = fencepost(&arguments.into_iter().chain(flags.split(' ')).collect::<Vec<_>>());
+    fs::read_to_string(page).expect(&ran.stderr)
+}
+
+/// Returns the text between each `start` and the next `end`, without tags.
+fn texts(html: &str, start: &str, end: &str) -> Vec<String> {
+    let plain = |html: &str| html.split(['<', '>']).step_by(2).collect::<String>().replace('\u{a0}', " ");
+    html.split(start)
+        .skip(1)
+        .map(|rest| plain(rest.split_once(end).unwrap().0).replace("&#39;", "'"))
+        .collect()
+}
+
+fn answer(html: &str) -> String {
+    texts(html, "class=\"answer\">", "</p>").concat()
+}
+
+#[test]
+fn the_answer_recommends_what_was_tested_and_held() {
+    for (flags, advice) in [
+        ("gc-pause --library=redisson", "make the storage check versions (cas)."),
+        (
+            "gc-pause --lock=redis --lock=consul",
+            "make the storage check fencing tokens (read-write) or versions (cas).",
+        ),
+        ("gc-pause --lock=redis --workload=invoice", "make the storage check idempotency keys."),
+        ("gc-pause --lock=postgres-for-update", "use postgres-for-update and accept outages"),
+        (
+            "lost-fsync --lock=redis --lock=postgres-for-update",
+            "make the storage check versions (cas) with redis.",
+        ),
+    ] {
+        let answer = answer(&scenario_report(flags));
+        assert!(answer.starts_with(&format!("Against this fault, {advice}")), "{flags}: {answer}");
+    }
+}
+
+#[test]
+fn a_zero_without_evidence_is_neither_green_nor_recommended() {
+    let nothing = "no recommendation";
+    for (flags, expected, verdict) in [
+        ("gc-pause --lock=consul", nothing, "? weak spot not reached"),
+        ("gc-pause --lock=redis --set=pause=1s", nothing, "? weak spot not reached"),
+        ("gc-pause --lock=postgres-for-update --set=clients=1", nothing, "? no anomaly in these runs"),
+        ("gc-pause --lock=redis --set=limit=100ms", nothing, "? inconclusive"),
+        ("calm --lock=redis", nothing, "? no fault injected"),
+        ("setnx-expire-crash --lock=redis-setnx", "expect work to stall", "! stalls"),
+        (
+            "gc-pause --lock=zookeeper --fence=write --workload=ledger",
+            "do not rely",
+            "! lock failed; no loss seen",
+        ),
+        ("lost-fsync --lock=postgres-for-update", "do not rely", "✗ corrupts data"),
+    ] {
+        let html = scenario_report(flags);
+        let first_screen = html.split_once("<body>").unwrap().1.split_once("class=\"panels\"").unwrap().0;
+        assert!(answer(first_screen).contains(expected), "{flags}: {}", answer(first_screen));
+        assert_eq!(texts(first_screen, "<td class=\"standing\">", "</td>"), [verdict], "{flags}");
+        assert!(!first_screen.contains('✓') && !first_screen.contains(" pass\""), "{flags}");
+    }
+}
+
+#[test]
+fn each_example_is_shrunk_and_its_command_replays_it() {
+    let html = scenario_report("gc-pause --lock=consul --library=redisson --workload=ledger --set=work=2s");
+    let (commands, runs) =
+        (texts(&html, "class=\"command\">", "</code>"), texts(&html, "class=\"steps\">", "</ol>"));
+    assert_eq!(runs.len(), 4, "a failing and a fixed run for each lock");
+    for (command, steps) in commands.iter().zip(&runs) {
+        assert!(command.contains("--set clients=2 --set jobs=1"), "{command}");
+        let arguments: Vec<&str> = command.split(' ').skip_while(|word| *word != "replay").collect();
+        let replay = fencepost(&arguments).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+        for step in steps.trim().lines() {
+            let time_actor_and_verb = step.split_whitespace().take(4).collect::<Vec<_>>().join(" ");
+            assert!(replay.contains(&time_actor_and_verb), "{command}: {step}");
+        }
+    }
+}
 
 #[test]
 fn saved_runs_of_any_version_are_compared() {

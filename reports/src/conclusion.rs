@@ -3,6 +3,9 @@
 //! A fence is named only if the data was wrong without it, and a row without anomalies is never called safe.
 
 pub(crate) mod availability;
+pub(crate) mod decision;
+mod signal;
+pub(crate) mod standing;
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
@@ -15,6 +18,8 @@ use fencepost_scenarios::{LinearizabilityCounts, Results, RowResult, Scenario, V
 use crate::claim::{Claim, is_protected};
 use crate::grouping::{by_lock, group, locks_by};
 use crate::numbers::grouped;
+
+pub(crate) use signal::Signal;
 
 /// Returns the number of lost, double and phantom debits in a row.
 pub(crate) fn wrong_debits(row: &RowResult) -> u64 {
@@ -45,10 +50,18 @@ pub(crate) fn is_clean(rows: &[&RowResult]) -> bool {
 }
 
 /// Lists locks so that the baseline `none` does not read as "none of them".
-fn listed(locks: &[&str]) -> String {
+pub(crate) fn listed(locks: &[&str]) -> String {
     let names: Vec<&str> =
         locks.iter().map(|&name| if name == "none" { "the unlocked baseline" } else { name }).collect();
     names.join(", ")
+}
+
+/// Formats names as `etcd, consul or chubby`.
+pub(crate) fn either(names: &[&str]) -> String {
+    match names {
+        [rest @ .., last] if !rest.is_empty() => format!("{} or {}", listed(rest), listed(&[last])),
+        _ => listed(names),
+    }
 }
 
 fn of_workload<'r>(rows: &[&'r RowResult], workload: &WorkloadInfo) -> Vec<&'r RowResult> {

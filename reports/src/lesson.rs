@@ -4,6 +4,7 @@
 //! [`COURSE`] lists the lessons in order.
 
 mod course;
+mod quiz;
 
 use fencepost_checker::Analysis;
 use fencepost_models::harness::run::{self, RunOutput};
@@ -107,11 +108,17 @@ pub struct Take {
     /// The 1-based number of the finding that `moments` describes, or `None` for the default one.
     pub finding: Option<usize>,
     output: RunOutput,
+    story: Story,
     from_ns: u64,
     to_ns: u64,
 }
 
 impl Take {
+    /// Returns the steps that lie on the timeline.
+    pub(crate) fn steps(&self) -> impl Iterator<Item = &Step> {
+        self.story.steps().iter().filter(|step| (self.from_ns..=self.to_ns).contains(&step.time_ns))
+    }
+
     /// Builds the timeline of ownership and belief.
     pub(crate) fn scene(&self) -> Scene {
         let RunOutput { header, entries, .. } = &self.output;
@@ -189,7 +196,7 @@ impl Lesson {
             (scene.from_ns, scene.to_ns)
         });
         let moments = self.moments(&story);
-        Ok(Take { scenario, row, analysis, moments, finding: finding_number, output, from_ns, to_ns })
+        Ok(Take { scenario, row, analysis, moments, finding: finding_number, output, story, from_ns, to_ns })
     }
 
     /// Returns a story that contains the key event, preferring the most severe finding. If it picks another

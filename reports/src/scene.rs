@@ -14,6 +14,8 @@ pub(crate) struct Scene {
     pub(crate) lanes: Vec<Lane>,
     /// The intervals with more than one holder.
     pub(crate) overlaps: Vec<Span>,
+    /// An outage to point out. It can extend beyond the window.
+    pub(crate) outage: Option<Span>,
     /// Whether the history can show who owned the lock.
     pub(crate) has_owners: bool,
 }
@@ -133,7 +135,7 @@ impl Scene {
             Kind::Resource => 2,
         });
         let overlaps = analysis.windows.iter().filter_map(|it| within(it.from_ns, Some(it.to_ns))).collect();
-        Scene { from_ns, to_ns, lanes, overlaps, has_owners: true }
+        Scene { from_ns, to_ns, lanes, overlaps, outage: None, has_owners: true }
     }
 }
 
@@ -180,7 +182,7 @@ fn window(
 }
 
 /// Pads a window, even past the end of the run, so that events at its edges stay visible.
-fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
+pub(crate) fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
     let margin_ns = ((to_ns - from_ns) / 12).max(1_000_000);
     (from_ns.saturating_sub(margin_ns), to_ns + margin_ns)
 }

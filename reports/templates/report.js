@@ -60,7 +60,7 @@
   };
 
   const remember = () => {
-    const parts = [];
+    const parts = all('.panel:not([hidden])').map((panel) => 'in=' + panel.id);
     if (here >= 0) parts.push('at=' + steps[here].id);
     if (isFolded) parts.push('fold=1');
     if (view) parts.push('view=' + view.map(Math.round).join('-'));
@@ -80,18 +80,19 @@
 
   const next = (direction) => {
     let at = here + direction;
-    while (steps[at]?.hidden) at += direction;
+    while (steps[at]?.closest('[hidden]')) at += direction;
     return at;
   };
 
   const find = (direction) => {
     for (let at = here + direction; at >= 0 && at < steps.length; at += direction) {
-      if (steps[at].matches('.harm, .fault') && !steps[at].hidden) return go(at);
+      if (steps[at].matches('.harm, .fault') && !steps[at].closest('[hidden]')) return go(at);
     }
   };
 
   const zoom = (factor, move = 0) => {
-    const whole = pictures[0];
+    const whole = pictures.find((picture) => !picture.svg.closest('[hidden]'));
+    if (!whole) return;
     const [from, to] = view || [whole.from, whole.to];
     const middle = here >= 0 && factor < 1 ? +steps[here].dataset.at : (from + to) / 2;
     const half = ((to - from) / 2) * factor;
@@ -110,12 +111,19 @@
   };
   document.addEventListener('keydown', (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || !keys[event.key] || event.target.matches('input')) return;
+    if (event.key.startsWith('Arrow') && !view) return;
     event.preventDefault();
     keys[event.key]();
   });
   steps.forEach((step, at) => {
     step.addEventListener('click', () => go(at, false));
     step.addEventListener('focus', () => here !== at && go(at, false));
+  });
+
+  document.addEventListener('panelchange', () => {
+    steps[here]?.classList.remove('here');
+    [here, view] = [-1, null];
+    draw();
   });
 
   all('.filter').forEach((filter) => {

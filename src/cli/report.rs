@@ -37,13 +37,9 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         let file = File::open(&path).with_context(context)?;
         let (header, entries) = jsonl::read_compact(BufReader::new(file)).with_context(context)?;
         let analysis = analyse(&header, &entries).with_context(context)?;
-        parts.push(Part::saved(
-            (number, &name),
-            &labels,
-            workload,
-            (&header, &entries, analysis),
-            &screen.program,
-        ));
+        let part =
+            Part::saved((number, &name), &labels, workload, (&header, &entries, analysis), &screen.program);
+        parts.push(part.with_notes(&SavedRun::measurement_notes(run)?));
     }
     output.write_page(&page(parts), screen)?;
     Ok(0)

@@ -65,15 +65,47 @@ impl Browser {
         self.ask("execute/sync", json!({ "script": script, "args": [] }))
     }
 
+    /// Types into the element that has the focus.
     pub fn press(&self, keys: &str) {
-        let found = self.ask("element", json!({ "using": "css selector", "value": "body" }));
-        let element = found.as_object().unwrap().values().next().unwrap().as_str().unwrap().to_owned();
-        self.ask(&format!("element/{element}/value"), json!({ "text": keys }));
+        let strokes = keys
+            .chars()
+            .flat_map(|key| ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key })));
+        self.ask(
+            "actions",
+            json!({ "actions": [{ "type": "key", "id": "keys", "actions": Vec::from_iter(strokes) }] }),
+        );
+    }
+
+    /// Clicks the first match with the mouse, which fails if it is hidden or covered.
+    pub fn click(&self, selector: &str) {
+        let found = self.ask("element", json!({ "using": "css selector", "value": selector }));
+        let element = found.as_object().unwrap().values().next().unwrap().as_str().unwrap();
+        self.ask(&format!("element/{element}/click"), json!({}));
+    }
+
+    /// Returns the text of each visible match.
+    pub fn visible(&self, selector: &str) -> Vec<String> {
+        let script = "return [...document.querySelectorAll(arguments[0])]\
+                      .filter(it => it.checkVisibility({ visibilityProperty: true }) && it.getClientRects().length).map(it => it.textContent)";
+        serde_json::from_value(self.ask("execute/sync", json!({ "script": script, "args": [selector] })))
+            .unwrap()
+    }
+
+    /// Waits until a JavaScript condition holds, or fails at the driver's script timeout.
+    pub fn wait_for(&self, condition: &str) {
+        let script =
+            format!("const poll = () => ({condition}) ? arguments[0]() : setTimeout(poll, 20); poll()");
+        self.ask("execute/async", json!({ "script": script, "args": [] }));
+    }
+
+    /// Sends a command of the DevTools `Emulation` domain.
+    pub fn emulate(&self, command: &str, params: Value) {
+        self.ask("goog/cdp/execute", json!({ "cmd": format!("Emulation.{command}"), "params": params }));
     }
 
     pub fn resize(&self, width: u32, height: u32) {
         let size = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600 });
-        self.ask("goog/cdp/execute", json!({ "cmd": "Emulation.setDeviceMetricsOverride", "params": size }));
+        self.emulate("setDeviceMetricsOverride", size);
     }
 
     /// Returns the browser's console log.

@@ -50,6 +50,11 @@ fn has_notable_losses(rows: &[&RowResult]) -> bool {
         || rows.iter().all(|row| row.tally(Count::DoubleHolders).total == 0 && row.stuck_seeds == 0)
 }
 
+/// Returns `true` if some run did not finish its work, as opposed to finishing it late.
+pub(super) fn is_stalled(row: &RowResult) -> bool {
+    stuck_runs(row) + other_failures(row) > 0
+}
+
 fn stuck_runs(row: &RowResult) -> u64 {
     row.measure(Measure::StuckRuns).map_or(0, |stuck| stuck.value)
 }
@@ -70,13 +75,19 @@ fn share(rows: &[&RowResult], runs: fn(&RowResult) -> u64) -> Option<String> {
 
 /// Formats the median and the maximum of the longest outage per run.
 pub(crate) fn outage(rows: &[&RowResult]) -> Option<String> {
-    let highest = |measure| {
-        let readings = || rows.iter().filter_map(move |row| row.measure(measure));
-        let ms = readings().map(|it| it.value).max()?;
-        let time = if ms < 1_000 { format!("{ms} ms") } else { long_time(ms.saturating_mul(1_000_000)) };
-        Some(if readings().any(|it| it.is_lower_bound) { format!("at least {time}") } else { time })
-    };
-    Some(format!("{} / {}", highest(Measure::OutageP50Ms)?, highest(Measure::OutageMaxMs)?))
+    Some(format!("{} / {}", highest(rows, Measure::OutageP50Ms)?.1, longest(rows)?.1))
+}
+
+/// Returns the longest outage of any run, in milliseconds and formatted.
+pub(crate) fn longest(rows: &[&RowResult]) -> Option<(u64, String)> {
+    highest(rows, Measure::OutageMaxMs)
+}
+
+fn highest(rows: &[&RowResult], measure: Measure) -> Option<(u64, String)> {
+    let readings = || rows.iter().filter_map(|row| row.measure(measure));
+    let ms = readings().map(|it| it.value).max()?;
+    let time = if ms < 1_000 { format!("{ms} ms") } else { long_time(ms.saturating_mul(1_000_000)) };
+    Some((ms, if readings().any(|it| it.is_lower_bound) { format!("at least {time}") } else { time }))
 }
 
 fn losses(rows: &[&RowResult]) -> Option<String> {

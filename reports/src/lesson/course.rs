@@ -60,7 +60,7 @@ pub const COURSE: &[Lesson] = &[
             Change::Set("pause=9s"),
             Change::Set("pause=10s"),
             Change::Set("pause=12s"),
-            Change::Set("pause=16s"),
+            Change::Set("pause=15.3s"),
         ],
         begins: 8,
         own: "lease=30s --set pause=45s",

@@ -12,10 +12,8 @@ use fencepost_scenarios::runner;
 use crate::story::wording::instant;
 use crate::story::{Emphasis, Story};
 
-/// Bounds on the continuations per step. Longer runs get fewer.
-const TRIES: std::ops::RangeInclusive<usize> = 5..=20;
-/// Approximate budget of history entries across all continuations.
-const ENTRIES: usize = 1_600_000;
+/// The number of continuations per step.
+const TRIES: u64 = 20;
 /// Maximum number of steps to sample.
 const MOMENTS: usize = 16;
 
@@ -27,32 +25,27 @@ pub(super) struct Moment {
     pub(super) after: String,
     /// Number of continuations with the same kind of finding.
     pub(super) failures: u64,
-    tries: u64,
     pub(super) is_cause: bool,
 }
 
 impl Moment {
     /// Returns the failure rate in percent.
     pub(super) fn percent(&self) -> u64 {
-        self.failures * 100 / self.tries
+        self.failures * 100 / TRIES
     }
 
     /// Formats the failure rate as `3 of 20`.
     pub(super) fn share(&self) -> String {
-        format!("{} of {}", self.failures, self.tries)
+        format!("{} of {TRIES}", self.failures)
     }
 }
 
 /// Runs continuations from the narrated steps that lead up to a finding.
-///
-/// `entries` is the length of the run's history.
 pub(super) fn moments(
     config: &RunConfig,
     story: &Story,
-    entries: usize,
     (kind, found_ns): (FindingKind, u64),
 ) -> Vec<Moment> {
-    let tries = (ENTRIES / (MOMENTS * entries.max(1))).clamp(*TRIES.start(), *TRIES.end()) as u64;
     let steps =
         story.steps().iter().filter(|step| step.time_ns <= found_ns && step.emphasis != Emphasis::Summary);
     // Sample only the last step in each millisecond: the random choices of the others are already made.
@@ -71,13 +64,12 @@ pub(super) fn moments(
             let last = steps.clone().rfind(|step| step.time_ns / 1_000_000 == ms)?;
             let at = Duration::from_nanos(last.time_ns + 1);
             let failures =
-                (1..=tries).filter(|luck| reproduces(config, Reseed { at, luck: *luck }, kind)).count();
+                (1..=TRIES).filter(|luck| reproduces(config, Reseed { at, luck: *luck }, kind)).count();
             let after = format!("{} {}", last.actor, last.text).replace('\u{a0}', " ");
             Some(Moment {
                 time: instant(last.time_ns).replace('\u{a0}', " "),
                 after,
                 failures: failures as u64,
-                tries,
                 is_cause: false,
             })
         })

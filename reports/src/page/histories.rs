@@ -10,17 +10,22 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::saved::Labels;
 
-use super::exhibit::{Exhibit, Run, differences};
-use super::picture::{NARROW, WIDE, draw};
+use super::exhibit::{Exhibit, Run, outcome};
+use super::legend::legend;
+use super::pair::Pair;
+use super::parts::{Badge, Headline};
+use super::picture::responsive;
 use super::{Frame, SCRIPT, operations};
-use crate::numbers::grouped;
+use crate::conclusion::Signal;
 use crate::scene::Scene;
+use crate::story::Story;
 use crate::terminal::check::{self, Native, View};
 
 #[derive(Template)]
 #[template(path = "histories.html")]
 struct Page {
     title: String,
+    headline: Headline,
     parts: Vec<Part>,
     differences: Vec<[String; 3]>,
     frame: Frame,
@@ -32,11 +37,12 @@ pub struct Part {
     name: String,
     /// A caveat for the reader, or empty.
     note: String,
-    class: &'static str,
-    verdict: String,
+    verdict: Badge,
     pictures: Vec<String>,
     text: String,
-    exhibit: Option<Exhibit>,
+    run: Option<Pair>,
+    /// The labelled figures by which two saved runs are compared.
+    figures: Vec<(&'static str, String)>,
 }
 
 impl std::fmt::Debug for Part {
@@ -54,21 +60,18 @@ impl Part {
         (header, entries, analysis): (&Header, &[Entry], Analysis),
         program: &Program,
     ) -> Part {
-        let (class, verdict) = verdict_label(&analysis);
+        let verdict = verdict_label(&analysis);
         let run = Run {
             lock: &labels.lock,
             fence: &labels.fence,
-            workload,
             seed: labels.seed,
             header,
             entries,
-            analysis,
+            analysis: &analysis,
         };
-        let mut exhibit = Exhibit::from_run(run, &format!("run-{number}"), |finding| {
-            let finding = finding.map(|number| format!(" --finding {number}")).unwrap_or_default();
-            format!("{program} replay {path}{finding}")
-        });
-        exhibit.is_open = true;
+        let story = Story::new(workload, header, entries, &analysis);
+        let command = format!("{program} replay {path}");
+        let exhibit = Exhibit::new(run, &story, None, &format!("run-{number}"), command);
         let note = if labels.is_of_another_version() {
             format!(
                 "This run was saved by version {} and rendered by version {}. The page shows the saved \
@@ -79,20 +82,26 @@ impl Part {
         } else {
             String::new()
         };
-        Part { name: path.to_owned(), note, class, verdict, exhibit: Some(exhibit), ..Part::default() }
+        Part {
+            name: path.to_owned(),
+            note,
+            verdict,
+            figures: figures(run),
+            run: Some(Pair::single(exhibit)),
+            ..Part::default()
+        }
     }
 
     /// Builds the section for a Fencepost history without its `run.json`.
     pub fn own(name: &str, header: &Header, entries: &[Entry], analysis: &Analysis) -> Part {
-        let (class, verdict) = verdict_label(analysis);
+        let verdict = verdict_label(analysis);
         let worst: Option<&Finding> = analysis.findings.first();
         let scene = Scene::of(header, entries, analysis, worst, worst.map(|it| it.time_ns).into_iter());
         let view = View { width: 110, colour: false, is_short: false };
         Part {
             name: name.to_owned(),
-            class,
             verdict,
-            pictures: vec![draw(&scene, WIDE, "own"), draw(&scene, NARROW, "own")],
+            pictures: vec![responsive(&scene, "own"), legend([&scene])],
             text: Native::new(analysis, Some((header, entries))).render(name, view),
             ..Part::default()
         }
@@ -100,12 +109,11 @@ impl Part {
 
     /// Builds the section for a history that was checked against a model.
     pub fn judged(name: &str, judgement: &Judgement) -> Part {
-        let (class, verdict) = status_label(Status::of(&judgement.verdict));
+        let verdict = status_label(Status::of(&judgement.verdict));
         let view = View { width: 110, colour: false, is_short: false };
         Part {
             name: name.to_owned(),
-            class,
-            verdict: verdict.to_owned(),
+            verdict,
             pictures: counterexample(judgement, &LineLabels::default()).into_iter().collect(),
             text: check::text(name, judgement, view),
             ..Part::default()
@@ -114,53 +122,49 @@ impl Part {
 
     /// Builds the section for a history that its clients recorded.
     pub fn recorded(name: &str, report: &Report) -> Part {
-        let (class, verdict) =
-            match (report.status(), report.count("double_holders").map(|it| it.into_inner())) {
-                (Status::Ok, Some((1.., _))) => {
-                    ("unknown", "! Double holders, although the service was linearizable")
-                }
-                (Status::Ok, Some((_, 1..))) => ("unknown", "? Possible double holders"),
-                (Status::Ok, _) if !report.blind_spots.is_empty() => {
-                    ("unknown", "? No violation, but see the notes")
-                }
-                (status, _) => status_label(status),
-            };
-        let (note, mut pictures) = match Scene::recorded(report) {
-            Some((scene, caption)) => {
-                (caption, [WIDE, NARROW].map(|frame| draw(&scene, frame, "recorded")).to_vec())
+        let verdict = match (report.status(), report.count("double_holders").map(|it| it.into_inner())) {
+            (Status::Ok, Some((1.., _))) => {
+                Badge::new(Signal::Warn, "Double holders, although the service was linearizable")
             }
+            (Status::Ok, Some((_, 1..))) => Badge::new(Signal::Unknown, "Possible double holders"),
+            (Status::Ok, _) if !report.blind_spots.is_empty() => {
+                Badge::new(Signal::Unknown, "No violation, but see the notes")
+            }
+            (status, _) => status_label(status),
+        };
+        let (note, mut pictures) = match Scene::recorded(report) {
+            Some((scene, caption)) => (caption, vec![responsive(&scene, "recorded"), legend([&scene])]),
             None => Default::default(),
         };
         pictures.extend(report.judgements().filter_map(|it| counterexample(it, &report.labels)));
         let text = check::render(name, report, View { width: 110, colour: false, is_short: false }, None);
-        Part {
-            name: name.to_owned(),
-            note,
-            class,
-            verdict: verdict.to_owned(),
-            pictures,
-            text,
-            exhibit: None,
-        }
+        Part { name: name.to_owned(), note, verdict, pictures, text, ..Part::default() }
     }
 
     /// Builds the section for a history that got no verdict.
     pub fn unchecked(name: &str, why: &str) -> Part {
         Part {
             name: name.to_owned(),
-            class: "unknown",
-            verdict: "? Not checked".to_owned(),
+            verdict: Badge::new(Signal::Unknown, "Not checked"),
             text: why.to_owned(),
             ..Part::default()
         }
     }
 
+    /// Adds caveats, such as the conditions of a measurement.
+    #[must_use]
+    pub fn with_notes(mut self, notes: &[String]) -> Part {
+        self.note.extend(notes.iter().map(|note| format!(" {note}")));
+        self
+    }
+
     /// Adds the outcome of a requirement, which replaces a better verdict.
     #[must_use]
     pub fn with_requirement(mut self, line: &str, outcome: Exit) -> Part {
-        match (outcome, self.class) {
-            (Exit::Safety, "pass" | "unknown") => (self.class, self.verdict) = ("fail", format!("✗ {line}")),
-            (Exit::Inconclusive, "pass") => (self.class, self.verdict) = ("unknown", format!("? {line}")),
+        match (outcome, self.verdict.signal) {
+            (_, Signal::Fail) => {}
+            (Exit::Safety, _) => self.verdict = Badge::new(Signal::Fail, line),
+            (Exit::Inconclusive, Signal::Pass) => self.verdict = Badge::new(Signal::Unknown, line),
             _ => {}
         }
         self.text.extend([line, "\n"]);
@@ -172,35 +176,68 @@ fn counterexample(judgement: &Judgement, labels: &LineLabels) -> Option<String> 
     if let Verdict::Illegal(why) = &judgement.verdict { Some(operations::draw(why, labels)) } else { None }
 }
 
-fn status_label(status: Status) -> (&'static str, &'static str) {
+fn status_label(status: Status) -> Badge {
     match status {
-        Status::Ok => ("pass", "✓ Valid under the model"),
-        Status::Illegal => ("fail", "✗ Violation found"),
-        _ => ("unknown", "? Unknown: the check was inconclusive"),
+        Status::Ok => Badge::new(Signal::Pass, "Valid under the model"),
+        Status::Illegal => Badge::new(Signal::Fail, "Violation found"),
+        _ => Badge::new(Signal::Unknown, "Unknown: the check was inconclusive"),
     }
 }
 
-fn verdict_label(analysis: &Analysis) -> (&'static str, String) {
+fn verdict_label(analysis: &Analysis) -> Badge {
     if Native::new(analysis, None).is_vacuous() {
-        ("unknown", "? Unknown: no operation succeeded".to_owned())
+        Badge::new(Signal::Unknown, "Unknown: no operation succeeded")
     } else if check::is_fine(analysis) {
-        ("pass", "✓ No findings".to_owned())
+        Badge::new(Signal::Pass, "No findings")
     } else {
-        ("fail", format!("✗ Findings: {}", grouped(analysis.findings_total)))
+        let Badge { signal, text } = outcome(analysis);
+        Badge::new(signal, format!("Findings: {text}"))
     }
+}
+
+fn figures(run: Run<'_>) -> Vec<(&'static str, String)> {
+    let counts = &run.analysis.counts;
+    vec![
+        ("lock", run.lock.to_owned()),
+        ("fence", run.fence.to_owned()),
+        ("double holders", counts.double_holders.to_string()),
+        ("stale writes accepted", counts.stale_accepted.to_string()),
+        ("stale writes rejected", counts.stale_rejected.to_string()),
+        ("lost debits", counts.lost_debits.to_string()),
+        ("double debits", counts.double_debits.to_string()),
+    ]
 }
 
 /// Renders the parts in order, with a comparison if exactly two are saved runs.
 pub fn page(parts: Vec<Part>) -> String {
-    let exhibits: Vec<&Exhibit> = parts.iter().filter_map(|part| part.exhibit.as_ref()).collect();
-    let differences = match exhibits[..] {
-        [one, other] => differences(one, other),
+    let saved: Vec<&Part> = parts.iter().filter(|part| part.run.is_some()).collect();
+    let differences = match saved[..] {
+        [one, other] => {
+            let pairs = one.figures.iter().zip(&other.figures);
+            pairs.map(|((name, one), (_, other))| [name.to_string(), one.clone(), other.clone()]).collect()
+        }
         _ => Vec::new(),
     };
-    let title = match &parts[..] {
-        [one] => one.name.clone(),
-        _ => format!("{} histories", parts.len()),
+    let worst = parts.iter().min_by_key(|part| part.verdict.signal);
+    let Badge { signal, text } = worst.map(|part| part.verdict.clone()).unwrap_or_default();
+    let (title, reason) = match &parts[..] {
+        [one] => (one.name.clone(), None),
+        _ => {
+            let worst = worst.filter(|_| signal != Signal::Pass);
+            (
+                format!("{} histories", parts.len()),
+                worst.map(|it| format!("This is the worst result, from {}.", it.name)),
+            )
+        }
     };
-    let page = Page { title, differences, parts, frame: Frame::new(SCRIPT) };
-    page.render().expect("the template is infallible")
+    let headline = Headline {
+        kind: if saved.is_empty() { "Check" } else { "Saved runs" }.to_owned(),
+        title: title.clone(),
+        question: "Did anything go wrong?".to_owned(),
+        signal,
+        answer: text,
+        reason: reason.unwrap_or_default(),
+        notes: vec!["The result covers only what was recorded.".to_owned()],
+    };
+    Page { title, headline, differences, parts, frame: Frame::new(SCRIPT) }.to_string()
 }

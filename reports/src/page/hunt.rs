@@ -7,16 +7,19 @@ use fencepost_scenarios::Example;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
 
-use super::exhibit::Exhibit;
-use super::matrix::Field;
+use super::pair::Pair;
+use super::parts::Headline;
+use super::shrink::Case;
 use super::{Frame, SCRIPT};
+use crate::conclusion::Signal;
+use crate::fitness::Tone;
 use crate::hunt::{coverage, details, heading, path, title, verdict};
 
 #[derive(Template)]
 #[template(path = "hunt.html")]
 struct Page<'a> {
     title: String,
-    verdict: Field,
+    headline: Headline,
     parts: Vec<Part<'a>>,
     coverage: Vec<(&'static str, String)>,
     frame: Frame,
@@ -27,25 +30,20 @@ struct Part<'a> {
     details: Vec<String>,
     path: String,
     scenario: &'a str,
-    exhibit: Option<Exhibit>,
+    pair: Option<Pair>,
 }
 
 /// Renders a hunt. `saved_in` is the directory that holds its counterexamples, if they were saved.
 pub fn page<'a>(report: &'a Report, saved_in: Option<&Path>, program: &Program) -> String {
     let part = |(finding, number): (&'a Finding, usize)| {
         let (example, path) = (&finding.counterexample, path(saved_in, &report.file_name(finding)));
-        let exhibit = exhibit(example, &path, &format!("f{number}"), program);
-        Part {
-            heading: heading(finding),
-            details: details(finding),
-            path,
-            scenario: &example.scenario,
-            exhibit,
-        }
+        let pair =
+            case(example, &path).and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
+        Part { heading: heading(finding), details: details(finding), path, scenario: &example.scenario, pair }
     };
     let page = Page {
         title: title(report),
-        verdict: verdict(report).into(),
+        headline: headline(report),
         parts: report.findings.iter().zip(1..).map(part).collect(),
         coverage: coverage(report),
         frame: Frame::new(SCRIPT),
@@ -53,9 +51,28 @@ pub fn page<'a>(report: &'a Report, saved_in: Option<&Path>, program: &Program) 
     page.render().expect("the template is infallible")
 }
 
-/// Runs a counterexample again. Returns `None` for an internal error, or if its lock is not installed.
-pub(super) fn exhibit(example: &Counterexample, path: &str, id: &str, program: &Program) -> Option<Exhibit> {
-    let scenario = example.parse(path).ok().filter(|_| example.error.is_none())?;
-    let run = Example { seed: example.seed, finding: example.finding };
-    Exhibit::simulated(&scenario, *scenario.rows().first()?, run, id, |_| example.replay(program, path))
+fn headline(report: &Report) -> Headline {
+    let (verdict, settings) = (verdict(report), &report.settings);
+    Headline {
+        kind: "Hunt".to_owned(),
+        title: title(report).trim_start_matches("Hunt: ").to_owned(),
+        question: format!("Does any schedule of faults violate {}?", settings.property.phrase()),
+        signal: match verdict.tone {
+            Tone::Good => Signal::Pass,
+            _ if report.findings.iter().any(|it| it.counterexample.error.is_none()) => Signal::Fail,
+            _ => Signal::Unknown,
+        },
+        answer: verdict.text,
+        reason: String::new(),
+        notes: vec!["The result covers only the faults and parameters listed under Coverage.".to_owned()],
+    }
+}
+
+/// Loads a counterexample that is saved at `path`. Returns `None` for an internal error, or if its lock is not
+/// installed.
+pub(super) fn case(example: &Counterexample, path: &str) -> Option<Case> {
+    let mut scenario = example.parse(path).ok().filter(|_| example.error.is_none())?;
+    scenario.argument = path.to_owned();
+    let row = *scenario.rows().first()?;
+    Some(Case { scenario, row, example: Example { seed: example.seed, finding: example.finding } })
 }

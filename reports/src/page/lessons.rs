@@ -1,13 +1,23 @@
-//! The HTML page for lessons, each with a slider that varies one setting.
+//! The HTML page for lessons, one per screen: a timeline to play, a question, and a slider that varies one setting.
 
 use askama::Template;
 
 use super::Frame;
-use super::picture::{NARROW, WIDE, draw};
+use super::exhibit::outcome;
+use super::legend::legend;
+use super::parts::Badge;
+use super::picture::responsive;
+use crate::conclusion::Signal;
 use crate::lesson::{Change, Lesson, Take};
-use crate::story::blame;
+use crate::story::wording::instant;
+use crate::story::{Step, blame};
 
-const SCRIPT: &str = include_str!("../../templates/lessons.js");
+const SCRIPT: &str = concat!(
+    include_str!("../../templates/panels.js"),
+    include_str!("../../templates/lessons.js"),
+    include_str!("../../templates/player.js"),
+    include_str!("../../templates/slides.js")
+);
 
 #[derive(Template)]
 #[template(path = "lessons.html")]
@@ -21,7 +31,6 @@ struct Page {
 struct Part {
     number: usize,
     lesson: &'static Lesson,
-    answer: &'static str,
     /// The name of the setting that the slider controls.
     knob: String,
     stages: Vec<Stage>,
@@ -30,9 +39,13 @@ struct Part {
 /// One slider position.
 struct Stage {
     value: String,
-    pictures: [String; 2],
-    outcome: String,
-    is_harm: bool,
+    pictures: String,
+    legend: String,
+    steps: Vec<Step>,
+    /// The index of the step at which the timeline waits for an answer.
+    asked_at: Option<usize>,
+    outcome: Badge,
+    blame: String,
 }
 
 /// Renders the lessons, each given with its index in the course.
@@ -47,12 +60,13 @@ pub fn lessons(
         let takes = lesson.turned()?;
         let stages = lesson.knob.iter().zip(&takes).enumerate().map(|(position, (change, take))| {
             let id = format!("{}-{position}", lesson.name);
-            Stage::of(*change, take, &id)
+            let quiz = lesson.quiz().filter(|_| position == lesson.begins);
+            let asked_at = quiz.and_then(|quiz| take.steps().position(|it| it.text.contains(quiz.asked_at)));
+            Stage { asked_at, ..Stage::of(*change, take, &id) }
         });
         parts.push(Part {
             number: index + 1,
             lesson,
-            answer: lesson.choices[lesson.right],
             knob: name_and_value(lesson.knob[0]).0,
             stages: stages.collect(),
         });
@@ -68,18 +82,18 @@ pub fn lessons(
 impl Stage {
     fn of(change: Change, take: &Take, id: &str) -> Stage {
         let scene = take.scene();
-        let counts = &take.analysis.counts;
+        let mut outcome = outcome(&take.analysis);
+        if outcome.signal == Signal::Warn && take.analysis.counts.writes_refused > 0 {
+            outcome.signal = Signal::Pass;
+        }
         Stage {
             value: name_and_value(change).1,
-            pictures: [draw(&scene, WIDE, id), draw(&scene, NARROW, id)],
-            outcome: format!(
-                "double holders: {} · rejected writes: {} · lost debits: {} · blame: {}",
-                counts.double_holders,
-                counts.writes_refused,
-                counts.lost_debits,
-                blame::names(&take.analysis)
-            ),
-            is_harm: counts.lost_debits > 0,
+            pictures: responsive(&scene, id),
+            legend: legend([&scene]),
+            steps: take.steps().cloned().collect(),
+            asked_at: None,
+            outcome,
+            blame: blame::names(&take.analysis),
         }
     }
 }

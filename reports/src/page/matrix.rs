@@ -1,104 +1,167 @@
-//! The HTML page for the matrix, with a counterexample for each cell that has an anomaly.
+//! The HTML page for the matrix: a heat map whose cells open their counterexamples.
 
 use askama::Template;
+use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::matrix::{Evidence, FAMILIES, Matrix, Search};
+use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
 
-use super::Frame;
-use super::exhibit::Exhibit;
-use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, Label, Tone, columns, fitness};
+use super::pair::{Pair, Simulation};
+use super::parts::{Badge, Headline};
+use super::{Frame, SCRIPT};
+use crate::conclusion::{Signal, either, listed};
+use crate::fitness::{self, FITNESS, FaultLine, Label, Tone, columns, fitness};
+use crate::grouping::group;
 use crate::hunt::schedule;
-
-/// Expands the linked run in browsers that leave it collapsed.
-const SCRIPT: &str = include_str!("../../templates/matrix.js");
+use crate::story::wording::enumeration;
 
 #[derive(Template)]
 #[template(path = "matrix.html")]
-struct Page {
-    title: &'static str,
-    about: String,
-    lines: Vec<Line>,
-    words: &'static str,
+struct Page<'a> {
+    title: String,
+    headline: Headline,
+    /// Each lock's results for each fault class.
+    lines: Vec<(&'static str, Vec<Tile<'a>>)>,
     columns: String,
     fitness: Vec<[Field; 7]>,
     advice: Vec<(String, Field)>,
     frame: Frame,
 }
 
-/// One lock's results for each fault class.
-struct Line {
-    lock: &'static str,
-    fields: Vec<(Field, Vec<ExampleRun>)>,
-}
-
-pub(super) struct Field {
-    pub(super) text: String,
-    pub(super) class: &'static str,
-}
-
-/// A run that illustrates a cell.
-struct ExampleRun {
+/// A cell of the heat map.
+#[derive(Default)]
+struct Tile<'a> {
+    field: Field,
+    /// Whether the lock added nothing, because only version checks held.
+    is_severe: bool,
     id: String,
     title: String,
-    details: Vec<String>,
-    exhibit: Option<Exhibit>,
-    evidence: Evidence,
+    examples: Vec<(&'a Evidence, Option<Pair>)>,
+}
+
+/// Text that is a badge if it has a signal.
+#[derive(Default, Template)]
+#[template(
+    ext = "html",
+    source = "{% if let Some(signal) = signal %}{{ Badge::new(**signal, text.trim())|safe }}{% else %}{{ text }}{% endif %}"
+)]
+struct Field {
+    text: String,
+    signal: Option<Signal>,
 }
 
 impl From<Label> for Field {
-    fn from(label: Label) -> Field {
-        let class = match label.tone {
-            Tone::Plain => "plain",
-            Tone::Good => "pass",
-            Tone::Warning => "unknown",
-            Tone::Bad => "fail",
+    fn from(Label { text, tone }: Label) -> Field {
+        let signal = match tone {
+            Tone::Plain => None,
+            Tone::Good => Some(Signal::Pass),
+            Tone::Warning if text == "inconclusive" => Some(Signal::Unknown),
+            Tone::Warning => Some(Signal::Warn),
+            Tone::Bad => Some(Signal::Fail),
         };
-        Field { text: label.text, class }
+        Field { text, signal }
     }
 }
 
 /// Renders the matrix. `duplicates_max` is the number of duplicate jobs per 10,000 that one fault may cause.
-pub fn page(matrix: &Matrix, duplicates_max: u64, program: &Program) -> String {
+pub fn page<'a>(matrix: &'a Matrix, duplicates_max: u64, program: &Program) -> String {
     let fits = matrix.fits();
-    let line = |(lock, cells): FaultLine<'_>| {
-        let examples =
-            |search: Option<&Search>| search.map(|it| example_runs(it, program)).unwrap_or_default();
-        Line {
-            lock,
-            fields: cells.into_iter().map(|(label, search)| (label.into(), examples(search))).collect(),
-        }
+    let line = |(lock, cells): FaultLine<'a>| {
+        (lock, cells.into_iter().map(|(_, search)| Tile::new(search, matrix, program)).collect())
     };
+    let rating = |(fit, cost)| fitness(fit, cost, duplicates_max).map(Field::from);
+    let advice = fitness::advice(matrix, duplicates_max).into_iter();
+    let headline = headline(matrix, &fits);
     let page = Page {
-        title: "Lock comparison",
-        about: fitness::about(matrix),
+        title: headline.title.clone(),
+        headline,
         lines: fitness::fault_lines(matrix).into_iter().map(line).collect(),
-        words: CELL_LEGEND,
         columns: columns(duplicates_max),
-        fitness: fits
-            .iter()
-            .zip(&matrix.costs)
-            .map(|(fit, cost)| fitness(fit, cost, duplicates_max).map(Field::from))
-            .collect(),
-        advice: fitness::advice(matrix, duplicates_max)
-            .into_iter()
-            .map(|(line, label)| (line, label.into()))
-            .collect(),
+        fitness: fits.iter().zip(&matrix.costs).map(rating).collect(),
+        advice: advice.map(|(line, label)| (line, label.into())).collect(),
         frame: Frame::new(SCRIPT),
     };
-    page.render().expect("the template is infallible")
+    page.to_string()
 }
 
-fn example_runs(search: &Search, program: &Program) -> Vec<ExampleRun> {
-    let client = if search.is_unchecked { " without a deadline check" } else { "" };
-    let example = |it: &Evidence| {
-        let id = it.file.trim_end_matches(".toml").replace('.', "-");
-        ExampleRun {
-            title: format!("{}{client} under {}, {}", search.lock.name, search.family.name, it.anomaly),
-            details: [vec![it.cause.clone()], schedule(&it.counterexample)].concat(),
-            exhibit: super::hunt::exhibit(&it.counterexample, &it.file, &id, program),
-            evidence: it.clone(),
-            id,
+impl<'a> Tile<'a> {
+    fn new(search: Option<&'a Search>, matrix: &Matrix, program: &Program) -> Self {
+        let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
+        let cell = search.map_or(unsearched, |it| it.cell);
+        let is_severe = cell.fence() == Some(FenceMode::Cas);
+        let needs = if is_severe { "needs cas" } else { "needs tokens" };
+        let starred = format!("{needs}*");
+        let (signal, text) = match cell {
+            Cell::NotThere => (None, "n/a"),
+            Cell::Held => (None, "no loss seen"),
+            Cell::Fenced(_) => (Some(Signal::Warn), needs),
+            Cell::Saved(_) => (Some(Signal::Warn), starred.as_str()),
+            Cell::Failed => (Some(Signal::Fail), "loses data"),
+            Cell::Unknown => (Some(Signal::Unknown), "inconclusive"),
+        };
+        let field = Field { text: text.to_owned(), signal };
+        let Some(search) = search else { return Tile { field, ..Tile::default() } };
+        let client = if search.is_unchecked { " without a deadline check" } else { "" };
+        Tile {
+            field,
+            is_severe,
+            id: search.evidence.first().map(id).unwrap_or_default(),
+            title: format!("{}{client} under {}", search.lock.name, search.family.name),
+            examples: search.evidence.iter().map(|it| (it, example(it, program))).collect(),
         }
+    }
+}
+
+fn id(evidence: &Evidence) -> String {
+    evidence.file.trim_end_matches(".toml").replace('.', "-")
+}
+
+fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
+    let case = super::hunt::case(&evidence.counterexample, &evidence.file)?;
+    let mut exhibit = Simulation::of(&case)?.exhibit(None, &id(evidence), program);
+    // The event lists of a whole matrix would double the size of the page.
+    exhibit.steps.clear();
+    Some(Pair::single(exhibit))
+}
+
+fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
+    let suitable = fits.iter().filter(|fit| fit.is_for_correctness() || fit.is_saved_by_tokens());
+    let mut options = group(suitable.map(|fit| (fit.fence(), fit.lock.name)));
+    options.sort();
+    let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
+        None => either(locks),
+        Some(FenceMode::Cas) => "version checks (cas), which need no lock".to_owned(),
+        Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
     };
-    search.evidence.iter().map(example).collect()
+    let rated = |test: fn(&Cell) -> bool| -> Vec<String> {
+        let has_one =
+            |fit: &&Fit| fit.cells.iter().zip(FAMILIES).any(|(cell, family)| family.counts && test(cell));
+        fits.iter().filter(has_one).map(|fit| listed(&[fit.lock.name])).collect()
+    };
+    let (failed, lost) =
+        (rated(|it| it.fence().is_some() || *it == Cell::Failed), rated(|it| *it == Cell::Failed));
+    let mut reason = format!("Without a fence, {} of {} failed under some fault", failed.len(), fits.len());
+    if !lost.is_empty() {
+        reason += &format!("; {} lost data with every fence", enumeration(&lost));
+    }
+    let mut notes = vec!["Faults were searched one class at a time, disk faults are not rated, and a clean search is not a proof.".to_owned()];
+    notes.extend(matrix.interrupted.then(|| "The run was interrupted.".to_owned()));
+    Headline {
+        kind: format!("Matrix · {}", fitness::about(matrix)),
+        title: "Lock comparison".to_owned(),
+        question: "Which lock and which fence keep the data correct?".to_owned(),
+        signal: match failed.len() {
+            0 => Signal::Unknown,
+            _ if options.is_empty() && !lost.is_empty() => Signal::Fail,
+            _ => Signal::Warn,
+        },
+        answer: match options.len() {
+            0 => "These searches support none of these locks for protecting data.".to_owned(),
+            _ => format!(
+                "Against these faults, use {}.",
+                options.iter().map(option).collect::<Vec<_>>().join("; or ")
+            ),
+        },
+        reason: reason + ".",
+        notes,
+    }
 }

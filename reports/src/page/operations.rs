@@ -61,15 +61,16 @@ pub(super) fn draw(why: &Why, labels: &Labels) -> String {
         let (y, from) = (row * ROW + 26, x(bar.from));
         let to = bar.to.map_or(width - 10, x);
         let class = match (bar.is_violation, bar.to) {
-            (true, _) => "overlap",
-            (_, None) => "trouble",
-            _ => "owned",
+            (true, _) => "violation",
+            (_, None) => "pending",
+            _ => "completed",
         };
+        let sign = if bar.is_violation { "✗ " } else { "" };
         let label = escaped(&labels.resolve(&bar.label));
         let _ = writeln!(
             svg,
             "<rect class=\"{class}\" x=\"{from}\" y=\"{y}\" width=\"{}\" height=\"12\"><title>{label}</title></rect>\
-             <text x=\"{from}\" y=\"{}\">{label}</text>",
+             <text x=\"{from}\" y=\"{}\">{sign}{label}</text>",
             to.saturating_sub(from).max(6),
             y - 4
         );

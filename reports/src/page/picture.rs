@@ -19,7 +19,7 @@ pub(super) struct Frame {
 }
 
 pub(super) const WIDE: Frame = Frame { width: 1_000, left: 96, is_narrow: false };
-pub(super) const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
+const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
 
 const TOP: u64 = 26;
 const RIGHT: u64 = 8;
@@ -33,6 +33,11 @@ struct Drawing<'s> {
 /// Draws the timeline. `id` prefixes its element IDs, which must be unique on the page.
 pub(super) fn draw(scene: &Scene, frame: Frame, id: &str) -> String {
     Drawing { scene, frame, svg: String::new() }.render(id)
+}
+
+/// Draws the timeline for wide and for narrow screens. The style sheet shows one of the two.
+pub(super) fn responsive(scene: &Scene, id: &str) -> String {
+    [WIDE, NARROW].map(|frame| draw(scene, frame, id)).join("\n")
 }
 
 /// Escapes text for XML content and attribute values.
@@ -77,7 +82,7 @@ impl Drawing<'_> {
         let _ = writeln!(
             self.svg,
             "<rect{fill} class=\"{class}\" data-a=\"{a}\" data-b=\"{b}\" x=\"{x:.1}\" y=\"{y}\" width=\"{:.1}\" height=\"{height}\" tabindex=\"0\" \
-             role=\"img\" aria-label=\"{label}\"><title>{label}</title></rect>",
+             role=\"img\"><title>{label}</title></rect>",
             (end - x).max(1.0)
         );
     }
@@ -88,6 +93,19 @@ impl Drawing<'_> {
             self.svg,
             "<text class=\"{class}\" data-a=\"{a}\" x=\"{x:.1}\" y=\"{y}\">{}</text>",
             escaped(label)
+        );
+    }
+
+    /// Names an interval and its duration above the lanes, clear of the edges.
+    fn caption(&mut self, span: Span, name: &str) {
+        let Scene { from_ns, to_ns, .. } = *self.scene;
+        let margin_ns = (to_ns - from_ns) / self.frame.width * 80;
+        let middle_ns = span.from_ns.midpoint(span.to_ns).clamp(from_ns + margin_ns, to_ns - margin_ns);
+        self.text(
+            "overlap-label",
+            middle_ns,
+            TOP - 10,
+            &format!("{name}: {}", seconds(span.to_ns - span.from_ns)),
         );
     }
 
@@ -119,14 +137,17 @@ impl Drawing<'_> {
             self.bar("partition", cut, (TOP - 4, bottom - TOP + 4), &label);
         }
         if let Some(longest) = scene.overlaps.iter().max_by_key(|it| it.to_ns - it.from_ns) {
-            let middle_ns = longest.from_ns.midpoint(longest.to_ns);
-            let label = format!("two holders: {}", seconds(longest.to_ns - longest.from_ns));
-            self.text("overlap-label", middle_ns, TOP - 10, &label);
+            self.caption(*longest, "two holders");
         }
+        if let Some(outage) = scene.outage {
+            let label = format!("outage from {} to {}", seconds(outage.from_ns), seconds(outage.to_ns));
+            self.bar("outage", outage, (TOP - 5, 4), &label);
+            self.caption(outage, "outage");
+        }
+        self.messages(&tops);
         for (lane, (name_y, top)) in scene.lanes.iter().zip(&tops) {
             self.lane(lane, *name_y, *top);
         }
-        self.messages(&tops);
         self.axis(bottom);
         let height = bottom + 24;
         let (from, to) = (scene.from_ns / 1_000, scene.to_ns / 1_000);
@@ -144,7 +165,7 @@ impl Drawing<'_> {
              <title id=\"{id}-{class}-t\">Timeline of lock ownership and belief</title>\n\
              <desc id=\"{id}-{class}-d\">{}</desc>\n\
              <defs><pattern id=\"{id}-{class}-hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" \
-             patternTransform=\"rotate(45)\"><rect class=\"hatch\" width=\"3\" height=\"6\"/></pattern></defs>\n{}\
+             patternTransform=\"rotate(45)\"><rect class=\"hatch\" width=\"1.5\" height=\"6\"/></pattern></defs>\n{}\
              <line class=\"cursor\" x1=\"-9\" x2=\"-9\" y1=\"{}\" y2=\"{bottom}\"/>\n</svg>",
             width - RIGHT,
             escaped(&description),
@@ -188,17 +209,20 @@ impl Drawing<'_> {
         }
         for (span, trouble) in &lane.troubles {
             let what = match trouble {
-                Trouble::Stopped => "is paused",
-                Trouble::Gone => "is down",
-                Trouble::CutOff => "is partitioned",
+                Trouble::Stopped => "paused",
+                Trouble::Gone => "down",
+                Trouble::CutOff => "partitioned",
             };
-            let label = format!("{name} {what} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
+            let label = format!("{name} is {what} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
             let class = match trouble {
                 Trouble::Stopped => "trouble",
                 Trouble::Gone => "trouble gone",
                 Trouble::CutOff => "cut",
             };
             self.bar(class, *span, (top + 2, own - 4), &label);
+            if *trouble != Trouble::CutOff && self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
+                self.text("trouble-label", span.to_ns, top + own - 9, what);
+            }
         }
         for (at_ns, by_ns) in &lane.steps {
             let direction = if *by_ns < 0 { "back" } else { "forward" };
@@ -211,6 +235,10 @@ impl Drawing<'_> {
                 "<line class=\"clock\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{y}\" y2=\"{y}\"/>"
             );
         }
+        self.writes(lane, top);
+    }
+
+    fn writes(&mut self, lane: &Lane, top: u64) {
         for write in &lane.writes {
             let (class, what) = match (write.refused, write.does_harm) {
                 (None, false) => ("write", "accepts the write".to_owned()),
@@ -221,12 +249,16 @@ impl Drawing<'_> {
             };
             let token = write.token.map_or(String::new(), |token| format!(" with token {token}"));
             let label = format!("{} {what} of {}{token} at {}", lane.name, write.by, seconds(write.at_ns));
+            let radius = if write.does_harm { 8 } else { 5 };
             let (a, x, y, label) = (write.at_ns / 1_000, self.x(write.at_ns), top + 13, escaped(&label));
             let _ = writeln!(
                 self.svg,
-                "<circle class=\"{class}\" data-a=\"{a}\" cx=\"{x:.1}\" cy=\"{y}\" r=\"5\" tabindex=\"0\" role=\"img\" aria-label=\"{label}\">\
+                "<circle class=\"{class}\" data-a=\"{a}\" cx=\"{x:.1}\" cy=\"{y}\" r=\"{radius}\" tabindex=\"0\" role=\"img\">\
                  <title>{label}</title></circle>"
             );
+            if write.does_harm {
+                self.text("cross", write.at_ns, y + 4, "✗");
+            }
         }
     }
 

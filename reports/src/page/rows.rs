@@ -5,7 +5,10 @@ use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::parameters::Origin;
 use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fence_name};
 
+use super::parts::Badge;
 use crate::claim::Claim;
+use crate::conclusion::standing::Assessment;
+use crate::conclusion::{Signal, availability};
 use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
 use crate::terminal::rows::{harm_title, worst};
@@ -18,28 +21,16 @@ pub(super) struct Line {
     pub(super) seeds: String,
     pub(super) holders: String,
     pub(super) harm: String,
-    pub(super) verdict: &'static str,
-    pub(super) class: &'static str,
+    pub(super) verdict: Badge,
+    pub(super) outage: String,
     pub(super) blame: String,
-    /// The command that replays an example run; empty if there is none.
-    pub(super) reproduce: String,
 }
 
-impl Line {
-    pub(super) fn of(scenario: &Scenario, row: &RowResult, program: &Program) -> Line {
+pub(super) fn lines(lock: &Assessment<'_>) -> Vec<Line> {
+    let line = |row: &&RowResult| {
         let count = Count::harm_of(row.row.workload);
         let (worst, _) = worst(row, count);
-        let (verdict, class) = match Claim::of(row) {
-            Claim::Failed => ("✗ failed here", "fail"),
-            Claim::Held => ("✓ held here", "pass"),
-            Claim::ByLuck => ("? held by chance", "unknown"),
-            Claim::NotGuaranteed | Claim::ReadsUnseen => ("? held here, not guaranteed", "unknown"),
-            Claim::Unknown if row.is_inconclusive() => ("? inconclusive", "unknown"),
-            Claim::Unknown => ("? unknown", "unknown"),
-        };
-        let blamed = row.blamed();
-        let blame = blamed.iter().map(|party| party.name()).collect::<Vec<_>>().join(", ");
-        let example = row.first_example_seed().map(|seed| Example { seed, finding: None });
+        let blame = row.blamed().iter().map(|party| party.name()).collect::<Vec<_>>().join(", ");
         Line {
             lock: row.row.lock.name,
             fence: fence_name(row.row.fence),
@@ -47,14 +38,27 @@ impl Line {
             seeds: grouped(row.seeds),
             holders: rate(row.tally(Count::DoubleHolders).seeds, row.seeds),
             harm: format!("{} {}", rate(row.tally(worst).seeds, row.seeds), harm_title(count)),
-            verdict,
-            class,
+            verdict: match Claim::of(row) {
+                Claim::Failed => Badge::new(Signal::Fail, "wrong"),
+                Claim::ByLuck => Badge::new(Signal::Warn, "correct by chance"),
+                Claim::Unknown => Badge::new(Signal::Unknown, "not tested"),
+                _ if lock.supports(row.row.fence) => Badge::new(Signal::Pass, "held"),
+                _ => Badge::new(Signal::Unknown, "no guarantee"),
+            },
+            outage: availability::outage(&[row]).unwrap_or("n/a".to_owned()),
             blame: if blame.is_empty() { "–".to_owned() } else { blame },
-            reproduce: example
-                .map(|it| command_line::replay(program, scenario, row.row, it))
-                .unwrap_or_default(),
         }
-    }
+    };
+    lock.rows.iter().map(line).collect()
+}
+
+/// Returns the command that replays the first violation in each row that has one.
+pub(super) fn replays(scenario: &Scenario, results: &Results, program: &Program) -> Vec<String> {
+    let examples = results.rows.iter().filter_map(|it| Some((it.row, Example::of(it.first_example_seed()?))));
+    let mut commands: Vec<_> =
+        examples.map(|(row, example)| command_line::replay(program, scenario, row, example)).collect();
+    commands.dedup();
+    commands
 }
 
 /// Lists the parameters needed to interpret the table, for each group of locks that shares them.

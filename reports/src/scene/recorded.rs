@@ -55,7 +55,7 @@ impl Scene {
         });
         let since = date.map(|date| format!(", from {date}")).unwrap_or_default();
         Some((
-            Scene { from_ns, to_ns, lanes, overlaps: overlaps.collect(), has_owners: false },
+            Scene { from_ns, to_ns, lanes, overlaps: overlaps.collect(), outage: None, has_owners: false },
             format!("Timeline of the first double holder{since}"),
         ))
     }

@@ -39,7 +39,7 @@ pub(super) fn money(amount: i128) -> String {
 }
 
 /// `1 job`, `4 jobs`.
-pub(super) fn count(number: usize, noun: &str) -> String {
+pub(crate) fn count(number: usize, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{}\u{a0}{noun}{plural}", grouped(number as u64))
 }

@@ -1,0 +1,36 @@
+//! The four kinds of result. Each has one colour and one sign on every page.
+
+/// The kind of a result, from worst to best.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Signal {
+    /// The data is wrong, or the checked property is violated.
+    Fail,
+    /// The lock admitted two holders or stalled.
+    Warn,
+    /// The runs show nothing either way.
+    #[default]
+    Unknown,
+    /// The design was put to the test, and held.
+    Pass,
+}
+
+impl Signal {
+    /// Returns the CSS class.
+    pub(crate) fn class(self) -> &'static str {
+        match self {
+            Signal::Fail => "fail",
+            Signal::Warn => "warn",
+            Signal::Unknown => "unknown",
+            Signal::Pass => "pass",
+        }
+    }
+
+    pub(crate) fn sign(self) -> &'static str {
+        match self {
+            Signal::Fail => "✗",
+            Signal::Warn => "!",
+            Signal::Unknown => "?",
+            Signal::Pass => "✓",
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The chart of double holders and wrong debits, per lock and fence.
+//!
+//! Each bar is a cell of a table, so that the chart reflows on a phone and a screen reader can follow it. Bars show
+//! shares of runs, because locks get different numbers of seeds.
+
+use askama::Template;
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::{RowResult, Verdict, fence_name};
+use plotters::prelude::*;
+
+use super::chart::{self, HARM, LINE, WARN};
+use super::parts::Badge;
+use crate::conclusion::standing::{Assessment, Standing};
+use crate::conclusion::{Signal, anomaly_name, availability};
+use crate::numbers::{grouped, interval, share};
+
+/// The size of a bar at 100 %, in pixels.
+const BAR: (u32, u32) = (60, 12);
+
+#[derive(Template)]
+#[template(path = "comparison.html")]
+pub(super) struct Comparison {
+    anomaly: &'static str,
+    /// The column titles under "double holders" and under `anomaly`.
+    columns: [Vec<&'static str>; 2],
+    lines: Vec<Line>,
+    is_linked: bool,
+}
+
+struct Line {
+    lock: &'static str,
+    verdict: Badge,
+    /// The cells under [`Comparison::columns`]. `None` stands for a row that did not run.
+    cells: [Vec<Option<Cell>>; 2],
+    outage: String,
+    runs: String,
+}
+
+struct Cell {
+    signal: Signal,
+    text: String,
+    /// The count and its confidence interval.
+    detail: String,
+    bar: String,
+}
+
+impl Comparison {
+    pub(super) fn new(locks: &[Assessment<'_>]) -> Comparison {
+        let rows: Vec<&RowResult> = locks.iter().flat_map(|it| it.rows.clone()).collect();
+        let has_run = |fence: &FenceMode| rows.iter().any(|row| row.row.fence == *fence);
+        let fences: Vec<FenceMode> = FenceMode::ALL.into_iter().filter(has_run).collect();
+        let mut fencing: Vec<bool> = fences.iter().map(|fence| *fence != FenceMode::Off).collect();
+        fencing.dedup();
+        let line = |lock: &Assessment<'_>| Line {
+            lock: lock.lock.name,
+            verdict: Badge::new(lock.signal(), lock.label()),
+            cells: [
+                fencing.iter().map(|is_fenced| holders(lock, *is_fenced)).collect(),
+                fences.iter().map(|fence| debits(lock, *fence)).collect(),
+            ],
+            outage: availability::longest(&lock.rows).map_or("n/a".to_owned(), |(_, time)| time),
+            runs: grouped(lock.rows[0].seeds),
+        };
+        Comparison {
+            anomaly: anomaly_name(&rows),
+            columns: [
+                fencing.iter().map(|is_fenced| if *is_fenced { "fenced" } else { "no fence" }).collect(),
+                fences
+                    .iter()
+                    .map(|it| if *it == FenceMode::Off { "no fence" } else { fence_name(*it) })
+                    .collect(),
+            ],
+            lines: locks.iter().map(line).collect(),
+            is_linked: false,
+        }
+    }
+
+    /// Links each lock to the element `lock-NAME`.
+    pub(super) fn linked(self) -> Comparison {
+        Comparison { is_linked: true, ..self }
+    }
+
+    /// Defines the marks and fences that the chart has.
+    fn legend(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let cells = self.lines.iter().flat_map(|line| &line.cells).flatten();
+        let texts = cells.map(|cell| cell.as_ref().map_or("n/a", |cell| cell.text.as_str()));
+        let used: Vec<&str> = texts.chain(self.columns[1].iter().copied()).collect();
+        let terms = [
+            ("✓ 0", "tested, and held"),
+            ("0*", "none seen, no guarantee"),
+            ("?", "not tested"),
+            ("n/a", "lock has no tokens"),
+            ("write", "token checked on writes"),
+            ("read-write", "token checked on reads and writes"),
+            ("cas", "version checked"),
+            ("idempotency", "one key per charge"),
+        ];
+        terms.into_iter().filter(move |(term, _)| used.contains(term))
+    }
+}
+
+/// Returns the double holders without a fence, or under the fence that had the most.
+fn holders(lock: &Assessment<'_>, is_fenced: bool) -> Option<Cell> {
+    let runs = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
+    let rows = lock.rows.iter().filter(|row| (row.row.fence != FenceMode::Off) == is_fenced);
+    let row = rows.max_by_key(|row| (runs(row), row.exclusion() == Verdict::Unknown))?;
+    Some(match runs(row) {
+        0 => Cell::zero(row, row.exclusion(), lock.standing == Standing::Withstands),
+        runs => Cell::bar(row, runs, Signal::Warn, WARN),
+    })
+}
+
+fn debits(lock: &Assessment<'_>, fence: FenceMode) -> Option<Cell> {
+    let row = lock.row(fence)?;
+    let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
+    Some(match counts.iter().map(|count| row.tally(*count).seeds).max()? {
+        0 => Cell::zero(row, row.data(), lock.supports(fence)),
+        runs => Cell::bar(row, runs, Signal::Fail, HARM),
+    })
+}
+
+impl Cell {
+    fn zero(row: &RowResult, verdict: Verdict, is_supported: bool) -> Cell {
+        let (signal, text, detail) = match verdict {
+            Verdict::Unknown => (Signal::Unknown, "?", "not tested".to_owned()),
+            _ if is_supported => (Signal::Pass, "✓ 0", detail(0, row)),
+            _ => (Signal::Unknown, "0*", detail(0, row)),
+        };
+        Cell { signal, text: text.to_owned(), detail, bar: String::new() }
+    }
+
+    fn bar(row: &RowResult, runs: u64, signal: Signal, colour: RGBColor) -> Cell {
+        let detail = detail(runs, row);
+        // A rare anomaly must still be visible.
+        let length = (runs as f64 / row.seeds as f64).max(0.04);
+        let bar = chart::plot(BAR, &detail, |area| {
+            let bars = [(1.0, LINE.mix(0.5).filled()), (length, colour.filled())];
+            ChartBuilder::on(area)
+                .build_cartesian_2d(0.0..1.0, 0.0..1.0)?
+                .draw_series(bars.map(|(end, style)| Rectangle::new([(0.0, 0.0), (end, 1.0)], style)))?;
+            Ok(())
+        });
+        Cell { signal, text: share(runs, row.seeds), detail, bar }
+    }
+}
+
+fn detail(runs: u64, row: &RowResult) -> String {
+    format!("{} of {} runs (95 % interval: {})", grouped(runs), grouped(row.seeds), interval(runs, row.seeds))
+}

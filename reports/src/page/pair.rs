@@ -1,0 +1,150 @@
+//! A failing run above the same run with a tested fix, on one time axis.
+
+use askama::Template;
+use fencepost_checker::finding::FindingKind;
+use fencepost_checker::history::Event;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{self, RunOutput};
+use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
+use fencepost_scenarios::{Example, SeedResult, runner};
+
+use super::exhibit::{Exhibit, Run};
+use super::shrink::Case;
+use super::{decided, legend, messages};
+use crate::conclusion::Signal;
+use crate::scene::Span;
+use crate::story::{Emphasis, Story};
+
+/// A run with more history entries than this takes too long to investigate.
+const INVESTIGATED_MAX: usize = 500;
+
+#[derive(Template)]
+#[template(path = "pair.html")]
+pub(super) struct Pair {
+    pub(super) first: Exhibit,
+    pub(super) second: Option<Exhibit>,
+    /// The change that turns the first run into the second.
+    pub(super) fix: Option<Change>,
+    /// The explanation of the fix, or of its absence.
+    pub(super) remedy: Vec<String>,
+}
+
+impl Pair {
+    /// Pairs a run with the first of `preferred`, or else of its own advice, that fixes it. Returns `None` if its
+    /// history contradicts itself.
+    pub(super) fn new(case: &Case, preferred: &[Change], id: &str, program: &Program) -> Option<Pair> {
+        Some(Simulation::of(case)?.pair(preferred, |_| true, id, program))
+    }
+
+    /// Shows one run, with advice that names no change.
+    pub(super) fn single(first: Exhibit) -> Pair {
+        Pair { remedy: first.advice.iter().cloned().collect(), first, second: None, fix: None }
+    }
+
+    fn exhibits(&self) -> impl Iterator<Item = &Exhibit> {
+        std::iter::once(&self.first).chain(&self.second)
+    }
+
+    fn legend(&self) -> String {
+        legend::legend(self.exhibits().map(|it| &it.scene))
+    }
+}
+
+/// A case that has been run and narrated.
+pub(super) struct Simulation<'a> {
+    case: &'a Case,
+    config: RunConfig,
+    output: RunOutput,
+    result: SeedResult,
+    story: Story,
+}
+
+impl<'a> Simulation<'a> {
+    /// Returns `None` if the history contradicts itself.
+    pub(super) fn of(case: &'a Case) -> Option<Self> {
+        let config = case.config();
+        let output = run::run_compact(&config);
+        let result = runner::judge(&config, &output).ok()?;
+        let story =
+            Story::tested(Baseline::new(&case.scenario, &config, &result), &output, case.example.finding);
+        Some(Simulation { case, config, output, result, story })
+    }
+
+    fn run(&self) -> Run<'_> {
+        Run::new(self.case.row, self.config.seed, &self.output, &self.result.analysis)
+    }
+
+    /// Draws the run within `window`, or else around its finding.
+    pub(super) fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
+        let Case { scenario, row, example } = self.case;
+        let finding = example.finding.and(self.story.subject()).map(|it| it.number);
+        let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
+        let mut exhibit = Exhibit::new(self.run(), &self.story, window, id, command);
+        if self.result.is_stuck() {
+            exhibit.outcome.signal = exhibit.outcome.signal.min(Signal::Warn);
+            exhibit.outcome.text +=
+                if self.result.is_lock_stuck() { ", lock stalled" } else { ", work unfinished" };
+        }
+        exhibit
+    }
+
+    /// Pairs the run with a fix. One seed can pass by chance, so `is_credible` can rule out a change that failed on others.
+    pub(super) fn pair(
+        &self,
+        preferred: &[Change],
+        is_credible: impl Fn(&Change) -> bool,
+        id: &str,
+        program: &Program,
+    ) -> Pair {
+        let baseline = Baseline::new(&self.case.scenario, &self.config, &self.result);
+        let goal = self.goal();
+        let fix =
+            preferred.iter().find(|it| goal.is_some_and(|goal| baseline.test(it, goal) == Outcome::Fixed));
+        let fix = fix.or_else(|| self.story.fixes().iter().find(|it| is_credible(it)));
+        let case = fix.and_then(|fix| self.case.with(fix));
+        let Some((fix, fixed)) = fix.zip(case.as_ref().and_then(Simulation::of)) else {
+            let mut pair = Pair::single(self.exhibit(None, &format!("{id}-a"), program));
+            if goal == Some(Goal::Data) {
+                pair.remedy.push("There is no tested fix for this run.".to_owned());
+            }
+            return pair;
+        };
+        let window = Some(fixed.extended(self.run().window(&self.story)));
+        let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
+        let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
+        second.title = format!("Same run with {fix}");
+        if !fixed.result.is_stuck() {
+            second.outcome.signal = Signal::Pass;
+        }
+        Pair { second: Some(second), fix: Some(fix.clone()), ..pair }
+    }
+
+    /// Returns the property that a fix must restore, or `None` if nothing went wrong.
+    fn goal(&self) -> Option<Goal> {
+        match self.story.subject().map(|it| it.kind) {
+            Some(FindingKind::Overlap) => Some(Goal::Exclusion),
+            Some(_) => Some(Goal::Data),
+            None => self.result.is_stuck().then_some(Goal::Progress),
+        }
+    }
+
+    /// Extends a window to the last accepted request if that is near, so that the retry of a rejected write shows.
+    fn extended(&self, window: Span) -> Span {
+        let length_ns = window.to_ns - window.from_ns;
+        let last = self.output.entries.iter().rfind(|it| matches!(it.event, Event::Apply(_)));
+        let end_ns = last.map(|it| it.time_ns + length_ns / 20).filter(|ns| *ns < window.to_ns + length_ns);
+        Span { to_ns: window.to_ns.max(end_ns.unwrap_or(0)), ..window }
+    }
+
+    /// Adds the failure rates by step and the message diagram, which take hundreds of further runs.
+    pub(super) fn investigate(&self, exhibit: &mut Exhibit) {
+        let is_short = self.output.entries.len() <= INVESTIGATED_MAX;
+        let Some(finding) = self.story.finding(&self.result.analysis).filter(|_| is_short) else { return };
+        let (RunOutput { header, entries, .. }, messages) = messages::exchanged(&self.config);
+        let steps = self.story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
+        let step_times: Vec<u64> = steps.map(|step| step.time_ns).collect();
+        exhibit.messages = messages::draw(messages, &header, &entries, finding.time_ns, &step_times);
+        exhibit.moments = decided::moments(&self.config, &self.story, (finding.kind, finding.time_ns));
+    }
+}

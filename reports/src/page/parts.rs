@@ -1,0 +1,68 @@
+//! The parts that every page has: the frame, the headline and badges.
+
+use askama::Template;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use sha2::{Digest, Sha256};
+
+use crate::conclusion::Signal;
+
+const STYLE: &str = concat!(
+    include_str!("../../templates/picture.css"),
+    include_str!("../../templates/report.css"),
+    include_str!("../../templates/exhibit.css"),
+    include_str!("../../templates/lessons.css"),
+);
+
+/// The data of `frame.html`.
+pub(super) struct Frame {
+    pub(super) version: &'static str,
+    pub(super) style: &'static str,
+    pub(super) script: &'static str,
+    /// A Content Security Policy that allows only this style and script, and no external resources.
+    pub(super) policy: String,
+}
+
+impl Frame {
+    pub(super) fn new(script: &'static str) -> Frame {
+        let hash = |text| BASE64_STANDARD.encode(Sha256::digest(text));
+        let policy = format!(
+            "default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; base-uri 'none'; form-action 'none'",
+            hash(STYLE),
+            hash(script)
+        );
+        Frame { version: env!("CARGO_PKG_VERSION"), style: STYLE, script, policy }
+    }
+}
+
+/// The top of a page: a question and its answer.
+#[derive(Template)]
+#[template(path = "headline.html")]
+pub(super) struct Headline {
+    /// The kind of page, such as `Scenario gc-pause`.
+    pub(super) kind: String,
+    pub(super) title: String,
+    pub(super) question: String,
+    pub(super) signal: Signal,
+    pub(super) answer: String,
+    pub(super) reason: String,
+    /// The limits of the answer.
+    pub(super) notes: Vec<String>,
+}
+
+/// A result in a colour, a sign and words.
+#[derive(Clone, Default, Template)]
+#[template(
+    ext = "html",
+    source = r#"<span class="badge {{ signal.class() }}"><i>{{ signal.sign() }}</i> {{ text }}</span>"#
+)]
+pub(super) struct Badge {
+    pub(super) signal: Signal,
+    pub(super) text: String,
+}
+
+impl Badge {
+    pub(super) fn new(signal: Signal, text: impl Into<String>) -> Badge {
+        Badge { signal, text: text.into() }
+    }
+}

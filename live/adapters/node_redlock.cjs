@@ -1,4 +1,4 @@
-// Fencepost adapter for node-redlock's acquire(), which does not renew.
+// Fencepost adapter for node-redlock's acquire(), which does not renew and has its own retry interval.
 "use strict";
 
 const { readFileSync } = require("node:fs");
@@ -11,29 +11,28 @@ const { default: Redlock, ExecutionError } = require("redlock");
 const { version } = JSON.parse(readFileSync(join(require.resolve("redlock"), "../../../package.json"), "utf8"));
 
 class Client {
-  /** @param {{endpoints: string[], lock: string, lease_ms: number, retry_ms: number}} setup */
+  /** @param {{endpoints: string[], lock: string, lease_ms: number}} setup */
   constructor(setup) {
     this.setup = setup;
     this.servers = setup.endpoints.map((url) =>
       new Redis(url, { commandTimeout: 500 }).on("error", (error) => console.error(error.message)),
     );
-    this.redlock = new Redlock(this.servers, { retryDelay: setup.retry_ms, retryJitter: setup.retry_ms / 2 });
+    this.redlock = new Redlock(this.servers);
   }
 
   /** @param {number} waitMs */
   async acquire(waitMs) {
     const deadline = performance.now() + waitMs;
-    do {
-      const retryCount = Math.min(10, Math.ceil((deadline - performance.now()) / this.setup.retry_ms));
+    const { settings } = this.redlock;
+    for (let leftMs = waitMs; leftMs > 0; leftMs = deadline - performance.now()) {
+      const retryCount = Math.min(settings.retryCount, Math.ceil(leftMs / settings.retryDelay));
       try {
-        this.lock = await this.redlock.acquire([this.setup.lock], this.setup.lease_ms, {
-          retryCount: Math.max(0, retryCount),
-        });
+        this.lock = await this.redlock.acquire([this.setup.lock], this.setup.lease_ms, { retryCount });
         return "ok";
       } catch (error) {
         if (!(error instanceof ExecutionError)) throw error;
       }
-    } while (performance.now() < deadline);
+    }
     return "fail";
   }
 

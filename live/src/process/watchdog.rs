@@ -8,6 +8,17 @@ use tempfile::TempDir;
 
 use super::os;
 
+/// Kills each group and, if `pgrep` is installed, the groups that descendants of its members lead.
+const KILL_GROUPS: &str = r#"
+kill_tree() {
+    kill -s STOP -- "-$1" || return
+    for member in $(pgrep -g "$1"); do
+        for child in $(pgrep -P "$member"); do kill_tree "$child"; done
+    done
+    kill -s KILL -- "-$1"
+}
+for group in $last; do kill_tree "$group"; done"#;
+
 /// A shell that runs an action when its stdin closes, that is, when this process exits. Dropping it cancels the action.
 pub(super) struct Watchdog(Child);
 
@@ -22,7 +33,7 @@ impl Watchdog {
     }
 
     pub(super) fn for_groups() -> io::Result<Self> {
-        Self::spawn(r#"for group in $last; do kill -s KILL -- "-$group"; done"#, None)
+        Self::spawn(KILL_GROUPS, None)
     }
 
     /// Replaces the process groups to kill.

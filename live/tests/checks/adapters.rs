@@ -1,7 +1,7 @@
 //! The protocol, with shell scripts as adapters.
 
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use fencepost_live::adapter::{Adapter, Launch, Outcome, Setup};
 
@@ -65,4 +65,24 @@ fn a_kill_ends_a_pending_request() {
         adapter.kill();
         assert!(request.join().unwrap().unwrap_err().to_string().contains("SIGKILL"));
     });
+}
+
+#[test]
+#[ignore = "needs Python: .ci/full runs it"]
+fn real_sqlite_example_in_the_manual_is_a_lock() {
+    let manual = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/adapters.md")).unwrap();
+    let source = manual.split("```").find_map(|block| block.strip_prefix("python")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("adapter.py"), source).unwrap();
+    let command = format!("cd '{}' && python3 adapter.py locks.db", directory.path().display());
+    let [first, second] = [spawn(&command), spawn(&command)];
+    let token = |adapter: &Adapter| match adapter.acquire(Duration::from_secs(1)).unwrap() {
+        Outcome::Ok(grant) => grant.token,
+        _ => None,
+    };
+    first.setup(&setup()).unwrap();
+    second.setup(&setup()).unwrap();
+    assert_eq!((token(&first), token(&second)), (Some(1), None));
+    assert_eq!(first.release().unwrap(), Outcome::Ok(()));
+    assert_eq!(token(&second), Some(2));
 }

@@ -49,10 +49,9 @@ fn assert_nothing_remains<T>(start: impl Fn() -> T) {
 #[test]
 fn running_and_stopped_grandchildren_do_not_remain() {
     assert_nothing_remains(|| {
-        let running = spawn(&format!("sleep 100 & {READY}; wait"));
-        let escaping = READY.replace('"', "\\\"");
-        let stopped =
-            spawn(&format!("trap '' HUP; sleep 100 & setsid sh -c \"{escaping}; exec sleep 100\"; wait"));
+        let ready = READY.replace('"', "\\\"");
+        let script = format!("trap '' HUP; sleep 100 & setsid sh -c \"{ready}; exec sleep 100\"; wait");
+        let [running, stopped] = [spawn(&script), spawn(&script)];
         running.setup(&setup()).unwrap();
         stopped.setup(&setup()).unwrap();
         stopped.pause();

@@ -5,6 +5,7 @@ mod example;
 mod hunt;
 mod interrupt;
 mod list;
+mod live;
 mod manual;
 mod matrix;
 mod merge;
@@ -86,6 +87,8 @@ enum Command {
     Review(review::Arguments),
     /// Search for faults that break a lock, and shrink them to small scenarios
     Hunt(hunt::Arguments),
+    /// Run a scenario on real servers, with a real lock library
+    Live(live::Arguments),
     /// List scenarios, locks, fences, faults and parameters
     List(list::Arguments),
     /// Narrate one run step by step
@@ -148,6 +151,7 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
         Some(Command::Scenario(arguments)) => scenario::run(arguments, threads, &mut screen),
         Some(Command::Review(arguments)) => review::run(arguments, threads, &mut screen),
         Some(Command::Hunt(arguments)) => hunt::run(arguments, threads, &mut screen),
+        Some(Command::Live(arguments)) => live::run(arguments, threads, &mut screen),
         Some(Command::Merge(arguments)) => merge::run(arguments, &mut screen),
         Some(Command::List(arguments)) => list::run(arguments, &mut screen),
         Some(Command::Replay(arguments)) => replay::run(arguments, &mut screen),

@@ -14,6 +14,7 @@ mod hunt;
 mod interrupted;
 mod json_schema;
 mod libraries;
+mod live;
 mod matrix;
 mod output_files;
 mod overview;

@@ -33,14 +33,14 @@ fn errors(schema: &Value, document: &Value) -> Vec<String> {
 
 /// Asserts that the document is valid, and that it is not with an undeclared field at `pointer`.
 #[track_caller]
-fn assert_described(schema: &Value, mut document: Value, pointer: &str) {
+pub fn assert_described(schema: &Value, mut document: Value, pointer: &str) {
     assert_eq!(errors(schema, &document), [""; 0]);
     document.pointer_mut(pointer).unwrap()["surprise"] = json!(1);
     let expected = format!("{pointer}: Additional properties are not allowed ('surprise' was unexpected)");
     assert_eq!(errors(schema, &document), [expected]);
 }
 
-fn scenario_schema() -> Value {
+pub fn scenario_schema() -> Value {
     serde_json::from_str(include_str!("../docs/scenario.schema.json")).unwrap()
 }
 

@@ -1,6 +1,25 @@
-//! Runs scenarios on real servers and lock libraries.
+//! Runs scenarios on real servers and real lock libraries.
+//!
+//! A [`Plan`] scales a scenario for one [`Subject`]. [`Plan::control`] tests the client without faults, and
+//! a [`Batch`] records the runs and checks their histories like those of a simulation.
 
+// The layers, from the bottom: process, proxy, server and adapter; subject and plan; testbed; control and run; measure.
 pub mod adapter;
+mod control;
+mod error;
+mod measure;
+mod notes;
+mod plan;
+mod predict;
 pub mod process;
 mod proxy;
+mod run;
 pub mod server;
+mod subject;
+mod testbed;
+
+pub use control::Control;
+pub use error::Error;
+pub use measure::{Batch, UNOBSERVED};
+pub use plan::Plan;
+pub use subject::Subject;

@@ -25,9 +25,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 impl Progress {
     /// Starts counting, and reports progress unless `quiet`.
     pub(super) fn of(work: Work, quiet: bool) -> Progress {
+        Progress::paced(work, quiet, |pace| pace)
+    }
+
+    /// Starts counting, with an adjusted schedule of messages.
+    pub(super) fn paced(work: Work, quiet: bool, adjust: fn(Pace) -> Pace) -> Progress {
         let has_bar = io::stderr().is_terminal();
         let bar = if has_bar && !quiet { bar(&work) } else { ProgressBar::hidden() };
-        let reporter = if quiet { None } else { reporter(Pace::new(work, has_bar), &bar) };
+        let reporter = if quiet { None } else { reporter(adjust(Pace::new(work, has_bar)), &bar) };
         Progress { bar, reporter }
     }
 

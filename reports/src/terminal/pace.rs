@@ -44,6 +44,12 @@ impl Pace {
         Pace { work, has_bar, is_estimated: false, is_slow: false, beats: 0 }
     }
 
+    /// Omits the early estimate, which is far too high if many slow runs start together.
+    #[must_use]
+    pub fn without_estimate(self) -> Pace {
+        Pace { is_estimated: true, is_slow: true, ..self }
+    }
+
     /// Returns the message that is due, if any, and marks it as delivered.
     pub fn say(&mut self, elapsed: Duration, done: u64) -> Option<String> {
         if !self.is_estimated && done > 0 && elapsed >= PROBE {

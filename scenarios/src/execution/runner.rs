@@ -9,9 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use fencepost_checker::history::{Entry, FenceMode};
-use fencepost_checker::{
-    Analysis, Checker, Contradiction, Digest, Finding, analyse, digest, linearizability,
-};
+use fencepost_checker::{Analysis, Checker, Contradiction, Digest, analyse, digest, linearizability};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
@@ -208,28 +206,12 @@ pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
     judge(config, &run::run_compact(config))
 }
 
-/// Runs once and checks the history for a search, which needs no digest: that field holds the digest of no bytes.
-/// Returns `None` if `stop` is set before the result is complete.
-///
-/// The run ends soon after `stop_at` matches one of its [findings so far](Checker::findings). The result then has
-/// [`RunEnd::Stopped`](fencepost_sim::RunEnd::Stopped) and describes only that prefix.
-///
-/// # Errors
-/// Fails if the history contradicts itself, which is a bug in a model.
-pub fn search_seed(
-    config: &RunConfig,
-    stop: Option<&'static AtomicBool>,
-    stop_at: Option<fn(&Finding) -> bool>,
-) -> Result<Option<SeedResult>, Contradiction> {
-    judge_until(config, &simulate(config, stop, stop_at), Digest::of(&[]), stop)
-}
-
 /// Runs once with both checkers. Returns `None` if `stop` is set before the result is complete.
 fn run_and_cross_check(
     config: &RunConfig,
     stop: Option<&'static AtomicBool>,
 ) -> Result<Option<(Liveness, SeedResult, linearizability::Linearizability)>, Contradiction> {
-    let output = simulate(config, stop, None);
+    let output = simulate(config, stop);
     let digest = Digest::of_history(&output.header, entries_until(&output, stop));
     let result = judge_until(config, &output, digest, stop)?;
     Ok(result.map(|result| {
@@ -238,20 +220,9 @@ fn run_and_cross_check(
     }))
 }
 
-pub(crate) fn simulate(
-    config: &RunConfig,
-    stop: Option<&'static AtomicBool>,
-    stop_at: Option<fn(&Finding) -> bool>,
-) -> RunOutput {
-    let (mut checker, mut checked) = (None, 0);
-    run::run_compact_supervised(config, move |header, entries| {
-        let is_found = stop_at.is_some_and(|matches| {
-            let checker = checker.get_or_insert_with(|| Checker::new(header));
-            entries[checked..].iter().for_each(|entry| checker.push(entry));
-            checked = entries.len();
-            checker.findings().iter().any(matches)
-        });
-        if is_found || is_set(stop) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+pub(crate) fn simulate(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
+    run::run_compact_supervised(config, move |_, _| {
+        if is_set(stop) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })
 }
 
@@ -411,24 +382,11 @@ mod tests {
     }
 
     #[test]
-    fn a_search_gives_the_same_analysis_and_can_end_early() {
+    fn a_stop_ends_the_run_in_progress() {
         static STOP: AtomicBool = AtomicBool::new(true);
-        let (mut scenario, _) = three_rows();
-        scenario.set("pause=15s").unwrap();
-        scenario.set("jobs=20").unwrap();
+        let (scenario, _) = three_rows();
         let config = scenario.run_config(scenario.rows()[0], 0);
-        let search = |stop_at| search_seed(&config, None, stop_at).unwrap().unwrap();
-        let whole = run_seed(&config).unwrap().analysis;
-        assert_eq!(search(None).analysis, whole);
-        assert_eq!(search(Some(|_| false)).analysis, whole);
-
-        let prefix = search(Some(|_| true));
-        assert_eq!(prefix.end, fencepost_sim::RunEnd::Stopped);
-        assert_eq!(prefix.analysis.findings[0], whole.findings[0]);
-        assert!(prefix.analysis.end_ns < whole.end_ns / 2);
-
-        assert!(search_seed(&config, Some(&STOP), None).unwrap().is_none());
-        assert_eq!(simulate(&config, Some(&STOP), None).end, fencepost_sim::RunEnd::Stopped);
+        assert_eq!(simulate(&config, Some(&STOP)).end, fencepost_sim::RunEnd::Stopped);
     }
 
     #[test]

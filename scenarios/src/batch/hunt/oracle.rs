@@ -125,7 +125,7 @@ impl Hunt {
     }
 
     fn check(&self, config: &RunConfig, stop: Stop) -> Result<Option<Observation>, Contradiction> {
-        let output = runner::simulate(config, stop, None);
+        let output = runner::simulate(config, stop);
         let Some(result) = runner::judge_until(config, &output, Digest::of(&[]), stop)? else {
             return Ok(None);
         };

@@ -1,0 +1,133 @@
+//! The control: shows that the lock works at all, and how long a grant lasts.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use fencepost_checker::history::CheckDepth;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+
+use crate::adapter::{Adapter, Grant, Outcome};
+use crate::error::Error;
+use crate::plan::Plan;
+use crate::server::Kind;
+use crate::testbed::{POLL, Pool, Testbed, cancellable, start_servers};
+
+/// The time within which a client must obtain a free lock.
+const GRANT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The observed behaviour of a client that passed the control.
+#[derive(Debug)]
+pub struct Control {
+    /// The server's name and version, if Fencepost started it.
+    pub(crate) server: Option<String>,
+    /// The library's name and version, if the adapter reports them.
+    pub(crate) library: Option<String>,
+    pub(crate) has_tokens: bool,
+    pub(crate) can_check: bool,
+    pub(crate) expiry: Expiry,
+    pub(crate) took: Duration,
+}
+
+/// The end of a grant that is not released.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expiry {
+    /// It expires while the holder runs.
+    Fixed,
+    /// It expires only while the holder is paused.
+    Renewed,
+    /// It outlasts a pause of two leases.
+    Never,
+}
+
+impl Control {
+    /// Describes the client as a lock of the model's family.
+    pub(crate) fn lock(&self, model: &LockInfo) -> LockInfo {
+        LockInfo {
+            summary: "a real client",
+            tokens: self.has_tokens,
+            check: if self.can_check { CheckDepth::BeforeWrite } else { CheckDepth::None },
+            renews: self.expiry == Expiry::Renewed,
+            slip: None,
+            data: DataPlacement::Elsewhere,
+            ..*model
+        }
+    }
+}
+
+impl Plan {
+    /// Passes the lock between two clients without a fault, then holds it beyond its lease.
+    ///
+    /// # Errors
+    /// Fails if a server or library is missing, if the lock admits both clients or neither, or if `stop` is set.
+    pub fn control(&self, stop: &AtomicBool) -> Result<Control, Error> {
+        let pools = [Pool::new(2, 0)];
+        let is_stopped = || stop.load(Ordering::Relaxed);
+        let control = cancellable(&pools, &is_stopped, || run(self, &pools[0]));
+        if is_stopped() { Err(Error::Interrupted) } else { control }
+    }
+}
+
+fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
+    let (started, lease) = (Instant::now(), plan.control_lease);
+    let server = plan.subject.server.map(Kind::version).transpose()?;
+    let cluster = start_servers(plan, 2)?;
+    let testbed = Testbed::new(plan, cluster.as_ref(), pool, lease);
+    let ((first, ready), (second, _)) = (testbed.connect(0)?, testbed.connect(1)?);
+
+    let grant = must_acquire(&first, "a client could not acquire a free lock")?;
+    if let Some(granted) = grant.lease.filter(|granted| *granted > lease * 5 / 4) {
+        return Err(Error::Refused(format!(
+            "the client obtained a lease of {granted:?} instead of {lease:?}, which the scaled faults would not outlast\n\
+             add --lease {}ms",
+            granted.as_millis()
+        )));
+    }
+    if ready.can_check && !matches!(first.check()?, Outcome::Ok(())) {
+        return Err(Error::NoGrant("`check` failed right after a grant".to_owned()));
+    }
+    first.release()?;
+    must_acquire(&second, "a second client could not acquire the lock after its release")?;
+    let expiry = probe_expiry(&second, &first, lease)?;
+    let (has_tokens, took) = (grant.token.is_some(), started.elapsed());
+    Ok(Control { server, library: ready.library, has_tokens, can_check: ready.can_check, expiry, took })
+}
+
+/// Lets `waiter` contend for the lock that `holder` has just acquired.
+fn probe_expiry(holder: &Adapter, waiter: &Adapter, lease: Duration) -> Result<Expiry, Error> {
+    let granted = Instant::now();
+    if acquire(waiter, lease * 2)?.is_ok() {
+        let held = granted.elapsed();
+        waiter.release()?;
+        return if held < lease / 2 { Err(Error::NoExclusion) } else { Ok(Expiry::Fixed) };
+    }
+    holder.pause();
+    let has_expired = acquire(waiter, lease * 2)?.is_ok();
+    holder.resume();
+    if !has_expired {
+        holder.release()?;
+        must_acquire(waiter, "a waiting client could not acquire the lock after its release")?;
+    }
+    waiter.release()?;
+    Ok(if has_expired { Expiry::Renewed } else { Expiry::Never })
+}
+
+fn must_acquire(adapter: &Adapter, problem: &str) -> Result<Grant, Error> {
+    acquire(adapter, GRANT_TIMEOUT)?.map_err(|error| {
+        Error::NoGrant(if error.is_empty() { problem.to_owned() } else { format!("{problem}: {error}") })
+    })
+}
+
+/// Tries to acquire the lock for `wait`. The inner error is the adapter's last message.
+fn acquire(adapter: &Adapter, wait: Duration) -> Result<Result<Grant, String>, Error> {
+    let started = Instant::now();
+    loop {
+        match adapter.acquire(wait.saturating_sub(started.elapsed()).max(POLL))? {
+            Outcome::Ok(grant) => return Ok(Ok(grant)),
+            Outcome::Fail(error) | Outcome::Info(error) if started.elapsed() >= wait => {
+                return Ok(Err(error));
+            }
+            _ => thread::sleep(POLL),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! States what a measurement ran, and what it scaled, emulated, omitted or could not see.
+
+use std::time::Duration;
+
+use fencepost_scenarios::measurement::Measurement;
+use fencepost_scenarios::{Span, quantity};
+use fencepost_sim::fault::FaultKind;
+
+use crate::control::{Control, Expiry};
+use crate::plan::{Plan, is_at_stream, is_client};
+use crate::server::{Kind, Persistence};
+
+pub(crate) fn describe(plan: &Plan, control: &Control) -> Measurement {
+    let client = control.library.clone().unwrap_or_else(|| plan.subject.name().to_owned());
+    let server = control.server.as_ref().map(|version| format!("{version}{}", topology(plan)));
+    let subject = match &server {
+        Some(server) => format!("Measured on real servers: {server}, with {client}."),
+        None => format!("Measured on the adapter's own service, with {client}."),
+    };
+    let listed =
+        |label, items: &[String]| (!items.is_empty()).then(|| format!("{label}: {}.", items.join("; ")));
+    let mut measurement = Measurement::default();
+    measurement.notes = vec![
+        format!(
+            "{subject} {} The service's own view is unknown, so blame rests on estimated deadlines.",
+            scale(plan)
+        ),
+        behaviour(control),
+    ];
+    measurement.notes.extend(listed("Emulated", &emulated(plan)));
+    measurement.notes.extend(listed("Left out", &plan.omitted));
+    (measurement.server, measurement.client, measurement.time_scale) = (server, client, plan.scale.factor());
+    measurement
+}
+
+/// Warns if the machine delayed a run by more than the margin of the estimated deadlines.
+pub(crate) fn overload(plan: &Plan, lags: impl Iterator<Item = Duration>) -> Option<String> {
+    let lag = lags.max().filter(|lag| *lag > plan.duration("lease") / 10)?;
+    Some(format!(
+        "The machine was busy: timers fired up to {} ms late, which can change rates and blame. Lower --parallel or \
+         raise --lease.",
+        lag.as_millis()
+    ))
+}
+
+fn topology(plan: &Plan) -> &'static str {
+    match plan.subject.server {
+        Some(Kind::Sentinel) => " (2 replicas, 3 Sentinels)",
+        Some(Kind::Redlock) => " (5 nodes)",
+        Some(Kind::Etcd) => " (3 members)",
+        Some(Kind::PostgresStandby) => " (1 standby)",
+        Some(Kind::Redis | Kind::Valkey | Kind::Postgres) | None => "",
+    }
+}
+
+fn scale(plan: &Plan) -> String {
+    let [from, to] =
+        [plan.scale.from_ns, plan.scale.to_ns].map(|ns| Span::exactly(ns).in_prose(quantity::Kind::Duration));
+    if from == to {
+        "Times are not scaled.".to_owned()
+    } else {
+        format!("Times are scaled: a lease of {from} lasts {to}.")
+    }
+}
+
+fn behaviour(control: &Control) -> String {
+    let check = if control.can_check { "checks before each write" } else { "no check" };
+    let token = if control.has_tokens { "fencing token" } else { "no token" };
+    match control.expiry {
+        Expiry::Fixed => format!("Control without faults passed: no renewal, {check}, {token}."),
+        Expiry::Renewed => format!("Control without faults passed: renews, {check}, {token}."),
+        Expiry::Never => format!(
+            "Control without faults passed: {check}, {token}. NO EXPIRY: the lock outlasted a pause of two leases. If it \
+             has a longer lease of its own, these faults are too short to test it: pass that lease with --lease."
+        ),
+    }
+}
+
+fn emulated(plan: &Plan) -> Vec<String> {
+    let (subject, faults) = (&plan.subject, &plan.scenario.faults);
+    let loses_power =
+        |client| faults.iter().any(|it| it.what == FaultKind::PowerOff && is_client(&it.target) == client);
+    let config = plan.server_config(0);
+    let truncates =
+        subject.uses_redis() && config.as_ref().is_some_and(|it| it.persistence == Persistence::EverySec);
+    let all = [
+        (
+            loses_power(false) && truncates,
+            "power loss, by SIGKILL and truncating the unsynced end of the AOF",
+        ),
+        (loses_power(false) && !truncates, "power loss, by SIGKILL, which spares the page cache"),
+        (loses_power(true), "a client's power loss, by SIGSTOP until its restart"),
+        (faults.iter().any(is_at_stream), "the unreplicated write, by cutting replication just before it"),
+        (config.is_some_and(|it| it.clock_steps), "the clock step, by libfaketime"),
+        (
+            subject.server == Some(Kind::PostgresStandby),
+            "Patroni, by promoting the standby of a dead or paused primary",
+        ),
+        (subject.uses_postgres() && subject.is_shipped(), "the lease, by idle_session_timeout"),
+    ];
+    all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
+}

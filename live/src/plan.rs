@@ -1,0 +1,136 @@
+//! Translates a scenario into an experiment on real servers, or refuses it with the reason.
+
+mod faults;
+mod parameters;
+mod scale;
+
+use std::time::Duration;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::WORKLOADS;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::workload::WorkloadInfo;
+use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::{Row, Scenario};
+use fencepost_sim::fault::FaultKind;
+
+use crate::error::Error;
+use crate::server::{Config, Persistence};
+use crate::subject::Subject;
+pub(crate) use faults::{LEDGER, STREAM, is_at_stream, is_client};
+use scale::Scale;
+
+/// A scenario that is scaled for, and can run on, one subject.
+#[derive(Debug)]
+pub struct Plan {
+    pub(crate) subject: Subject,
+    /// The scaled scenario, whose only lock is the subject's model.
+    pub(crate) scenario: Scenario,
+    /// The same experiment with the scenario's own times.
+    pub(crate) unscaled: Scenario,
+    pub(crate) scale: Scale,
+    /// The lease of the control, which need not outlast an election.
+    pub(crate) control_lease: Duration,
+    pub(crate) filter: RowFilter,
+    /// The parts of the scenario that do not run, each with the reason.
+    pub(crate) omitted: Vec<String>,
+}
+
+impl Plan {
+    /// Plans the fences, workloads and seeds of `filter`. All times are scaled so that a lease lasts `lease`, or by
+    /// default as briefly as the servers allow. Nothing is started.
+    ///
+    /// # Errors
+    /// Fails if a fault, parameter or workload cannot run on the subject.
+    pub fn new(
+        scenario: &Scenario,
+        subject: Subject,
+        filter: &RowFilter,
+        lease: Option<Duration>,
+    ) -> Result<Plan, Error> {
+        let model = subject.model();
+        let mut omitted = Vec::new();
+        let faults = faults::select(scenario, &subject, &mut omitted)?;
+        let own = scenario.rescaled(model, &[], &faults, |span| span);
+        let values = parameters::adapt(&own, &subject, &mut omitted)?;
+        let unscaled = own.rescaled(model, &values, &faults, |span| span);
+        let scale = Scale::choose(&unscaled, &subject, lease)?;
+        let mut scenario = scale.apply(&unscaled);
+        if filter.workloads.is_empty() && scenario.workloads.iter().any(|it| is_supported(it)) {
+            let others = scenario.workloads.extract_if(.., |it| !is_supported(it));
+            omitted.extend(others.map(|it| format!("workload {} (simulated only)", it.name)));
+        }
+        let control_lease = lease.unwrap_or(scale.lease().min(scale::LEASE_MAX));
+        let filter = RowFilter { locks: Vec::new(), ..filter.clone() };
+        let plan = Plan { subject, scenario, unscaled, scale, control_lease, filter, omitted };
+        // Only the control shows whether the client has tokens.
+        plan.select(LockInfo { tokens: true, ..*model })?;
+        Ok(plan)
+    }
+
+    /// Returns the scenario and rows for a client that behaves like `lock`.
+    pub(crate) fn select(&self, lock: LockInfo) -> Result<(Scenario, Selection), Error> {
+        let mut scenario = self.scenario.clone();
+        // Rows refer to their lock for the life of the process.
+        scenario.locks = vec![Box::leak(Box::new(LockInfo { name: self.subject.name(), ..lock }))];
+        let selection = Selection::of(&scenario, &self.filter)?;
+        if let Some((row, _)) = selection.rows.iter().find(|(row, _)| !is_supported(row.workload)) {
+            return Err(Error::Refused(format!(
+                "workload {} cannot run live\nuse --workload ledger or --workload invoice",
+                row.workload.name
+            )));
+        }
+        Ok((scenario, selection))
+    }
+
+    /// Returns `true` if no fault touches a server or a link, so that all runs can use one cluster.
+    pub(crate) fn shares_servers(&self) -> bool {
+        self.scenario.faults.iter().all(faults::is_client_side)
+    }
+
+    /// Returns the largest number of clients in a run.
+    pub(crate) fn clients(&self) -> usize {
+        self.scenario.parameters.clients().high as usize
+    }
+
+    /// Returns the middle of a scaled duration's range.
+    pub(crate) fn duration(&self, parameter: &str) -> Duration {
+        let span = self.scenario.parameters.get(parameter).expect("the parameter is predefined").span;
+        nanos(span.low.midpoint(span.high))
+    }
+
+    /// Returns the configuration of the servers, or `None` if there are none.
+    pub(crate) fn server_config(&self, clients: usize) -> Option<Config> {
+        let mut config = Config::new(self.subject.server?, clients);
+        let choice = |name| self.scenario.parameters.get(name).map_or("", |it| &it.written);
+        config.persistence = match choice("redis_persistence") {
+            "everysec" => Persistence::EverySec,
+            "always" => Persistence::Always,
+            _ => Persistence::None,
+        };
+        config.synchronous_commit = choice("postgres_synchronous_commit") != "off";
+        config.down_after = self.duration("sentinel_down_after");
+        config.clock_steps =
+            self.scenario.faults.iter().any(|it| matches!(it.what, FaultKind::ClockStep { .. }));
+        Some(config)
+    }
+}
+
+fn is_supported(workload: &WorkloadInfo) -> bool {
+    matches!(workload.name, "ledger" | "invoice")
+}
+
+/// Returns the unfenced ledger row of a lock.
+fn plain_row(lock: &'static LockInfo) -> Row {
+    Row { lock, fence: FenceMode::Off, workload: &WORKLOADS[0] }
+}
+
+/// Returns a typical run of a scenario with one lock.
+fn sample(scenario: &Scenario) -> RunConfig {
+    scenario.run_config(plain_row(scenario.locks[0]), 0)
+}
+
+pub(crate) fn nanos(ns: i64) -> Duration {
+    Duration::from_nanos(ns.unsigned_abs())
+}

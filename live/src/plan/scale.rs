@@ -1,0 +1,117 @@
+//! Shortens a scenario's times, so that a run takes seconds.
+
+use std::time::Duration;
+
+use fencepost_scenarios::parameters::Parameter;
+use fencepost_scenarios::{Scenario, Span, quantity};
+
+use super::{is_client, nanos};
+use crate::error::Error;
+use crate::server::Kind;
+use crate::subject::Subject;
+
+const MS: i64 = 1_000_000;
+const SECOND: i64 = 1_000 * MS;
+
+/// The longest default lease, unless it must outlast an election.
+pub(super) const LEASE_MAX: Duration = Duration::from_secs(2);
+/// The shortest mean polling interval. Faster polling would load the machine enough to distort the runs.
+const RETRY_MIN_NS: i64 = 25 * MS;
+/// The time that Sentinel needs from detection until clients find the new primary. It cannot be configured.
+const SENTINEL_ELECTION_NS: i64 = 2 * SECOND;
+/// With a shorter `down-after-milliseconds`, a busy machine causes failovers.
+const DOWN_AFTER_MIN_NS: i64 = 500 * MS;
+
+/// The ratio of the real lease to the scenario's.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Scale {
+    pub(crate) from_ns: i64,
+    pub(crate) to_ns: i64,
+}
+
+impl Scale {
+    pub(super) fn choose(
+        scenario: &Scenario,
+        subject: &Subject,
+        lease: Option<Duration>,
+    ) -> Result<Scale, Error> {
+        let from_ns = scenario.parameters.lease().low;
+        let (min_ns, step_ns, rule) = match subject.server {
+            Some(Kind::Etcd) => (2 * SECOND, SECOND, "etcd grants leases of whole seconds, and at least 2s"),
+            _ => (
+                SECOND,
+                MS,
+                "use whole milliseconds and at least 1s, since scheduling delays distort shorter leases",
+            ),
+        };
+        let max_ns = LEASE_MAX.as_nanos() as i64;
+        // Elections and Redlock's retries take as long at any scale. A job that ended sooner would hide a lost grant.
+        let recovers_slowly = matches!(subject.server, Some(Kind::Sentinel | Kind::Redlock | Kind::Etcd))
+            && scenario.faults.iter().any(|fault| !is_client(&fault.target));
+        let default_ns = match recovers_slowly {
+            _ if from_ns <= max_ns => from_ns,
+            true => (from_ns / 3).max(max_ns),
+            false => (from_ns / 10).min(max_ns),
+        };
+        let to_ns = lease.map_or(default_ns.max(min_ns) / step_ns * step_ns, |it| it.as_nanos() as i64);
+        if to_ns < min_ns || to_ns % step_ns != 0 {
+            return Err(Error::Refused(format!("--lease {}: {rule}", quantity::written_duration(to_ns))));
+        }
+        Ok(Scale { from_ns, to_ns })
+    }
+
+    pub(crate) fn factor(self) -> f64 {
+        self.to_ns as f64 / self.from_ns as f64
+    }
+
+    pub(super) fn lease(self) -> Duration {
+        nanos(self.to_ns)
+    }
+
+    pub(super) fn apply(self, scenario: &Scenario) -> Scenario {
+        // A Redlock client needs long random delays to avoid split votes.
+        let is_fixed = |it: &Parameter| it.name == "retry" && scenario.locks[0].family.name == "redlock";
+        let values: Vec<_> = scenario
+            .parameters
+            .iter()
+            .filter(|it| !is_fixed(it))
+            .filter_map(|it| Some((it.name.as_str(), self.parameter(it)?)))
+            .collect();
+        scenario.rescaled(scenario.locks[0], &values, &scenario.faults, |span| self.span(span))
+    }
+
+    /// Scales a parameter. Returns `None` for one that the hardware or the server fixes, such as a latency.
+    fn parameter(self, parameter: &Parameter) -> Option<Span> {
+        let span = parameter.span;
+        match parameter.name.as_str() {
+            "retry" => {
+                let from_ns = span.low.midpoint(span.high);
+                Some(Scale { from_ns, to_ns: self.time(from_ns).max(RETRY_MIN_NS.min(from_ns)) }.span(span))
+            }
+            // Detection absorbs the part of the failover that does not scale.
+            "sentinel_down_after" => {
+                let failover_ns = self.time(span.low + SENTINEL_ELECTION_NS);
+                Some(Span::exactly((failover_ns - SENTINEL_ELECTION_NS).max(DOWN_AFTER_MIN_NS)))
+            }
+            "lease"
+            | "work"
+            | "timeout"
+            | "limit"
+            | "give_up_after"
+            | "postgres_idle_timeout"
+            | "patroni_ttl" => Some(self.span(span)),
+            _ => (parameter.known().is_none() && parameter.kind == quantity::Kind::Duration)
+                .then(|| self.span(span)),
+        }
+    }
+
+    fn span(self, span: Span) -> Span {
+        Span { low: self.time(span.low), high: self.time(span.high) }
+    }
+
+    /// Scales a time to whole milliseconds. Only zero becomes zero.
+    fn time(self, ns: i64) -> i64 {
+        let ms = (ns.abs() as f64 * self.factor() / MS as f64).round() as i64;
+        ns.signum() * ms.clamp(1, quantity::DURATION_MAX / MS) * MS
+    }
+}

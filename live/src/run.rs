@@ -1,0 +1,207 @@
+//! One real run. Each client and each fault has a thread, and the calling thread serves the ledger.
+//!
+//! The threads share one [`State`] behind a mutex, which orders the history and stamps it with one monotonic clock.
+
+mod deadlines;
+mod effects;
+mod ledger;
+mod nemesis;
+mod state;
+mod worker;
+
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use fencepost_checker::history::{self, Header, Resource, TokenOrigin, compact};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+use fencepost_models::resources::ledger::Ledger;
+use fencepost_sim::RunEnd;
+
+use crate::control::Expiry;
+use crate::plan::LEDGER;
+use crate::process;
+use crate::server::Kind;
+use crate::testbed::{POLL, Testbed, locked};
+use state::{Node, State};
+
+/// A finished run.
+pub(crate) struct Recording {
+    pub(crate) output: RunOutput,
+    /// The longest time by which the machine woke a thread late.
+    pub(crate) lag: Duration,
+}
+
+/// The reason why a thread stops what it is doing.
+enum Halt {
+    /// The run has ended.
+    Over,
+    /// A fault killed the worker's client.
+    Killed,
+    Failed(process::Error),
+}
+
+impl From<process::Error> for Halt {
+    fn from(error: process::Error) -> Self {
+        Halt::Failed(error)
+    }
+}
+
+type Step<T = ()> = Result<T, Halt>;
+
+struct Run<'a> {
+    testbed: &'a Testbed<'a>,
+    config: &'a RunConfig,
+    /// The servers, the ledger and the clients, in the order of their IDs in the history.
+    nodes: Vec<(Node, String)>,
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+/// Runs the workload under the faults of `config`. Returns `None` if it was cancelled.
+pub(crate) fn record(
+    testbed: &Testbed<'_>,
+    config: &RunConfig,
+    expiry: Expiry,
+    is_cancelled: &dyn Fn() -> bool,
+) -> process::Result<Option<Recording>> {
+    let (subject, clients) = (&testbed.plan.subject, config.clients as usize);
+    let servers = (0..).map(Node::Server).zip(subject.server_names());
+    let workers = (0..clients).map(|client| (Node::Client(client), format!("client-{}", client + 1)));
+    let run = &Run {
+        testbed,
+        config,
+        nodes: servers.chain([(Node::Ledger, LEDGER.to_owned())]).chain(workers).collect(),
+        state: Mutex::new(State::new(testbed.connect_all(clients)?, &config.faults)),
+        changed: Condvar::new(),
+    };
+    let end = thread::scope(|scope| {
+        for fault in 0..config.faults.len() {
+            scope.spawn(move || run.report(nemesis::inject(run, fault)));
+        }
+        for client in 0..clients {
+            scope.spawn(move || run.report(worker::work(run, client)));
+        }
+        if subject.server == Some(Kind::PostgresStandby) {
+            scope.spawn(|| run.report(effects::promote_standby(run)));
+        }
+        run.serve(is_cancelled)
+    });
+    let mut state = locked(&run.state);
+    if end == RunEnd::Stopped {
+        return state.error.take().map_or(Ok(None), Err);
+    }
+    testbed.cluster.map(|cluster| cluster.verify()).transpose()?;
+    let mut entries = std::mem::take(&mut state.entries);
+    let header = run.header(compact::schema_for(&entries));
+    deadlines::estimate(&header, &mut entries, expiry);
+    let struck = state.faults.iter().map(|fault| fault.has_fired).collect();
+    let output = RunOutput { workload: config.workload, header, entries, end, struck, engine_digest: 0 };
+    Ok(Some(Recording { output, lag: state.lag }))
+}
+
+impl Run<'_> {
+    /// Serves the ledger until the run ends, then releases every other thread.
+    fn serve(&self, is_cancelled: &dyn Fn() -> bool) -> RunEnd {
+        let mut ledger = Ledger::new((self.config.make_fence)(self.config.fence), self.config.balance);
+        let mut state = locked(&self.state);
+        let end = loop {
+            let next_delivery = ledger::deliver(self, &mut state, &mut ledger);
+            if state.error.is_some() || is_cancelled() {
+                break RunEnd::Stopped;
+            } else if next_delivery.is_none() && state.clients.iter().all(|it| it.is_done || it.is_gone) {
+                break RunEnd::Quiescent;
+            } else if state.started.elapsed() >= self.config.limit {
+                break RunEnd::TimeLimit;
+            }
+            let timeout = next_delivery.unwrap_or(POLL).min(POLL);
+            state = self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0;
+        };
+        state.is_over = true;
+        for client in 0..state.clients.len() {
+            if !state.clients[client].is_done || !state.is_running(Node::Client(client)) {
+                self.testbed.pool.discard(client);
+            }
+        }
+        self.changed.notify_all();
+        end
+    }
+
+    fn report(&self, outcome: Step) {
+        if let (Err(Halt::Failed(error)), Ok(mut state)) = (outcome, self.lock()) {
+            state.error.get_or_insert(error);
+        }
+    }
+
+    /// Locks the state, unless the run has ended. Waiting threads see the changes once the guard is dropped.
+    fn lock(&self) -> Step<MutexGuard<'_, State>> {
+        self.wait(|_| true)
+    }
+
+    /// Locks the state as soon as it `is_ready`.
+    fn wait(&self, is_ready: impl Fn(&State) -> bool) -> Step<MutexGuard<'_, State>> {
+        self.wait_at_most(Duration::MAX, is_ready)
+    }
+
+    /// Locks the state as soon as it `is_ready`, or after `timeout`.
+    fn wait_at_most(
+        &self,
+        timeout: Duration,
+        is_ready: impl Fn(&State) -> bool,
+    ) -> Step<MutexGuard<'_, State>> {
+        let started = Instant::now();
+        let waited =
+            self.changed.wait_timeout_while(locked(&self.state), timeout, |it| !it.is_over && !is_ready(it));
+        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        if state.is_over {
+            return Err(Halt::Over);
+        }
+        state.lag = state.lag.max(started.elapsed().saturating_sub(timeout));
+        self.changed.notify_all();
+        Ok(state)
+    }
+
+    fn sleep(&self, duration: Duration) -> Step {
+        self.wait_at_most(duration, |_| false).map(drop)
+    }
+
+    fn id(&self, node: Node) -> history::NodeId {
+        history::NodeId(self.nodes.iter().position(|it| it.0 == node).expect("the node is in the run") as u32)
+    }
+
+    fn header(&self, schema: &str) -> Header {
+        let config = self.config;
+        let worker = |(node, name): &(Node, String)| history::Worker {
+            name: name.clone(),
+            node: self.id(*node),
+            check: config.check(),
+            renew_every_ns: config.renew_every().map(|every| every.as_nanos() as u64),
+            retry: config.retry_writes,
+            restart: config.restart,
+        };
+        let lock = history::Lock {
+            name: self.testbed.lock.clone(),
+            service: true,
+            ttl_ns: config.lease.as_nanos() as u64,
+            clock_rate_bound_ppm: 0,
+            granularity_ns: 0,
+            lock_delay_ns: 0,
+            by_session: false,
+            tokens: if config.has_tokens() { TokenOrigin::WithGrant } else { TokenOrigin::None },
+        };
+        let ledger = Resource {
+            name: LEDGER.to_owned(),
+            fence: config.fence,
+            with_lock: false,
+            balance: config.balance,
+        };
+        Header {
+            schema: schema.to_owned(),
+            nodes: self.nodes.iter().map(|(_, name)| name.clone()).collect(),
+            workers: self.nodes.iter().filter(|it| matches!(it.0, Node::Client(_))).map(worker).collect(),
+            locks: vec![lock],
+            resources: vec![ledger],
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Estimates each holder's deadline, since a library renews out of the harness's sight.
+//!
+//! The checker blames the service for a second grant before the deadline, and the holder or its client for one after
+//! it. Counts of holders and debits do not depend on the estimate.
+
+use fencepost_checker::history::{Entry, Event, F, Header, Nemesis, NodeId, Op};
+
+use crate::control::Expiry;
+
+/// A client that renews is assumed to do so before less than this fraction of its lease remains.
+const RESERVE_DIVISOR: u64 = 3;
+
+/// Sets the deadline of every acknowledged acquire.
+pub(super) fn estimate(header: &Header, entries: &mut [Entry], expiry: Expiry) {
+    for index in 0..entries.len() {
+        let Event::Ok(op @ Op { f: F::Acquire, .. }) = &entries[index].event else { continue };
+        let deadline_ns = Some(deadline_ns(header, op, &entries[index..], expiry));
+        entries[index].event = Event::Ok(Op { deadline_ns, ..op.clone() });
+    }
+}
+
+/// `entries` starts with the acknowledgement of `grant`.
+fn deadline_ns(header: &Header, grant: &Op, entries: &[Entry], expiry: Expiry) -> u64 {
+    let (granted_ns, lease_ns) = (entries[0].time_ns, grant.ttl_ns.unwrap_or_default());
+    let unrenewed_ns = grant.sent_ns.unwrap_or(granted_ns).saturating_add(lease_ns);
+    // A check that passed before the next grant shows that the lease lasted until then.
+    let alone = entries[1..].iter().take_while(|it| !matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
+    let checks =
+        alone.filter(|it| matches!(&it.event, Event::Check(it) if it.passed && Some(it.hold) == grant.hold));
+    let checked_ns = checks.last().map_or(0, |check| check.time_ns + 1);
+    if expiry == Expiry::Fixed {
+        return unrenewed_ns.max(checked_ns.min(granted_ns.saturating_add(lease_ns)));
+    }
+    let own = header.workers[grant.worker.0 as usize].node;
+    let is_on_path = |node: &NodeId| *node == own || header.workers.iter().all(|it| it.node != *node);
+    let may_end_renewals = |entry: &&Entry| match &entry.event {
+        Event::Invoke(op) => op.f == F::Release && op.hold == grant.hold,
+        Event::Cease(cease) => Some(cease.hold) == grant.hold,
+        Event::Nemesis(Nemesis::Cut { from, to }) => is_on_path(from) && is_on_path(to),
+        Event::Nemesis(
+            Nemesis::Stop { node, .. }
+            | Nemesis::Kill { node }
+            | Nemesis::PowerOff { node }
+            | Nemesis::Links { node, .. },
+        ) => is_on_path(node),
+        _ => false,
+    };
+    let renewed_ns =
+        entries.iter().find(may_end_renewals).or(entries.last()).map_or(granted_ns, |it| it.time_ns);
+    unrenewed_ns.max(checked_ns).max(renewed_ns + lease_ns / RESERVE_DIVISOR)
+}

@@ -1,0 +1,108 @@
+//! The client and servers under test, and their counterparts in the simulation.
+
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_scenarios::nearest::did_you_mean;
+
+use crate::adapter::{Launch, SHIPPED};
+use crate::error::Error;
+use crate::server::Kind;
+
+/// A lock client and the servers that it runs against.
+#[derive(Clone, Debug)]
+pub struct Subject {
+    pub(crate) launch: Launch,
+    /// The servers to start, or `None` if the adapter brings its own service.
+    pub(crate) server: Option<Kind>,
+}
+
+impl Subject {
+    /// Selects a shipped adapter, on the named server or else on its usual one.
+    ///
+    /// # Errors
+    /// Fails if there is no such adapter, or if it does not support the server.
+    pub fn library(name: &str, server: Option<&str>) -> Result<Subject, Error> {
+        let Some(shipped) = SHIPPED.iter().find(|it| it.name == name) else {
+            let problem = unknown("adapter for", name, SHIPPED.iter().map(|it| it.name).collect());
+            return Err(Error::Refused(format!(
+                "{problem}\nto run another library, write an adapter (docs/adapters.md) and pass it with --client"
+            )));
+        };
+        let server = server.map_or(Ok(shipped.servers.first().copied()), server_named)?;
+        if !server.is_some_and(|kind| shipped.servers.contains(&kind)) {
+            let names: Vec<_> = shipped.servers.iter().map(|kind| kind.name()).collect();
+            return Err(Error::Refused(format!("{name} runs only with --server {}", names.join(" or "))));
+        }
+        Ok(Subject { launch: Launch::Shipped(shipped), server })
+    }
+
+    /// Selects the adapter that a shell command starts.
+    ///
+    /// # Errors
+    /// Fails if there is no such server.
+    pub fn command(command: &str, server: &str) -> Result<Subject, Error> {
+        Ok(Subject { launch: Launch::Shell(command.to_owned()), server: server_named(server)? })
+    }
+
+    /// Returns the name of the lock in tables and file names.
+    pub(crate) fn name(&self) -> &'static str {
+        match self.launch {
+            Launch::Shipped(shipped) => shipped.name,
+            Launch::Shell(_) => "your-client",
+        }
+    }
+
+    pub(crate) fn is_shipped(&self) -> bool {
+        matches!(self.launch, Launch::Shipped(_))
+    }
+
+    /// Returns the simulated lock whose faults and parameters apply: the library's own model if that has these
+    /// servers, or else a general one.
+    pub(crate) fn model(&self) -> &'static LockInfo {
+        let general = catalogue::lock(match self.server {
+            None | Some(Kind::Redis | Kind::Valkey) => "redis",
+            Some(Kind::Sentinel) => "redis-sentinel",
+            Some(Kind::Redlock) => "redlock",
+            Some(Kind::Etcd) => "etcd",
+            Some(Kind::Postgres) => "postgres-advisory-unchecked",
+            Some(Kind::PostgresStandby) => "postgres-patroni-advisory",
+        });
+        let general = general.expect("the lock is built in");
+        let own = catalogue::library(self.name()).map(|library| &library.lock);
+        own.filter(|own| own.family == general.family).unwrap_or(general)
+    }
+
+    /// Returns the names that scenarios use for the nodes of the cluster, in its order.
+    pub(crate) fn server_names(&self) -> Vec<String> {
+        let Some(kind) = self.server else { return Vec::new() };
+        let stem = self.model().family.aims.nodes[0].name;
+        let name = |node: usize| match node.checked_sub(kind.servers()) {
+            Some(sentinel) => format!("sentinel-{}", sentinel + 1),
+            None if kind.servers() == 1 => stem.to_owned(),
+            None => format!("{stem}-{}", node + 1),
+        };
+        (0..kind.nodes()).map(name).collect()
+    }
+
+    pub(crate) fn uses_redis(&self) -> bool {
+        matches!(self.server, Some(Kind::Redis | Kind::Valkey | Kind::Sentinel | Kind::Redlock))
+    }
+
+    pub(crate) fn uses_postgres(&self) -> bool {
+        matches!(self.server, Some(Kind::Postgres | Kind::PostgresStandby))
+    }
+}
+
+fn server_named(name: &str) -> Result<Option<Kind>, Error> {
+    let kind = Kind::ALL.into_iter().find(|kind| kind.name() == name);
+    if kind.is_none() && name != "none" {
+        let names = Kind::ALL.into_iter().map(Kind::name).chain(["none"]).collect();
+        return Err(Error::Refused(unknown("server", name, names)));
+    }
+    Ok(kind)
+}
+
+fn unknown(what: &str, name: &str, all: Vec<&str>) -> String {
+    let nearest = did_you_mean(name, all.iter().copied()).map(|it| format!(": {it}")).unwrap_or_default();
+    format!("there is no {what} `{name}`{nearest}\navailable: {}", all.join(", "))
+}

@@ -1,0 +1,104 @@
+//! Connects adapter processes to a cluster, and reuses them from run to run.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, SystemTime};
+
+use crate::adapter::{Adapter, Ready, Setup};
+use crate::plan::Plan;
+use crate::process::Result;
+use crate::server::Cluster;
+
+/// The interval at which blocked threads check for cancellation.
+pub(crate) const POLL: Duration = Duration::from_millis(20);
+
+/// The adapters of one run at a time.
+pub(crate) struct Pool {
+    adapters: Vec<Mutex<Option<Arc<Adapter>>>>,
+    /// The cluster's index of the first client. It is nonzero if several pools share the cluster.
+    pub(crate) offset: usize,
+}
+
+impl Pool {
+    pub(crate) fn new(clients: usize, offset: usize) -> Pool {
+        Pool { adapters: (0..clients).map(|_| Mutex::default()).collect(), offset }
+    }
+
+    /// Kills a client's adapter, which ends any pending request. The next connection starts a new one.
+    pub(crate) fn discard(&self, client: usize) {
+        if let Some(adapter) = locked(&self.adapters[client]).take() {
+            adapter.kill();
+        }
+    }
+}
+
+/// Runs `work`, and kills the adapters of `pools` once `is_cancelled`, so that no request keeps it waiting.
+pub(crate) fn cancellable<T: Send>(
+    pools: &[Pool],
+    is_cancelled: &dyn Fn() -> bool,
+    work: impl FnOnce() -> T + Send,
+) -> T {
+    thread::scope(|scope| {
+        let worker = scope.spawn(work);
+        while !worker.is_finished() {
+            if is_cancelled() {
+                pools
+                    .iter()
+                    .for_each(|pool| (0..pool.adapters.len()).for_each(|client| pool.discard(client)));
+            }
+            thread::sleep(POLL);
+        }
+        worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// The servers, adapters and lock of one run.
+pub(crate) struct Testbed<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) cluster: Option<&'a Cluster>,
+    pub(crate) pool: &'a Pool,
+    pub(crate) lock: String,
+    lease: Duration,
+}
+
+impl<'a> Testbed<'a> {
+    /// Chooses a lock name that no earlier run has used, even on a service that outlives this process.
+    pub(crate) fn new(plan: &'a Plan, cluster: Option<&'a Cluster>, pool: &'a Pool, lease: Duration) -> Self {
+        static LOCKS: AtomicU64 = AtomicU64::new(0);
+        let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let lock =
+            format!("fencepost-{now_s:x}-{}-{}", std::process::id(), LOCKS.fetch_add(1, Ordering::Relaxed));
+        Testbed { plan, cluster, pool, lock, lease }
+    }
+
+    /// Starts a client's adapter if necessary, and points it at this run's servers and lock.
+    pub(crate) fn connect(&self, client: usize) -> Result<(Arc<Adapter>, Ready)> {
+        let adapter = match &mut *locked(&self.pool.adapters[client]) {
+            Some(adapter) => adapter.clone(),
+            empty => empty.insert(Arc::new(Adapter::spawn(&self.plan.subject.launch)?)).clone(),
+        };
+        let ready = adapter.setup(&Setup {
+            server: self.plan.subject.server,
+            endpoints: self.cluster.map(|it| it.endpoints(self.pool.offset + client)).unwrap_or_default(),
+            client,
+            lock: self.lock.clone(),
+            lease: self.lease,
+            retry: self.plan.duration("retry"),
+        })?;
+        Ok((adapter, ready))
+    }
+
+    pub(crate) fn connect_all(&self, clients: usize) -> Result<Vec<Arc<Adapter>>> {
+        (0..clients).map(|client| Ok(self.connect(client)?.0)).collect()
+    }
+}
+
+/// Starts the plan's servers, if it has any.
+pub(crate) fn start_servers(plan: &Plan, clients: usize) -> Result<Option<Cluster>> {
+    plan.server_config(clients).as_ref().map(Cluster::start).transpose()
+}
+
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,242 @@
+//! `fencepost live`: runs a scenario on real servers and a real lock library.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use clap::builder::PossibleValuesParser;
+use clap::{Args, value_parser};
+use fencepost_checker::digest;
+use fencepost_live::adapter::SHIPPED;
+use fencepost_live::{Batch, Error, Plan, Subject, UNOBSERVED};
+use fencepost_reports::junit::live::junit;
+
+use fencepost_reports::page::page;
+use fencepost_reports::terminal::pace::{Pace, Work};
+use fencepost_reports::terminal::summary::{self, Judgement, View};
+use fencepost_scenarios::judge::{self, Requirement};
+use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::saved::SavedRun;
+use fencepost_scenarios::selection::RowFilter;
+use fencepost_scenarios::{Exit, Results, Scenario, json};
+
+use super::interrupt::{self, INTERRUPTED};
+use super::output::{self, Output};
+use super::progress::Progress;
+use super::scenario::{create_save_dir, load};
+use super::screen::Screen;
+use super::values;
+
+#[derive(Debug, Args)]
+pub(super) struct Arguments {
+    /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
+    #[arg(value_name = "NAME|FILE.toml", required_unless_present = "print_adapter")]
+    scenario: Option<String>,
+    /// Test a library with a shipped adapter: redis-py, pottery, node-redlock, etcd-concurrency or psycopg
+    #[arg(long, value_name = "LIBRARY", conflicts_with = "client")]
+    library: Option<String>,
+    /// Test your own client: a shell command that starts its adapter (see docs/adapters.md)
+    #[arg(long, value_name = "COMMAND", requires = "server")]
+    client: Option<String>,
+    /// The servers to start: redis, valkey, sentinel, redlock, etcd, postgres, postgres-standby, or none if the
+    /// adapter brings its own service [default: the library's usual one]
+    #[arg(long, value_name = "KIND")]
+    server: Option<String>,
+    /// Scale all times so that the lease lasts this long [default: 1s to 2s, or longer to outlast an election]
+    #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
+    lease: Option<i64>,
+    /// Run the fault schedules of seeds 0..N in each row [default: as many as fit into a minute]
+    #[arg(long, value_name = "N", conflicts_with = "seed", value_parser = values::seeds, allow_negative_numbers = true)]
+    seeds: Option<u64>,
+    /// Run the fault schedule of a single seed. Real timing differs from run to run
+    #[arg(long, value_name = "S", value_parser = values::seed, allow_negative_numbers = true)]
+    seed: Option<u64>,
+    /// Number of runs at once [default: 2 to 4 per thread]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=64))]
+    parallel: Option<u8>,
+    /// Select a fence mode; repeatable
+    #[arg(long = "fence", value_name = "FENCE")]
+    fences: Vec<String>,
+    /// Select a workload, ledger or invoice; repeatable
+    #[arg(long = "workload", value_name = "WORKLOAD")]
+    workloads: Vec<String>,
+    /// Override a parameter before times are scaled, such as pause=15s; repeatable
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Require counts or rates of every row, such as lost_debits=0. Exits with 1 or 3 if violated, 5 if inconclusive
+    #[arg(long, value_name = "COUNT=N", value_delimiter = ',')]
+    require: Vec<String>,
+    /// Also print the scenario's description, and every row with its confidence intervals
+    #[arg(long, short, conflicts_with = "quiet")]
+    verbose: bool,
+    /// Write the results as JSON; `-` writes them to stdout instead of the table
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Write JUnit XML, with one test case per row
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// Write a self-contained HTML report with timelines of recorded runs
+    #[arg(long, value_name = "FILE.html")]
+    report: Option<PathBuf>,
+    /// Save every run in a subdirectory of DIR, for `replay`, `check` and `report`
+    #[arg(long, value_name = "DIR")]
+    save: Option<PathBuf>,
+    /// Print the source of a shipped adapter, as a starting point for your own
+    #[arg(long, value_name = "LIBRARY", exclusive = true, hide_possible_values = true,
+        value_parser = PossibleValuesParser::new(SHIPPED.iter().map(|it| it.name)))]
+    print_adapter: Option<String>,
+}
+
+/// The validated destinations of the output flags.
+struct Outputs {
+    json: Option<Output>,
+    junit: Option<Output>,
+    report: Option<Output>,
+}
+
+impl Outputs {
+    fn of(arguments: &Arguments) -> anyhow::Result<Outputs> {
+        let of =
+            |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
+        arguments.save.as_deref().map(create_save_dir).transpose()?;
+        let outputs = Outputs {
+            json: of("--json", &arguments.json)?,
+            junit: of("--junit", &arguments.junit)?,
+            report: of("--report", &arguments.report)?,
+        };
+        output::ensure_distinct(&outputs.all())?;
+        Ok(outputs)
+    }
+
+    fn all(&self) -> Vec<&Output> {
+        [&self.json, &self.junit, &self.report].into_iter().flatten().collect()
+    }
+}
+
+pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    if let Some(shipped) = SHIPPED.iter().find(|it| Some(it.name) == arguments.print_adapter.as_deref()) {
+        return screen.print_verbatim(shipped.source).map(|()| 0);
+    }
+    let scenario = load(arguments.scenario.as_deref().context("name a scenario")?, &arguments.set, screen)?;
+    let required = arguments.require.iter().map(|text| requirement(text)).collect::<Result<Vec<_>, _>>()?;
+    let plan = plan(&scenario, arguments)?;
+    let outputs = Outputs::of(arguments)?;
+    interrupt::listen()?;
+    let exit = match measure(&plan, &scenario.name, arguments, threads, screen) {
+        Ok((scenario, results)) => publish(&scenario, &results, &required, &outputs, arguments, screen),
+        Err(error) => {
+            screen.error(&error.to_string());
+            error.exit()
+        }
+    };
+    Ok(exit.code())
+}
+
+fn requirement(text: &str) -> anyhow::Result<Requirement> {
+    let requirement = Requirement::parse(text)?;
+    ensure!(
+        !UNOBSERVED.iter().any(|count| requirement.to_string().starts_with(count)),
+        "--require {text}: a live run cannot see this count inside the service or library\n\
+         limit double_holders, lost_debits or outage_max_ms instead"
+    );
+    Ok(requirement)
+}
+
+fn plan(scenario: &Scenario, arguments: &Arguments) -> anyhow::Result<Plan> {
+    let subject = match (&arguments.library, &arguments.client, arguments.server.as_deref()) {
+        (Some(library), _, server) => Subject::library(library, server)?,
+        (None, Some(command), Some(server)) => Subject::command(command, server)?,
+        _ => bail!(
+            "no client is selected\nadd --library redis-py, or --server KIND --client 'COMMAND' for your own"
+        ),
+    };
+    let filter = RowFilter {
+        locks: Vec::new(),
+        fences: arguments.fences.clone(),
+        workloads: arguments.workloads.clone(),
+        seeds: arguments.seeds,
+        seed: arguments.seed,
+    };
+    Ok(Plan::new(
+        scenario,
+        subject,
+        &filter,
+        arguments.lease.map(|ns| Duration::from_nanos(ns.unsigned_abs())),
+    )?)
+}
+
+fn measure(
+    plan: &Plan,
+    name: &str,
+    arguments: &Arguments,
+    threads: usize,
+    screen: &Screen,
+) -> Result<(Scenario, Results), Error> {
+    screen.note("running the control without faults");
+    let batch = Batch::new(plan, plan.control(&INTERRUPTED)?, arguments.parallel.map(usize::from), threads)?;
+    let work = Work { name: name.to_owned(), runs: batch.runs(), smaller: Vec::new() };
+    let progress = Progress::paced(work, screen.is_quiet(), Pace::without_estimate);
+    let options = Options { threads, stop: Some(&INTERRUPTED), ..Options::default() };
+    let (scenario, results, mut measurement) = batch.measure(&options, &|| progress.tick())?;
+    measurement.arguments = std::env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned()).collect();
+    measurement.saved_in.clone_from(&arguments.save);
+    Ok((scenario.measured(measurement), results))
+}
+
+/// Judges the results and writes every output, even if another one fails.
+fn publish(
+    scenario: &Scenario,
+    results: &Results,
+    required: &[Requirement],
+    outputs: &Outputs,
+    arguments: &Arguments,
+    screen: &mut Screen,
+) -> Exit {
+    let failures = &if results.interrupted { Vec::new() } else { judge::requirements(required, results) };
+    let judgement = Judgement { judged: false, required, failures };
+    let error = scenario.measurement().and_then(|it| it.error.as_ref());
+    let exit = if error.is_some() { Exit::BadInput } else { judge::exit(results, failures) };
+    let program = &screen.program.clone();
+    let mut written = Vec::new();
+    if results.runs() > 0 && !outputs.all().iter().any(|it| it.is_instead_of_text()) {
+        let view = View { width: screen.width, colour: screen.colour, took: None, program };
+        let text = match (arguments.verbose, screen.is_quiet()) {
+            (true, _) => summary::summary,
+            (false, true) => summary::answer,
+            (false, false) => summary::overview,
+        };
+        written.push(screen.print(&text(scenario, results, judgement, view)));
+    }
+    if let Some(output) = &outputs.json {
+        written.push(
+            output.write(&json::document(scenario, results, false, failures, exit, program).text(), screen),
+        );
+    }
+    if let Some(output) = &outputs.junit {
+        let xml = junit(scenario, results, judgement, program).context("--junit");
+        written.push(xml.and_then(|xml| output.write(&xml, screen)));
+    }
+    written.extend(arguments.save.as_deref().map(|dir| save(scenario, dir, screen)));
+    if let Some(output) = outputs.report.as_ref().filter(|_| results.runs() > 0) {
+        written.push(output.write_page(&page(scenario, results, program), screen));
+    }
+    if results.interrupted {
+        screen.note(&format!("stopped early; finished runs: {}", results.runs()));
+    }
+    if let Some(error) = error {
+        screen.error(error);
+    }
+    exit.and(output::reported(written, screen))
+}
+
+/// Saves every run, since none can be reproduced.
+fn save(scenario: &Scenario, dir: &Path, screen: &Screen) -> anyhow::Result<()> {
+    let measurement = scenario.measurement().context("nothing was measured")?;
+    for (row, seed, output) in &measurement.runs {
+        let digest = digest(&output.header, &output.entries);
+        let run = SavedRun::new(scenario, *row, &scenario.run_config(*row, *seed), digest);
+        run.write_measured(dir, output, &measurement.notes)?;
+    }
+    screen.note(&format!("runs saved in {}: {}", dir.display(), measurement.runs.len()));
+    Ok(())
+}

@@ -1,0 +1,48 @@
+#!/bin/sh
+# An adapter for a lease in files, so that tests need no server. Grant N is the file LOCK.N, which holds its deadline.
+# Usage: file_lease.sh DIRECTORY [DEFECT]
+set -C
+defect=${2-} setups=0
+
+field() {
+    value=${request#*\""$1"\":}
+    value=${value%%[,\}]*} value=${value#\"} value=${value%\"}
+}
+
+read_clock() {
+    read -r seconds _ </proc/uptime
+    now=${seconds%.*}${seconds#*.}0
+}
+
+is_free() {
+    [ "$token" = 0 ] || [ -e "$lock.$token.released" ] ||
+        { [ "$defect" != no-expiry ] && read -r until <"$lock.$token" && [ "$now" -ge "$until" ]; }
+}
+
+acquire() {
+    case $defect in always-grants) return 0 ;; never-grants) return 1 ;; esac
+    while [ -e "$lock.$((token + 1))" ]; do token=$((token + 1)); done
+    is_free || return 1
+    token=$((token + 1)) deadline=$((now + lease))
+    echo "$deadline" 2>/dev/null >"$lock.$token"
+}
+
+while read -r request; do
+    outcome=ok more=
+    read_clock
+    field op
+    case $value in
+    setup)
+        setups=$((setups + 1)) token=0 more=',"protocol":1,"library":"file-lease 1.0","check":true'
+        field lock && lock=$1/$value
+        field lease_ms && lease=$value deadline=$((now + value))
+        [ "$defect" = private-lock ] && lock=$lock-$$
+        [ "$defect$setups" = crashes4 ] && echo 'out of luck' >&2 && exit 7
+        ;;
+    acquire) if acquire; then more=",\"token\":$token"; else outcome=fail; fi ;;
+    check) [ "$now" -lt "$deadline" ] || outcome=fail ;;
+    release) : >|"$lock.$token.released" ;;
+    esac
+    field id
+    echo "{\"id\":$value,\"outcome\":\"$outcome\"$more}"
+done

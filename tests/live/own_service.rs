@@ -1,0 +1,126 @@
+//! `--server none`, with an adapter that keeps its lease in files.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::{Sandbox, assert_says, nonzero};
+use crate::json_schema::{assert_described, scenario_schema};
+use crate::support::names_in;
+
+const PAUSE: &str = "gc-pause --workload ledger --set jobs=2 --set work=1s --set pause=20s";
+
+fn live(sandbox: &Sandbox, defect: &str, line: &str) -> Command {
+    std::fs::write(sandbox.path("adapter.sh"), include_str!("file_lease.sh")).unwrap();
+    let mut command = sandbox.command(&format!("live {line} --server none"));
+    command.args(["--client", &format!("sh adapter.sh . {defect}")]);
+    command
+}
+
+#[test]
+fn every_output_shows_the_recorded_runs_as_a_measurement() {
+    let sandbox = Sandbox::new("outputs");
+    let flags = "--fence off --fence read-write --fence cas --seeds 1 --require lost_debits=0 \
+                 --json out.json --junit out.xml --report out.html --save runs";
+    let screen = sandbox.run(live(&sandbox, "", &format!("{PAUSE} {flags}")), 1).stdout;
+    let saved = "runs/gc-pause-your-client-off-ledger-0";
+    assert_says(
+        &screen,
+        &["pauses for 2 s", "NOT AS REQUIRED: your-client, fence off", &format!("replay {saved}")],
+    );
+
+    let document: Value = serde_json::from_str(&sandbox.read("out.json")).unwrap();
+    assert_eq!(nonzero(&document, "/double_holders"), [true; 3]);
+    assert_eq!(nonzero(&document, "/lost_debits"), [true, false, false]);
+    assert_eq!(nonzero(&document, "/blame/holder"), [true; 3]);
+    assert_eq!(document["rows"][2]["contract"]["exclusion"], "unknown");
+    assert_described(&scenario_schema(), document, "/live");
+    assert_says(&sandbox.read("out.xml"), &["tests=\"3\"", "failures=\"1\""]);
+
+    sandbox.run(sandbox.command(&format!("check {saved}/history.jsonl")), 1);
+    sandbox.run(sandbox.command(&format!("replay {saved} --trace -")), 2);
+    sandbox.run(sandbox.command(&format!("report {saved}")), 0);
+    let replay = sandbox.run(sandbox.command(&format!("replay {saved}")), 0).stdout;
+    let files = ["out.json", "out.xml"].map(|name| sandbox.read(name));
+    for text in files.into_iter().chain([screen, replay]) {
+        assert_says(&text, &["Measured on", "file-lease 1.0", "a lease of 10 s lasts 1 s"]);
+        assert!(!text.contains("replay gc-pause"), "{text}");
+    }
+}
+
+#[test]
+fn a_lock_that_does_not_work_fails_the_control() {
+    for (defect, code) in [("always-grants", 1), ("private-lock", 1), ("never-grants", 5)] {
+        let sandbox = Sandbox::new(defect);
+        let ran = sandbox.run(live(&sandbox, defect, "gc-pause --fence cas --require lost_debits=0"), code);
+        assert_says(&ran.stderr, &["the control failed"]);
+    }
+}
+
+#[test]
+fn a_lock_that_ignores_the_lease_is_flagged() {
+    let sandbox = Sandbox::new("no-expiry");
+    let ran = sandbox.run(live(&sandbox, "no-expiry", &format!("{PAUSE} --fence off --seeds 1")), 0);
+    assert_says(&ran.stdout, &["NO EXPIRY"]);
+}
+
+#[test]
+fn a_fault_that_misses_or_meets_no_contender_is_inconclusive() {
+    let sandbox = Sandbox::new("missed");
+    for at in ["'1min'", "{ point = 'before-write', occurrence = 2 }"] {
+        sandbox.write_scenario(
+            "redis",
+            "300ms",
+            &format!("{{ kind = 'pause', target = 'holder', at = {at}, duration = '10ms' }}"),
+        );
+        let ran = sandbox.run(live(&sandbox, "", "own.toml --seeds 1 --require lost_debits=0"), 5);
+        assert_says(&ran.stdout, &["INCONCLUSIVE: the fault never fired"]);
+    }
+}
+
+#[test]
+fn a_delayed_charge_is_doubled_without_a_double_holder() {
+    let sandbox = Sandbox::new("delayed");
+    let line = "delayed-packet --workload invoice --fence off --fence idempotency --set work=1s --set delay=25s --seeds 1";
+    let document = sandbox.json(live(&sandbox, "", line), 0);
+    assert_eq!(nonzero(&document, "/double_holders"), [false; 2]);
+    assert_eq!(nonzero(&document, "/double_debits"), [true, false]);
+}
+
+#[test]
+fn a_crashed_holder_finishes_its_job_only_if_it_restarts() {
+    let sandbox = Sandbox::new("crashed");
+    for (kind, finished) in [("'kill', duration = '100ms'", 2), ("'power-off'", 1)] {
+        sandbox.write_scenario(
+            "redis",
+            "50ms",
+            &format!("{{ kind = {kind}, target = 'holder', at = {{ point = 'work' }} }}"),
+        );
+        let document = sandbox.json(live(&sandbox, "", "own.toml --seeds 1 --require double_holders=0"), 0);
+        assert_eq!(document["rows"][0]["jobs_finished"], finished, "{kind}");
+    }
+}
+
+#[test]
+fn finished_runs_survive_a_crash_of_the_adapter() {
+    let sandbox = Sandbox::new("crashes");
+    let line = "calm --workload ledger --fence off --set jobs=1 --set work=100ms --seeds 5 --parallel 1 \
+                --require lost_debits=0 --save runs --junit out.xml";
+    let ran = sandbox.run(live(&sandbox, "crashes", line), 2);
+    assert_says(&ran.stderr, &["finished runs: 2", "out of luck"]);
+    assert!(ran.stdout.contains("INTERRUPTED") && !ran.stdout.contains("required holds"), "{}", ran.stdout);
+    assert_eq!(names_in(&sandbox.path("runs")).len(), 2);
+    assert_says(&sandbox.read("out.xml"), &["errors=\"1\""]);
+}
+
+#[test]
+fn finished_runs_survive_a_signal_and_paused_clients_do_not() {
+    let sandbox = Sandbox::new("signal");
+    sandbox.write_scenario(
+        "redis",
+        "300ms",
+        "{ kind = 'pause', target = 'holder', at = { point = 'work' }, duration = '500ms' }",
+    );
+    let document = sandbox.interrupt(live(&sandbox, "", "own.toml --seeds 50 --parallel 1"), "INT");
+    assert_eq!(nonzero(&document, "/seeds"), [true]);
+}

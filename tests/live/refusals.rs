@@ -1,0 +1,47 @@
+//! Requests that end before any process starts.
+
+use fencepost::scenarios::builtin;
+use fencepost::scenarios::selection::RowFilter;
+use fencepost_live::server::Kind;
+use fencepost_live::{Plan, Subject};
+
+use super::{Sandbox, assert_says};
+
+#[test]
+fn what_cannot_run_is_refused_with_the_reason() {
+    let sandbox = Sandbox::new("refusals");
+    for (line, reason) in [
+        ("gc-pause", "add --library redis-py"),
+        ("gc-pause --library redis-pi", "did you mean `redis-py`?"),
+        ("gc-pause --library pottery --server etcd", "runs only with --server redlock"),
+        ("gc-pause --library redis-py", "install redis"),
+        ("gc-pause --library redis-py --set clients=1", "clients that contend"),
+        ("gc-pause --library redis-py --set renew=on", "the real client decides"),
+        ("gc-pause --library redis-py --set latency=5ms", "only to a simulation"),
+        ("gc-pause --library redis-py --workload tick", "workload tick cannot run live"),
+        ("gc-pause --library redis-py --require double_grants=0", "cannot see this count"),
+        ("gc-pause --library etcd-concurrency --lease 2500ms", "whole seconds"),
+        ("clock-step --library etcd-concurrency", "libfaketime"),
+        ("lying-disk --library redis-py", "`lying-fsync` needs"),
+        ("lock-in-a-cache --library redis-py", "redis_maxmemory"),
+        ("failover --server none --client true", "controls neither the service"),
+    ] {
+        let mut command = sandbox.command(&format!("live {line}"));
+        command.env("PATH", sandbox.path("tmp"));
+        assert_says(&sandbox.run(command, 2).stderr, &[reason]);
+    }
+}
+
+#[test]
+fn every_builtin_scenario_is_planned_or_refused_on_every_server() {
+    for builtin in builtin::all() {
+        let scenario = builtin.scenario().unwrap();
+        for server in Kind::ALL.map(Kind::name) {
+            let subject = Subject::command("true", server).unwrap();
+            if let Err(error) = Plan::new(&scenario, subject, &RowFilter::default(), None) {
+                assert!(!["gc-pause", "failover"].contains(&&*scenario.name), "{server}: {error}");
+                assert!(error.to_string().lines().count() > 1, "no reason or remedy: {error}");
+            }
+        }
+    }
+}

@@ -126,7 +126,7 @@ impl Probe {
     }
 
     fn run(&self, config: &RunConfig) -> Result<(SeedResult, Liveness), ReviewError> {
-        let output = runner::simulate(config, self.stop, None);
+        let output = runner::simulate(config, self.stop);
         let result = runner::judge_until(config, &output, Digest::of(&[]), self.stop)
             .map_err(|contradiction| RunError::Contradiction {
                 row: self.row,

@@ -51,7 +51,7 @@ async function main() {
       if (request.op === "setup") {
         client?.close();
         client = new Client(request);
-        Object.assign(response, { protocol: 1, library: `node-redlock ${version}` });
+        Object.assign(response, { protocol: 1, library: `node-redlock ${version.replace(/^v/, "")}` });
       } else if (request.op === "acquire") {
         Object.assign(response, { outcome: await client?.acquire(request.wait_ms) });
       } else if (request.op === "release") {

@@ -210,3 +210,16 @@ fn a_phase_diagram_does_not_pass_untested_cells_or_rows() {
         diagram("--lock redis --vary pause=20s,30s --vary lease=5s,6s --seeds 20 --require double_debits=0");
     assert!(ran.code == 1 && ran.stdout.contains("not met in 1 more cell"), "{}", ran.stdout);
 }
+
+#[test]
+fn the_report_has_a_cell_for_each_point() {
+    let file = crate::support::scratch("sweep-page").join("sweep.html");
+    let flags = "scenario gc-pause --lock redis --fence off --fence cas --vary pause=1s,15s --vary lease=5s,10s,60s --seeds 3 --report";
+    assert_eq!(fencepost(&flags.split(' ').chain(file.to_str()).collect::<Vec<_>>()).code, 0);
+    let page = std::fs::read_to_string(file).unwrap();
+    assert_eq!(
+        ["<td class=\"fail\">", "<td class=\"warn\">", "<td>"].map(|it| page.matches(it).count()),
+        [2, 2, 8]
+    );
+    assert!(page.contains("redis failed with pause=15s, lease=5s, but not with pause=1s."));
+}

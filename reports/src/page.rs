@@ -23,6 +23,7 @@ mod rows;
 mod scenario;
 mod shrink;
 mod steps;
+pub mod sweep;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::history::{Entry, Header};

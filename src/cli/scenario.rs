@@ -108,8 +108,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let required = arguments.require.iter().map(|text| Requirement::parse(text));
     let required = required.collect::<Result<Vec<_>, _>>()?;
     if !arguments.vary.is_empty() {
-        let (flags, csv) = (&arguments.vary, arguments.csv.as_deref());
-        let request = vary::Request { flags, rows: wanted(arguments), required: &required, csv };
+        let (flags, csv, report) = (&arguments.vary, arguments.csv.as_deref(), arguments.report.as_deref());
+        let request = vary::Request { flags, rows: wanted(arguments), required: &required, csv, report };
         return vary::run(&scenario, &request, threads, screen);
     }
     let selection = Selection::of(&scenario, &wanted(arguments))?;

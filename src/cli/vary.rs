@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use fencepost_reports::numbers::grouped;
+use fencepost_reports::page::sweep::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::summary::View;
 use fencepost_reports::terminal::vary as report;
@@ -28,6 +29,7 @@ pub(super) struct Request<'a> {
     pub(super) rows: RowFilter,
     pub(super) required: &'a [Requirement],
     pub(super) csv: Option<&'a Path>,
+    pub(super) report: Option<&'a Path>,
 }
 
 pub(super) fn run(
@@ -44,16 +46,20 @@ pub(super) fn run(
     };
     print_notes(&client_notes(scenario, &sweep, &selection)?, screen);
     let to_csv = request.csv.map(|path| Output::of("--csv", path)).transpose()?;
+    let to_page = request.report.map(|path| Output::of("--report", path)).transpose()?;
+    let files: Vec<&Output> = to_csv.iter().chain(&to_page).collect();
+    output::ensure_distinct(&files)?;
 
     let results = run_all(&sweep, &selection, threads, screen)?;
     let failures: Vec<_> = results.iter().map(|it| judge::requirements(request.required, it)).collect();
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, took: None, program: &program };
     let mut written = Vec::new();
-    if !to_csv.iter().any(Output::is_instead_of_text) {
+    if !files.iter().any(|it| it.is_instead_of_text()) {
         written.push(screen.print(&report::text(scenario, &sweep, &results, &failures, view)));
     }
     written.extend(to_csv.map(|it| it.write(&report::sweep_csv(&sweep, &results).context("--csv")?, screen)));
+    written.extend(to_page.map(|it| it.write_page(&page(&sweep, &results, &program), screen)));
     let exits = results.iter().zip(&failures).map(|(results, failures)| judge::exit(results, failures));
     let mut exit = exits.fold(output::reported(written, screen), Exit::and);
     if results.len() < sweep.points.len() {

@@ -1,0 +1,92 @@
+//! The HTML page for a sweep, with a phase diagram for each lock, fence and workload.
+
+use askama::Template;
+use fencepost_scenarios::Results;
+use fencepost_scenarios::command_line::Program;
+use fencepost_scenarios::sweep::Sweep;
+
+use super::parts::{Badge, Headline};
+use super::{Frame, SCRIPT};
+use crate::conclusion::Signal;
+use crate::numbers::{counted, grouped};
+use crate::phase::{self, CAVEAT, Cell, Diagram, Phase};
+
+#[derive(Template)]
+#[template(path = "sweep.html")]
+struct Page<'a> {
+    title: String,
+    headline: Headline,
+    diagrams: Vec<Diagram<'a>>,
+    legend: Vec<Phase>,
+    program: &'a Program,
+    frame: Frame,
+}
+
+/// Renders a sweep from the results of its finished points.
+pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
+    let diagrams = Diagram::all(sweep, results);
+    let (title, legend) = (phase::heading(sweep), phase::legend(&diagrams));
+    let worst = legend.first().copied().unwrap_or(Phase::Inconclusive);
+    let cells = || diagrams.iter().flat_map(|it| &it.cells);
+    let (affected, all) = (cells().filter(|it| it.phase == worst).count(), cells().count());
+    let unfinished = sweep.points.len().saturating_sub(results.len()) as u64;
+    let interrupted =
+        (unfinished > 0).then(|| format!("Interrupted: {} did not run.", counted(unfinished, "point")));
+    let share = format!(
+        "The worst outcome, in {} of {}: {}.",
+        grouped(affected as u64),
+        counted(all as u64, "cell"),
+        worst.name()
+    );
+    let mut sentences = diagrams.iter().find_map(boundary).into_iter().chain([share]);
+    let headline = Headline {
+        kind: "Sweep".to_owned(),
+        title: title.clone(),
+        question: "For which values does the lock fail?".to_owned(),
+        signal: worst.signal().unwrap_or_default(),
+        answer: sentences.next().unwrap_or_default(),
+        reason: sentences.collect(),
+        notes: interrupted.into_iter().chain([CAVEAT.to_owned()]).collect(),
+    };
+    let page = Page { title, headline, diagrams, legend, program, frame: Frame::new(SCRIPT) };
+    page.render().expect("the template is infallible")
+}
+
+/// Names the first two neighbouring cells of which only one has an anomaly.
+fn boundary(diagram: &Diagram<'_>) -> Option<String> {
+    let neighbours = diagram.lines().flat_map(|(_, cells)| cells.windows(2));
+    let mut both_ways = neighbours.flat_map(|pair| [(&pair[0], &pair[1]), (&pair[1], &pair[0])]);
+    let (failed, clean) = both_ways.find(|(one, other)| one.runs > 0 && other.phase == Phase::NoAnomaly)?;
+    let (lock, key) = (failed.row.row.lock.name, &diagram.sweep.axes[0].key);
+    Some(format!(
+        "{lock} failed with {}, but not with {key}={}.",
+        diagram.sweep.label(failed.point),
+        clean.point.values[0]
+    ))
+}
+
+impl Phase {
+    /// Returns `None` for the absence of an anomaly, which is neither a pass nor a doubt.
+    fn signal(self) -> Option<Signal> {
+        match self {
+            Phase::NoAnomaly => None,
+            Phase::Inconclusive => Some(Signal::Unknown),
+            Phase::Stuck | Phase::DoubleHolder => Some(Signal::Warn),
+            Phase::DataLoss => Some(Signal::Fail),
+        }
+    }
+
+    fn badge(self) -> Option<Badge> {
+        Some(Badge::new(self.signal()?, self.name()))
+    }
+}
+
+impl Cell<'_> {
+    fn badge(&self) -> Option<Badge> {
+        let word = if self.phase == Phase::Stuck { " stuck" } else { "" };
+        Some(Badge::new(
+            self.phase.signal()?,
+            self.percent().map(|it| format!("{it}{word}")).unwrap_or_default(),
+        ))
+    }
+}

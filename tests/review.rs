@@ -1,5 +1,6 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
 
+mod page;
 mod sizing;
 
 use fencepost_reports::review::advice;
@@ -72,6 +73,7 @@ fn a_setting_is_preferred_to_another_fence() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn the_pause_outlasts_a_lock_delay() {
     let original = review("consul", "read-write", "consul_lock_delay=60s").original;
     assert_eq!((&original.faults[0].outcome, original.exit()), (&Outcome::Overlapped, Exit::AsExpected));

@@ -19,6 +19,7 @@ mod operations;
 mod pair;
 mod parts;
 mod picture;
+pub mod review;
 mod rows;
 mod scenario;
 mod shrink;

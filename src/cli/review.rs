@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 use fencepost_reports::review::{Sizing, Summary, advice};
-use fencepost_reports::terminal;
+use fencepost_reports::{page, terminal};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::review::{self, Design, Review, ReviewError};
 use fencepost_scenarios::runner::Options;
@@ -36,6 +36,9 @@ pub(super) struct Arguments {
     /// A value of your design, such as lease=30s, work=1s..2s or redis_persistence=always; repeatable
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// Write a self-contained HTML report, with a failing run above the same run with the fix
+    #[arg(long, value_name = "FILE.html")]
+    report: Option<PathBuf>,
     /// Write a summary for a design document; `-` writes it to stdout instead of the text
     #[arg(long, value_name = "FILE.md")]
     markdown: Option<PathBuf>,
@@ -100,6 +103,7 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
 
 /// The validated destinations.
 struct Outputs {
+    page: Option<Output>,
     markdown: Option<Output>,
     json: Option<Output>,
 }
@@ -109,6 +113,7 @@ impl Outputs {
         let open =
             |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
         let outputs = Outputs {
+            page: open("--report", &arguments.report)?,
             markdown: open("--markdown", &arguments.markdown)?,
             json: open("--json", &arguments.json)?,
         };
@@ -117,7 +122,7 @@ impl Outputs {
     }
 
     fn files(&self) -> Vec<&Output> {
-        [&self.markdown, &self.json].into_iter().flatten().collect()
+        [&self.page, &self.markdown, &self.json].into_iter().flatten().collect()
     }
 
     /// Attempts every output, the files first because stdout may be closed, and returns the exit status.
@@ -125,6 +130,7 @@ impl Outputs {
         let mut results =
             Vec::from_iter(self.markdown.iter().map(|it| it.write(&summary.markdown(), screen)));
         results.extend(self.json.iter().map(|it| it.write(&summary.json(exit), screen)));
+        results.extend(self.page.iter().map(|it| it.write_page(&page::review::page(summary), screen)));
         if !self.files().iter().any(|it| it.is_instead_of_text()) {
             results.push(screen.print(&terminal::review::text(summary, screen.width, screen.colour)));
         }

@@ -64,7 +64,7 @@ fn breaks(assessment: &Assessment) -> Vec<String> {
     scripted.chain(found).collect()
 }
 
-fn fix(review: &Review) -> Option<String> {
+pub(crate) fn fix(review: &Review) -> Option<String> {
     let Some(Candidate { changes, .. }) = &review.fix else {
         return review.original.needs_fix().then(|| no_fix(review));
     };

@@ -90,6 +90,9 @@ impl Sizing {
                 format!("a lease of {}", exact(risk.lease_ns))
             };
             let effect = match (risk.exposure, self.per_day(risk)) {
+                (_, Some(per_day)) if per_day < 0.5 => {
+                    format!("expect a double holder every {} days", rate(1.0 / per_day))
+                }
                 (_, Some(per_day)) => format!("expect {} double holders per day", rate(per_day)),
                 (Exposure::WithoutPause, _) => "a job loses the lock even without a pause".to_owned(),
                 _ => "the pauses seen are too short to estimate the risk".to_owned(),
@@ -103,7 +106,7 @@ impl Sizing {
                 Some("They do not distinguish the leases tried.".to_owned())
             }
             Some(it) => Some(format!(
-                "The shortest lease tried that outlasts every pause seen is {}, with an outage of {}.",
+                "A lease of {} outlasts the pauses seen so far, and costs an outage of {}.",
                 exact(it.granted_ns),
                 table::outage(it.outage)
             )),

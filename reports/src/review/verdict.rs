@@ -7,10 +7,10 @@ use fencepost_scenarios::{Exit, Row};
 use super::findings::failed_tests;
 use super::{Summary, flags, listed, name, names, table};
 use crate::fitness::{Label, Tone};
+use crate::grouping::group;
 
-/// The criteria of [`rank`], in order.
-const CRITERIA: [&str; 3] =
-    ["needs the fewest changes", "keeps a single holder under the most faults", "has the shortest outage"];
+/// The advantage that each criterion of [`rank`] stands for.
+const ADVANTAGES: [&str; 3] = ["fewer changes", "more faults withstood", "a shorter outage"];
 
 /// An outage that is long enough to decide against a lock.
 const LONG_OUTAGE_NS: u64 = 300_000_000_000;
@@ -22,10 +22,11 @@ impl Summary<'_> {
         let concerned = Vec::from_iter(self.reviews.iter().filter(|it| it.original.exit() == exit));
         let (locks, first) = (names(concerned.iter().copied()), &concerned[0].original);
         let (text, tone) = match exit {
-            Exit::Safety if concerned.len() == 1 => {
-                (format!("FAILED: {locks} corrupts the data under {}.", failed_tests(first)), Tone::Bad)
-            }
-            Exit::Safety => (format!("FAILED: {locks} corrupt the data."), Tone::Bad),
+            Exit::Safety if concerned.len() == 1 => (
+                format!("FAILED as given: {locks} corrupts the data under {}.", failed_tests(first)),
+                Tone::Bad,
+            ),
+            Exit::Safety => (format!("FAILED as given: {locks} corrupt the data."), Tone::Bad),
             Exit::AsExpected => {
                 ("The data stayed correct in every run. This is not a proof.".to_owned(), Tone::Good)
             }
@@ -69,14 +70,20 @@ impl Summary<'_> {
             None if self.reviews.len() > 1 => "no other lock passed".to_owned(),
             None if best.fix.is_some() => "the smallest tested change that keeps the data correct".to_owned(),
             None => "these tests call for no change".to_owned(),
-            Some(next) => match rank(best).iter().zip(rank(next)).position(|(one, other)| *one != other) {
-                Some(0) => format!("it {}", CRITERIA[0]),
-                Some(criterion) => format!("of the closest alternatives, it {}", CRITERIA[criterion]),
-                None => format!("it ties with {}", name(&next.original)),
-            },
+            Some(_) => format!("it keeps the data correct, with {}", advantages(best, &ranked[1..])),
         };
         format!("Use {choice}{}: {reason}.", condition(best.best()))
     }
+}
+
+fn advantages(best: &Review, others: &[&Review]) -> String {
+    let criterion = |other| rank(best).iter().zip(rank(other)).position(|(ours, theirs)| *ours != theirs);
+    listed(group(others.iter().map(|it| (criterion(it), *it))).into_iter().map(|(criterion, others)| {
+        match criterion {
+            Some(index) => format!("{} than {}", ADVANTAGES[index], names(others)),
+            None => format!("the same rank as {}", names(others)),
+        }
+    }))
 }
 
 fn rank(review: &Review) -> [u64; 3] {

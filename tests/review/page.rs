@@ -1,0 +1,38 @@
+//! The HTML page of a review.
+
+use std::fs;
+
+use super::words;
+use crate::support::browser::browser;
+use crate::support::{fencepost, scratch};
+
+#[test]
+fn the_page_leads_with_the_decision_and_shows_each_fix() {
+    let dir = scratch("review-page");
+    let [log, page] = ["<b>gc.log", "review.html"].map(|it| dir.join(it));
+    fs::write(&log, "[0s] Using G1\n[900s] GC(0) Pause Full 9000.0ms\n[901s] GC(1) Pause Full 9").unwrap();
+    let flags = words("review --lock none --library redislock --leases 5s,30s --markdown -");
+    let ran = fencepost(
+        &[flags, vec!["--pauses", log.to_str().unwrap(), "--report", page.to_str().unwrap()]].concat(),
+    );
+    assert!(ran.stdout.contains("\\<b\\>gc.log: unreadable"), "{}{}", ran.stdout, ran.stderr);
+    let html = fs::read_to_string(&page).unwrap();
+    assert!(html.contains("gc.log: unreadable") && !html.contains("<b>gc.log"));
+    assert_eq!(html.matches("<b>Same run with --fence cas</b>").count(), 2);
+    assert_eq!(html.matches("outage after a crash, in seconds").count(), 1, "only a lease has a trade-off");
+
+    let Some(browser) = browser() else { return };
+    browser.open(&page, "");
+    for (width, height) in [(390, 844), (1440, 900)] {
+        browser.resize(width, height);
+        let fits = format!(
+            "return document.querySelector('.heat').getBoundingClientRect().bottom <= {height} \
+             && document.documentElement.scrollWidth <= {width}"
+        );
+        assert_eq!(browser.run(&fits), true, "{width}");
+    }
+    browser.click(".heat a[href='#design-2']");
+    browser.wait_for("!document.getElementById('design-1').offsetParent");
+    assert!(browser.visible(".panel h2")[0].starts_with("redislock"));
+    assert!(browser.complaints().is_empty());
+}

@@ -2,6 +2,9 @@
 
 mod protocol;
 mod shipped;
+#[cfg(test)]
+#[cfg(unix)]
+pub(crate) mod tests;
 mod transport;
 
 use std::process::Command;
@@ -10,7 +13,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::process::{Result, START_TIMEOUT, printable};
-pub use protocol::{Grant, Outcome, Ready, Setup};
+pub(crate) use protocol::{Grant, Outcome, Ready, Setup};
 use protocol::{Response, VERSION};
 pub use shipped::{SHIPPED, Shipped};
 use transport::Transport;
@@ -20,8 +23,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The program of an adapter.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum Launch {
+pub(crate) enum Launch {
     /// An adapter that is embedded in this crate.
     Shipped(&'static Shipped),
     /// A command for `sh -c`.
@@ -29,14 +31,14 @@ pub enum Launch {
 }
 
 /// A running adapter. Dropping it, or any error, kills its processes.
-pub struct Adapter {
+pub(crate) struct Adapter {
     transport: Transport,
     launch: Launch,
 }
 
 impl Adapter {
     /// Starts an adapter without waiting for it.
-    pub fn spawn(launch: &Launch) -> Result<Self> {
+    pub(crate) fn spawn(launch: &Launch) -> Result<Self> {
         let (name, command) = match launch {
             Launch::Shipped(shipped) => (shipped.name, shipped.command()?),
             Launch::Shell(line) => (line.as_str(), shell(line)),
@@ -46,7 +48,7 @@ impl Adapter {
     }
 
     /// Prepares the adapter for a run. It can be called again for the next run.
-    pub fn setup(&self, setup: &Setup) -> Result<Ready> {
+    pub(crate) fn setup(&self, setup: &Setup) -> Result<Ready> {
         let outcome = self.transport.request("setup", setup.fields(), START_TIMEOUT);
         let outcome = outcome.map_err(|error| match self.launch {
             Launch::Shipped(shipped) => shipped.diagnose(error, &self.transport.process.tail.text()),
@@ -65,7 +67,7 @@ impl Adapter {
     }
 
     /// Tries to acquire the lock for up to `wait`.
-    pub fn acquire(&self, wait: Duration) -> Result<Outcome<Grant>> {
+    pub(crate) fn acquire(&self, wait: Duration) -> Result<Outcome<Grant>> {
         let fields = json!({ "wait_ms": protocol::milliseconds(wait) });
         let outcome = self.transport.request("acquire", fields, wait.saturating_add(RESPONSE_TIMEOUT))?;
         Ok(outcome.map(|response| Grant {
@@ -75,32 +77,32 @@ impl Adapter {
     }
 
     /// Checks whether the library still claims the lock. Requires [`Ready::can_check`].
-    pub fn check(&self) -> Result<Outcome> {
+    pub(crate) fn check(&self) -> Result<Outcome> {
         self.call("check")
     }
 
     /// Releases the lock.
-    pub fn release(&self) -> Result<Outcome> {
+    pub(crate) fn release(&self) -> Result<Outcome> {
         self.call("release")
     }
 
     /// Waits until the adapter responds.
-    pub fn ping(&self) -> Result<()> {
+    pub(crate) fn ping(&self) -> Result<()> {
         self.require_ok("ping", self.call("ping")?)
     }
 
     /// Stops the adapter's processes with SIGSTOP. Paused time does not count towards a request's time limit.
-    pub fn pause(&self) {
+    pub(crate) fn pause(&self) {
         self.transport.process.pause();
     }
 
     /// Continues a paused adapter.
-    pub fn resume(&self) {
+    pub(crate) fn resume(&self) {
         self.transport.process.resume();
     }
 
     /// Kills the adapter's processes. A pending request returns an error.
-    pub fn kill(&self) {
+    pub(crate) fn kill(&self) {
         self.transport.process.kill();
     }
 

@@ -11,10 +11,10 @@ mod measure;
 mod notes;
 mod plan;
 mod predict;
-pub mod process;
+mod process;
 mod proxy;
 mod run;
-pub mod server;
+mod server;
 mod subject;
 mod testbed;
 
@@ -22,4 +22,5 @@ pub use control::Control;
 pub use error::Error;
 pub use measure::{Batch, UNOBSERVED};
 pub use plan::Plan;
+pub use process::Error as ProcessError;
 pub use subject::Subject;

@@ -6,6 +6,9 @@ mod groups;
 #[cfg_attr(not(unix), path = "process/unsupported.rs")]
 pub(crate) mod os;
 mod tail;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests;
 mod watchdog;
 
 use std::path::{Path, PathBuf};
@@ -14,8 +17,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{env, io, thread};
 
-pub(crate) use error::Context;
-pub use error::{Error, Result};
+pub use error::Error;
+pub(crate) use error::{Context, Result};
 use groups::Signal;
 pub(crate) use tail::{Tail, printable};
 pub(crate) use watchdog::Directory;

@@ -15,8 +15,7 @@ use connection::Connection;
 
 /// One end of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Peer {
+pub(crate) enum Peer {
     /// The client with this index.
     Client(usize),
     /// The node with this index.

@@ -8,21 +8,24 @@ mod node;
 mod postgres;
 mod redis;
 mod system;
+#[cfg(test)]
+#[cfg(unix)]
+pub(crate) mod tests;
 
 use std::io;
 use std::time::{Duration, Instant};
 
 use crate::process::{Context, Error, Process, Result, lock, os};
-pub use crate::proxy::Peer;
+pub(crate) use crate::proxy::Peer;
 use crate::proxy::{Listener, Network, Route, Source};
-pub use config::{Config, Fault, Kind, Persistence};
+pub(crate) use config::{Config, Fault, Kind, Persistence};
 use node::Node;
 use system::System;
 
 /// Running servers, with a proxy on every link. Dropping it kills them and removes their data.
 ///
 /// Methods panic if the index of a node or client is out of range.
-pub struct Cluster {
+pub(crate) struct Cluster {
     config: Config,
     system: Box<dyn System>,
     network: Network,
@@ -32,7 +35,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts the servers and waits until they can serve requests and fail over.
-    pub fn start(config: &Config) -> Result<Self> {
+    pub(crate) fn start(config: &Config) -> Result<Self> {
         os::raise_file_limit();
         if config.clock_steps {
             config.kind.check(Fault::ClockStep)?;
@@ -106,28 +109,28 @@ impl Cluster {
     }
 
     /// Returns the URLs at which a client reaches the servers or, if there are any, the sentinels.
-    pub fn endpoints(&self, client: usize) -> Vec<String> {
+    pub(crate) fn endpoints(&self, client: usize) -> Vec<String> {
         self.endpoints[client].clone()
     }
 
     /// Returns the running primary or leader, or `None` during an election and for Redlock.
-    pub fn leader(&self) -> Option<usize> {
+    pub(crate) fn leader(&self) -> Option<usize> {
         self.system.leader(self).filter(|&node| self.is_running(node))
     }
 
     /// Returns `false` from a kill until the restart.
-    pub fn is_running(&self, node: usize) -> bool {
+    pub(crate) fn is_running(&self, node: usize) -> bool {
         self.nodes[node].process().is_some()
     }
 
     /// Returns an error if a server or proxy has failed by itself.
-    pub fn verify(&self) -> Result<()> {
+    pub(crate) fn verify(&self) -> Result<()> {
         self.network.verify().context("forward a connection")?;
         self.nodes.iter().filter_map(Node::process).try_for_each(|process| process.verify())
     }
 
     /// Kills a node with SIGKILL. Its files keep everything that it has written.
-    pub fn kill(&self, node: usize) {
+    pub(crate) fn kill(&self, node: usize) {
         self.pause(node);
         self.network.detach(node);
         self.nodes[node].replace_process(None);
@@ -135,7 +138,7 @@ impl Cluster {
 
     /// Emulates a power loss: kills a node and truncates its append-only file, if it has one. The share `kept`,
     /// from 0 to 1, of the unsynced bytes survives. Returns the number of bytes lost.
-    pub fn power_off(&self, node: usize, kept: f64) -> Result<u64> {
+    pub(crate) fn power_off(&self, node: usize, kept: f64) -> Result<u64> {
         let Some(aof) = &self.nodes[node].aof else {
             self.kill(node);
             return Ok(0);
@@ -144,7 +147,7 @@ impl Cluster {
     }
 
     /// Starts a node with its previous ports and files, unless it is running.
-    pub fn restart(&self, node: usize) -> Result<()> {
+    pub(crate) fn restart(&self, node: usize) -> Result<()> {
         let node = &self.nodes[node];
         let _starting = lock(&node.starting);
         if node.process().is_some() {
@@ -164,21 +167,21 @@ impl Cluster {
     }
 
     /// Stops all processes of a node with SIGSTOP.
-    pub fn pause(&self, node: usize) {
+    pub(crate) fn pause(&self, node: usize) {
         if let Some(process) = self.nodes[node].process() {
             process.pause();
         }
     }
 
     /// Continues a paused node.
-    pub fn resume(&self, node: usize) {
+    pub(crate) fn resume(&self, node: usize) {
         if let Some(process) = self.nodes[node].process() {
             process.resume();
         }
     }
 
     /// Steps a node's wall clock. A server that is neither down nor paused must then report the new time.
-    pub fn step_clock(&self, node: usize, by_ms: i64) -> Result<()> {
+    pub(crate) fn step_clock(&self, node: usize, by_ms: i64) -> Result<()> {
         let node = &self.nodes[node];
         let disabled = || Error::Unsupported("the servers were started without libfaketime".to_owned());
         let clock = node.clock.as_ref().ok_or_else(disabled)?;
@@ -189,28 +192,28 @@ impl Cluster {
     }
 
     /// Promotes a PostgreSQL standby.
-    pub fn promote(&self, node: usize) -> Result<()> {
+    pub(crate) fn promote(&self, node: usize) -> Result<()> {
         self.config.kind.check(Fault::Promote)?;
         postgres::promote(&self.nodes[node])
     }
 
     /// Holds back the bytes that `from` sends to `to`, until each cut is healed.
-    pub fn cut(&self, from: Peer, to: Peer) {
+    pub(crate) fn cut(&self, from: Peer, to: Peer) {
         self.network.with_link(from, to, |link| link.cuts += 1);
     }
 
     /// Reverts one [`cut`](Self::cut).
-    pub fn heal(&self, from: Peer, to: Peer) {
+    pub(crate) fn heal(&self, from: Peer, to: Peer) {
         self.network.with_link(from, to, |link| link.cuts = link.cuts.saturating_sub(1));
     }
 
     /// Sets the delay of the bytes that `from` sends to `to` from now on.
-    pub fn delay(&self, from: Peer, to: Peer, by: Duration) {
+    pub(crate) fn delay(&self, from: Peer, to: Peer, by: Duration) {
         self.network.with_link(from, to, |link| link.delay = by);
     }
 
     /// Returns the last time that a client sent bytes to a server other than a sentinel.
-    pub fn last_sent(&self, client: usize) -> Option<Instant> {
+    pub(crate) fn last_sent(&self, client: usize) -> Option<Instant> {
         let sent_to =
             |node| self.network.with_link(Peer::Client(client), Peer::Node(node), |link| link.last_sent);
         (0..self.config.kind.servers()).filter_map(sent_to).max()

@@ -2,7 +2,6 @@
 
 use fencepost::scenarios::builtin;
 use fencepost::scenarios::selection::RowFilter;
-use fencepost_live::server::Kind;
 use fencepost_live::{Plan, Subject};
 
 use super::{Sandbox, assert_says};
@@ -36,7 +35,7 @@ fn what_cannot_run_is_refused_with_the_reason() {
 fn every_builtin_scenario_is_planned_or_refused_on_every_server() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        for server in Kind::ALL.map(Kind::name) {
+        for server in ["redis", "valkey", "sentinel", "redlock", "etcd", "postgres", "postgres-standby"] {
             let subject = Subject::command("true", server).unwrap();
             if let Err(error) = Plan::new(&scenario, subject, &RowFilter::default(), None) {
                 assert!(!["gc-pause", "failover"].contains(&&*scenario.name), "{server}: {error}");

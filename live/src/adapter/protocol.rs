@@ -12,19 +12,19 @@ pub(super) const VERSION: u64 = 1;
 
 /// The parameters of one client in one run.
 #[derive(Clone, Debug)]
-pub struct Setup {
+pub(crate) struct Setup {
     /// The kind of cluster, or `None` if the adapter brings its own service.
-    pub server: Option<Kind>,
+    pub(crate) server: Option<Kind>,
     /// The URLs of the servers.
-    pub endpoints: Vec<String>,
+    pub(crate) endpoints: Vec<String>,
     /// The index of the client.
-    pub client: usize,
+    pub(crate) client: usize,
     /// The name of the lock.
-    pub lock: String,
+    pub(crate) lock: String,
     /// The lease to request.
-    pub lease: Duration,
+    pub(crate) lease: Duration,
     /// The interval between attempts, for a library that polls.
-    pub retry: Duration,
+    pub(crate) retry: Duration,
 }
 
 impl Setup {
@@ -48,27 +48,25 @@ pub(super) fn milliseconds(duration: Duration) -> i32 {
 
 /// An adapter's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Ready {
+pub(crate) struct Ready {
     /// The name and version of the library.
-    pub library: Option<String>,
+    pub(crate) library: Option<String>,
     /// Whether the adapter implements `check`.
-    pub can_check: bool,
+    pub(crate) can_check: bool,
 }
 
 /// A successful acquisition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Grant {
+pub(crate) struct Grant {
     /// The fencing token, if the library has one.
-    pub token: Option<u64>,
+    pub(crate) token: Option<u64>,
     /// The granted lease, or `None` if it is the requested one.
-    pub lease: Option<Duration>,
+    pub(crate) lease: Option<Duration>,
 }
 
 /// The outcome of a request, as in Jepsen. The strings are the adapter's explanations and can be empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome<T = ()> {
+pub(crate) enum Outcome<T = ()> {
     /// The operation took effect.
     Ok(T),
     /// The operation did not take effect.

@@ -11,7 +11,7 @@ pub struct Shipped {
     /// The name of the library.
     pub name: &'static str,
     /// The kinds of cluster that it supports. The first is the default.
-    pub servers: &'static [Kind],
+    pub(crate) servers: &'static [Kind],
     /// The source code.
     pub source: &'static str,
     interpreter: Interpreter,
@@ -43,7 +43,7 @@ const NODE: Interpreter = Interpreter {
 };
 
 /// Every shipped adapter.
-pub static SHIPPED: [Shipped; 5] = [
+pub static SHIPPED: &[Shipped] = &[
     Shipped {
         name: "redis-py",
         servers: &[Kind::Redis, Kind::Valkey, Kind::Sentinel],

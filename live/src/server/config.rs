@@ -7,8 +7,7 @@ use crate::process::{Error, Result};
 
 /// A server program and topology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Kind {
+pub(crate) enum Kind {
     /// One Redis server.
     Redis,
     /// One Valkey server.
@@ -27,8 +26,7 @@ pub enum Kind {
 
 /// A fault that only some kinds of cluster support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Fault {
+pub(crate) enum Fault {
     /// A step of a server's wall clock.
     ClockStep,
     /// The promotion of a standby.
@@ -37,7 +35,7 @@ pub enum Fault {
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::Redis,
         Self::Valkey,
         Self::Sentinel,
@@ -48,7 +46,7 @@ impl Kind {
     ];
 
     /// Returns the name used on the command line and in the adapter protocol.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Redis => "redis",
             Self::Valkey => "valkey",
@@ -61,7 +59,7 @@ impl Kind {
     }
 
     /// Returns the number of nodes that store locks. They have the lowest indices, starting with any primary.
-    pub fn servers(self) -> usize {
+    pub(crate) fn servers(self) -> usize {
         match self {
             Self::Redis | Self::Valkey | Self::Postgres => 1,
             Self::PostgresStandby => 2,
@@ -71,17 +69,17 @@ impl Kind {
     }
 
     /// Returns the number of nodes, including sentinels.
-    pub fn nodes(self) -> usize {
+    pub(crate) fn nodes(self) -> usize {
         self.servers() + if self == Self::Sentinel { 3 } else { 0 }
     }
 
     /// Returns the installed product and its version, such as `Redis 7.0.15`.
-    pub fn version(self) -> Result<String> {
+    pub(crate) fn version(self) -> Result<String> {
         system::find(self)?.version()
     }
 
     /// Returns an error with the reason if the fault cannot be injected. Starts no server.
-    pub fn check(self, fault: Fault) -> Result<()> {
+    pub(crate) fn check(self, fault: Fault) -> Result<()> {
         let reason = match (fault, self) {
             (Fault::ClockStep, Self::Etcd) => {
                 "libfaketime cannot step etcd's clock, which Go reads without libc"
@@ -97,8 +95,7 @@ impl Kind {
 
 /// The persistence of Redis and Valkey.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Persistence {
+pub(crate) enum Persistence {
     /// A restarted server is empty.
     None,
     /// An append-only file with `appendfsync everysec`.
@@ -109,25 +106,24 @@ pub enum Persistence {
 
 /// The settings of a cluster.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Config {
+pub(crate) struct Config {
     /// The program and topology.
-    pub kind: Kind,
+    pub(crate) kind: Kind,
     /// The number of clients, each of which gets its own proxies.
-    pub clients: usize,
+    pub(crate) clients: usize,
     /// The persistence of Redis and Valkey. Default: none.
-    pub persistence: Persistence,
+    pub(crate) persistence: Persistence,
     /// Whether the servers run with libfaketime. Default: `false`.
-    pub clock_steps: bool,
+    pub(crate) clock_steps: bool,
     /// Sentinel's `down-after-milliseconds`. Default: 1 s.
-    pub down_after: Duration,
+    pub(crate) down_after: Duration,
     /// PostgreSQL's `synchronous_commit`. Default: `true`.
-    pub synchronous_commit: bool,
+    pub(crate) synchronous_commit: bool,
 }
 
 impl Config {
     /// Returns the default settings.
-    pub fn new(kind: Kind, clients: usize) -> Self {
+    pub(crate) fn new(kind: Kind, clients: usize) -> Self {
         let down_after = Duration::from_secs(1);
         Self {
             kind,

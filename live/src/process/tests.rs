@@ -5,11 +5,11 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-use fencepost_live::server::{Cluster, Config, Kind};
+use crate::server::{Cluster, Config, Kind};
 use rustix::process::{Signal, getpid, kill_process};
 
-use super::adapters::{READY, setup, spawn};
-use super::servers::eventually;
+use crate::adapter::tests::{READY, setup, spawn};
+use crate::server::tests::eventually;
 
 const ENDING: &str = "FENCEPOST_TEST_ENDING";
 

@@ -3,13 +3,13 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fencepost_live::adapter::{Adapter, Launch, Outcome, SHIPPED, Setup, Shipped};
-use fencepost_live::server::{Cluster, Config, Fault, Kind, Peer, Persistence};
+use crate::adapter::{Adapter, Launch, Outcome, SHIPPED, Setup, Shipped};
+use crate::server::{Cluster, Config, Fault, Kind, Peer, Persistence};
 
-use super::adapters::setup;
+use crate::adapter::tests::setup;
 
 #[track_caller]
-pub fn eventually(goal: &str, mut is_reached: impl FnMut() -> bool) {
+pub(crate) fn eventually(goal: &str, mut is_reached: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_reached() {
         assert!(start.elapsed() < Duration::from_secs(40), "timed out: {goal}");
@@ -66,7 +66,7 @@ fn impossible_faults_are_refused_with_the_reason() {
 #[test]
 #[ignore = "needs every server and library: .ci/full runs it"]
 fn real_libraries_exclude_a_second_client_on_each_of_their_servers() {
-    for shipped in &SHIPPED {
+    for shipped in SHIPPED {
         for &kind in shipped.servers {
             println!("{} on {} ({})", shipped.name, kind.name(), kind.version().unwrap());
             let cluster = Cluster::start(&Config::new(kind, 2)).unwrap();

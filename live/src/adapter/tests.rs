@@ -3,16 +3,16 @@
 use std::time::Duration;
 use std::{fs, thread};
 
-use fencepost_live::adapter::{Adapter, Launch, Outcome, Setup};
+use crate::adapter::{Adapter, Launch, Outcome, Setup};
 
-pub const READY: &str = r#"read -r _; echo '{"id":1,"outcome":"ok","protocol":1}'"#;
+pub(crate) const READY: &str = r#"read -r _; echo '{"id":1,"outcome":"ok","protocol":1}'"#;
 
-pub fn setup() -> Setup {
+pub(crate) fn setup() -> Setup {
     let (lease, retry) = (Duration::from_secs(120), Duration::from_millis(50));
     Setup { server: None, endpoints: Vec::new(), client: 0, lock: "lock".to_owned(), lease, retry }
 }
 
-pub fn spawn(script: &str) -> Adapter {
+pub(crate) fn spawn(script: &str) -> Adapter {
     Adapter::spawn(&Launch::Shell(script.to_owned())).unwrap()
 }
 

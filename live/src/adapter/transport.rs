@@ -81,9 +81,10 @@ impl Transport {
                 Err(_) => return Err(format!("{} before it responded to `{op}`", self.describe_end())),
             }
         }
+        let hint = if op == "acquire" { ", and return within `wait_ms`" } else { "" };
         let seconds = timeout.as_secs();
         Err(format!(
-            "did not respond to `{op}` within {seconds} s. Each response needs a newline and a flush."
+            "did not respond to `{op}` within {seconds} s\nend each response with a newline and a flush{hint}"
         ))
     }
 

@@ -36,7 +36,7 @@ pub(crate) enum Expiry {
     Fixed,
     /// It expires only while the holder is paused.
     Renewed,
-    /// It outlasts a pause of two leases.
+    /// It outlasts a pause of two leases, as the adapter declares.
     Never,
 }
 
@@ -59,7 +59,7 @@ impl Plan {
     /// Passes the lock between two clients without a fault, then holds it beyond its lease.
     ///
     /// # Errors
-    /// Fails if a server or library is missing, if the lock admits both clients or neither, or if `stop` is set.
+    /// Fails if a server or library is missing, if the lock does not behave like a lease, or if `stop` is set.
     pub fn control(&self, stop: &AtomicBool) -> Result<Control, Error> {
         let pools = [Pool::new(2, 0)];
         let is_stopped = || stop.load(Ordering::Relaxed);
@@ -69,13 +69,13 @@ impl Plan {
 }
 
 fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
-    let (started, lease) = (Instant::now(), plan.control_lease);
+    let (started, lease) = (Instant::now(), plan.control_lease());
     let server = plan.subject.server.map(Kind::version).transpose()?;
     let cluster = start_servers(plan, 2)?;
-    let testbed = Testbed::new(plan, cluster.as_ref(), pool, lease);
-    let ((first, ready), (second, _)) = (testbed.connect(0)?, testbed.connect(1)?);
+    let [testbed, other_lock] = &[(); 2].map(|()| Testbed::new(plan, cluster.as_ref(), pool, lease));
+    let ((first, ready), (second, _)) = (testbed.connect(0)?, other_lock.connect(1)?);
 
-    let grant = must_acquire(&first, "a client could not acquire a free lock")?;
+    let grant = must_acquire(testbed, &first, "a client could not acquire a free lock")?;
     if let Some(granted) = grant.lease.filter(|granted| *granted > lease * 5 / 4) {
         return Err(Error::Refused(format!(
             "the client obtained a lease of {granted:?} instead of {lease:?}, which the scaled faults would not outlast\n\
@@ -86,45 +86,67 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     if ready.can_check && !matches!(first.check()?, Outcome::Ok(())) {
         return Err(Error::NoGrant("`check` failed right after a grant".to_owned()));
     }
+    probe_other_lock(other_lock, &second, lease)?;
     first.release()?;
-    must_acquire(&second, "a second client could not acquire the lock after its release")?;
-    let expiry = probe_expiry(&second, &first, lease)?;
+    testbed.connect(1)?;
+    must_acquire(testbed, &second, "a second client could not acquire the lock after its release")?;
+    let expiry = probe_expiry(testbed, &second, &first, lease)?;
+    if expiry == Expiry::Never && grant.lease != Some(Duration::ZERO) {
+        return Err(Error::NoExpiry);
+    }
     let (has_tokens, took) = (grant.token.is_some(), started.elapsed());
     Ok(Control { server, library: ready.library, has_tokens, can_check: ready.can_check, expiry, took })
 }
 
+/// Checks that a lock of another name is free before the lease that was just granted expires. With a fixed name,
+/// parallel runs would share one lock, and hide each other's takeovers.
+fn probe_other_lock(testbed: &Testbed<'_>, adapter: &Adapter, lease: Duration) -> Result<(), Error> {
+    let (started, limit) = (Instant::now(), lease * 4 / 5);
+    if acquire(testbed, adapter, limit)?.is_err() || started.elapsed() > limit {
+        return Err(Error::FixedName);
+    }
+    Ok(adapter.release().map(drop)?)
+}
+
 /// Lets `waiter` contend for the lock that `holder` has just acquired.
-fn probe_expiry(holder: &Adapter, waiter: &Adapter, lease: Duration) -> Result<Expiry, Error> {
+fn probe_expiry(
+    testbed: &Testbed<'_>,
+    holder: &Adapter,
+    waiter: &Adapter,
+    lease: Duration,
+) -> Result<Expiry, Error> {
     let granted = Instant::now();
-    if acquire(waiter, lease * 2)?.is_ok() {
+    if acquire(testbed, waiter, lease * 2)?.is_ok() {
         let held = granted.elapsed();
         waiter.release()?;
         return if held < lease / 2 { Err(Error::NoExclusion) } else { Ok(Expiry::Fixed) };
     }
     holder.pause();
-    let has_expired = acquire(waiter, lease * 2)?.is_ok();
+    let has_expired = acquire(testbed, waiter, lease * 2)?.is_ok();
     holder.resume();
     if !has_expired {
         holder.release()?;
-        must_acquire(waiter, "a waiting client could not acquire the lock after its release")?;
+        must_acquire(testbed, waiter, "a waiting client could not acquire the lock after its release")?;
     }
     waiter.release()?;
     Ok(if has_expired { Expiry::Renewed } else { Expiry::Never })
 }
 
-fn must_acquire(adapter: &Adapter, problem: &str) -> Result<Grant, Error> {
-    acquire(adapter, GRANT_TIMEOUT)?.map_err(|error| {
+fn must_acquire(testbed: &Testbed<'_>, adapter: &Adapter, problem: &str) -> Result<Grant, Error> {
+    acquire(testbed, adapter, GRANT_TIMEOUT)?.map_err(|error| {
         Error::NoGrant(if error.is_empty() { problem.to_owned() } else { format!("{problem}: {error}") })
     })
 }
 
 /// Tries to acquire the lock for `wait`. The inner error is the adapter's last message.
-fn acquire(adapter: &Adapter, wait: Duration) -> Result<Result<Grant, String>, Error> {
+fn acquire(testbed: &Testbed<'_>, adapter: &Adapter, wait: Duration) -> Result<Result<Grant, String>, Error> {
     let started = Instant::now();
     loop {
-        match adapter.acquire(wait.saturating_sub(started.elapsed()).max(POLL))? {
+        // A library may sleep through the end of the wait, so the last attempt starts after it.
+        let is_last = started.elapsed() >= wait;
+        match adapter.acquire(wait.saturating_sub(started.elapsed()).clamp(POLL, testbed.acquire_wait()))? {
             Outcome::Ok(grant) => return Ok(Ok(grant)),
-            Outcome::Fail(error) | Outcome::Info(error) if started.elapsed() >= wait => {
+            Outcome::Fail(error) | Outcome::Info(error) if is_last => {
                 return Ok(Err(error));
             }
             _ => thread::sleep(POLL),

@@ -31,6 +31,19 @@ pub enum Error {
     /// A client could not obtain a free lock in the control.
     #[error("the control failed: without any fault, {0}\nruns with this client would test nothing")]
     NoGrant(String),
+    /// One lock blocked another in the control.
+    #[error(
+        "the control failed: while one lock was held, a lock of another name could not be acquired\n\
+         use the `lock` of each `setup` as the name; if an acquire takes most of a lease, raise --lease"
+    )]
+    FixedName,
+    /// The lock did not expire in the control, and the adapter does not declare that.
+    #[error(
+        "the control is inconclusive: the lock outlasted a pause of two leases, so the faults would be too short\n\
+         check the units: `lease_ms` is in milliseconds. If the lease is fixed, give it with --lease\n\
+         if the lock has no lease, respond to `acquire` with \"lease_ms\": 0"
+    )]
+    NoExpiry,
     /// A signal arrived before the first run.
     #[error("interrupted before the first run")]
     Interrupted,
@@ -43,7 +56,7 @@ impl Error {
             Error::Refused(_) | Error::Process(_) | Error::Selection(_) => Exit::BadInput,
             Error::Run(error) => error.exit(),
             Error::NoExclusion => Exit::Safety,
-            Error::NoGrant(_) => Exit::Inconclusive,
+            Error::NoGrant(_) | Error::FixedName | Error::NoExpiry => Exit::Inconclusive,
             Error::Interrupted => Exit::Interrupted,
         }
     }

@@ -7,6 +7,7 @@
 pub mod adapter;
 mod control;
 mod error;
+mod expiry;
 mod measure;
 mod notes;
 mod plan;

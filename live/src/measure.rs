@@ -12,6 +12,7 @@ use fencepost_scenarios::{Results, Row, RowResult, Scenario};
 
 use crate::control::Control;
 use crate::error::Error;
+use crate::expiry::has_outlived_lease;
 use crate::plan::Plan;
 use crate::run::{self, Recording};
 use crate::server::{Cluster, Kind};
@@ -128,12 +129,17 @@ impl<'a> Batch<'a> {
             Results { rows: Vec::new(), first_seed: self.first_seed, interrupted: queue.is_cancelled() };
         for &row in &self.rows {
             let own = runs.iter().filter(|it| it.0 == row).map(|(_, seed, run)| (*seed, &run.output));
-            results.rows.push(RowResult::of_recorded(&self.scenario, row, own)?);
+            let mut result = RowResult::of_recorded(&self.scenario, row, own.clone())?;
+            if own.into_iter().any(|(_, run)| has_outlived_lease(run, self.control.expiry)) {
+                result.record_expired_lease();
+            }
+            results.rows.push(result);
         }
         results.rows.retain(|row| row.seeds > 0);
 
         let mut measurement = notes::describe(self.plan, &self.control);
         measurement.notes.extend(notes::overload(self.plan, runs.iter().map(|it| it.2.lag)));
+        measurement.advice = notes::advice(self.plan, &self.control, &results);
         measurement.unobserved = UNOBSERVED;
         measurement.error = queue.error.get().map(ToString::to_string);
         measurement.runs = runs.into_iter().map(|(row, seed, run)| (row, seed, run.output)).collect();
@@ -152,7 +158,7 @@ impl<'a> Batch<'a> {
         let work = |pool| {
             // Starting the interpreters would distort the first runs.
             if plan.shares_servers() {
-                let testbed = Testbed::new(plan, shared.as_ref(), pool, plan.control_lease);
+                let testbed = Testbed::new(plan, shared.as_ref(), pool, plan.control_lease());
                 queue.report(testbed.connect_all(clients).map(drop));
             }
             all_started.wait();
@@ -198,5 +204,5 @@ fn expected_time(plan: &Plan, config: &RunConfig) -> Duration {
     let start = Duration::from_secs(if starts_slowly { 4 } else { 1 });
     start
         + (plan.duration("work") + plan.duration("retry")) * config.planned_jobs() as u32
-        + plan.control_lease
+        + plan.control_lease()
 }

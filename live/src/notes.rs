@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use fencepost_scenarios::expectation::Party;
 use fencepost_scenarios::measurement::Measurement;
-use fencepost_scenarios::{Span, quantity};
+use fencepost_scenarios::{Results, Span, Verdict, quantity};
 use fencepost_sim::fault::FaultKind;
 
 use crate::control::{Control, Expiry};
@@ -33,14 +34,35 @@ pub(crate) fn describe(plan: &Plan, control: &Control) -> Measurement {
     measurement
 }
 
-/// Warns if the machine delayed a run by more than the margin of the estimated deadlines.
+/// Warns if the machine delayed a run by more than a tenth of the lease.
 pub(crate) fn overload(plan: &Plan, lags: impl Iterator<Item = Duration>) -> Option<String> {
     let lag = lags.max().filter(|lag| *lag > plan.duration("lease") / 10)?;
     Some(format!(
-        "The machine was busy: timers fired up to {} ms late, which can change rates and blame. Lower --parallel or \
-         raise --lease.",
+        "The machine was busy: timers or restarts were up to {} ms late, which can hide or cause anomalies. \
+         Lower --parallel or raise --lease.",
         lag.as_millis()
     ))
+}
+
+/// Warns against the two likely misreadings: that a clean result tested the lock, and that a check would fix it.
+pub(crate) fn advice(plan: &Plan, control: &Control, results: &Results) -> Option<String> {
+    let faults = &plan.scenario.faults;
+    if !plan.shares_servers()
+        && !results.interrupted
+        && results.rows.iter().all(|row| row.exclusion() == Verdict::Pass)
+    {
+        let tenths = if control.expiry == Expiry::Fixed { 7 } else { 20 };
+        let work_ns = plan.scale.from_ns / 10 * tenths;
+        return (plan.unscaled.parameters.work().low < work_ns).then(|| format!(
+                "The fault may have missed: a lost lock shows only if a waiter takes it before the job ends. Run again \
+                 with longer jobs: --set\u{a0}work={}", quantity::written_duration(work_ns)));
+    }
+    let pauses_client =
+        faults.iter().any(|it| matches!(it.what, FaultKind::Pause { .. }) && is_client(&it.target));
+    let blames_client = results.rows.iter().any(|row| row.blamed_seeds(Party::Client) > 0);
+    (pauses_client && blames_client && !control.can_check).then(|| {
+        "The client is blamed for writing without a check, but a check is no fix: a pause can follow it. That takes a fence."
+            .to_owned() })
 }
 
 fn topology(plan: &Plan) -> &'static str {
@@ -59,21 +81,19 @@ fn scale(plan: &Plan) -> String {
     if from == to {
         "Times are not scaled.".to_owned()
     } else {
-        format!("Times are scaled: a lease of {from} lasts {to}.")
+        format!("All times are scaled: a lease of {from} lasts {to}.")
     }
 }
 
 fn behaviour(control: &Control) -> String {
     let check = if control.can_check { "checks before each write" } else { "no check" };
     let token = if control.has_tokens { "fencing token" } else { "no token" };
-    match control.expiry {
-        Expiry::Fixed => format!("Control without faults passed: no renewal, {check}, {token}."),
-        Expiry::Renewed => format!("Control without faults passed: renews, {check}, {token}."),
-        Expiry::Never => format!(
-            "Control without faults passed: {check}, {token}. NO EXPIRY: the lock outlasted a pause of two leases. If it \
-             has a longer lease of its own, these faults are too short to test it: pass that lease with --lease."
-        ),
-    }
+    let expiry = match control.expiry {
+        Expiry::Fixed => "no renewal",
+        Expiry::Renewed => "renews",
+        Expiry::Never => "no lease",
+    };
+    format!("Control without faults passed: {expiry}, {check}, {token}.")
 }
 
 fn emulated(plan: &Plan) -> Vec<String> {

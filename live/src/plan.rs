@@ -30,8 +30,8 @@ pub struct Plan {
     /// The same experiment with the scenario's own times.
     pub(crate) unscaled: Scenario,
     pub(crate) scale: Scale,
-    /// The lease of the control, which need not outlast an election.
-    pub(crate) control_lease: Duration,
+    /// The lease that the user chose, if any.
+    lease: Option<Duration>,
     pub(crate) filter: RowFilter,
     /// The parts of the scenario that do not run, each with the reason.
     pub(crate) omitted: Vec<String>,
@@ -61,9 +61,9 @@ impl Plan {
             let others = scenario.workloads.extract_if(.., |it| !is_supported(it));
             omitted.extend(others.map(|it| format!("workload {} (simulated only)", it.name)));
         }
-        let control_lease = lease.unwrap_or(scale.lease().min(scale::LEASE_MAX));
+
         let filter = RowFilter { locks: Vec::new(), ..filter.clone() };
-        let plan = Plan { subject, scenario, unscaled, scale, control_lease, filter, omitted };
+        let plan = Plan { subject, scenario, unscaled, scale, lease, filter, omitted };
         // Only the control shows whether the client has tokens.
         plan.select(LockInfo { tokens: true, ..*model })?;
         Ok(plan)
@@ -87,6 +87,11 @@ impl Plan {
     /// Returns `true` if no fault touches a server or a link, so that all runs can use one cluster.
     pub(crate) fn shares_servers(&self) -> bool {
         self.scenario.faults.iter().all(faults::is_client_side)
+    }
+
+    /// Returns the lease of the control, which need not outlast an election.
+    pub(crate) fn control_lease(&self) -> Duration {
+        self.lease.unwrap_or(self.scale.lease().min(scale::LEASE_MAX))
     }
 
     /// Returns the largest number of clients in a run.

@@ -29,7 +29,7 @@ use state::{Node, State};
 /// A finished run.
 pub(crate) struct Recording {
     pub(crate) output: RunOutput,
-    /// The longest time by which the machine woke a thread late.
+    /// The longest time by which the machine woke a thread or restarted a server late.
     pub(crate) lag: Duration,
 }
 

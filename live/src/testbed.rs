@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use crate::adapter::{Adapter, Ready, Setup};
 use crate::plan::Plan;
 use crate::process::Result;
-use crate::server::Cluster;
+use crate::server::{Cluster, Kind};
 
 /// The interval at which blocked threads check for cancellation.
 pub(crate) const POLL: Duration = Duration::from_millis(20);
@@ -87,6 +87,14 @@ impl<'a> Testbed<'a> {
             retry: self.plan.duration("retry"),
         })?;
         Ok((adapter, ready))
+    }
+
+    /// Returns the time for which one `acquire` may block. An unknown library may sleep through an expiry, so it is
+    /// asked again soon, unless that would cost its place in a server's queue.
+    pub(crate) fn acquire_wait(&self) -> Duration {
+        let subject = &self.plan.subject;
+        let has_queue = subject.uses_postgres() || subject.server == Some(Kind::Etcd);
+        if has_queue || subject.is_shipped() { Duration::from_secs(10) } else { self.lease / 4 }
     }
 
     pub(crate) fn connect_all(&self, clients: usize) -> Result<Vec<Arc<Adapter>>> {

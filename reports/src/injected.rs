@@ -25,7 +25,9 @@ pub(crate) fn injected(scenario: &Scenario, results: &Results) -> Vec<String> {
     let overridden = scenario.parameters.iter().filter(|it| it.origin == Origin::Override);
     let overridden: Vec<String> = overridden.map(|it| format!("{}={}", it.name, it.written)).collect();
     if !overridden.is_empty() {
-        lines.push(format!("Overridden: {}.", overridden.join(", ")));
+        let scaled =
+            if scenario.measurement().is_some_and(|it| it.time_scale != 1.0) { ", then scaled" } else { "" };
+        lines.push(format!("Overridden{scaled}: {}.", overridden.join(", ")));
     }
     lines.extend(scenario.client_notes(&results.rows.iter().map(|it| it.row.lock).collect::<Vec<_>>()));
     if results.rows.iter().all(|row| scenario.parameters_of(row.row.lock).clients().high == 1) {

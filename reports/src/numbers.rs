@@ -16,7 +16,7 @@ pub fn grouped(number: u64) -> String {
 }
 
 /// Formats a count with a noun that has a regular plural: `1 run`, `1,200 runs`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
+pub fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
 }
 

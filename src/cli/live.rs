@@ -11,6 +11,7 @@ use fencepost_live::adapter::SHIPPED;
 use fencepost_live::{Batch, Error, Plan, Subject, UNOBSERVED};
 use fencepost_reports::junit::live::junit;
 
+use fencepost_reports::numbers::counted;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::{Pace, Work};
 use fencepost_reports::terminal::summary::{self, Judgement, View};
@@ -42,7 +43,7 @@ pub(super) struct Arguments {
     /// adapter brings its own service [default: the library's usual one]
     #[arg(long, value_name = "KIND")]
     server: Option<String>,
-    /// Scale all times so that the lease lasts this long [default: 1s to 2s, or longer to outlast an election]
+    /// Scale all times so that the lease lasts this long [default: 1s to 2s, or up to 10s if a server fails]
     #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
     lease: Option<i64>,
     /// Run the fault schedules of seeds 0..N in each row [default: as many as fit into a minute]
@@ -221,7 +222,7 @@ fn publish(
         written.push(output.write_page(&page(scenario, results, program), screen));
     }
     if results.interrupted {
-        screen.note(&format!("stopped early; finished runs: {}", results.runs()));
+        screen.note(&format!("stopped after {}", counted(results.runs(), "finished run")));
     }
     if let Some(error) = error {
         screen.error(error);
@@ -237,6 +238,6 @@ fn save(scenario: &Scenario, dir: &Path, screen: &Screen) -> anyhow::Result<()> 
         let run = SavedRun::new(scenario, *row, &scenario.run_config(*row, *seed), digest);
         run.write_measured(dir, output, &measurement.notes)?;
     }
-    screen.note(&format!("runs saved in {}: {}", dir.display(), measurement.runs.len()));
+    screen.note(&format!("saved {} in {}", counted(measurement.runs.len() as u64, "run"), dir.display()));
     Ok(())
 }

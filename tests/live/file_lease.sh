@@ -16,13 +16,17 @@ read_clock() {
 
 is_free() {
     [ "$token" = 0 ] || [ -e "$lock.$token.released" ] ||
-        { [ "$defect" != no-expiry ] && read -r until <"$lock.$token" && [ "$now" -ge "$until" ]; }
+        { [ "$defect" != no-lease ] && read -r until <"$lock.$token" && [ "$now" -ge "$until" ]; }
 }
 
 acquire() {
     case $defect in always-grants) return 0 ;; never-grants) return 1 ;; esac
     while [ -e "$lock.$((token + 1))" ]; do token=$((token + 1)); done
-    is_free || return 1
+    if ! is_free; then
+        field wait_ms
+        case $defect in sleeps) sleep "${value}e-3" ;; oversleeps) sleep 1.7 ;; esac
+        return 1
+    fi
     token=$((token + 1)) deadline=$((now + lease))
     echo "$deadline" 2>/dev/null >"$lock.$token"
 }
@@ -36,13 +40,18 @@ while read -r request; do
         setups=$((setups + 1)) token=0 more=',"protocol":1,"library":"file-lease 1.0","check":true'
         field lock && lock=$1/$value
         field lease_ms && lease=$value deadline=$((now + value))
-        [ "$defect" = private-lock ] && lock=$lock-$$
+        case $defect in
+        private-lock) lock=$lock-$$ ;;
+        fixed-name) lock=$1/fixed ;;
+        wrong-unit) lease=${lease}000 ;;
+        esac
         [ "$defect$setups" = crashes4 ] && echo 'out of luck' >&2 && exit 7
         ;;
     acquire) if acquire; then more=",\"token\":$token"; else outcome=fail; fi ;;
     check) [ "$now" -lt "$deadline" ] || outcome=fail ;;
     release) : >|"$lock.$token.released" ;;
     esac
+    [ "$defect$value" = no-leaseacquire ] && more=$more',"lease_ms":0'
     field id
     echo "{\"id\":$value,\"outcome\":\"$outcome\"$more}"
 done

@@ -26,7 +26,12 @@ fn every_output_shows_the_recorded_runs_as_a_measurement() {
     let saved = "runs/gc-pause-your-client-off-ledger-0";
     assert_says(
         &screen,
-        &["pauses for 2 s", "NOT AS REQUIRED: your-client, fence off", &format!("replay {saved}")],
+        &[
+            "pauses for 2 s",
+            "Overridden, then scaled",
+            "NOT AS REQUIRED: your-client, fence off",
+            &format!("replay {saved}"),
+        ],
     );
 
     let document: Value = serde_json::from_str(&sandbox.read("out.json")).unwrap();
@@ -41,7 +46,7 @@ fn every_output_shows_the_recorded_runs_as_a_measurement() {
     sandbox.run(sandbox.command(&format!("replay {saved} --trace -")), 2);
     sandbox.run(sandbox.command(&format!("report {saved}")), 0);
     let replay = sandbox.run(sandbox.command(&format!("replay {saved}")), 0).stdout;
-    let files = ["out.json", "out.xml"].map(|name| sandbox.read(name));
+    let files = ["out.json", "out.xml", "out.html", "report.html"].map(|name| sandbox.read(name));
     for text in files.into_iter().chain([screen, replay]) {
         assert_says(&text, &["Measured on", "file-lease 1.0", "a lease of 10 s lasts 1 s"]);
         assert!(!text.contains("replay gc-pause"), "{text}");
@@ -50,18 +55,34 @@ fn every_output_shows_the_recorded_runs_as_a_measurement() {
 
 #[test]
 fn a_lock_that_does_not_work_fails_the_control() {
-    for (defect, code) in [("always-grants", 1), ("private-lock", 1), ("never-grants", 5)] {
+    for (defect, code, reason) in [
+        ("always-grants", 1, "a second client acquired"),
+        ("private-lock", 1, "a second client acquired"),
+        ("never-grants", 5, "could not acquire a free lock"),
+        ("fixed-name", 5, "another name"),
+        ("wrong-unit", 5, "check the units"),
+    ] {
         let sandbox = Sandbox::new(defect);
-        let ran = sandbox.run(live(&sandbox, defect, "gc-pause --fence cas --require lost_debits=0"), code);
-        assert_says(&ran.stderr, &["the control failed"]);
+        let ran = sandbox
+            .run(live(&sandbox, defect, "gc-pause --lease 1s --fence cas --require lost_debits=0"), code);
+        assert_says(&ran.stderr, &[reason]);
     }
 }
 
 #[test]
-fn a_lock_that_ignores_the_lease_is_flagged() {
-    let sandbox = Sandbox::new("no-expiry");
-    let ran = sandbox.run(live(&sandbox, "no-expiry", &format!("{PAUSE} --fence off --seeds 1")), 0);
-    assert_says(&ran.stdout, &["NO EXPIRY"]);
+fn only_a_lock_without_a_lease_passes_a_pause_beyond_it() {
+    for (defect, pause, code, verdict) in [
+        ("no-lease", "1100ms", 0, "no lease"),
+        ("sleeps", "2s", 1, "NOT AS REQUIRED"),
+        ("oversleeps", "1100ms", 5, "no waiter took over"),
+    ] {
+        let sandbox = Sandbox::new(defect);
+        let fault =
+            format!("{{ kind = 'pause', target = 'holder', at = 'first-grant', duration = '{pause}' }}");
+        sandbox.write_scenario("redis", "10ms", &fault);
+        let ran = sandbox.run(live(&sandbox, defect, "own.toml --seeds 1 --require double_holders=0"), code);
+        assert_says(&ran.stdout, &[verdict]);
+    }
 }
 
 #[test]
@@ -107,7 +128,7 @@ fn finished_runs_survive_a_crash_of_the_adapter() {
     let line = "calm --workload ledger --fence off --set jobs=1 --set work=100ms --seeds 5 --parallel 1 \
                 --require lost_debits=0 --save runs --junit out.xml";
     let ran = sandbox.run(live(&sandbox, "crashes", line), 2);
-    assert_says(&ran.stderr, &["finished runs: 2", "out of luck"]);
+    assert_says(&ran.stderr, &["stopped after 2 finished runs", "out of luck"]);
     assert!(ran.stdout.contains("INTERRUPTED") && !ran.stdout.contains("required holds"), "{}", ran.stdout);
     assert_eq!(names_in(&sandbox.path("runs")).len(), 2);
     assert_says(&sandbox.read("out.xml"), &["errors=\"1\""]);

@@ -25,7 +25,13 @@ fn real_redis_pause_loses_debits_but_none_with_cas() {
     let ran = sandbox.run(sandbox.command(&format!("{PAUSE} --library redis-py --json out.json")), 0);
     assert_says(
         &ran.stdout,
-        &["Measured on real servers: Redis", "no renewal", "prevented by cas", "real model"],
+        &[
+            "Measured on real servers: Redis",
+            "no renewal",
+            "prevented by cas",
+            "a check is no fix",
+            "real model",
+        ],
     );
     assert_only_cas_survives(&serde_json::from_str(&sandbox.read("out.json")).unwrap());
 }
@@ -111,6 +117,14 @@ fn real_servers_are_removed_after_a_signal_or_an_error() {
         assert_eq!(document["rows"][0]["seeds"], 1);
     }
     sandbox.run(sandbox.command("live gc-pause --server sentinel --client false"), 2);
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_restart_that_outlasts_the_job_suggests_longer_jobs() {
+    let sandbox = Sandbox::new("short-jobs");
+    let line = "live failover --library redis-py --fence off --set work=1s --set down=6s --seeds 1";
+    assert_says(&sandbox.run(sandbox.command(line), 0).stdout, &["may have missed", "--set work=21s"]);
 }
 
 #[test]

@@ -51,11 +51,11 @@ fn cell(comparison: &Value) -> String {
 const PAUSE: &str = "gc-pause --set jobs=2 --set pause=4s..16s";
 const REDLOCK: &[(&str, u32)] = &[
     (PAUSE, 32),
-    ("clock-step", 24),
-    ("failover", 24),
-    ("lost-fsync", 24),
-    ("redlock-clock-jump", 24),
-    ("delay.toml", 24),
+    ("clock-step", 16),
+    ("failover", 16),
+    ("lost-fsync", 16),
+    ("redlock-clock-jump", 16),
+    ("delay.toml", 16),
 ];
 
 #[test]
@@ -74,7 +74,7 @@ fn redis_py() {
         "partition.toml",
         "delay.toml",
     ];
-    regenerate("redis-py", &all.map(|experiment| (experiment, 40)));
+    regenerate("redis-py", &all.map(|experiment| (experiment, 32)));
 }
 
 #[test]

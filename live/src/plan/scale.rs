@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use fencepost_scenarios::fault::Template;
 use fencepost_scenarios::parameters::Parameter;
 use fencepost_scenarios::{Scenario, Span, quantity};
+use fencepost_sim::fault::FaultKind;
 
 use super::{is_client, nanos};
 use crate::error::Error;
@@ -13,7 +15,7 @@ use crate::subject::Subject;
 const MS: i64 = 1_000_000;
 const SECOND: i64 = 1_000 * MS;
 
-/// The longest default lease, unless it must outlast an election.
+/// The longest default lease, unless it must outlast a restart or an election.
 pub(super) const LEASE_MAX: Duration = Duration::from_secs(2);
 /// The shortest mean polling interval. Faster polling would load the machine enough to distort the runs.
 const RETRY_MIN_NS: i64 = 25 * MS;
@@ -45,12 +47,9 @@ impl Scale {
             ),
         };
         let max_ns = LEASE_MAX.as_nanos() as i64;
-        // Elections and Redlock's retries take as long at any scale. A job that ended sooner would hide a lost grant.
-        let recovers_slowly = matches!(subject.server, Some(Kind::Sentinel | Kind::Redlock | Kind::Etcd))
-            && scenario.faults.iter().any(|fault| !is_client(&fault.target));
-        let default_ns = match recovers_slowly {
+        let default_ns = match scenario.faults.iter().any(|fault| recovers_slowly(fault, subject)) {
             _ if from_ns <= max_ns => from_ns,
-            true => (from_ns / 3).max(max_ns),
+            true => (from_ns / 3).clamp(5 * SECOND, 10 * SECOND).min(from_ns),
             false => (from_ns / 10).min(max_ns),
         };
         let to_ns = lease.map_or(default_ns.max(min_ns) / step_ns * step_ns, |it| it.as_nanos() as i64);
@@ -113,5 +112,19 @@ impl Scale {
     fn time(self, ns: i64) -> i64 {
         let ms = (ns.abs() as f64 * self.factor() / MS as f64).round() as i64;
         ns.signum() * ms.clamp(1, quantity::DURATION_MAX / MS) * MS
+    }
+}
+
+/// Returns `true` if a restart, an election or Redlock's retries follow the fault. They take as long at any scale, and
+/// a job that ended sooner would hide a lost grant.
+fn recovers_slowly(fault: &Template, subject: &Subject) -> bool {
+    match subject.server {
+        _ if is_client(&fault.target) => false,
+        Some(Kind::Sentinel | Kind::Redlock | Kind::Etcd) => true,
+        Some(Kind::Redis | Kind::Valkey | Kind::Postgres) => {
+            matches!(fault.what, FaultKind::Kill | FaultKind::PowerOff)
+        }
+        // The harness times this failover, so it scales.
+        Some(Kind::PostgresStandby) | None => false,
     }
 }

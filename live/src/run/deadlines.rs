@@ -8,7 +8,7 @@ use fencepost_checker::history::{Entry, Event, F, Header, Nemesis, NodeId, Op};
 use crate::control::Expiry;
 
 /// A client that renews is assumed to do so before less than this fraction of its lease remains.
-const RESERVE_DIVISOR: u64 = 3;
+const RESERVE_DIVISOR: u64 = 5;
 
 /// Sets the deadline of every acknowledged acquire.
 pub(super) fn estimate(header: &Header, entries: &mut [Entry], expiry: Expiry) {

@@ -140,7 +140,12 @@ fn restart(run: &Run<'_>, node: Node) -> Step {
         // A failover manager would not let the old primary accept writes again.
         Peer::Node(0) if run.lock()?.is_promoted => Ok(()),
         // A server may grant the lock before it is known to be up.
-        Peer::Node(server) => mark_restarted().and_then(|()| Ok(cluster(run).restart(server)?)),
+        Peer::Node(server) => {
+            mark_restarted()?;
+            let started = Instant::now();
+            cluster(run).restart(server)?;
+            run.lock().map(|mut state| state.lag = state.lag.max(started.elapsed()))
+        }
     }
 }
 

@@ -21,6 +21,9 @@ pub struct Measurement {
     pub time_scale: f64,
     /// Sentences that state what ran, and what was scaled, emulated or omitted.
     pub notes: Vec<String>,
+    /// A caveat on the results, with what to do about it.
+    #[serde(skip)]
+    pub advice: Option<String>,
     /// The counts that were not observed, and whose zeros therefore mean nothing.
     pub unobserved: &'static [&'static str],
     /// The measured and simulated rates. Empty if the client has no model.

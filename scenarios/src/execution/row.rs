@@ -81,6 +81,8 @@ pub struct RowResult {
     expects_undone: bool,
     /// Whether the file has an expectation on availability.
     has_bounds: bool,
+    /// Whether a real holder was paused beyond its lease.
+    has_expired_lease: bool,
     availability: AvailabilityTally,
     /// Runs that hit the time limit.
     #[doc(alias = "timed_out")]
@@ -161,6 +163,7 @@ impl RowResult {
             liveness_failures: 0,
             expects_undone: false,
             has_bounds: false,
+            has_expired_lease: false,
             availability: AvailabilityTally::default(),
             cut_off: 0,
             relevant_runs: 0,

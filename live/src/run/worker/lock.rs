@@ -1,6 +1,6 @@
 //! A worker's requests to its adapter. Belief lasts from the response to `acquire` until `release` is sent.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use fencepost_checker::history::{
     Cease, CeaseReason, Check, CheckDepth, Event, F, Hold, JobId, LockId, Op, OpId,
@@ -14,9 +14,6 @@ use crate::run::Step;
 use crate::server::Kind;
 
 pub(super) const LOCK: LockId = LockId(0);
-
-/// The time for which one `acquire` request may block. It bounds how long a hung adapter goes unnoticed.
-const ACQUIRE_WAIT: Duration = Duration::from_secs(10);
 
 impl Worker<'_> {
     /// Waits for the lock. Returns `None` if the service has not responded for `give_up_after`.
@@ -32,7 +29,7 @@ impl Worker<'_> {
         let mut failing_since = None;
         loop {
             let requested = Instant::now();
-            match self.call(|adapter| adapter.acquire(ACQUIRE_WAIT))? {
+            match self.call(|adapter| adapter.acquire(self.run.testbed.acquire_wait()))? {
                 Outcome::Ok(grant) => {
                     self.accept(op, &grant, requested)?;
                     return Ok(Some(Held { hold, token: grant.token, job }));
@@ -59,17 +56,15 @@ impl Worker<'_> {
     /// Estimates when the lease of a grant began, which a blocking acquire hides. The estimate errs on the early side,
     /// because a late one would blame the service for a regular expiry.
     fn lease_start(&self, requested: Instant) -> Instant {
-        let testbed = self.run.testbed;
-        let latest = match testbed.cluster {
-            // The lease runs while the client queues.
-            _ if testbed.plan.subject.server == Some(Kind::Etcd) => return requested,
-            Some(cluster) if testbed.plan.subject.uses_redis() => {
-                cluster.last_sent(testbed.pool.offset + self.client)
-            }
-            _ => None,
+        let (testbed, subject) = (self.run.testbed, &self.run.testbed.plan.subject);
+        // An etcd lease runs while the client queues, and that of an unknown service may.
+        let Some(cluster) = testbed.cluster.filter(|_| subject.server != Some(Kind::Etcd)) else {
+            return requested;
         };
-        let waited = latest.unwrap_or_else(Instant::now).saturating_duration_since(requested);
-        requested + waited.saturating_sub(self.run.config.lease / 10)
+        let last_sent = cluster.last_sent(testbed.pool.offset + self.client).filter(|_| subject.uses_redis());
+        let waited = last_sent.unwrap_or_else(Instant::now).saturating_duration_since(requested);
+        // An acquire can take several requests, as with Redlock, and the lease begins with the first.
+        requested + waited.saturating_sub(self.run.config.lease / 4)
     }
 
     /// Asks the library whether it still holds the lock, if it can tell.

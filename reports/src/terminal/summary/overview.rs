@@ -52,6 +52,7 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
         tables.join("\n") + &paint.faint(&wrapped(&legend(&grids), width, "", "")),
         paragraphs(findings, width),
         conclusion::clean_notes(scenario, results, view.program).into_iter().map(note).collect(),
+        paragraphs(measurement.and_then(|it| it.advice.clone()), width),
         measurement.map(|it| prediction::table(&it.comparisons, width, paint)).unwrap_or_default(),
     ]
 }

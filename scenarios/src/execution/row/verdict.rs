@@ -66,6 +66,9 @@ impl RowResult {
                 limit.map_or("default time limit".to_owned(), |it| format!("time limit of {}", it.written));
             let run = if self.needs_fault { "run with a fault" } else { "run" };
             format!("every {run} hit the {limit}")
+        } else if self.has_expired_lease && self.is_uncontended() {
+            "a holder was paused beyond its lease, but no waiter took over in time (lengthen the pause, and check that \
+             `acquire` returns within wait_ms)".to_owned()
         } else if self.is_uncontended() {
             "every waiter gave up, so nothing contended for the lock (raise give_up_after)".to_owned()
         } else {
@@ -95,9 +98,15 @@ impl RowResult {
         self.availability.stuck.value > 0 && !self.lacks_fault() && self.is_data_untested()
     }
 
-    /// Returns `true` if the waiters gave up in every run, and no two holders ever met.
+    /// Records that a real holder was paused beyond its lease. Without a double holder, the row is then inconclusive.
+    pub fn record_expired_lease(&mut self) {
+        self.has_expired_lease = true;
+    }
+
+    /// Returns `true` if the waiters gave up in every run or missed an expiry, and no two holders ever met.
     fn is_uncontended(&self) -> bool {
-        self.availability.uncontended >= self.relevant_runs && self.tally(Count::DoubleHolders).total == 0
+        (self.has_expired_lease || self.availability.uncontended >= self.relevant_runs)
+            && self.tally(Count::DoubleHolders).total == 0
     }
 
     fn is_data_untested(&self) -> bool {

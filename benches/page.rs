@@ -19,8 +19,8 @@ const RUN: [&str; 14] = [
     "write",
     "--workload",
     "ledger",
-    "--seeds",
-    "1",
+    "--seed",
+    "0",
     "--set",
     "jobs=1100",
     "--set",
@@ -31,10 +31,17 @@ fn main() {
     let Some(browser) = browser::browser() else { return };
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("large.html");
     // Cargo does not build the binaries of a dependency. The report is the same in every profile.
-    let mut command = Command::new(env!("CARGO"));
-    command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["run", "--"]);
-    command.args(RUN).args(["--quiet", "--report"]).arg(&page).stdout(Stdio::null());
-    assert!(command.status().unwrap().success());
+    let fencepost = || {
+        let mut command = Command::new(env!("CARGO"));
+        command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).args(["run", "--"]);
+        command.stdout(Stdio::null());
+        command
+    };
+    // A scenario report would shrink the run, so the page is made from a saved one.
+    let saved = page.with_extension("runs");
+    assert!(fencepost().args(RUN).args(["--quiet", "--save"]).arg(&saved).status().unwrap().success());
+    let run = saved.join("gc-pause-redis-write-ledger-0");
+    assert!(fencepost().arg("report").arg(run).arg("--output").arg(&page).status().unwrap().success());
     let text = std::fs::read_to_string(&page).unwrap();
     let shown = text.split("showing ").nth(1).and_then(|it| it.split('<').next()).unwrap_or_default();
     println!("{} KiB, showing {shown}", text.len() / 1_024);

@@ -189,6 +189,22 @@ fn a_cell_of_the_matrix_opens_its_run() {
 }
 
 #[test]
+fn the_other_pages_answer_on_the_first_screen() {
+    let Some(browser) = browser() else { return };
+    for command in [
+        "scenario gc-pause --lock=redis --fence=off --seeds=2 --vary=pause=2s,20s --vary=lease=5s,10s",
+        "hunt --lock=redis --seeds=50",
+        "check tests/histories/recorded/pause-both.jsonl",
+    ] {
+        browser.open(&written(&Vec::from_iter(command.split(' ')), "others.html"), "");
+        assert_fits(&browser, ".decision", (390, 844));
+        assert_fits(&browser, ".decision", (1440, 900));
+        browser.press("j+");
+        assert_eq!(browser.complaints(), Vec::<Value>::new(), "{command}");
+    }
+}
+
+#[test]
 fn scenario_text_is_escaped() {
     let Some(browser) = browser() else { return };
     let hostile = "</title><script>window.hacked=1</script><img src=x onerror=hacked=1>\\\"'{{ 7*7 }}&amp;";

@@ -46,6 +46,14 @@ fn the_answer_recommends_what_was_tested_and_held() {
 }
 
 #[test]
+fn the_headline_states_the_conditions_of_a_pass_and_of_a_failure() {
+    let html = scenario_report("lost-fsync --lock=redis --lock=etcd --lock=postgres-for-update");
+    assert!(answer(&html).ends_with("; etcd still needs a fence against pauses."), "{}", answer(&html));
+    let header = texts(&html, "<header>", "</header>").concat();
+    assert!(header.contains("the ledger itself") && header.contains("synchronous_commit=off"), "{header}");
+}
+
+#[test]
 fn a_zero_without_evidence_is_neither_green_nor_recommended() {
     let nothing = "no recommendation";
     for (flags, expected, verdict) in [
@@ -60,7 +68,7 @@ fn a_zero_without_evidence_is_neither_green_nor_recommended() {
             "do not rely",
             "! lock failed; no loss seen",
         ),
-        ("lost-fsync --lock=postgres-for-update", "do not rely", "✗ corrupts data"),
+        ("lost-fsync --lock=postgres-for-update", "do not rely", "✗ its server lost commits"),
     ] {
         let html = scenario_report(flags);
         let first_screen = html.split_once("<body>").unwrap().1.split_once("class=\"panels\"").unwrap().0;
@@ -90,7 +98,7 @@ fn each_example_is_shrunk_and_its_command_replays_it() {
 #[test]
 fn saved_runs_of_any_version_are_compared() {
     let dir = scratch("reports");
-    let saved = dir.join("saved");
+    let saved = dir.join("saved runs");
     let run = [
         "scenario",
         "gc-pause",
@@ -117,6 +125,7 @@ fn saved_runs_of_any_version_are_compared() {
     assert!(text.contains("→ </th>") || text.contains("→ lost debits"), "what differs is marked");
     assert!(text == report(&[one, other]), "the same runs give the same page");
     assert!(!text.contains("was saved by version"));
+    assert!(texts(&text, "class=\"command\">", "</code>")[0].ends_with(&format!(" replay '{one}'")));
 
     let file = saved.join(one).join("run.json");
     let old = fs::read_to_string(&file).unwrap().replace(env!("CARGO_PKG_VERSION"), "0.0.1");

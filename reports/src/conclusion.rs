@@ -95,6 +95,11 @@ pub(crate) fn takeaways(results: &Results, workload: &WorkloadInfo) -> Vec<Strin
         .collect()
 }
 
+/// Returns `true` if the ledger is on the lock's own server, and that server lost writes.
+fn has_lost_commits(row: &RowResult) -> bool {
+    row.row.lock.data != DataPlacement::Elsewhere && row.blamed_seeds(Party::Resource) > 0
+}
+
 /// Names the fences that protected the data in every one of these rows that has them.
 fn remedy(rows: &[&RowResult]) -> String {
     let fenced =
@@ -104,10 +109,7 @@ fn remedy(rows: &[&RowResult]) -> String {
     match (fenced.is_empty(), effective.is_empty()) {
         (true, _) => "and no fence was tried".to_owned(),
         (false, true) if rows.iter().all(|row| row.data() == Verdict::Fail) => {
-            let shares_server = |row: &&RowResult| {
-                row.row.lock.data != DataPlacement::Elsewhere && row.blamed_seeds(Party::Resource) > 0
-            };
-            let cause = if rows.iter().all(shares_server) {
+            let cause = if rows.iter().all(|row| has_lost_commits(row)) {
                 ", because the ledger is on the server that lost commits"
             } else {
                 ""

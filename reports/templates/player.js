@@ -5,21 +5,23 @@
   const [CROSSING_MS, DWELL_MS] = [6000, 700];
 
   /**
-   * Draws only what has happened by `time`.
+   * Hides the marks that begin after `time`, and veils the rest of those that have begun.
    * @param {SVGSVGElement} svg
    * @param {number} time
    */
   const drawUntil = (svg, time) => {
     const [from, to, left, right] = ['from', 'to', 'left', 'right'].map((name) => Number(svg.dataset[name]));
-    /** @param {number} at */
-    const x = (at) => left + ((at - from) / (to - from)) * (right - left);
+    const x = left + ((time - from) / (to - from)) * (right - left);
     for (const mark of svg.querySelectorAll('[data-a]:not(.time)')) {
-      const start = Number(mark.getAttribute('data-a'));
-      const end = Number(mark.getAttribute('data-b') ?? start);
-      mark.setAttribute('visibility', (mark.matches('.message') ? end : start) <= time ? 'visible' : 'hidden');
-      if (mark.matches('rect')) mark.setAttribute('width', String(Math.max(1, x(Math.min(end, time)) - x(start))));
+      const begins = Number(mark.getAttribute(mark.matches('.message') ? 'data-b' : 'data-a'));
+      mark.setAttribute('visibility', begins <= time ? 'visible' : 'hidden');
     }
-    for (const name of ['x1', 'x2']) svg.querySelector('.cursor')?.setAttribute(name, String(time < to ? x(time) : -9));
+    const cursor = svg.querySelector('.cursor');
+    for (const name of ['x1', 'x2']) cursor?.setAttribute(name, String(x));
+    cursor?.setAttribute('visibility', time < to ? 'visible' : 'hidden');
+    const veil = svg.querySelector('.veil') ?? svg.insertBefore(document.createElementNS(svg.namespaceURI, 'rect'), cursor);
+    const attributes = { class: 'veil', x, width: Math.max(0, right - x), height: cursor?.getAttribute('y2') };
+    for (const [name, value] of Object.entries(attributes)) veil.setAttribute(name, String(value));
   };
 
   /** @param {Element} lesson */

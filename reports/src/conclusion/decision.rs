@@ -1,6 +1,7 @@
 //! States in two sentences what to choose, and why.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_scenarios::{Verdict, fence_name};
 
 use super::standing::{Assessment, Standing, alternatives};
@@ -12,7 +13,7 @@ use crate::story::wording::enumeration;
 const NAMED_MAX: usize = 3;
 
 /// An outage is mentioned from this many milliseconds.
-const NOTABLE_OUTAGE_MS: u64 = 5_000;
+const NOTABLE_OUTAGE_MS: u64 = 10_000;
 
 /// The choice that the locks of one workload support.
 pub(crate) struct Decision<'a> {
@@ -52,7 +53,7 @@ impl<'a> Decision<'a> {
 
     pub(crate) fn question(&self) -> String {
         match self.locks[..] {
-            [only] => format!("Does {} keep the data correct?", name(only)),
+            [only] => format!("What keeps the data correct with {}?", name(only)),
             _ => "Which lock and which fence keep the data correct?".to_owned(),
         }
     }
@@ -101,25 +102,42 @@ impl<'a> Decision<'a> {
         }
     }
 
+    /// Recommends the locks that held unfenced, with their price and their limit.
     fn lock_advice(&self) -> Option<String> {
         let locks = self.select(needs_no_fence);
-        let price = notable_outage(&locks).map(|time| format!(" and accept outages ({time} here)"));
-        (!locks.is_empty()).then(|| format!("use {}{}", either(&locks), price.unwrap_or_default()))
+        let usual_ms = longest_outage(&self.select(|it| self.is_covered(it))).map_or(0, |(ms, _)| ms);
+        let outage =
+            longest_outage(&locks).filter(|(ms, _)| *ms >= NOTABLE_OUTAGE_MS.max(usual_ms + usual_ms / 2));
+        let price = outage.map(|(_, time)| format!(" and accept outages ({time} here)")).unwrap_or_default();
+        let limit = match self.select(|it| needs_no_fence(it) && it.lock.data != DataPlacement::WithLock)[..]
+        {
+            [] => String::new(),
+            [only] => format!("; {} still needs a fence against pauses", name(only)),
+            _ => "; every lock with a lease still needs a fence against pauses".to_owned(),
+        };
+        (!locks.is_empty()).then(|| format!("use {}{price}{limit}", either(&locks)))
     }
 
     /// Returns the evidence, with one clause for each group of locks that fared alike.
     pub(crate) fn reason(&self) -> String {
         let mut locks = self.locks.clone();
-        locks.sort_by_key(|it| (!self.is_covered(it), !needs_no_fence(it), it.signal()));
+        locks
+            .sort_by_key(|it| (!self.is_covered(it), !it.has_wrong_data(), !needs_no_fence(it), it.signal()));
+        // "4 of 6 locks lost debits" would imply that the other two did not.
+        let failures_differ =
+            group(locks.iter().filter(|it| it.has_wrong_data()).map(|it| (self.outcome(it), ()))).len() > 1;
         let clause = |(outcome, locks): (String, Vec<String>)| match (locks.len(), self.locks.len()) {
+            _ if self.locks[0].is_baseline() => format!("Clients without a lock {outcome}"),
             (..=NAMED_MAX, _) => format!("{} {outcome}", enumeration(&locks)),
             (count, all) if count == all => format!("All {all} locks {outcome}"),
+            (count, _) if failures_differ => format!("{count} locks {outcome}"),
             (count, all) => format!("{count} of {all} locks {outcome}"),
         };
         let groups = group(locks.iter().map(|it| (self.outcome(it), name(it))));
         let mut clauses: Vec<String> = groups.into_iter().map(clause).collect();
         if locks.iter().all(|it| it.signal() == Signal::Unknown || it.standing == Standing::Stalled) {
-            clauses.extend(notable_outage(&locks).map(|time| format!("the longest outage lasted {time}")));
+            let outage = longest_outage(&locks).filter(|(ms, _)| *ms >= NOTABLE_OUTAGE_MS);
+            clauses.extend(outage.map(|(_, time)| format!("the longest outage lasted {time}")));
         }
         clauses.join("; ") + "."
     }
@@ -138,6 +156,11 @@ impl<'a> Decision<'a> {
         let fences = alternatives(if self.is_covered(lock) { &self.fences } else { &lock.fences });
         let stall = if lock.stalls { ", but left work unfinished" } else { "" };
         match lock.standing {
+            Standing::Unprotected if lock.has_lost_commits() => {
+                format!(
+                    "{harm} that no fence can save, because the ledger itself was on the server that lost commits"
+                )
+            }
             Standing::Unprotected if lock.rows.len() == 1 => format!("{harm} {with}"),
             Standing::Unprotected if failed.len() == lock.rows.len() => {
                 format!("{harm} with every fence tried")
@@ -166,10 +189,9 @@ impl<'a> Decision<'a> {
     }
 }
 
-fn notable_outage(locks: &[&Assessment<'_>]) -> Option<String> {
+fn longest_outage(locks: &[&Assessment<'_>]) -> Option<(u64, String)> {
     let rows: Vec<_> = locks.iter().flat_map(|it| it.rows.clone()).collect();
-    let (ms, time) = availability::longest(&rows)?;
-    (ms >= NOTABLE_OUTAGE_MS).then(|| time.replace(' ', "\u{a0}"))
+    availability::longest(&rows).map(|(ms, time)| (ms, time.replace(' ', "\u{a0}")))
 }
 
 fn needs_no_fence(lock: &Assessment<'_>) -> bool {

@@ -132,6 +132,10 @@ impl<'r> Assessment<'r> {
         self.rows.iter().any(|row| row.data() == Verdict::Fail)
     }
 
+    pub(crate) fn has_lost_commits(&self) -> bool {
+        self.rows.iter().any(|row| super::has_lost_commits(row))
+    }
+
     pub(crate) fn is_baseline(&self) -> bool {
         self.lock.name == "none"
     }
@@ -159,6 +163,7 @@ impl<'r> Assessment<'r> {
         let is_fenced = self.rows.iter().any(|row| row.row.fence != FenceMode::Off);
         let needs = format!("needs {}", alternatives(&self.fences));
         let label = match self.standing {
+            Standing::Unprotected if self.has_lost_commits() => "its server lost commits",
             Standing::Unprotected if is_fenced => "corrupts data",
             Standing::Unprotected => "corrupts data; no fence tried",
             Standing::Fenced => &needs,

@@ -29,7 +29,7 @@ impl Lesson {
 const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "calm",
-        asked_at: "all routine",
+        asked_at: "after waiting",
         rebuttals: [
             "They do, but can a client read it while another is still working on it?",
             "Each write replaces the record, but includes every debit that its client read.",
@@ -69,7 +69,7 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "clock-jump",
-        asked_at: "JUMPS",
+        asked_at: "reads the ledger",
         rebuttals: [
             "The holder's key is on only three servers, and server 3 is one of them.",
             "The key on server 3 expires at once, before any renewal.",
@@ -77,7 +77,7 @@ const QUIZZES: &[Quiz] = &[
     },
     Quiz {
         lesson: "failover",
-        asked_at: "LOSES POWER",
+        asked_at: "is replaced by",
         rebuttals: [
             "The token counter is replicated no sooner than the grant.",
             "The new primary has no record of that lease.",

@@ -16,7 +16,7 @@ use crate::conclusion::{Signal, anomaly_name, availability};
 use crate::numbers::{grouped, interval, share};
 
 /// The size of a bar at 100 %, in pixels.
-const BAR: (u32, u32) = (60, 12);
+const BAR: (u32, u32) = (52, 12);
 
 #[derive(Template)]
 #[template(path = "comparison.html")]

@@ -14,8 +14,8 @@ use super::shrink::Case;
 use crate::conclusion::Signal;
 use crate::conclusion::standing::{Assessment, Standing};
 use crate::grouping::with_lock;
+use crate::numbers::counted;
 use crate::story::Story;
-use crate::story::wording::count;
 
 /// The runs shown for one lock.
 pub(super) struct Illustration {
@@ -40,7 +40,7 @@ pub(super) fn illustrate(
             let case = Case::new(scenario, row, seed).shrunk();
             let config = case.config();
             let (clients, jobs) =
-                (count(config.clients as usize, "client"), count(config.jobs as usize, "job"));
+                (counted(config.clients.into(), "client"), counted(config.jobs.into(), "job"));
             (case, format!("The simplest failing run found: {clients} with {jobs} each."))
         }
         None => {

@@ -12,8 +12,8 @@ use super::parts::Badge;
 use super::picture;
 use super::steps::{Step, steps};
 use crate::conclusion::Signal;
+use crate::numbers::counted;
 use crate::scene::{Scene, Span, with_margin};
-use crate::story::wording::count;
 use crate::story::wording::harm;
 use crate::story::{Emphasis, Story, blame};
 
@@ -123,10 +123,7 @@ impl Exhibit {
 pub(super) fn outcome(analysis: &Analysis) -> Badge {
     let counts = &analysis.counts;
     let listed = |all: &[(u64, &str)]| -> Vec<String> {
-        all.iter()
-            .filter(|(number, _)| *number > 0)
-            .map(|(number, noun)| count(*number as usize, noun))
-            .collect()
+        all.iter().filter(|(number, _)| *number > 0).map(|(number, noun)| counted(*number, noun)).collect()
     };
     let mut parts = listed(&[
         (counts.lost_debits, "lost debit"),

@@ -7,7 +7,7 @@ use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_logs::{Labels as LineLabels, Report, Status};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::command_line::Program;
+use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::saved::Labels;
 
 use super::exhibit::{Exhibit, Run, outcome};
@@ -19,6 +19,7 @@ use super::{Frame, SCRIPT, operations};
 use crate::conclusion::Signal;
 use crate::scene::Scene;
 use crate::story::Story;
+use crate::story::wording::capitalised;
 use crate::terminal::check::{self, Native, View};
 
 #[derive(Template)]
@@ -70,7 +71,7 @@ impl Part {
             analysis: &analysis,
         };
         let story = Story::new(workload, header, entries, &analysis);
-        let command = format!("{program} replay {path}");
+        let command = command_line::replay_saved(program, path);
         let exhibit = Exhibit::new(run, &story, None, &format!("run-{number}"), command);
         let note = if labels.is_of_another_version() {
             format!(
@@ -191,7 +192,7 @@ fn verdict_label(analysis: &Analysis) -> Badge {
         Badge::new(Signal::Pass, "No findings")
     } else {
         let Badge { signal, text } = outcome(analysis);
-        Badge::new(signal, format!("Findings: {text}"))
+        Badge::new(signal, capitalised(&text))
     }
 }
 

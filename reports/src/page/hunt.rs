@@ -13,7 +13,9 @@ use super::shrink::Case;
 use super::{Frame, SCRIPT};
 use crate::conclusion::Signal;
 use crate::fitness::Tone;
+use crate::grouping::group;
 use crate::hunt::{coverage, details, heading, path, title, verdict};
+use crate::story::wording::enumeration;
 
 #[derive(Template)]
 #[template(path = "hunt.html")]
@@ -41,17 +43,26 @@ pub fn page<'a>(report: &'a Report, saved_in: Option<&Path>, program: &Program) 
             case(example, &path).and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
         Part { heading: heading(finding), details: details(finding), path, scenario: &example.scenario, pair }
     };
+    let parts: Vec<Part<'_>> = report.findings.iter().zip(1..).map(part).collect();
     let page = Page {
         title: title(report),
-        headline: headline(report),
-        parts: report.findings.iter().zip(1..).map(part).collect(),
+        headline: headline(report, &parts),
+        parts,
         coverage: coverage(report),
         frame: Frame::new(SCRIPT),
     };
     page.render().expect("the template is infallible")
 }
 
-fn headline(report: &Report) -> Headline {
+fn headline(report: &Report, parts: &[Part<'_>]) -> Headline {
+    let fixes = (1..).zip(parts).map(|(number, part): (usize, _)| {
+        (
+            part.pair.as_ref().and_then(|it| it.fix.as_ref()).map_or("none".to_owned(), ToString::to_string),
+            number.to_string(),
+        )
+    });
+    let fixes: Vec<String> =
+        group(fixes).iter().map(|(fix, numbers)| format!("{fix} for {}", enumeration(numbers))).collect();
     let (verdict, settings) = (verdict(report), &report.settings);
     Headline {
         kind: "Hunt".to_owned(),
@@ -63,7 +74,11 @@ fn headline(report: &Report) -> Headline {
             _ => Signal::Unknown,
         },
         answer: verdict.text,
-        reason: String::new(),
+        reason: if fixes.is_empty() {
+            String::new()
+        } else {
+            format!("Fixes by finding, each tested on one run: {}.", fixes.join("; "))
+        },
         notes: vec!["The result covers only the faults and parameters listed under Coverage.".to_owned()],
     }
 }

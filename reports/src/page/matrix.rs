@@ -2,6 +2,7 @@
 
 use askama::Template;
 use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
 
@@ -125,6 +126,8 @@ fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
 
 fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
     let suitable = fits.iter().filter(|fit| fit.is_for_correctness() || fit.is_saved_by_tokens());
+    // A lock apart from the data cannot do without a fence, however clean its searches.
+    let suitable = suitable.filter(|fit| fit.fence().is_some() || fit.lock.data == DataPlacement::WithLock);
     let mut options = group(suitable.map(|fit| (fit.fence(), fit.lock.name)));
     options.sort();
     let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
@@ -139,11 +142,13 @@ fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
     };
     let (failed, lost) =
         (rated(|it| it.fence().is_some() || *it == Cell::Failed), rated(|it| *it == Cell::Failed));
-    let mut reason = format!("Without a fence, {} of {} failed under some fault", failed.len(), fits.len());
+    let mut reason =
+        format!("Without a fence, {} of {} locks failed under some fault", failed.len(), fits.len());
     if !lost.is_empty() {
         reason += &format!("; {} lost data with every fence", enumeration(&lost));
     }
-    let mut notes = vec!["Faults were searched one class at a time, disk faults are not rated, and a clean search is not a proof.".to_owned()];
+    let mut notes =
+        vec!["Faults were searched one class at a time, and a clean search is not a proof.".to_owned()];
     notes.extend(matrix.interrupted.then(|| "The run was interrupted.".to_owned()));
     Headline {
         kind: format!("Matrix · {}", fitness::about(matrix)),
@@ -157,7 +162,7 @@ fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
         answer: match options.len() {
             0 => "These searches support none of these locks for protecting data.".to_owned(),
             _ => format!(
-                "Against these faults, use {}.",
+                "Disk faults aside, use {}.",
                 options.iter().map(option).collect::<Vec<_>>().join("; or ")
             ),
         },

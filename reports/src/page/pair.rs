@@ -1,4 +1,4 @@
-//! A failing run above the same run with a tested fix, on one time axis.
+//! A failing run above the same run with a tested fix.
 
 use askama::Template;
 use fencepost_checker::finding::FindingKind;
@@ -110,7 +110,8 @@ impl<'a> Simulation<'a> {
             }
             return pair;
         };
-        let window = Some(fixed.extended(self.run().window(&self.story)));
+        // A stall can last hours, and would squeeze the fixed run into a line.
+        let window = (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
         second.title = format!("Same run with {fix}");

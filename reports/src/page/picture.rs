@@ -7,6 +7,7 @@ use std::fmt::Write;
 
 use fencepost_checker::history::RefuseReason;
 
+use crate::numbers::long_time;
 use crate::scene::{Kind, Lane, Scene, Span, Trouble};
 
 /// The width of a timeline and the left edge of its lanes, in pixels.
@@ -101,12 +102,9 @@ impl Drawing<'_> {
         let Scene { from_ns, to_ns, .. } = *self.scene;
         let margin_ns = (to_ns - from_ns) / self.frame.width * 80;
         let middle_ns = span.from_ns.midpoint(span.to_ns).clamp(from_ns + margin_ns, to_ns - margin_ns);
-        self.text(
-            "overlap-label",
-            middle_ns,
-            TOP - 10,
-            &format!("{name}: {}", seconds(span.to_ns - span.from_ns)),
-        );
+        let length_ns = span.to_ns - span.from_ns;
+        let length = if length_ns < 120_000_000_000 { seconds(length_ns) } else { long_time(length_ns) };
+        self.text("overlap-label", middle_ns, TOP - 10, &format!("{name}: {length}"));
     }
 
     fn render(mut self, id: &str) -> String {
@@ -293,7 +291,7 @@ impl Drawing<'_> {
         let step_ns = steps.into_iter().find(|step| (to_ns - from_ns) / step <= most).unwrap_or(to_ns);
         let mut at_ns = from_ns.div_ceil(step_ns) * step_ns;
         while at_ns <= to_ns {
-            let label = if step_ns >= 1_000_000_000 {
+            let label = if step_ns >= 1_000_000_000 || at_ns == 0 {
                 format!("{} s", at_ns / 1_000_000_000)
             } else {
                 seconds(at_ns)

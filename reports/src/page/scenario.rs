@@ -15,7 +15,7 @@ use crate::conclusion::standing::{Assessment, assess};
 use crate::conclusion::{CleanNote, Signal, clean_notes, inconclusive, warnings};
 use crate::grouping::workloads;
 use crate::injected::injected;
-use crate::story::wording::count;
+use crate::numbers::counted;
 
 /// The size of all examples together, in bytes, which keeps a report under 2 MiB.
 const EXAMPLES_MAX: usize = 1_600_000;
@@ -118,11 +118,14 @@ fn headline(
     others: &[Vec<Assessment<'_>>],
 ) -> Headline {
     let mut notes = inconclusive(scenario, results);
-    for locks in others.iter().filter(|locks| locks.iter().any(|it| it.has_wrong_data() && !it.is_baseline()))
-    {
-        let advice =
-            Decision::new(locks).fence_advice().unwrap_or("the data was wrong too: see Details".to_owned());
-        notes.push(format!("For the {} workload, {advice}.", workload(locks)));
+    let condition = locks.iter().filter(|it| it.has_lost_commits()).find_map(|it| scenario.injects(it.lock));
+    notes.extend(condition.map(|it| format!("Commits were lost under this condition: {it}.")));
+    for locks in others {
+        let decision = Decision::new(locks);
+        if decision.signal() <= Signal::Warn {
+            let advice = decision.fence_advice().unwrap_or("see the failures under Details".to_owned());
+            notes.push(format!("For the {} workload, {advice}.", workload(locks)));
+        }
     }
     if let Some(measurement) = scenario.measurement() {
         notes.extend(measurement.notes.first().cloned());
@@ -131,12 +134,12 @@ fn headline(
     if results.interrupted {
         notes.push("The run was interrupted.".to_owned());
     }
-    notes.push("Other faults were not tested, and a zero is not a proof.".to_owned());
-    let runs = count(
-        results.runs() as usize,
+    let runs = counted(
+        results.runs(),
         if scenario.measurement().is_some() { "measured run" } else { "simulated run" },
     );
     let decision = Decision::new(locks);
+    notes.push("Other faults were not tested, and a zero is not a proof.".to_owned());
     Headline {
         kind: format!("Scenario {} · workload {} · {runs}", scenario.name, workload(locks)),
         title: scenario.title(),

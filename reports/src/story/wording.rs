@@ -39,7 +39,7 @@ pub(super) fn money(amount: i128) -> String {
 }
 
 /// `1 job`, `4 jobs`.
-pub(crate) fn count(number: usize, noun: &str) -> String {
+pub(super) fn count(number: usize, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{}\u{a0}{noun}{plural}", grouped(number as u64))
 }
@@ -122,7 +122,7 @@ pub(super) fn in_words(number: usize) -> String {
 }
 
 /// Converts the first letter to upper case.
-pub(super) fn capitalised(text: &str) -> String {
+pub(crate) fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

@@ -71,7 +71,7 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
         };
         let name =
             folder_name([&scenario.name, row.lock.name, fence_name(row.fence), row.workload.name], seed);
-        return format!("{program} replay {}{finding}", quoted(&directory.join(name).to_string_lossy()));
+        return replay_saved(program, &directory.join(name).to_string_lossy()) + &finding;
     }
     format!(
         "{program} replay {} --seed {seed}{}{finding}{}",
@@ -79,6 +79,11 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
         one_row(scenario, row),
         from_stdin(scenario),
     )
+}
+
+/// Returns the command that replays the run saved at `path`.
+pub fn replay_saved(program: &Program, path: &str) -> String {
+    format!("{program} replay {}", quoted(path))
 }
 
 /// Returns the same command as [`replay`] for a whole run, without the flags that name a default.

@@ -221,5 +221,7 @@ fn the_report_has_a_cell_for_each_point() {
         ["<td class=\"fail\">", "<td class=\"warn\">", "<td>"].map(|it| page.matches(it).count()),
         [2, 2, 8]
     );
-    assert!(page.contains("redis failed with pause=15s, lease=5s, but not with pause=1s."));
+    assert!(page.contains(
+        "redis failed with pause=15s, lease=5s (not with pause=1s), and with pause=15s, lease=10s"
+    ));
 }

@@ -44,7 +44,7 @@ pub(super) fn run(
         [first, second] => (Sweep::parse(scenario, first, Some(second))?, narrowed(selection, request)),
         _ => bail!("--vary takes at most two parameters: give the others one value with --set"),
     };
-    print_notes(&client_notes(scenario, &sweep, &selection)?, screen);
+    print_notes(&client_notes(&sweep, &selection)?, screen);
     let to_csv = request.csv.map(|path| Output::of("--csv", path)).transpose()?;
     let to_page = request.report.map(|path| Output::of("--report", path)).transpose()?;
     let files: Vec<&Output> = to_csv.iter().chain(&to_page).collect();
@@ -91,11 +91,10 @@ fn narrowed(mut selection: Selection, request: &Request<'_>) -> Selection {
 }
 
 /// Describes how the clients behave. Fails unless the selected rows exist at every point.
-fn client_notes(scenario: &Scenario, sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<String>> {
+fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<String>> {
     let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
-    let libraries = scenario.library_notes(&locks);
-    let mut notes: Vec<String> =
-        libraries.iter().map(|note| format!("Apart from the sweep, {note}")).collect();
+    let (first, libraries) = (sweep.label(&sweep.points[0]), sweep.points[0].scenario.library_notes(&locks));
+    let mut notes: Vec<String> = libraries.iter().map(|note| format!("At {first}, {note}")).collect();
     for point in &sweep.points {
         if selection.rows.iter().any(|(row, _)| !point.scenario.supports(row.lock, row.fence)) {
             bail!(

@@ -52,17 +52,17 @@ pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
     page.render().expect("the template is infallible")
 }
 
-/// Names the first two neighbouring cells of which only one has an anomaly.
+/// States where the first and the last line with a boundary cross it.
 fn boundary(diagram: &Diagram<'_>) -> Option<String> {
-    let neighbours = diagram.lines().flat_map(|(_, cells)| cells.windows(2));
-    let mut both_ways = neighbours.flat_map(|pair| [(&pair[0], &pair[1]), (&pair[1], &pair[0])]);
-    let (failed, clean) = both_ways.find(|(one, other)| one.runs > 0 && other.phase == Phase::NoAnomaly)?;
-    let (lock, key) = (failed.row.row.lock.name, &diagram.sweep.axes[0].key);
-    Some(format!(
-        "{lock} failed with {}, but not with {key}={}.",
-        diagram.sweep.label(failed.point),
-        clean.point.values[0]
-    ))
+    let mut crossings = diagram.lines().filter_map(|(_, cells)| {
+        let mut neighbours = cells.windows(2).flat_map(|pair| [(&pair[0], &pair[1]), (&pair[1], &pair[0])]);
+        let (failed, clean) =
+            neighbours.find(|(one, other)| one.runs > 0 && other.phase == Phase::NoAnomaly)?;
+        let (key, value) = (&diagram.sweep.axes[0].key, &clean.point.values[0]);
+        Some(format!("with {} (not with {key}={value})", diagram.sweep.label(failed.point)))
+    });
+    let (first, last) = (crossings.next()?, crossings.last().map(|it| format!(", and {it}")));
+    Some(format!("{} failed {first}{}.", diagram.cells[0].row.row.lock.name, last.unwrap_or_default()))
 }
 
 impl Phase {

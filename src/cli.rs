@@ -49,7 +49,7 @@ struct Cli {
 const EXIT_CODES: &str = "\
 Exit codes:
   0    the results are as expected
-  1    a safety expectation or --require failed, or a hunt found a violation
+  1    a safety expectation or --require failed, or a violation was found
   2    bad input or usage
   3    only liveness expectations failed
   5    inconclusive

@@ -12,9 +12,11 @@ const DESCRIPTION: &str = "It simulates a lock, its clients and a shared resourc
     and clock steps, and checks each history for mutual exclusion, linearizability and lost or double debits, \
     with and without fencing tokens.";
 
-const COMMANDS: [(&str, &str); 5] = [
+const COMMANDS: [(&str, &str); 7] = [
     ("scenario gc-pause", "compare locks under a long GC pause"),
     ("replay gc-pause", "narrate one failing run step by step"),
+    ("review --lock redis", "find what breaks a design, and a fix"),
+    ("hunt --lock redis", "search for unscripted failures"),
     ("teach", "learn how locks fail, in eight lessons"),
     ("matrix", "compare locks under each class of fault"),
     ("list", "list scenarios, locks and faults"),
@@ -25,7 +27,7 @@ pub(super) fn run(screen: &mut Screen) -> anyhow::Result<u8> {
     let paragraph = |text: &str| wrapped(text, screen.width, "", "") + "\n\n";
     let mut text = paragraph(TAGLINE).replacen("fencepost", &paint.strong("fencepost"), 1);
     text += &paragraph(DESCRIPTION);
-    text += "Five commands to try:\n\n";
+    text += "Commands to try:\n\n";
     let column = COMMANDS.iter().map(|(command, _)| command.len()).max().unwrap_or_default();
     for (command, summary) in COMMANDS {
         let gap = " ".repeat(column - command.len());

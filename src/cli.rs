@@ -3,6 +3,7 @@
 mod check;
 mod example;
 mod hunt;
+mod input;
 mod interrupt;
 mod list;
 mod live;

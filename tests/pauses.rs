@@ -41,7 +41,8 @@ fn totals_match_an_independent_count() {
         let docker = String::from_iter(
             text.lines().map(|it| format!("{}\n", serde_json::json!({ "log": format!("{it}\n") }))),
         );
-        for bytes in [text.as_bytes(), &windows, journal.as_bytes(), docker.as_bytes()] {
+        let pasted = text.replace(' ', "\u{a0}");
+        for bytes in [text.as_bytes(), pasted.as_bytes(), &windows, journal.as_bytes(), docker.as_bytes()] {
             assert_eq!(totals(&read(bytes, None).unwrap()), expected, "{name}");
         }
         let restarted = (2 * expected.0, 2 * expected.1, expected.2.map(|ms| 2 * ms));
@@ -87,6 +88,7 @@ fn missing_or_ambiguous_pauses_are_errors() {
         ("1s\n250\n", None, "line 2: cannot read the pause `250`: it has no unit"),
         ("1,250\n", ms, "one duration per line"),
         ("1s\nNaN\n", ms, "line 2"),
+        ("time;pause\n1790006000;1.250\n", ms, "may separate thousands"),
         ("-1s\n", None, "negative"),
         ("1741078801000\n", ms, "longer than a day"),
         ("seconds\n1\n", ms, "the heading says"),
@@ -95,4 +97,22 @@ fn missing_or_ambiguous_pauses_are_errors() {
         let error = read(text, unit).unwrap_err();
         assert!(error.contains(expected), "{text}: {error}");
     }
+}
+
+#[test]
+fn the_timestamps_of_a_table_give_the_period() {
+    for (text, period_ms) in [
+        ("timestamp,pause_ms\n1790006000,250\n1790006060,1500\n", Some(60_000)),
+        (
+            "Time;Cause;Duration (s)\n2025-03-04 09:01:00;\"a;b\";1,5\n2025-03-04 09:00:00;c;0,25\n",
+            Some(60_000),
+        ),
+        ("pause\ttime\n250ms\t1790006000\n1.5s\t04/03/2025\n", None),
+    ] {
+        assert_eq!(totals(&read(text, None).unwrap()), (2, 1_750 * MS, period_ms), "{text}");
+    }
+    assert!(
+        read("time,pause_ms\n1790006000,1,250\n", None).unwrap_err().contains("line 2: expected 2 columns")
+    );
+    assert!(read("pause_ms,duration_ms\n1,2\n", None).unwrap_err().contains("one column such as"));
 }

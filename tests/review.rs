@@ -46,6 +46,8 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     // Unscaled, neither the pause nor the clock step would outlast this lease.
     assert!(original["faults"].as_array().unwrap().iter().all(|it| it["outcome"] == "fails"));
     assert_eq!(fix["flags"], "--library spring-redis --fence cas");
+    let rejected = [0, 1].map(|index| &json["reviews"][0]["rejected"][index]["changes"][0]);
+    assert_eq!(rejected, ["--set deadline_check=before-write", "--set lease=2min"]);
     assert!(ran.stdout.contains("effects outside the protected storage"));
 
     let command = |name| words(ran.stdout[ran.stdout.rfind(name).unwrap()..].lines().next().unwrap());
@@ -56,6 +58,7 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_change_that_fixes_only_the_pause_is_rejected() {
     let review = review("redis", "off", "");
     let tokens = review.rejected.iter().find(|it| it.changes[0].to_string() == "--fence read-write").unwrap();
@@ -67,6 +70,7 @@ fn a_change_that_fixes_only_the_pause_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_setting_is_preferred_to_another_fence() {
     let flags = review("redis", "read-write", "").best().design.flags();
     assert_eq!(flags, "--lock redis --fence read-write --set redis_persistence=always");
@@ -116,11 +120,41 @@ fn a_pause_that_no_other_client_meets_is_not_a_pass() {
 
 #[test]
 #[ignore = "slow: .ci/full runs it"]
-fn tokens_that_a_failover_repeats_are_no_fix() {
-    for lock in ["redis-sentinel", "postgres-patroni-lease"] {
-        let review = review(lock, "off", "");
-        assert_eq!(review.best().design.flags(), format!("--lock {lock} --fence cas"));
+fn a_design_that_is_known_to_break_never_passes() {
+    for (lock, fence, sound) in [
+        ("redlock", "off", "cas"),
+        ("consul", "off", "read-write"),
+        ("chubby", "off", "read-write"),
+        ("etcd", "write", "read-write"),
+        ("redis-sentinel", "read-write", "cas"),
+        ("postgres-patroni-lease", "read-write", "cas"),
+    ] {
+        for settings in ["", "work=100ms", "lease=60s"] {
+            let review = review(lock, fence, settings);
+            assert_ne!(review.original.exit(), Exit::AsExpected, "{lock} {settings}");
+            let (best, flags) = (review.best(), review.best().design.flags());
+            let is_sound =
+                flags.contains(&format!("--fence {sound}")) || flags.contains("patroni_synchronous_mode=");
+            assert!(is_sound || best.exit() != Exit::AsExpected, "{flags}");
+        }
     }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
+    let original = review("zookeeper-sequence", "read-write", "").original;
+    assert_eq!((original.hunt_broke_tokens, original.exit()), (true, Exit::Inconclusive));
+}
+
+#[test]
+fn a_missed_weak_spot_is_named_and_does_not_hold() {
+    let failover =
+        &review("redisson-sentinel", "cas", "lease=5s work=1s sentinel_down_after=2s").original.faults[2];
+    assert_eq!(
+        (&failover.outcome, failover.weak_spot().unwrap().1),
+        (&Outcome::NoneSeen, "wait-loses-election")
+    );
 }
 
 #[test]
@@ -156,7 +190,7 @@ fn flags_without_effect_are_refused() {
 #[test]
 #[ignore = "slow: .ci/full runs it"]
 fn a_comparison_is_the_same_on_any_number_of_threads() {
-    let flags = words("--lock redlock --lock consul --lock etcd");
+    let flags = words("--lock postgres-for-update --lock consul --lock etcd");
     let [one, two] = ["1", "2"].map(|it| run("review-threads", &[&flags[..], &["--threads", it]].concat()));
     assert_eq!(one.1["recommended"], "--lock etcd --fence read-write");
     assert_eq!((one.0.stdout, one.1), (two.0.stdout, two.1));

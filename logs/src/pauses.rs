@@ -10,6 +10,7 @@
 //! # Ok::<(), fencepost_logs::Error>(())
 //! ```
 
+mod columns;
 mod go;
 mod jvm;
 mod list;
@@ -80,8 +81,9 @@ impl Pauses {
 fn read_file(source: &Source<'_>, unit: Option<Unit>) -> Result<(Pauses, bool)> {
     let (mut log, mut list, mut number) = (Log::default(), List::new(unit), 0);
     for bytes in source.text()?.split(b'\n') {
-        // Application output in the same file may have any encoding.
-        for line in String::from_utf8_lossy(&bytes?).trim_end_matches('\r').split('\r') {
+        // Application output in the same file may have any encoding, and pasted text may have no-break spaces.
+        for line in String::from_utf8_lossy(&bytes?).replace('\u{a0}', " ").trim_end_matches('\r').split('\r')
+        {
             number += 1;
             match jvm::parse(line).or_else(|| go::parse(line)) {
                 Some(record) => log.push(number, record),

@@ -2,7 +2,7 @@
 
 mod arguments;
 mod document;
-pub(super) mod inputs;
+mod inputs;
 mod own;
 mod require;
 

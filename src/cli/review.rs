@@ -84,7 +84,11 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
     let program = screen.program.clone();
     let summary = Summary::new(&reviews, sizing.as_ref(), &program);
-    Ok(summary.map_or(exit, |it| outputs.write(&it, exit, screen)).code())
+    let exit = summary.map_or(exit, |it| outputs.write(&it, exit, screen));
+    if outputs.files().is_empty() && (reviews.len() > 1 || sizing.is_some()) {
+        screen.note("Add --report FILE or --markdown FILE for causes, coverage and commands.");
+    }
+    Ok(exit.code())
 }
 
 fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>> {

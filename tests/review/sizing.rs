@@ -4,7 +4,7 @@ use fencepost_scenarios::review::Exposure;
 use fencepost_scenarios::runner::Options;
 
 use super::{design, run, words};
-use crate::support::scratch;
+use crate::support::{fencepost, scratch};
 
 const MS: i64 = 1_000_000;
 
@@ -20,10 +20,10 @@ fn the_chance_of_an_overlap_follows_renewal_and_expiry() {
     let uniform = Vec::from_iter((1..=1_000).map(|it| it * 40));
     for (lock, settings, lease_s, pauses_ms, chance) in [
         // Renewed every 10 s, the lease has 20 to 30 s left.
-        ("redis", "", 30, &[22_500][..], 0.25),
+        ("redis", "work=1h", 30, &[22_500][..], 0.25),
         ("redis", "", 30, &[31_000], 1.0),
-        ("redis", "", 30, &uniform, 15.0 / 40.0),
-        ("redis", "renewals=2", 30, &[22_500], 0.5),
+        ("redis", "work=1h", 30, &uniform, 15.0 / 40.0),
+        ("redis", "work=1h renewals=2", 30, &[22_500], 0.5),
         // The pause delays the job. Jobs of more than 15 s fill (20² − 15²) / (20² − 10²) of the time.
         ("redis-no-renewal", "work=10s..20s", 30, &[15_000], 175.0 / 300.0),
         // Consul raises the TTL to 10 s, renews every 5 s, expires after 20 s and then waits 15 s.
@@ -39,7 +39,7 @@ fn the_chance_of_an_overlap_follows_renewal_and_expiry() {
 
 #[test]
 fn there_is_no_estimate_beyond_the_longest_pause_or_for_a_job_that_outlasts_its_lease() {
-    assert_eq!(exposure("redis", "", 30, &[19_900]), Exposure::NoData);
+    assert_eq!(exposure("redis", "work=1h", 30, &[19_900]), Exposure::NoData);
     assert_eq!(exposure("postgres-for-update", "", 1, &[600_000]), Exposure::NoData);
     assert_eq!(exposure("redis-no-renewal", "", 3, &[1]), Exposure::WithoutPause);
 }
@@ -64,4 +64,20 @@ fn the_daily_rate_follows_the_stated_assumptions() {
         markdown.contains("| 10 s\\* | 0.50 | 80 pauses |") && markdown.contains("| 30 s | no data |"),
         "{markdown}"
     );
+}
+
+#[test]
+fn a_watchdog_starts_at_the_grant_as_in_the_scenario() {
+    for (pause_s, overlaps) in [(41, false), (51, false), (54, true)] {
+        assert_eq!(
+            exposure("redisson", "work=2s..8s", 60, &[pause_s * 1_000]) != Exposure::NoData,
+            overlaps,
+            "{pause_s}"
+        );
+        let line = format!(
+            "scenario gc-pause --library redisson --fence off --workload ledger --seeds 12 \
+             --set lease=60s --set work=2s..8s --set pause={pause_s}s --require double_holders=0"
+        );
+        assert_eq!(fencepost(&words(&line)).code, i32::from(overlaps), "{pause_s}");
+    }
 }

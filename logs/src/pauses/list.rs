@@ -1,7 +1,8 @@
-//! A list with one duration per line, an optional heading and `#` comments.
+//! A list with one duration per line or row, an optional heading and `#` comments.
 
 use fencepost_linear::duration;
 
+use super::columns::{Columns, DELIMITERS};
 use super::{LONGEST_NS, Pauses, decimal_ns};
 use crate::error::{Error, Result};
 use crate::options::Unit;
@@ -19,6 +20,7 @@ pub(super) struct List {
     unit: Option<Unit>,
     pub has_bare_numbers: bool,
     has_lines: bool,
+    columns: Option<Columns>,
     /// Whether a line looks like a number. Otherwise the file is not a list at all.
     has_numbers: bool,
     durations_ns: Vec<i64>,
@@ -41,8 +43,18 @@ impl List {
         self.has_numbers |=
             has_digit && text.chars().filter(|it| it.is_alphabetic()).count() <= "seconds".len();
         if self.error.is_none() {
-            let read =
-                if self.has_lines || has_digit { self.push_duration(text) } else { self.read_heading(text) };
+            let read = if let Some(columns) = &mut self.columns {
+                columns.read(line).and_then(|pause| self.push_duration(&pause))
+            } else if self.has_lines {
+                self.push_duration(text)
+            } else if let Some((columns, heading)) = Columns::of(line) {
+                self.columns = Some(columns);
+                self.read_heading(&heading)
+            } else if has_digit {
+                self.push_duration(text)
+            } else {
+                self.read_heading(text)
+            };
             self.error = read.err().map(|cause| Error::at(number, cause));
         }
         self.has_lines = true;
@@ -64,9 +76,9 @@ impl List {
 
     fn push_duration(&mut self, text: &str) -> Result<(), String> {
         let invalid = |cause: &str| format!("cannot read the pause `{text:.40}`: {cause}");
-        if text.contains([',', ';', '\t']) {
+        if text.contains(DELIMITERS) {
             return Err(invalid(
-                "write one duration per line, with a decimal point and no other columns or separators",
+                "write one duration per line, with a decimal point; a table needs a header with one column such as `pause_ms`",
             ));
         }
         let ns = match decimal_ns(text, self.unit.unwrap_or(Unit::Seconds)) {
@@ -88,7 +100,9 @@ impl List {
 
     pub fn finish(self) -> Result<Pauses> {
         match self.error {
-            Some(error) if self.has_numbers || !self.durations_ns.is_empty() => Err(error),
+            Some(error) if self.has_numbers || self.columns.is_some() || !self.durations_ns.is_empty() => {
+                Err(error)
+            }
             _ if self.durations_ns.is_empty() => Err(Error::new(
                 "no pause was recognised, which does not mean that there is no risk\n\
                  expected a JVM unified log ('-Xlog:gc*,safepoint', not the format of Java 8), the output of \
@@ -96,7 +110,10 @@ impl List {
             )),
             _ => Ok(Pauses {
                 durations_ns: self.durations_ns,
-                period_ns: Err("a list does not say how long the process was observed".to_owned()),
+                period_ns: self.columns.and_then(|it| it.period_ns()).ok_or(
+                    "the period is unknown without a `timestamp` column of ISO 8601 or epoch times"
+                        .to_owned(),
+                ),
                 formats: vec!["list"],
                 warnings: Vec::new(),
             }),

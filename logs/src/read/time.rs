@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::options::{Options, Unit};
 
 /// The years 2010 to 2040, in seconds since the Unix epoch.
-const EPOCH_SECONDS: RangeInclusive<i64> = 1_262_304_000..=2_240_000_000;
+pub(crate) const EPOCH_SECONDS: RangeInclusive<i64> = 1_262_304_000..=2_240_000_000;
 /// The same years as a spreadsheet counts them, in days since 1900.
 const SPREADSHEET_DAYS: RangeInclusive<i64> = 40_179..=51_500;
 /// Numbers are not taken for epoch times if that puts them more than a day apart on average.

@@ -1,8 +1,10 @@
 //! What breaks a design, the changes that were tested, and the commands that reproduce both.
 
+use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::review::{Assessment, Candidate, FaultTest, Outcome, Review};
 use fencepost_scenarios::trial::Change;
 
@@ -16,15 +18,21 @@ impl Summary<'_> {
     pub(crate) fn fixes(&self) -> Paragraph {
         ("Fix", self.per_lock(fix))
     }
+
+    /// Returns the size of the tests of all locks, in one sentence.
+    pub(crate) fn extent(&self) -> Paragraph {
+        let trials = listed(self.reviews.iter().map(|it| grouped(it.best().trials)));
+        let runs = self.reviews[0].original.faults[0].result.seeds;
+        ("Tested", vec![format!("{runs} runs per fault; {trials} hunt trials, not the full hunt.")])
+    }
 }
 
-/// Returns the failures of a design, its fix and the evidence for that.
+/// Returns the fix of a design and the evidence for it.
 pub(crate) fn details(review: &Review) -> Vec<Paragraph> {
     let rejected = group(review.rejected.iter().map(|it| (shortfall(it), flags(&it.changes))));
     let rejected =
         rejected.into_iter().map(|(shortfall, changes)| format!("{} {shortfall}.", changes.join(", or ")));
     let mut all = vec![
-        ("Breaks", breaks(&review.original)),
         ("Fix", Vec::from_iter(fix(review))),
         ("Not enough", rejected.collect()),
         ("Tested", vec![extent(review)]),
@@ -36,13 +44,17 @@ pub(crate) fn details(review: &Review) -> Vec<Paragraph> {
 /// Describes the faults as they were scaled to a design.
 pub(crate) fn injected(assessment: &Assessment) -> Paragraph {
     let line = |it: &FaultTest| {
-        let text = it.scenario.injects(it.result.row.lock).filter(|_| !it.result.lacks_fault())?;
-        Some(format!("{}: {text}.", it.scenario.name))
+        let lock = it.result.row.lock;
+        // The scenario's own sentence may mention a lease.
+        let text = it.scenario.injects(lock).filter(|_| assessment.lease_ns > 0);
+        let text = text
+            .unwrap_or_else(|| Vec::from_iter(it.scenario.faults_of(lock).iter().map(in_full)).join("; "));
+        (!it.result.lacks_fault()).then(|| format!("{}: {text}.", it.scenario.name))
     };
     ("Injected", assessment.faults.iter().filter_map(line).collect())
 }
 
-fn breaks(assessment: &Assessment) -> Vec<String> {
+pub(crate) fn breaks(assessment: &Assessment) -> Paragraph {
     let scripted = assessment.faults_with(Outcome::Corrupted).map(|test| {
         let ((anomaly, runs), result) = (table::anomaly(test), &test.result);
         let form = if test.lacks_replica() { " (a restart)" } else { "" };
@@ -61,7 +73,7 @@ fn breaks(assessment: &Assessment) -> Vec<String> {
         };
         Some(format!("hunt: {count}{}.", heading(example)))
     });
-    scripted.chain(found).collect()
+    ("Breaks", scripted.chain(found).collect())
 }
 
 pub(crate) fn fix(review: &Review) -> Option<String> {
@@ -72,7 +84,10 @@ pub(crate) fn fix(review: &Review) -> Option<String> {
         Change::Fence(mode) => Some(format!(", so that the storage {}", fence::info(*mode).summary)),
         _ => None,
     });
-    Some(format!("{}{}.", flags(changes), meaning.unwrap_or_default()))
+    let old =
+        Some(review.original.design.row().fence).filter(|it| *it != FenceMode::Off && meaning.is_some());
+    let old = old.map(|it| format!(" (tested in place of {})", fence::info(it).name));
+    Some(format!("{}{}{}.", flags(changes), old.unwrap_or_default(), meaning.unwrap_or_default()))
 }
 
 fn no_fix(review: &Review) -> String {
@@ -90,10 +105,14 @@ fn shortfall(candidate: &Candidate) -> String {
     match candidate.assessment.exit() {
         Exit::Safety => format!("still fails {}", failed_tests(&candidate.assessment)),
         Exit::OurFault => "hit an internal error".to_owned(),
-        _ if candidate.assessment.has_bad_tokens() => "relies on tokens that failed to increase".to_owned(),
-        _ if candidate.assessment.is_unguarded() => "leaves the data exposed to two holders".to_owned(),
-        _ => "could not be fully tested".to_owned(),
+        _ => weakness(&candidate.assessment).unwrap_or("could not be fully tested").to_owned(),
     }
+}
+
+/// States why clean runs do not make a design safe, if they do not.
+pub(super) fn weakness(assessment: &Assessment) -> Option<&'static str> {
+    let tokens = assessment.has_bad_tokens().then_some("relies on tokens that failed to increase");
+    tokens.or(assessment.is_unguarded().then_some("has no fence that rules out harm from two holders"))
 }
 
 pub(super) fn failed_tests(assessment: &Assessment) -> String {
@@ -126,6 +145,8 @@ pub(crate) fn commands(review: &Review, program: &Program) -> Vec<(&'static str,
     });
     let found = review.original.hunt.as_ref().filter(|it| !it.findings.is_empty());
     let found = found.map(|it| format!("{} --seeds {}", hunt(&review.original), it.coverage.trials));
+    let tokens = Some(&review.original).filter(|it| it.hunt_broke_tokens);
+    let tokens = tokens.map(|it| format!("{} --property contract --seeds {}", hunt(it), it.trials));
     let full = (!review.best().needs_fix()).then(|| ("Confirm with the full hunt", hunt(review.best())));
-    replay.or(found).map(|it| ("See a failure", it)).into_iter().chain(full).collect()
+    replay.or(found).or(tokens).map(|it| ("See a failure", it)).into_iter().chain(full).collect()
 }

@@ -42,6 +42,7 @@ fn assessment(it: &Assessment) -> Value {
         "lease_ns": it.lease_ns,
         "outage": it.outage.map(outage),
         "faults": Value::from_iter(it.faults.iter().map(fault)),
+        "bad_tokens": it.has_bad_tokens(),
         "hunt": it.hunt,
     })
 }
@@ -50,6 +51,8 @@ fn fault(test: &FaultTest) -> Value {
     let (outcome, reason) = match &test.outcome {
         Outcome::Corrupted => ("fails", test.cause.as_ref()),
         Outcome::Overlapped => ("two-holders", None),
+        Outcome::BadToken => ("bad-token", None),
+        Outcome::NoneSeen => ("none-seen", None),
         Outcome::Held => ("holds", None),
         Outcome::Inconclusive(reason) | Outcome::Inapplicable(reason) => ("not-tested", Some(reason)),
         _ => ("not-tested", None),

@@ -21,7 +21,11 @@ impl Summary<'_> {
         ];
         for review in self.reviews {
             let original = &review.original;
-            let design = vec![("Design", vec![table::description(original)]), findings::injected(original)];
+            let design = vec![
+                ("Design", vec![table::description(original)]),
+                findings::injected(original),
+                findings::breaks(original),
+            ];
             let again =
                 ("Repeat these tests", format!("{} review {}", self.program, original.design.flags()));
             let commands = findings::commands(review, self.program).into_iter().chain([again]);

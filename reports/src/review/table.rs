@@ -1,6 +1,5 @@
 //! The table of a review: each design and its fix, against each test.
 
-use fencepost_models::workload::Harm;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::hunt::Report;
@@ -10,6 +9,14 @@ use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outc
 use super::{Summary, exact, unbroken};
 use crate::fitness::{Label, Tone};
 use crate::numbers::long_time;
+
+const MEANINGS: [(&str, &str); 5] = [
+    ("FAILS", "lost or double debits"),
+    ("2 holders", "an overlap, data intact"),
+    ("bad token", "one did not increase, so the fence can fail"),
+    ("none seen", "no anomaly, but no guarantee"),
+    ("holds", "withstood by design"),
+];
 
 pub(crate) fn header() -> Vec<&'static str> {
     [&HEADLINES[..], &["hunt", "outage"]].concat()
@@ -26,12 +33,15 @@ pub(crate) fn cells(assessment: &Assessment) -> Vec<Label> {
     let fault = |test: &FaultTest| match test.outcome {
         Outcome::Corrupted => ("FAILS", Tone::Bad),
         Outcome::Overlapped => ("2 holders", Tone::Warning),
+        Outcome::BadToken => ("bad token", Tone::Warning),
+        Outcome::NoneSeen => ("none seen", Tone::Plain),
         Outcome::Held => ("holds", Tone::Good),
         _ => ("not tested", Tone::Plain),
     };
     let hunt = match assessment.hunt.as_ref().map(Report::exit) {
         Some(Exit::Safety) => ("FAILS", Tone::Bad),
-        Some(Exit::AsExpected) => ("data ok", Tone::Good),
+        _ if assessment.hunt_broke_tokens => ("bad token", Tone::Warning),
+        Some(Exit::AsExpected) => ("none found", Tone::Plain),
         Some(Exit::OurFault) => ("error", Tone::Plain),
         _ => ("not tested", Tone::Plain),
     };
@@ -80,14 +90,11 @@ pub(super) fn anomaly(test: &FaultTest) -> (&'static str, u64) {
 }
 
 impl Summary<'_> {
+    /// Explains the cells that the table has.
     pub(crate) fn legend(&self) -> String {
-        let harm = match self.reviews[0].original.design.row().workload.harm {
-            Harm::LostDebits => "lost debits",
-            Harm::DoubleDebits => "double debits",
-        };
-        format!(
-            "FAILS: wrong data, such as {harm}. 2\u{a0}holders: an overlap, data intact. holds: neither. outage: \
-             longest wait after the holder's host dies."
-        )
+        let shown = Vec::from_iter(self.reviews.iter().flat_map(rows).flat_map(|(_, it)| cells(it)));
+        let used = MEANINGS.iter().filter(|(text, _)| shown.iter().any(|it| it.text == *text));
+        String::from_iter(used.map(|(text, meaning)| format!("{}: {meaning}. ", unbroken(text))))
+            + "outage: longest wait after the holder's host dies."
     }
 }

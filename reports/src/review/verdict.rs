@@ -1,19 +1,20 @@
 //! The conclusion of a review: whether the designs pass, and which to choose.
 
+use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_scenarios::review::{self, Assessment, FaultTest, Outcome, Review};
-use fencepost_scenarios::{Exit, Row};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::review::{self, Assessment, Outcome, Review};
+use fencepost_scenarios::trial::Change;
 
-use super::findings::failed_tests;
+use super::caveats::{has_long_outage, trusts_one_server};
+use super::findings::{failed_tests, weakness};
 use super::{Summary, flags, listed, name, names, table};
 use crate::fitness::{Label, Tone};
 use crate::grouping::group;
 
 /// The advantage that each criterion of [`rank`] stands for.
-const ADVANTAGES: [&str; 3] = ["fewer changes", "more faults withstood", "a shorter outage"];
-
-/// An outage that is long enough to decide against a lock.
-const LONG_OUTAGE_NS: u64 = 300_000_000_000;
+const ADVANTAGES: [&str; 4] =
+    ["more faults tested", "fewer changes", "more faults withstood", "a shorter outage"];
 
 impl Summary<'_> {
     /// Judges the designs as they were given.
@@ -33,15 +34,17 @@ impl Summary<'_> {
             Exit::OurFault => {
                 (format!("INCONCLUSIVE: the hunt hit an internal error with {locks}."), Tone::Plain)
             }
-            _ if concerned.iter().all(|it| it.original.is_unguarded()) => (
-                format!(
-                    "INCONCLUSIVE: {locks} had two holders or reused a token. The data stayed correct, but this fence does not guarantee that."
-                ),
-                Tone::Warning,
-            ),
+            _ if concerned.iter().all(|it| it.original.is_unguarded()) => {
+                ("INCONCLUSIVE.".to_owned(), Tone::Warning)
+            }
             _ => (format!("INCONCLUSIVE: {locks} could not be fully tested."), Tone::Plain),
         };
-        Label { text, tone }
+        let lucky = self.reviews.iter().filter(|it| it.original.exit() == Exit::Inconclusive);
+        let lucky = group(lucky.filter_map(|it| Some((weakness(&it.original)?, it)))).into_iter();
+        let lucky = lucky.map(|(why, locks)| {
+            format!(" With {}, no run corrupted the data, but the design {why}.", names(locks))
+        });
+        Label { text: text + &String::from_iter(lucky), tone }
     }
 
     /// Returns the designs that pass, with their fixes if need be, best first.
@@ -64,15 +67,19 @@ impl Summary<'_> {
                 format!("{} instead of {lock}", flags(&fix.changes))
             }
             Some(fix) => format!("{lock} with {}", flags(&fix.changes)),
-            None => format!("{lock} as given"),
+            None => lock.to_owned(),
         };
+        let fence = best.original.design.row().fence;
+        let is_kept = fence != FenceMode::Off && fence == best.best().design.row().fence;
+        let kept =
+            if is_kept { format!(" and keep {}", flags(&[Change::Fence(fence)])) } else { String::new() };
         let reason = match ranked.get(1) {
             None if self.reviews.len() > 1 => "no other lock passed".to_owned(),
             None if best.fix.is_some() => "the smallest tested change that keeps the data correct".to_owned(),
             None => "these tests call for no change".to_owned(),
             Some(_) => format!("it keeps the data correct, with {}", advantages(best, &ranked[1..])),
         };
-        format!("Use {choice}{}: {reason}.", condition(best.best()))
+        format!("Use {choice}{kept}{}: {reason}.", condition(best.best()))
     }
 }
 
@@ -86,26 +93,24 @@ fn advantages(best: &Review, others: &[&Review]) -> String {
     }))
 }
 
-fn rank(review: &Review) -> [u64; 3] {
+fn rank(review: &Review) -> [u64; 4] {
     let best = review.best();
     let changes = review.fix.as_ref().map_or(0, |it| it.changes.len());
     let not_held = best.faults.len() - best.faults_with(Outcome::Held).count();
-    let seconds = best.outage.filter(|it| !it.is_open).map_or(u64::MAX, |it| it.ns / 1_000_000_000);
-    [changes as u64, not_held as u64, seconds]
+    let seconds =
+        best.outage.filter(|it| !it.is_open).map_or(u64::MAX, |it| (it.ns + 500_000_000) / 1_000_000_000);
+    let untested = best.faults.iter().filter(|it| matches!(it.outcome, Outcome::Inapplicable(_))).count();
+    [untested as u64, changes as u64, not_held as u64, seconds]
 }
 
 /// States what a recommendation depends on.
 fn condition(assessment: &Assessment) -> String {
-    let Row { lock, fence, .. } = assessment.design.row();
-    let is_colocated = lock.data != DataPlacement::Elsewhere;
-    // A promoted replica can lack the latest data or token.
-    let trusts_server =
-        (is_colocated || fence.promise().has_bar()) && assessment.faults.iter().any(FaultTest::lacks_replica);
-    let is_long = assessment.outage.is_some_and(|it| it.is_open || it.ns > LONG_OUTAGE_NS);
+    let is_colocated = assessment.design.row().lock.data != DataPlacement::Elsewhere;
     let conditions = [
         is_colocated.then(|| "the data is in the lock's store".to_owned()),
-        trusts_server.then(|| "no replica is ever promoted".to_owned()),
-        is_long.then(|| format!("an outage of {} is acceptable", table::outage(assessment.outage))),
+        trusts_one_server(assessment).then(|| "no replica is ever promoted".to_owned()),
+        has_long_outage(assessment)
+            .then(|| format!("an outage of {} is acceptable", table::outage(assessment.outage))),
     ];
     let conditions = listed(conditions.into_iter().flatten());
     if conditions.is_empty() { String::new() } else { format!(", if {conditions}") }

@@ -1,5 +1,8 @@
 //! The output of `fencepost review`. A comparison or a lease table takes the place of the details, to fit a screen.
 
+use fencepost_scenarios::review::Review;
+use textwrap::core::display_width;
+
 use super::columns::in_columns;
 use super::matrix::painted;
 use super::paint::Paint;
@@ -7,6 +10,8 @@ use crate::fitness::Label;
 use crate::numbers::wrapped;
 use crate::review::{Paragraph, Sizing, Summary, findings, name, sizing, table};
 
+/// The height of a screen, in lines.
+const SCREEN: usize = 40;
 /// The width of a paragraph's label.
 const INDENT: usize = 12;
 /// The length of the bar for the highest rate.
@@ -24,25 +29,27 @@ pub fn text(summary: &Summary<'_>, width: usize, colour: bool) -> String {
     lines.extend(view.results(summary));
     lines.extend([view.paint.faint(&view.wrap(&summary.legend())), String::new()]);
     if let ([review], None) = (summary.reviews, summary.sizing) {
-        lines.extend(
-            view.paragraphs(
-                [findings::details(review), summary.caveats(), vec![summary.omissions()]].concat(),
-            ),
-        );
-        let commands = findings::commands(review, summary.program);
-        let purposes = Vec::from_iter(commands.iter().map(|(purpose, _)| purpose.to_lowercase()));
-        lines.push(view.paint.faint(&format!("To {}:", purposes.join(", and "))));
-        lines.extend(commands.iter().map(|(_, command)| format!("  {command}")));
+        let rest = view.details(summary, review);
+        // The table already shows every failure, so their causes give way first.
+        let breaks = view.paragraphs(vec![findings::breaks(&review.original)]);
+        let fits = |count: &usize| fits_screen([&lines, &breaks[..*count], &rest]);
+        let count = (1..=breaks.len()).rfind(fits).unwrap_or(1);
+        lines.extend(breaks.into_iter().take(count).chain(rest));
     } else {
-        lines.extend(view.paragraphs(Vec::from_iter((summary.reviews.len() > 1).then(|| summary.fixes()))));
-        lines.extend(view.paragraphs(summary.caveats()));
-        lines.extend(summary.sizing.iter().flat_map(|it| view.leases(it)));
-        lines
-            .push(view.paint.faint(
-                &view.wrap("Add --report FILE or --markdown FILE for causes, coverage and commands."),
-            ));
+        let fixes = Vec::from_iter((summary.reviews.len() > 1).then(|| summary.fixes()));
+        let mut paragraphs = [fixes, vec![summary.extent()], summary.caveats()].concat();
+        let leases = summary.sizing.map(|it| view.leases(it)).unwrap_or_default();
+        if !fits_screen([&lines, &view.paragraphs(paragraphs.clone()), &leases]) {
+            paragraphs.iter_mut().filter(|it| it.1.len() > 1).for_each(|it| it.1 = vec![it.1.join(" ")]);
+        }
+        lines.extend(view.paragraphs(paragraphs).into_iter().chain(leases));
     }
     lines.join("\n").replace('\u{a0}', " ") + "\n"
+}
+
+/// Leaves a line for a hint or the prompt.
+fn fits_screen(parts: [&[String]; 3]) -> bool {
+    parts.concat().join("\n").lines().count() < SCREEN
 }
 
 struct View {
@@ -56,7 +63,14 @@ impl View {
     }
 
     fn columns(&self, header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
-        in_columns(header, rows, 2, self.paint).iter().map(|it| it.trim_end().to_owned()).collect()
+        let rows = Vec::from_iter(rows);
+        let fits = in_columns(header, &rows, 2, self.paint)
+            .iter()
+            .all(|it| display_width(it.trim_end()) <= self.width);
+        in_columns(header, &rows, if fits { 2 } else { 1 }, self.paint)
+            .iter()
+            .map(|it| it.trim_end().to_owned())
+            .collect()
     }
 
     fn results(&self, summary: &Summary<'_>) -> Vec<String> {
@@ -71,6 +85,18 @@ impl View {
             lines.push(self.wrap(&format!("{lock}: {}", table::description(&review.original))));
             lines.extend(grid.by_ref().take(table::rows(review).len()));
         }
+        lines
+    }
+
+    fn details(&self, summary: &Summary<'_>, review: &Review) -> Vec<String> {
+        let mut lines = self
+            .paragraphs([findings::details(review), summary.caveats(), vec![summary.omissions()]].concat());
+        let commands = findings::commands(review, summary.program);
+        let purposes = Vec::from_iter(commands.iter().map(|(purpose, _)| purpose.to_lowercase()));
+        lines.extend(
+            (!purposes.is_empty()).then(|| self.paint.faint(&format!("To {}:", purposes.join(", and ")))),
+        );
+        lines.extend(commands.iter().map(|(_, command)| format!("  {command}")));
         lines
     }
 

@@ -3,6 +3,7 @@
 
 mod assessment;
 mod design;
+mod fitting;
 mod fix;
 mod headline;
 mod probe;
@@ -21,6 +22,10 @@ pub use fix::{Advisor, Candidate};
 pub use headline::{FaultTest, HEADLINES, Outcome};
 pub use probe::Outage;
 pub use sizing::{Exposure, LeaseRisk, leases_for};
+
+const GC_PAUSE: &str = "gc-pause";
+const CLOCK_STEP: &str = "clock-step";
+const FAILOVER: &str = "failover";
 
 /// The test results of a design and of the changes to it.
 #[derive(Clone, Debug)]

@@ -1,15 +1,12 @@
 //! Finds and opens the files of each history.
 
-use std::fs::File;
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use fencepost_logs::Source;
 use fencepost_scenarios::folder;
 
-use crate::cli::progress::reading;
+use crate::cli::input::{name, source};
 
 /// The files in which Jepsen stores a history, best first.
 const STORED: [&str; 3] = ["history.edn", "history.txt", "jepsen.log"];
@@ -27,10 +24,6 @@ pub(super) fn histories(paths: &[PathBuf], merge: bool) -> anyhow::Result<Vec<(S
     }
     ensure!(files.len() > 1, "--merge needs at least two files; --order time sorts a single one");
     Ok(vec![(format!("{} merged files", files.len()), files)])
-}
-
-pub(in crate::cli) fn name(path: &Path) -> String {
-    if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
 }
 
 /// Lists the histories in a directory, recursively and sorted by name.
@@ -71,40 +64,4 @@ pub(super) fn open(files: &[PathBuf], memory: usize, quiet: bool) -> anyhow::Res
         sources.push(if files.len() > 1 { source.context(name(file))? } else { source? });
     }
     Ok(sources)
-}
-
-pub(in crate::cli) fn source<'p>(
-    name: &str,
-    path: &'p Path,
-    memory: usize,
-    quiet: bool,
-) -> anyhow::Result<Source<'p>> {
-    if path == Path::new("-") {
-        return buffered(name, io::stdin(), memory);
-    }
-    let file = match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => bail!("there is no such file"),
-        other => other?,
-    };
-    let metadata = file.metadata()?;
-    if !metadata.is_file() {
-        return buffered(name, file, memory);
-    }
-    let bar = reading(metadata.len(), quiet);
-    Ok(Source::new(name, move || {
-        bar.set_position(0);
-        Ok(bar.wrap_read(File::open(path)?))
-    }))
-}
-
-/// Reads a pipe into memory, because a check may need several passes.
-fn buffered<'p>(name: &str, pipe: impl Read, memory: usize) -> anyhow::Result<Source<'p>> {
-    let (mut bytes, limit) = (Vec::new(), memory / 4);
-    pipe.take(limit as u64 + 1).read_to_end(&mut bytes)?;
-    ensure!(
-        bytes.len() <= limit,
-        "piped input is limited to {} MiB, a quarter of --memory; pass a file instead",
-        limit >> 20
-    );
-    Ok(Source::bytes(name, Rc::<[u8]>::from(bytes)))
 }

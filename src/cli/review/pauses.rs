@@ -12,7 +12,7 @@ use fencepost_reports::review::Usage;
 use fencepost_scenarios::quantity::{self, Kind};
 use fencepost_scenarios::review::{Design, leases_for};
 
-use crate::cli::check::inputs;
+use crate::cli::input;
 use crate::cli::screen::Screen;
 
 const MILLISECOND: i64 = 1_000_000;
@@ -58,13 +58,13 @@ impl PauseArguments {
         );
         let mut sources = Vec::new();
         for (index, path) in self.pauses.iter().enumerate() {
-            let name = inputs::name(path);
+            let name = input::name(path);
             ensure!(!self.pauses[..index].contains(path), "{name}: the file is given twice; omit one");
             ensure!(
                 !path.is_dir(),
                 "{name}: this is a directory; name the logs in it, as in `--pauses DIR/gc.log*`"
             );
-            sources.push(inputs::source(&name, path, usize::MAX, screen.is_quiet()).context(name)?);
+            sources.push(input::source(&name, path, usize::MAX, screen.is_quiet()).context(name)?);
         }
         let pauses = Pauses::read(&sources, self.pause_unit)?;
         let usage = Usage::new(self.period_ns(&pauses)?, self.held, self.contention);

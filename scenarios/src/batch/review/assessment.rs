@@ -1,16 +1,17 @@
 //! Tests one variant of a design, and decides whether it passes.
 
+use fencepost_checker::analysis::Promise;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_sim::fault::FaultKind;
 
 use super::probe::Probe;
 use super::{Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError};
-use crate::batch::hunt::{Budget, Hunt, Report};
+use crate::batch::hunt::oracle::breach;
+use crate::batch::hunt::{Budget, Hunt, Property, Report};
 use crate::batch::shard::Shard;
-use crate::definition::expectation::Count;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::exit::Exit;
-use crate::execution::row::Example;
+use crate::execution::row::{Example, Verdict};
 use crate::execution::runner::Options;
 
 const TRIALS_MIN: u64 = 64;
@@ -32,10 +33,13 @@ pub struct Assessment {
     pub faults: Vec<FaultTest>,
     /// The short hunt for data anomalies. `None` for a change that was rejected without one.
     pub hunt: Option<Report>,
+    /// Whether a second hunt, for a design that relies on tokens, found one that failed to increase.
+    pub hunt_broke_tokens: bool,
+    /// The number of trials in each hunt.
+    pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
     pub outage: Option<Outage>,
     prepared: Hunt,
-    trials: u64,
 }
 
 /// A run with a data anomaly.
@@ -53,7 +57,7 @@ pub struct Failure {
 impl Assessment {
     pub(super) fn of_headlines(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
         // This comes first because it rejects durations that are too long to scale.
-        let prepared = design.hunt()?;
+        let prepared = design.hunt(Property::Data)?;
         let probe = Probe::new(design, options.stop)?;
         let faults = HEADLINES.iter().map(|name| FaultTest::run(name, design, &probe, &prepared, options));
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
@@ -63,6 +67,7 @@ impl Assessment {
             faults: faults.collect::<Result<_, _>>()?,
             is_outlasted: probe.is_outlasted(),
             hunt: None,
+            hunt_broke_tokens: false,
             outage: probe.outage(&FaultKind::PowerOff)?,
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
@@ -70,9 +75,20 @@ impl Assessment {
     }
 
     pub(super) fn run_hunt(&mut self, options: &Options) -> Result<(), ReviewError> {
-        let report = self.hunt.insert(self.prepared.start(Budget::Trials(self.trials), Shard::WHOLE));
-        self.prepared.run(report, options, &mut |_| {})?;
-        report.complete.then_some(()).ok_or(ReviewError::Interrupted)
+        self.hunt = Some(self.search(&self.prepared, options)?);
+        // A short hunt finds a bad token far more often than the rare schedule in which that loses data.
+        if self.design.relies_on_tokens() && !self.needs_fix() {
+            let report = self.search(&self.design.hunt(Property::Contract)?, options)?;
+            self.hunt_broke_tokens =
+                report.findings.iter().any(|it| it.cause == breach(Promise::Tokens).cause);
+        }
+        Ok(())
+    }
+
+    fn search(&self, hunt: &Hunt, options: &Options) -> Result<Report, ReviewError> {
+        let mut report = hunt.start(Budget::Trials(self.trials), Shard::WHOLE);
+        hunt.run(&mut report, options, &mut |_| {})?;
+        report.complete.then_some(report).ok_or(ReviewError::Interrupted)
     }
 
     /// Returns the tests with this outcome.
@@ -82,16 +98,19 @@ impl Assessment {
 
     /// Returns `true` if the fence compares tokens, and the lock issued one that did not increase.
     pub fn has_bad_tokens(&self) -> bool {
-        self.design.row().fence.promise().has_bar()
-            && self.faults.iter().any(|it| it.result.tally(Count::TokenFaults).total > 0)
+        self.hunt_broke_tokens || self.faults_with(Outcome::BadToken).next().is_some()
+    }
+
+    /// Returns `true` if a headline fault led to two holders.
+    pub fn has_overlaps(&self) -> bool {
+        self.faults.iter().any(|it| it.result.exclusion() == Verdict::Fail)
     }
 
     /// Returns `true` if the runs violated an assumption on which the safety of the data rests.
     pub fn is_unguarded(&self) -> bool {
         let Row { lock, fence, .. } = self.design.row();
-        let is_exposed = self.faults_with(Outcome::Overlapped).next().is_some()
-            && !self.design.sound_fences().contains(&fence);
-        lock.data != DataPlacement::WithLock && (is_exposed || self.has_bad_tokens())
+        let is_fenced = lock.data == DataPlacement::WithLock || self.design.sound_fences().contains(&fence);
+        self.has_overlaps() && !is_fenced || self.has_bad_tokens()
     }
 
     /// Returns `true` if the data was corrupted, or survived only by chance.
@@ -121,9 +140,11 @@ impl Assessment {
     pub fn exit(&self) -> Exit {
         let faults = self.faults.iter().map(|it| match it.outcome {
             Outcome::Corrupted => Exit::Safety,
-            Outcome::Inconclusive(_) => Exit::Inconclusive,
+            Outcome::Inconclusive(_) | Outcome::BadToken => Exit::Inconclusive,
             _ if self.is_unguarded() => Exit::Inconclusive,
-            Outcome::Overlapped | Outcome::Held | Outcome::Inapplicable(_) => Exit::AsExpected,
+            Outcome::Overlapped | Outcome::NoneSeen | Outcome::Held | Outcome::Inapplicable(_) => {
+                Exit::AsExpected
+            }
         });
         faults.fold(self.hunt.as_ref().map_or(Exit::Inconclusive, Report::exit), Exit::and)
     }

@@ -2,17 +2,19 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::{Harm, WORKLOADS};
 
 use super::ReviewError;
-use crate::batch::hunt::{self, Hunt, HuntError, Request};
+use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::execution::trial::Change;
+use crate::file::builtin;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::written_duration;
+use crate::syntax::quantity::{Span, written_duration};
 use crate::syntax::shell::quoted;
 
 /// The renewals of a shorter lease take minutes to simulate.
@@ -127,12 +129,40 @@ impl Design {
         distinct(self.settings().into_iter().chain(lease))
     }
 
-    pub(super) fn hunt(&self) -> Result<Hunt, ReviewError> {
+    /// Returns a built-in scenario with the design's settings, lease and server configuration in place of its own.
+    pub(super) fn configure(&self, name: &str) -> Result<Scenario, ReviewError> {
+        let mut scenario = built_in(name);
+        self.settings().iter().try_for_each(|it| scenario.set(it))?;
+        let lease = has_lease(self.row.lock).then_some("lease");
+        let names = self.row.lock.family.settings.iter().map(|it| it.name).chain(lease);
+        for parameter in names.filter_map(|name| self.parameters().get(name)) {
+            self.adjust(&mut scenario, &parameter.name, parameter.span)?;
+        }
+        Ok(scenario)
+    }
+
+    /// Overrides a parameter, unless the team has set it or it already has the value.
+    pub(super) fn adjust(&self, scenario: &mut Scenario, name: &str, value: Span) -> Result<(), ReviewError> {
+        match scenario.parameters_of(self.row.lock).get(name) {
+            Some(old) if old.span != value && !self.sets(name) => {
+                Ok(scenario.set(&format!("{name}={}", value.written(old.kind)))?)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns `true` if the safety of the data rests on tokens that increase.
+    pub fn relies_on_tokens(&self) -> bool {
+        self.row.fence.promise().has_bar() && self.row.lock.data != DataPlacement::WithLock
+    }
+
+    pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
         self.hunt_settings().iter().try_for_each(|it| scenario.set(it))?;
         let request = Request {
             fence: Some(fence_name(self.row.fence).to_owned()),
             workload: Some(self.row.workload.name.to_owned()),
+            property,
             ..Request::new(self.row.lock.name)
         };
         Ok(Hunt::new(&scenario, &request)?)
@@ -145,6 +175,10 @@ impl Design {
             Harm::DoubleDebits => &[FenceMode::Idempotency],
         }
     }
+}
+
+pub(super) fn built_in(name: &str) -> Scenario {
+    builtin::find(name).and_then(|it| it.scenario().ok()).expect("the headline scenarios are built in")
 }
 
 fn check_testable(parameters: &Parameters) -> Result<(), ReviewError> {

@@ -5,16 +5,20 @@
 
 use std::mem::discriminant;
 
+use fencepost_checker::history::CheckDepth;
 use fencepost_models::catalogue::Library;
 
-use super::{Assessment, Design, Failure, Outcome, Review, ReviewError};
+use super::{Assessment, Design, Failure, GC_PAUSE, Outcome, Review, ReviewError};
 use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
 use crate::execution::trial::Change;
+use crate::syntax::quantity::written_duration;
 
 const CHANGES_MAX: usize = 3;
 const CANDIDATES_MAX: usize = 12;
 const HUNTS_MAX: usize = 5;
+/// The longest lease that is worth the time to simulate at twice its length.
+const DOUBLED_LEASE_MAX_NS: u64 = 60_000_000_000;
 
 /// A source of changes that fix one failing run.
 pub type Advisor = fn(&Failure) -> Vec<Change>;
@@ -36,18 +40,23 @@ impl Review {
         options: &Options,
         progress: &dyn Fn(&Design),
     ) -> Result<(), ReviewError> {
-        let mut queue = extensions(&[], &self.original, advisor);
+        let reflexes = reflexes(&self.original);
+        let mut queue = [reflexes.clone(), extensions(&[], &self.original, advisor)].concat();
         while let Some((changes, design)) = self.next_candidate(&queue) {
             progress(&design);
             let mut assessment = Assessment::of_headlines(&design, options)?;
             if !assessment.needs_fix() && !self.is_evaded_by(&assessment) {
                 assessment.run_hunt(options)?;
             }
-            if assessment.hunt.as_ref().is_some_and(|it| it.exit() == Exit::AsExpected) {
+            if !assessment.needs_fix()
+                && assessment.hunt.as_ref().is_some_and(|it| it.exit() == Exit::AsExpected)
+            {
                 self.fix = Some(Candidate { changes, assessment });
                 break;
             }
-            queue.extend(extensions(&changes, &assessment, advisor));
+            if !reflexes.contains(&changes) {
+                queue.extend(extensions(&changes, &assessment, advisor));
+            }
             self.rejected.push(Candidate { changes, assessment });
         }
         Ok(())
@@ -77,10 +86,22 @@ impl Review {
     }
 }
 
-/// Returns `changes` with each further change that addresses the first remaining failure, and with each sound fence.
+/// Returns the changes that teams try first against a pause, so that the review can say whether they are enough.
+fn reflexes(failed: &Assessment) -> Vec<Vec<Change>> {
+    let pause = failed.faults_with(Outcome::Corrupted).find(|it| it.scenario.name == GC_PAUSE);
+    let Some(pause) = pause.filter(|_| failed.lease_ns > 0) else { return Vec::new() };
+    let is_unchecked = pause.scenario.run_config(failed.design.row(), 0).check() == CheckDepth::None;
+    let check = is_unchecked.then(|| Change::Set("deadline_check", "before-write".to_owned()));
+    let longer = (failed.lease_ns <= DOUBLED_LEASE_MAX_NS)
+        .then(|| Change::Set("lease", written_duration(2 * failed.lease_ns as i64)));
+    check.into_iter().chain(longer).map(|it| vec![it]).collect()
+}
+
+/// Returns `changes` with each further change that addresses a remaining failure, and with each sound fence.
 fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<Vec<Change>> {
     let is_library = Library::of(failed.design.row().lock).is_some();
-    let advised = failed.failures().take(1).flat_map(|it| advisor(&it)).filter(|it| match it {
+    let advised = failed.failures().map(|it| advisor(&it)).find(|it| !it.is_empty());
+    let advised = advised.into_iter().flatten().filter(|it| match it {
         Change::Set(..) => true,
         Change::Fence(_) => false,
         // Replacing a library would also replace its lease and behaviour.

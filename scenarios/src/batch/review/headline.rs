@@ -1,31 +1,24 @@
-//! Fits the headline scenarios to a design. They only receive overrides, so `replay` can repeat every run.
+//! Runs a headline scenario on a design, and judges the result.
 
+use fencepost_models::catalogue::base_lock;
 use fencepost_models::catalogue::behaviour::has_lease;
-use fencepost_models::workload::Pace;
+use fencepost_models::client::lock::LockInfo;
 
-use super::probe::{PAUSE, Probe};
-use super::{Design, ReviewError};
+use super::fitting::scaled;
+use super::probe::Probe;
+use super::{CLOCK_STEP, Design, FAILOVER, GC_PAUSE, ReviewError};
 use crate::batch::hunt::Hunt;
-use crate::batch::hunt::trial::{SECOND, nanos};
+use crate::definition::expectation::Count;
+use crate::definition::explanation::Explanation;
 use crate::definition::scenario::Scenario;
 use crate::definition::selection::Selection;
 use crate::execution::row::{RowResult, Verdict};
 use crate::execution::runner::{Options, run_scenario};
-use crate::file::builtin;
-use crate::syntax::quantity::Span;
-
-pub(super) const GC_PAUSE: &str = "gc-pause";
-const CLOCK_STEP: &str = "clock-step";
-const FAILOVER: &str = "failover";
 
 /// The built-in scenarios that a review runs.
 pub const HEADLINES: [&str; 4] = [GC_PAUSE, CLOCK_STEP, FAILOVER, "lost-fsync"];
 
 const SEEDS: u64 = 20;
-/// The settings that determine how long a failover takes.
-const FAILOVER_TIMERS: [&str; 2] = ["sentinel_down_after", "patroni_ttl"];
-/// The most jobs per client with which short jobs are made to last until a fault.
-const JOBS_MAX: i64 = 200;
 
 /// The effect of a fault on a design.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +28,11 @@ pub enum Outcome {
     Corrupted,
     /// The data stayed correct, but the lock had two holders.
     Overlapped,
-    /// The data stayed correct, and the lock had one holder at a time.
+    /// The data stayed correct, but the fence relies on tokens and one failed to increase.
+    BadToken,
+    /// There was no anomaly, but another form of the fault may cause one.
+    NoneSeen,
+    /// There was no anomaly, and the scenario explains why the lock withstands the fault.
     Held,
     /// The runs prove nothing, for this reason.
     Inconclusive(String),
@@ -58,9 +55,6 @@ pub struct FaultTest {
 }
 
 impl FaultTest {
-    /// The reason why a test that [lacks a replica](Self::lacks_replica) is incomplete.
-    pub const NO_REPLICA: &str = "except as a restart: no replica is modelled";
-
     pub(super) fn run(
         name: &str,
         design: &Design,
@@ -74,7 +68,14 @@ impl FaultTest {
         let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
         let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
         let cause = failing.and_then(|it| hunt.violations(&it).into_iter().next()).map(|(_, cause)| cause);
-        Ok(FaultTest { outcome: outcome(&scenario, &result), scenario, result, cause })
+        Ok(FaultTest { outcome: outcome(design, &scenario, &result), scenario, result, cause })
+    }
+
+    /// Returns a known weakness that these runs missed, and the scenario that shows it.
+    pub fn weak_spot(&self) -> Option<(&str, &str)> {
+        let (_, why) = explanation(&self.scenario, self.result.row.lock)
+            .filter(|_| self.outcome == Outcome::NoneSeen)?;
+        Some((&why.reason, why.counterexample.as_ref()?.scenario.as_ref()?))
     }
 
     /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
@@ -87,7 +88,24 @@ fn lacks_replica(scenario: &Scenario, result: &RowResult) -> bool {
     scenario.name == FAILOVER && scenario.faults_of(result.row.lock) == scenario.faults
 }
 
-fn outcome(scenario: &Scenario, result: &RowResult) -> Outcome {
+/// Finds the scenario's explanation for a lock, or else for the lock of which it is a variant.
+fn explanation<'s>(scenario: &'s Scenario, lock: &LockInfo) -> Option<&'s (&'static LockInfo, Explanation)> {
+    let related = scenario
+        .explanations
+        .iter()
+        .filter(|(it, _)| it.family == lock.family && base_lock(lock).name.starts_with(it.name));
+    related.max_by_key(|(it, _)| it.name.len())
+}
+
+/// An explanation covers a lock and its libraries, but not its buggy variants or other server settings.
+fn withstands(design: &Design, scenario: &Scenario) -> bool {
+    let lock = design.row().lock;
+    explanation(scenario, lock)
+        .is_some_and(|(it, why)| why.withstands && (*it == lock || base_lock(lock) != lock))
+        && !lock.family.settings.iter().any(|it| design.sets(it.name))
+}
+
+fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome {
     let reason = || result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned());
     let lacks_handovers =
         scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1]);
@@ -96,6 +114,8 @@ fn outcome(scenario: &Scenario, result: &RowResult) -> Outcome {
         _ if result.faults.iter().any(|it| !it.applies) => {
             Outcome::Inapplicable("the lock has no such server".to_owned())
         }
+        _ if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 => Outcome::BadToken,
+        _ if lacks_replica(scenario, result) => Outcome::Inapplicable("no replica is modelled".to_owned()),
         (Verdict::Pass, Verdict::Fail) => Outcome::Overlapped,
         (_, Verdict::Fail) if lacks_handovers => Outcome::Overlapped,
         _ if lacks_handovers => {
@@ -105,91 +125,8 @@ fn outcome(scenario: &Scenario, result: &RowResult) -> Outcome {
         (Verdict::Pass, _) if scenario.name == GC_PAUSE && has_lease(result.row.lock) => {
             Outcome::Inconclusive("no other client took the lock during the pause".to_owned())
         }
-        _ if lacks_replica(scenario, result) => Outcome::Inapplicable(FaultTest::NO_REPLICA.to_owned()),
-        (Verdict::Pass, Verdict::Pass) => Outcome::Held,
+        (Verdict::Pass, Verdict::Pass) if withstands(design, scenario) => Outcome::Held,
+        (Verdict::Pass, Verdict::Pass) => Outcome::NoneSeen,
         _ => Outcome::Inconclusive(reason()),
     }
-}
-
-fn unchanged(name: &str) -> Scenario {
-    builtin::find(name).and_then(|it| it.scenario().ok()).expect("the headline scenarios are built in")
-}
-
-/// Returns a scenario with the design's settings, lease and server configuration in place of its own.
-pub(super) fn configured(name: &str, design: &Design) -> Result<Scenario, ReviewError> {
-    let mut scenario = unchanged(name);
-    design.settings().iter().try_for_each(|it| scenario.set(it))?;
-    let names = design.row().lock.family.settings.iter().map(|it| it.name).chain(["lease"]);
-    for parameter in names.filter_map(|name| design.parameters().get(name)) {
-        adjust(&mut scenario, design, &parameter.name, parameter.span)?;
-    }
-    Ok(scenario)
-}
-
-/// Overrides a parameter, unless the team has set it or it already has the value.
-fn adjust(scenario: &mut Scenario, design: &Design, name: &str, value: Span) -> Result<(), ReviewError> {
-    match scenario.parameters_of(design.row().lock).get(name) {
-        Some(old) if old.span != value && !design.sets(name) => {
-            Ok(scenario.set(&format!("{name}={}", value.written(old.kind)))?)
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Returns a scenario whose fault and load are large enough to reach the design's timers.
-fn scaled(name: &str, design: &Design, probe: &Probe) -> Result<Scenario, ReviewError> {
-    let mut scenario = configured(name, design)?;
-    scale_load(&mut scenario, design, probe)?;
-    if name == CLOCK_STEP {
-        let step_ns = nanos(probe.lease).max(30 * SECOND) + SECOND;
-        adjust(&mut scenario, design, "step", Span::exactly(step_ns))?;
-    }
-    if name == GC_PAUSE {
-        let takeover_ns = probe.outage(&PAUSE)?.filter(|it| !it.is_open).map_or(0, |it| it.ns as i64);
-        let seconds = (takeover_ns.max(nanos(probe.lease)) / SECOND).max(10);
-        let pause = Span { low: seconds * 4 / 5 * SECOND, high: seconds * 2 * SECOND };
-        adjust(&mut scenario, design, "pause", pause)?;
-        if design.row().workload.pace == Pace::AtEachTick {
-            adjust(&mut scenario, design, "tick_every", Span::exactly((seconds / 2).max(10) * SECOND))?;
-        }
-        if pause.high > nanos(scenario.run_config(design.row(), 0).give_up_after) {
-            adjust(&mut scenario, design, "give_up_after", Span::exactly(pause.high))?;
-        }
-    }
-    Ok(scenario)
-}
-
-/// Returns job lengths with which the scenario's fault can do harm, and which do none by themselves.
-fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
-    let (lock, lease_ns) = (design.row().lock, nanos(probe.lease));
-    let parameters = original.parameters_of(lock);
-    let capped = |work: Span, ns| {
-        if lease_ns > 0 && ns < work.high { Span { low: work.low.min(ns / 2), high: ns } } else { work }
-    };
-    let work = parameters.work();
-    let work = match lock.family.settings.iter().find(|it| FAILOVER_TIMERS.contains(&it.name)) {
-        _ if original.name != FAILOVER => work,
-        // The holder must still be working when a replica is promoted.
-        Some(timer) => {
-            let [ours, theirs] =
-                [design.parameters(), parameters].map(|it| it.get(timer.name).map_or(0, |it| it.span.high));
-            let longer_ns = (ours - theirs).max(0);
-            Span { low: work.low + longer_ns, high: work.high + longer_ns }
-        }
-        // The holder must write before a renewal reveals that its grant is gone.
-        None => capped(work, (lease_ns / 3 / SECOND).max(2) * SECOND),
-    };
-    if probe.renews { work } else { capped(work, lease_ns * 4 / 5) }
-}
-
-fn scale_load(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<(), ReviewError> {
-    let (row, original) = (design.row(), unchanged(&scenario.name));
-    adjust(scenario, design, "work", job_lengths(&original, design, probe))?;
-    // The work must last until the fault, even with shorter jobs, fewer clients, or jobs that they share.
-    let (original, now) = (original.parameters_of(row.lock), scenario.parameters_of(row.lock));
-    let planned = original.jobs().low * original.clients().low;
-    let shorter = (original.work().low + original.work().high) / (now.work().low + now.work().high).max(1);
-    let workers = if row.workload.shares_jobs { 1 } else { now.clients().low };
-    let jobs = ((planned * shorter.max(1) + workers - 1) / workers).clamp(original.jobs().low, JOBS_MAX);
-    adjust(scenario, design, "jobs", Span::exactly(jobs))
 }

@@ -12,7 +12,7 @@ use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::WORKLOADS;
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 
-use super::{Design, ReviewError, headline};
+use super::{Design, GC_PAUSE, ReviewError};
 use crate::batch::hunt::oracle::Stop;
 use crate::batch::hunt::trial::nanos;
 use crate::definition::scenario::{Row, Scenario};
@@ -27,6 +27,9 @@ const STRIDE: u32 = 29;
 const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
 const GRACE: Duration = Duration::from_secs(20 * 60);
+
+/// The locks whose renewals start with the session, not with the grant.
+const SESSION_FAMILIES: [&str; 5] = ["etcd", "etcd-jepsen", "zookeeper", "consul", "chubby"];
 
 pub(super) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 
@@ -47,13 +50,15 @@ pub(super) struct Probe {
     /// The lease that the service grants, which may differ from the requested one. Zero if there is none.
     pub lease: Duration,
     pub renews: bool,
+    /// Whether a session or a term spans many jobs, so that even a short job can be anywhere in the renewal cycle.
+    is_long_lived: bool,
     /// The number of nodes in the lock service.
     pub servers: u64,
 }
 
 impl Probe {
     pub fn new(design: &Design, stop: Stop) -> Result<Probe, ReviewError> {
-        let scenario = headline::configured(headline::GC_PAUSE, design)?;
+        let scenario = design.configure(GC_PAUSE)?;
         let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
         let lease = Duration::from_nanos(design.parameters().lease().high.unsigned_abs());
         let limit = Duration::from_millis(1);
@@ -67,6 +72,8 @@ impl Probe {
             stop,
             lease: Duration::from_nanos(granted_ns),
             renews: config.renew_every().is_some(),
+            is_long_lived: SESSION_FAMILIES.contains(&row.lock.family.name)
+                || design.row().workload.elects_leader(),
             servers: header.nodes.iter().filter(|it| is_server(it)).count() as u64,
         })
     }
@@ -102,9 +109,11 @@ impl Probe {
 
     fn config(&self, instant: u32, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
         let base = self.scenario.run_config(self.row, instant.into());
-        let job = job_length(&base, instant * STRIDE % INSTANTS);
-        // A session can outlive its grants, so even a short job may be anywhere in the renewal cycle.
-        let (period, job) = if self.renews { (self.lease * 2, job.min(self.lease * 2)) } else { (job, job) };
+        // The last instant is the worst case: the end of the longest job.
+        let job = job_length(&base, ((instant + 1) * STRIDE - 1) % INSTANTS);
+        // Renewals repeat, so two leases stand for any longer time.
+        let job = if self.renews { job.min(self.lease * 2) } else { job };
+        let period = if self.renews && self.is_long_lived { self.lease * 2 } else { job };
         let elapsed = period * instant / INSTANTS;
         let work = elapsed + job * (INSTANTS - instant) / INSTANTS + Duration::from_millis(1);
         let when = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: nanos(elapsed) };

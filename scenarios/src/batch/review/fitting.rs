@@ -1,0 +1,73 @@
+//! Fits the headline scenarios to a design. They only receive overrides, so `replay` can repeat every run.
+
+use fencepost_models::workload::Pace;
+
+use super::design::built_in;
+use super::probe::{PAUSE, Probe};
+use super::{CLOCK_STEP, Design, FAILOVER, GC_PAUSE, ReviewError};
+use crate::batch::hunt::trial::{SECOND, nanos};
+use crate::definition::scenario::Scenario;
+use crate::syntax::quantity::Span;
+
+/// The settings that determine how long a failover takes.
+const FAILOVER_TIMERS: [&str; 2] = ["sentinel_down_after", "patroni_ttl"];
+/// The most jobs per client with which short jobs are made to last until a fault.
+const JOBS_MAX: i64 = 200;
+
+/// Returns a scenario whose fault and load are large enough to reach the design's timers.
+pub(super) fn scaled(name: &str, design: &Design, probe: &Probe) -> Result<Scenario, ReviewError> {
+    let mut scenario = design.configure(name)?;
+    scale_load(&mut scenario, design, probe)?;
+    if name == CLOCK_STEP {
+        let step_ns = nanos(probe.lease).max(30 * SECOND) + SECOND;
+        design.adjust(&mut scenario, "step", Span::exactly(step_ns))?;
+    }
+    if name == GC_PAUSE {
+        let takeover_ns = probe.outage(&PAUSE)?.filter(|it| !it.is_open).map_or(0, |it| it.ns as i64);
+        let seconds = (takeover_ns.max(nanos(probe.lease)) / SECOND).max(10);
+        let pause = Span { low: seconds * 4 / 5 * SECOND, high: seconds * 2 * SECOND };
+        design.adjust(&mut scenario, "pause", pause)?;
+        if design.row().workload.pace == Pace::AtEachTick {
+            design.adjust(&mut scenario, "tick_every", Span::exactly((seconds / 2).max(10) * SECOND))?;
+        }
+        if pause.high > nanos(scenario.run_config(design.row(), 0).give_up_after) {
+            design.adjust(&mut scenario, "give_up_after", Span::exactly(pause.high))?;
+        }
+    }
+    Ok(scenario)
+}
+
+/// Returns job lengths with which the scenario's fault can do harm, and which do none by themselves.
+fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
+    let (lock, lease_ns) = (design.row().lock, nanos(probe.lease));
+    let parameters = original.parameters_of(lock);
+    let capped = |work: Span, ns| {
+        if lease_ns > 0 && ns < work.high { Span { low: work.low.min(ns / 2), high: ns } } else { work }
+    };
+    let work = parameters.work();
+    let work = match lock.family.settings.iter().find(|it| FAILOVER_TIMERS.contains(&it.name)) {
+        _ if original.name != FAILOVER => work,
+        // The holder must still be working when a replica is promoted.
+        Some(timer) => {
+            let [ours, theirs] =
+                [design.parameters(), parameters].map(|it| it.get(timer.name).map_or(0, |it| it.span.high));
+            let longer_ns = (ours - theirs).max(0);
+            Span { low: work.low + longer_ns, high: work.high + longer_ns }
+        }
+        // The holder must write before a renewal reveals that its grant is gone.
+        None => capped(work, (lease_ns / 3 / SECOND).max(2) * SECOND),
+    };
+    if probe.renews { work } else { capped(work, lease_ns * 4 / 5) }
+}
+
+fn scale_load(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<(), ReviewError> {
+    let (row, original) = (design.row(), built_in(&scenario.name));
+    design.adjust(scenario, "work", job_lengths(&original, design, probe))?;
+    // The work must last until the fault, even with shorter jobs, fewer clients, or jobs that they share.
+    let (original, now) = (original.parameters_of(row.lock), scenario.parameters_of(row.lock));
+    let planned = original.jobs().low * original.clients().low;
+    let shorter = (original.work().low + original.work().high) / (now.work().low + now.work().high).max(1);
+    let workers = if row.workload.shares_jobs { 1 } else { now.clients().low };
+    let jobs = ((planned * shorter.max(1) + workers - 1) / workers).clamp(original.jobs().low, JOBS_MAX);
+    design.adjust(scenario, "jobs", Span::exactly(jobs))
+}

@@ -1,0 +1,51 @@
+//! Opens a log that is a file, a pipe or stdin.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+use std::rc::Rc;
+
+use anyhow::{bail, ensure};
+use fencepost_logs::Source;
+
+use super::progress::reading;
+
+pub(super) fn name(path: &Path) -> String {
+    if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
+}
+
+pub(super) fn source<'p>(
+    name: &str,
+    path: &'p Path,
+    memory: usize,
+    quiet: bool,
+) -> anyhow::Result<Source<'p>> {
+    if path == Path::new("-") {
+        return buffered(name, io::stdin(), memory);
+    }
+    let file = match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => bail!("there is no such file"),
+        other => other?,
+    };
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
+        return buffered(name, file, memory);
+    }
+    let bar = reading(metadata.len(), quiet);
+    Ok(Source::new(name, move || {
+        bar.set_position(0);
+        Ok(bar.wrap_read(File::open(path)?))
+    }))
+}
+
+/// Reads a pipe into memory, because a check may need several passes.
+fn buffered<'p>(name: &str, pipe: impl Read, memory: usize) -> anyhow::Result<Source<'p>> {
+    let (mut bytes, limit) = (Vec::new(), memory / 4);
+    pipe.take(limit as u64 + 1).read_to_end(&mut bytes)?;
+    ensure!(
+        bytes.len() <= limit,
+        "piped input is limited to {} MiB, a quarter of --memory; pass a file instead",
+        limit >> 20
+    );
+    Ok(Source::bytes(name, Rc::<[u8]>::from(bytes)))
+}

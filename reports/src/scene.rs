@@ -237,11 +237,11 @@ fn add_writes(
     chronicle: &Chronicle,
     shown: std::ops::Range<u64>,
 ) {
-    let sent = |op| {
+    let sent = |op, before: usize| {
         let is_match = |entry: &&Entry| matches!(&entry.event, Event::Invoke(it) if it.op == op);
-        entries.iter().find(is_match).map(|entry| entry.time_ns)
+        entries[..before].iter().rfind(is_match).map(|entry| entry.time_ns)
     };
-    for entry in entries.iter().filter(|entry| shown.contains(&entry.time_ns)) {
+    for (position, entry) in entries.iter().enumerate().filter(|(_, entry)| shown.contains(&entry.time_ns)) {
         let (resource, op, by, token, refused) = match &entry.event {
             Event::Apply(apply) if matches!(apply.value, Some(Value::Write(_) | Value::Charge(_))) => {
                 (apply.resource, apply.op, apply.worker, apply.token, None)
@@ -255,7 +255,7 @@ fn add_writes(
         let Some(lane) = lanes.iter_mut().find(|lane| lane.name == *name) else { continue };
         let booking = chronicle.bookings.get(&entry.index);
         let does_harm = booking.is_some_and(|it| !it.gone.is_empty() || it.settled_by.is_some());
-        let sent_ns = sent(op).unwrap_or(entry.time_ns).max(shown.start);
+        let sent_ns = sent(op, position).unwrap_or(entry.time_ns).max(shown.start);
         let by = header.nodes[header.workers[by.0 as usize].node.0 as usize].clone();
         lane.writes.push(Write { sent_ns, at_ns: entry.time_ns, by, token, refused, does_harm });
     }

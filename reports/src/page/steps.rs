@@ -1,6 +1,9 @@
 //! The event list of a run.
 
-use fencepost_checker::history::{Entry, Event, Header, Nemesis};
+use std::collections::BTreeMap;
+
+use fencepost_checker::Chronicle;
+use fencepost_checker::history::{Entry, Event, Header, Nemesis, WorkerId};
 
 use super::picture::seconds;
 use crate::story::wording::instant;
@@ -21,6 +24,7 @@ pub(super) struct Step {
 
 /// Lists the steps of a story. `id` prefixes their element IDs.
 pub(super) fn steps(story: &Story, header: &Header, entries: &[Entry], id: &str) -> Vec<Step> {
+    let chronicle = Chronicle::of(header, entries);
     let plain = |text: &str| text.replace('\u{a0}', " ");
     let steps = story.steps().iter().zip(1..).map(|(step, number)| Step {
         id: format!("{id}-{number}"),
@@ -37,7 +41,7 @@ pub(super) fn steps(story: &Story, header: &Header, entries: &[Entry], id: &str)
             Emphasis::Harm => "harm",
             Emphasis::Averted => "averted",
         },
-        state: state(header, entries, step.index),
+        state: state(header, entries, &chronicle, step.index),
     });
     // Show the state only when it changes.
     let mut last = String::new();
@@ -50,32 +54,27 @@ pub(super) fn steps(story: &Story, header: &Header, entries: &[Entry], id: &str)
 }
 
 /// Describes the owners, believers, highest token seen and clock offsets after entry `index`.
-fn state(header: &Header, entries: &[Entry], index: u64) -> String {
-    let (mut owners, mut believers, mut highest_token) = (Vec::new(), Vec::new(), None);
-    let mut clocks = std::collections::BTreeMap::new();
-    let who = |worker: fencepost_checker::history::WorkerId| header.workers[worker.0 as usize].name.clone();
-    let mut requesters = std::collections::BTreeMap::new();
+fn state(header: &Header, entries: &[Entry], chronicle: &Chronicle, index: u64) -> String {
+    let (mut highest_token, mut clocks) = (None, BTreeMap::new());
     for entry in entries.iter().take_while(|entry| entry.index <= index) {
         match &entry.event {
-            Event::Invoke(op) => {
-                if let Some(hold) = op.hold {
-                    requesters.entry(hold).or_insert(op.worker);
-                }
-            }
-            Event::Grant(tenure) | Event::Revive(tenure) => owners.push(tenure.hold),
-            Event::End(end) => owners.retain(|hold| *hold != end.hold),
             Event::Apply(apply) => highest_token = apply.bar_after.or(highest_token),
             Event::Nemesis(Nemesis::ClockStep { node, by_ns }) => *clocks.entry(*node).or_insert(0) += by_ns,
             _ => {}
         }
     }
-    let until = entries.iter().position(|entry| entry.index > index).unwrap_or(entries.len());
-    let chronicle = fencepost_checker::Chronicle::of(header, &entries[..until]);
+    let who = |worker: WorkerId| header.workers[worker.0 as usize].name.clone();
+    let is_current = |from: u64, to: Option<u64>| from <= index && to.is_none_or(|to| index < to);
+    let (mut owners, mut believers) = (Vec::new(), Vec::new());
     for grant in &chronicle.grants {
-        believers.extend(grant.believed.iter().filter(|it| it.to.is_none()).map(|it| who(it.worker)));
+        if grant.owned.iter().any(|it| is_current(it.from.index, it.to.map(|(at, _)| at.index))) {
+            owners.extend(grant.worker.map(who));
+        }
+        let beliefs =
+            grant.believed.iter().filter(|it| is_current(it.from.index, it.to.map(|(at, _)| at.index)));
+        believers.extend(beliefs.map(|it| who(it.worker)));
     }
     let named = |names: Vec<String>| if names.is_empty() { "none".to_owned() } else { names.join(" and ") };
-    let owners = owners.iter().filter_map(|hold| requesters.get(hold)).map(|worker| who(*worker)).collect();
     let highest_token = highest_token
         .map_or(String::new(), |highest_token| format!(" · highest token seen: {highest_token}"));
     let clocks = clocks.into_iter().filter(|(_, by_ns)| *by_ns != 0).map(|(node, by_ns)| {

@@ -109,6 +109,18 @@ fn faults_that_never_fire_are_not_a_pass() {
 }
 
 #[test]
+fn a_lock_that_is_never_granted_is_not_a_pass() {
+    // WAITAOF fails without an append-only file.
+    let (ran, json) =
+        run("review-ungranted", &words("--lock redis-waitaof --pauses tests/pauses/go.log --leases 10s"));
+    assert_eq!(
+        json["reviews"][0]["original"]["faults"][0]["reason"],
+        "no client obtained the lock with these settings"
+    );
+    assert!(ran.code == 5 && ran.stdout.contains("no pause was replayed"), "{}", ran.stdout);
+}
+
+#[test]
 fn a_pause_that_no_other_client_meets_is_not_a_pass() {
     let flags = "--lock redis --workload tick --fence idempotency --set lease=5min --set tick_every=10s";
     let (ran, json) = run("review-ticks", &words(flags));

@@ -83,6 +83,9 @@ impl Sizing {
 
     /// States the risk of a design's own lease, and the shortest lease that outlasts every pause.
     pub(crate) fn conclusion(&self, design: &Design, risks: &[LeaseRisk]) -> String {
+        if risks.iter().all(|it| it.outage.is_none()) {
+            return "No client obtained the lock, so no pause was replayed.".to_owned();
+        }
         let own = risks.iter().find(|it| is_own(design, it)).map(|risk| {
             let lease = if risk.lease_ns == 0 {
                 "no lease".to_owned()

@@ -111,6 +111,9 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
         scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1]);
     match (result.data(), result.exclusion()) {
         (Verdict::Fail, _) => Outcome::Corrupted,
+        _ if result.jobs == 0 => {
+            Outcome::Inconclusive("no client obtained the lock with these settings".to_owned())
+        }
         _ if result.faults.iter().any(|it| !it.applies) => {
             Outcome::Inapplicable("the lock has no such server".to_owned())
         }

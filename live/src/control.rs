@@ -78,7 +78,8 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     let grant = must_acquire(testbed, &first, "a client could not acquire a free lock")?;
     if let Some(granted) = grant.lease.filter(|granted| *granted > lease * 5 / 4) {
         return Err(Error::Refused(format!(
-            "the client obtained a lease of {granted:?} instead of {lease:?}, which the scaled faults would not outlast\n\
+            "the client obtained a lease of {granted:?} instead of {lease:?}, which the scaled faults \
+             would not outlast\n\
              add --lease {}ms",
             granted.as_millis()
         )));

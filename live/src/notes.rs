@@ -53,16 +53,22 @@ pub(crate) fn advice(plan: &Plan, control: &Control, results: &Results) -> Optio
     {
         let tenths = if control.expiry == Expiry::Fixed { 7 } else { 20 };
         let work_ns = plan.scale.from_ns / 10 * tenths;
-        return (plan.unscaled.parameters.work().low < work_ns).then(|| format!(
-                "The fault may have missed: a lost lock shows only if a waiter takes it before the job ends. Run again \
-                 with longer jobs: --set\u{a0}work={}", quantity::written_duration(work_ns)));
+        return (plan.unscaled.parameters.work().low < work_ns).then(|| {
+            format!(
+                "The fault may have missed: a lost lock shows only if a waiter takes it before \
+                 the job ends. Run again with longer jobs: --set\u{a0}work={}",
+                quantity::written_duration(work_ns)
+            )
+        });
     }
     let pauses_client =
         faults.iter().any(|it| matches!(it.what, FaultKind::Pause { .. }) && is_client(&it.target));
     let blames_client = results.rows.iter().any(|row| row.blamed_seeds(Party::Client) > 0);
     (pauses_client && blames_client && !control.can_check).then(|| {
-        "The client is blamed for writing without a check, but a check is no fix: a pause can follow it. That takes a fence."
-            .to_owned() })
+        "The client is blamed for writing without a check, but a check is no fix: a pause can follow \
+         it. That takes a fence."
+            .to_owned()
+    })
 }
 
 fn topology(plan: &Plan) -> &'static str {

@@ -10,11 +10,10 @@ use fencepost_checker::digest;
 use fencepost_live::adapter::SHIPPED;
 use fencepost_live::{Batch, Error, Plan, Subject, UNOBSERVED};
 use fencepost_reports::junit::live::junit;
-
 use fencepost_reports::numbers::counted;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::{Pace, Work};
-use fencepost_reports::terminal::summary::{self, Judgement, View};
+use fencepost_reports::terminal::summary::{Judgement, View};
 use fencepost_scenarios::judge::{self, Requirement};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::saved::SavedRun;
@@ -24,7 +23,7 @@ use fencepost_scenarios::{Exit, Results, Scenario, json};
 use super::interrupt::{self, INTERRUPTED};
 use super::output::{self, Output};
 use super::progress::Progress;
-use super::scenario::{create_save_dir, load};
+use super::scenario::{create_save_dir, load, summary_form};
 use super::screen::Screen;
 use super::values;
 
@@ -99,7 +98,7 @@ impl Outputs {
     fn of(arguments: &Arguments) -> anyhow::Result<Outputs> {
         let of =
             |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
-        arguments.save.as_deref().map(create_save_dir).transpose()?;
+
         let outputs = Outputs {
             json: of("--json", &arguments.json)?,
             junit: of("--junit", &arguments.junit)?,
@@ -122,6 +121,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let required = arguments.require.iter().map(|text| requirement(text)).collect::<Result<Vec<_>, _>>()?;
     let plan = plan(&scenario, arguments)?;
     let outputs = Outputs::of(arguments)?;
+    arguments.save.as_deref().map(|dir| prepare_save(dir, &scenario)).transpose()?;
     interrupt::listen()?;
     let exit = match measure(&plan, &scenario.name, arguments, threads, screen) {
         Ok((scenario, results)) => publish(&scenario, &results, &required, &outputs, arguments, screen),
@@ -201,11 +201,7 @@ fn publish(
     let mut written = Vec::new();
     if results.runs() > 0 && !outputs.all().iter().any(|it| it.is_instead_of_text()) {
         let view = View { width: screen.width, colour: screen.colour, took: None, program };
-        let text = match (arguments.verbose, screen.is_quiet()) {
-            (true, _) => summary::summary,
-            (false, true) => summary::answer,
-            (false, false) => summary::overview,
-        };
+        let text = summary_form(arguments.verbose, screen);
         written.push(screen.print(&text(scenario, results, judgement, view)));
     }
     if let Some(output) = &outputs.json {
@@ -228,6 +224,20 @@ fn publish(
         screen.error(error);
     }
     exit.and(output::reported(written, screen))
+}
+
+/// Creates the directory of `--save`. Fails if that could overwrite an earlier run, which cannot be reproduced.
+fn prepare_save(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
+    create_save_dir(dir)?;
+    let (flag, prefix) = (format!("--save {}", dir.display()), format!("{}-", scenario.name));
+    let mut entries = dir.read_dir().context(flag.clone())?.flatten();
+    let is_used = entries.any(|it| it.file_name().to_string_lossy().starts_with(&prefix));
+    ensure!(
+        !is_used,
+        "{flag}: it already has runs of {}\nremove them, or name another directory",
+        scenario.name
+    );
+    Ok(())
 }
 
 /// Saves every run, since none can be reproduced.

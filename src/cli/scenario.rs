@@ -151,11 +151,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let took = Some((took, options.threads_for(selection.runs())));
         let view = View { width: screen.width, colour: screen.colour, took, program: &program };
         let judgement = Judgement { judged, required: &required, failures: &failures };
-        let text = match (arguments.verbose, screen.is_quiet()) {
-            (true, _) => summary::summary,
-            (false, true) => summary::answer,
-            (false, false) => summary::overview,
-        };
+        let text = summary_form(arguments.verbose, screen);
         let comparison =
             if is_compared { published(&scenario, &results, &others, screen.width) } else { String::new() };
         screen.print(&(text(&scenario, &results, judgement, view) + &comparison))
@@ -187,6 +183,18 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         screen.note(&format!("interrupted: showing {runs} of {all} runs"));
     }
     Ok(exit.code())
+}
+
+/// Selects the length of the summary.
+pub(super) fn summary_form(
+    verbose: bool,
+    screen: &Screen,
+) -> fn(&Scenario, &Results, Judgement<'_>, View<'_>) -> String {
+    match (verbose, screen.is_quiet()) {
+        (true, _) => summary::summary,
+        (false, true) => summary::answer,
+        (false, false) => summary::overview,
+    }
 }
 
 /// Validates the argument of `--library`, which then serves as a lock name.

@@ -131,6 +131,9 @@ fn finished_runs_survive_a_crash_of_the_adapter() {
     assert_says(&ran.stderr, &["stopped after 2 finished runs", "out of luck"]);
     assert!(ran.stdout.contains("INTERRUPTED") && !ran.stdout.contains("required holds"), "{}", ran.stdout);
     assert_eq!(names_in(&sandbox.path("runs")).len(), 2);
+    assert_says(&sandbox.run(live(&sandbox, "", line), 2).stderr, &["already has runs of calm"]);
+    let replay = sandbox.run(sandbox.command("replay runs/calm-your-client-off-ledger-0"), 0);
+    assert_says(&replay.stdout, &["mutual exclusion held"]);
     assert_says(&sandbox.read("out.xml"), &["errors=\"1\""]);
 }
 

@@ -38,7 +38,9 @@ pub(super) fn section(
 /// Describes a run without findings.
 fn no_findings(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> String {
     let exclusion = match plot.cast.header().locks.iter().any(|lock| lock.service) {
-        true if analysis.counts.grants == 0 => ", but the lock was never granted",
+        true if analysis.counts.grants == 0 && analysis.acquire_ns.is_empty() => {
+            ", but the lock was never granted"
+        }
         // Mutual exclusion is trivial with one client.
         true if plot.cast.header().workers.len() < 2 => "",
         true => ", and mutual exclusion held",

@@ -105,6 +105,13 @@ fn a_pause_exposes_a_deadline_on_the_wall_clock() {
 }
 
 #[test]
+fn a_fault_outlasts_a_long_timer_that_the_configuration_turns_on() {
+    let flags = "--lock redis --fence read-write --faults pause --seeds 64";
+    assert!(json(flags, 0)["settings"]["excluded"].to_string().contains("redis_turnover"));
+    json(&format!("{flags} --set redis_maxmemory=allkeys-lru"), 1);
+}
+
+#[test]
 fn the_resource_fails_only_if_allowed() {
     let flags = "--lock none --fence cas --faults kill --seeds 100 --allow backups";
     json(flags, 0);

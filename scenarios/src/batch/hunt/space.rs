@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
 
 use super::trial::{Knob, SECOND, Trial, delay_ns, duration, extent_ns, nanos};
-use super::{HuntError, Property};
+use super::{HuntError, Property, panic};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
@@ -18,6 +19,8 @@ pub(super) const SEEDS: u64 = 16;
 
 /// A service's default timers above this are not outlasted, because such runs would take most of the budget.
 const TIMER_MAX: i64 = 120 * SECOND;
+/// The limit for a timer that runs without any fault, as when the chosen configuration evicts keys.
+const RUNNING_TIMER_MAX: i64 = 600 * SECOND;
 
 /// The largest starting duration. Its multiples stay within the range of a scenario file.
 const START_MAX: i64 = 24 * 3_600 * SECOND;
@@ -81,12 +84,22 @@ impl Space {
         let settings = self.row.lock.family.settings.iter();
         for setting in settings.filter(|it| it.kind == SettingKind::Duration && !it.varies) {
             let ns = nanos(self.configs[0].settings.duration(setting));
-            if ns > TIMER_MAX && !self.written.contains_key(setting.name) {
+            let is_outlasted = ns <= TIMER_MAX
+                || self.written.contains_key(setting.name)
+                || ns <= RUNNING_TIMER_MAX && self.is_running(setting.name);
+            if !is_outlasted {
                 self.ignored_timers.push(format!("{} ({})", setting.name, written_duration(ns)));
             } else if ns > 0 {
                 self.timers_ns.push(ns);
             }
         }
+    }
+
+    /// Returns `true` if shortening a timer changes the history of a fault-free run.
+    fn is_running(&self, timer: &str) -> bool {
+        let history = |it: &Scenario| panic::caught(|| run_compact(&it.run_config(self.row, 0)).entries).ok();
+        let mut shortened = self.base.clone();
+        shortened.set(&format!("{timer}=1s")).is_ok() && history(&shortened) != history(&self.base)
     }
 
     /// Returns the fault-free trial with the starting parameters.

@@ -165,3 +165,15 @@ fn a_deadline_check_is_not_advised_for_a_job_that_outlasts_its_lease() {
     let text = one_line(&run("replay calm --library redis-py --set lease=5s --set work=3s..8s").stdout);
     assert!(text.contains("--set renew=on") && !text.contains("deadline_check"), "{text}");
 }
+
+#[test]
+fn requirements_that_hold_name_what_they_miss() {
+    for (flags, expected) in [("--workload invoice", [true, false]), ("--set lease=60s", [false, true])] {
+        let line = format!(
+            "scenario gc-pause --library redsync --fence off --seeds 5 --require lost_debits=0 {flags}"
+        );
+        let ran = fencepost(&line.split(' ').collect::<Vec<_>>());
+        let notes = ["The data was still wrong", "No two holders met"].map(|it| ran.stdout.contains(it));
+        assert_eq!((ran.code, notes), (0, expected), "{}", ran.stdout);
+    }
+}

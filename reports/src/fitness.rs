@@ -4,7 +4,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
 use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, SEARCH_RUNS_PER_SEED, Search};
 
-use crate::numbers::{grouped, long_time};
+use crate::numbers::{counted, grouped, long_time};
 
 /// The legend of the fault table.
 pub(crate) const CELL_LEGEND: &str = "no-loss: the search found no anomaly, even unfenced. tokens: it broke the \
@@ -61,11 +61,9 @@ pub(crate) fn columns(duplicates_max: u64) -> String {
 pub(crate) fn about(matrix: &Matrix) -> String {
     let scripted = matrix.parts.iter().map(|finished| finished.results.runs());
     let runs = grouped(scripted.chain(matrix.searches().map(|search| search.runs)).sum());
-    let (locks, each) = (matrix.locks.len(), grouped(matrix.seeds * SEARCH_RUNS_PER_SEED));
-    format!(
-        "{locks} locks under {} classes of fault: {runs} runs, {each} searched per clean fence",
-        FAMILIES.len()
-    )
+    let (locks, each) =
+        (counted(matrix.locks.len() as u64, "lock"), grouped(matrix.seeds * SEARCH_RUNS_PER_SEED));
+    format!("{locks} under {} classes of fault: {runs} runs, {each} searched per clean fence", FAMILIES.len())
 }
 
 /// Describes the assumption of a fault class and the kinds of fault in it.
@@ -97,7 +95,7 @@ fn cell_label(cell: Cell) -> Label {
     match cell {
         Cell::NotThere => Label::new("-", Tone::Plain),
         Cell::Held => Label::new("no-loss", Tone::Plain),
-        Cell::Fenced(fence) => Label::new(check_name(fence), Tone::Good),
+        Cell::Fenced(fence) => Label::new(check_name(fence), Tone::Warning),
         Cell::Saved(fence) => Label::new(format!("{}*", check_name(fence)), Tone::Warning),
         Cell::Failed => Label::new("LOST", Tone::Bad),
         Cell::Unknown => Label::new("?", Tone::Warning),

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_scenarios::judge::{ExpectationSource, Failure, Requirement};
 use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, command_line};
 
@@ -95,6 +96,27 @@ pub(crate) fn undecided(failure: &Failure) -> &'static str {
     if is_rate { "INCONCLUSIVE (too few seeds)" } else { "INCONCLUSIVE (a run ended during an outage)" }
 }
 
+/// Yields the reasons why requirements that hold may not mean that the design is safe.
+fn gaps(scenario: &Scenario, results: &Results) -> impl Iterator<Item = &'static str> {
+    let fails =
+        |verdict: fn(&RowResult) -> Verdict| results.rows.iter().any(|row| verdict(row) == Verdict::Fail);
+    let has_intact_lease = scenario.measurement().is_none()
+        && !fails(RowResult::exclusion)
+        && results.rows.iter().any(|it| has_lease(it.row.lock));
+    let all = [
+        (
+            fails(RowResult::data),
+            "The data was still wrong. To reject that, require lost_debits=0,double_debits=0.",
+        ),
+        (has_intact_lease, "No two holders met, but a long pause breaks any lease: `review` tests that."),
+        (
+            fails(RowResult::liveness),
+            "Some runs stalled. To reject them, limit outage_max_ms, jobs_unfinished and jobs_given_up.",
+        ),
+    ];
+    all.into_iter().filter_map(|(applies, text)| applies.then_some(text))
+}
+
 /// Returns the sentences that state the overall outcome.
 fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -> Vec<String> {
     let Judgement { judged, required, failures } = judgement;
@@ -107,12 +129,7 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     if !required.is_empty() && !fails(ExpectationSource::Requirement) && is_conclusive {
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
         lines.push(format!("All that was required holds: {}.", all.join(", ")));
-        if results.rows.iter().any(|row| row.liveness() == Verdict::Fail) {
-            lines.push(
-                "Some runs stalled. To reject them, limit outage_max_ms, jobs_unfinished and jobs_given_up."
-                    .to_owned(),
-            );
-        }
+        lines.extend(gaps(scenario, results).map(str::to_owned));
     }
     let has_anomaly =
         results.rows.iter().any(|row| [row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Fail));

@@ -42,8 +42,8 @@ struct Job<'a> {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
-    let to_page = arguments.report.as_deref().map(|path| Output::of("--report", path)).transpose()?;
+    let to_json = Output::optional("--json", arguments.json.as_deref())?;
+    let to_page = Output::optional("--report", arguments.report.as_deref())?;
     output::ensure_distinct(&to_json.iter().chain(&to_page).collect::<Vec<_>>())?;
     let options = arguments.options()?;
     // This fails only if the global pool is already initialized.

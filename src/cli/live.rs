@@ -45,7 +45,7 @@ pub(super) struct Arguments {
     /// Scale all times so that the lease lasts this long [default: 1s to 2s, or up to 10s if a server fails]
     #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
     lease: Option<i64>,
-    /// Run the fault schedules of seeds 0..N in each row [default: as many as fit into a minute]
+    /// Run the fault schedules of seeds 0 to N-1 in each row [default: as many as fit into a minute]
     #[arg(long, value_name = "N", conflicts_with = "seed", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
     /// Run the fault schedule of a single seed. Real timing differs from run to run
@@ -96,13 +96,10 @@ struct Outputs {
 
 impl Outputs {
     fn of(arguments: &Arguments) -> anyhow::Result<Outputs> {
-        let of =
-            |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
-
         let outputs = Outputs {
-            json: of("--json", &arguments.json)?,
-            junit: of("--junit", &arguments.junit)?,
-            report: of("--report", &arguments.report)?,
+            json: Output::optional("--json", arguments.json.as_deref())?,
+            junit: Output::optional("--junit", arguments.junit.as_deref())?,
+            report: Output::optional("--report", arguments.report.as_deref())?,
         };
         output::ensure_distinct(&outputs.all())?;
         Ok(outputs)

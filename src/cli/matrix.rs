@@ -17,7 +17,7 @@ use super::{hunt, scenario, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Run each scripted scenario with the seeds 0..N, and search 4N runs per cell and fence
+    /// Run each scripted scenario with the seeds 0 to N-1, and search 4N runs per cell and fence
     #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: u64,
     /// Select any lock, or the typical locks of a family (`redis*`); repeatable
@@ -41,8 +41,8 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
-    let to_page = arguments.report.as_deref().map(|path| Output::of("--report", path)).transpose()?;
+    let to_json = Output::optional("--json", arguments.json.as_deref())?;
+    let to_page = Output::optional("--report", arguments.report.as_deref())?;
     let parts = matrix::parts(&[&arguments.locks[..], &arguments.libraries].concat(), arguments.seeds)?;
     arguments.save.as_deref().map(scenario::create_save_dir).transpose()?;
     if let Some(part) = parts.last() {

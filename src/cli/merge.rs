@@ -60,7 +60,7 @@ fn merge_suite(
             "the shards of a suite merge only to --json\nfor JUnit, pass --junit to each shard and upload all the files"
         );
     };
-    let json = json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
+    let json = Output::optional("--json", json.as_deref())?;
     let merged = suite::merge(files)?;
     let mut written: Vec<_> = json.iter().map(|it| it.write(&merged.json, screen)).collect();
     if !json.is_some_and(|it| it.is_instead_of_text()) {

@@ -47,6 +47,11 @@ impl Output {
         Ok(Output { flag, path: path.to_owned(), target })
     }
 
+    /// Like [`Output::of`], for a flag that may be absent.
+    pub(super) fn optional(flag: &'static str, path: Option<&Path>) -> anyhow::Result<Option<Output>> {
+        path.map(|path| Output::of(flag, path)).transpose()
+    }
+
     /// Returns `true` if this output replaces the usual text on stdout.
     pub(super) fn is_instead_of_text(&self) -> bool {
         self.target == Target::InsteadOfText

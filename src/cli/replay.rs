@@ -144,7 +144,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
 
 fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let Simulation { scenario, row, config, .. } = simulation;
-    let trace = arguments.trace.as_ref().map(|path| Output::of("--trace", path)).transpose()?;
+    let trace = Output::optional("--trace", arguments.trace.as_deref())?;
     let is_narrated = !trace.as_ref().is_some_and(Output::is_instead_of_text);
     if arguments.step {
         ensure_steppable(simulation, is_narrated)?;
@@ -199,8 +199,8 @@ fn fixed_replay(simulation: &Simulation, story: &Story, screen: &Screen) -> Opti
 /// Writes the requested timeline files and returns the narrative, one part for each step.
 fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<Vec<String>> {
     let Replay { heading, workload, header, entries, analysis, story } = replay;
-    let to_svg = arguments.svg.as_ref().map(|path| Output::of("--svg", path)).transpose()?;
-    let to_perfetto = arguments.perfetto.as_ref().map(|path| Output::of("--perfetto", path)).transpose()?;
+    let to_svg = Output::optional("--svg", arguments.svg.as_deref())?;
+    let to_perfetto = Output::optional("--perfetto", arguments.perfetto.as_deref())?;
     if let Some(file) = to_svg {
         file.write(&picture(workload, header, entries, analysis), screen)?;
     }

@@ -114,12 +114,10 @@ struct Outputs {
 
 impl Outputs {
     fn open(arguments: &Arguments) -> anyhow::Result<Outputs> {
-        let open =
-            |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
         let outputs = Outputs {
-            page: open("--report", &arguments.report)?,
-            markdown: open("--markdown", &arguments.markdown)?,
-            json: open("--json", &arguments.json)?,
+            page: Output::optional("--report", arguments.report.as_deref())?,
+            markdown: Output::optional("--markdown", arguments.markdown.as_deref())?,
+            json: Output::optional("--json", arguments.json.as_deref())?,
         };
         output::ensure_distinct(&outputs.files())?;
         Ok(outputs)

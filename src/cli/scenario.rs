@@ -33,7 +33,7 @@ pub(super) struct Arguments {
     /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
     #[arg(value_name = "NAME|FILE.toml")]
     scenario: String,
-    /// Run seeds 0..N [default: the scenario's seed count]
+    /// Run seeds 0 to N-1 [default: the scenario's seed count]
     #[arg(long, value_name = "N", conflicts_with = "seed", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
     /// Run a single seed
@@ -116,9 +116,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
     scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
     arguments.save.as_deref().map(create_save_dir).transpose()?;
-    let to_json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
+    let to_json = Output::optional("--json", arguments.json.as_deref())?;
 
-    let to_page = arguments.report.as_deref().map(|path| Output::of("--report", path)).transpose()?;
+    let to_page = Output::optional("--report", arguments.report.as_deref())?;
 
     interrupt::listen()?;
     let started = Instant::now();

@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     /// built-in scenarios]
     #[arg(value_name = "DIR")]
     paths: Vec<PathBuf>,
-    /// Run seeds 0..N. A scenario is not judged with fewer seeds than it specifies
+    /// Run seeds 0 to N-1. A scenario is not judged with fewer seeds than it specifies
     #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
     /// Run only the Kth of N parts of the files, counted from 1; `merge` joins their --json files
@@ -46,8 +46,8 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let json = arguments.json.as_deref().map(|path| Output::of("--json", path)).transpose()?;
-    let junit_xml = arguments.junit.as_deref().map(|path| Output::of("--junit", path)).transpose()?;
+    let json = Output::optional("--json", arguments.json.as_deref())?;
+    let junit_xml = Output::optional("--junit", arguments.junit.as_deref())?;
     let outputs: Vec<&Output> = json.iter().chain(&junit_xml).collect();
     output::ensure_distinct(&outputs)?;
     let has_lines = !outputs.iter().any(|it| it.is_instead_of_text());

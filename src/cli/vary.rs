@@ -45,8 +45,8 @@ pub(super) fn run(
         _ => bail!("--vary takes at most two parameters: give the others one value with --set"),
     };
     print_notes(&client_notes(&sweep, &selection)?, screen);
-    let to_csv = request.csv.map(|path| Output::of("--csv", path)).transpose()?;
-    let to_page = request.report.map(|path| Output::of("--report", path)).transpose()?;
+    let to_csv = Output::optional("--csv", request.csv)?;
+    let to_page = Output::optional("--report", request.report)?;
     let files: Vec<&Output> = to_csv.iter().chain(&to_page).collect();
     output::ensure_distinct(&files)?;
 

@@ -39,14 +39,12 @@ pub(in crate::cli) struct Outputs<'a> {
 
 impl<'a> Outputs<'a> {
     pub fn open(arguments: &'a OutputArguments) -> anyhow::Result<Outputs<'a>> {
-        let open =
-            |flag, path: &Option<PathBuf>| path.as_deref().map(|path| Output::of(flag, path)).transpose();
         arguments.save.as_deref().map(create_save_dir).transpose()?;
         let outputs = Outputs {
             save: arguments.save.as_deref(),
-            json: open("--json", &arguments.json)?,
-            junit: open("--junit", &arguments.junit)?,
-            page: open("--report", &arguments.report)?,
+            json: Output::optional("--json", arguments.json.as_deref())?,
+            junit: Output::optional("--junit", arguments.junit.as_deref())?,
+            page: Output::optional("--report", arguments.report.as_deref())?,
         };
         output::ensure_distinct(&outputs.files())?;
         Ok(outputs)

@@ -89,6 +89,8 @@ fn missing_or_ambiguous_pauses_are_errors() {
         ("1,250\n", ms, "one duration per line"),
         ("1s\nNaN\n", ms, "line 2"),
         ("time;pause\n1790006000;1.250\n", ms, "may separate thousands"),
+        ("timestamp,pause_ms,max_ms\n1,2,3\n", None, "`pause_ms`, `max_ms`"),
+        ("timestamp,pause_p50_ms\n1,2\n", None, "found `pause_p50_ms`"),
         ("-1s\n", None, "negative"),
         ("1741078801000\n", ms, "longer than a day"),
         ("seconds\n1\n", ms, "the heading says"),
@@ -114,5 +116,7 @@ fn the_timestamps_of_a_table_give_the_period() {
     assert!(
         read("time,pause_ms\n1790006000,1,250\n", None).unwrap_err().contains("line 2: expected 2 columns")
     );
+    let pods = "ts,pod,pause_ms\n1790006000,a,1\n1790006000,b,1\n1790006060,a,1\n1790006030,b,1\n";
+    assert_eq!(read(pods, None).unwrap().period_ns, Ok(90_000 * MS));
     assert!(read("pause_ms,duration_ms\n1,2\n", None).unwrap_err().contains("one column such as"));
 }

@@ -53,7 +53,7 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     let command = |name| words(ran.stdout[ran.stdout.rfind(name).unwrap()..].lines().next().unwrap());
     let replay = fencepost(&command(" replay gc-pause "));
     assert!(replay.stdout.contains("lost debit"), "{}{}", replay.stdout, replay.stderr);
-    let hunt = fencepost(&[command(" hunt --"), words("--seeds 1000 --threads 1 --json -")].concat());
+    let hunt = fencepost(&[command(" hunt --"), words("--seeds 1500 --threads 1 --json -")].concat());
     assert_eq!(serde_json::from_str::<Value>(&hunt.stdout).unwrap(), fix["hunt"]);
 }
 
@@ -160,6 +160,17 @@ fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
+fn redoing_a_job_after_a_restart_never_passes() {
+    for (lock, fence) in [("etcd", "read-write"), ("postgres-for-update", "off")] {
+        let review = review(lock, fence, "restart=redo work=300ms");
+        assert_ne!(review.original.exit(), Exit::AsExpected, "{lock}");
+        assert_eq!(review.best().design.settings(), ["restart=ask", "work=300ms"], "{lock}");
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
     let failover =
         &review("redisson-sentinel", "cas", "lease=5s work=1s sentinel_down_after=2s").original.faults[2];

@@ -40,7 +40,8 @@ fn the_chance_of_an_overlap_follows_renewal_and_expiry() {
 #[test]
 fn there_is_no_estimate_beyond_the_longest_pause_or_for_a_job_that_outlasts_its_lease() {
     assert_eq!(exposure("redis", "work=1h", 30, &[19_900]), Exposure::NoData);
-    assert_eq!(exposure("postgres-for-update", "", 1, &[600_000]), Exposure::NoData);
+    assert_eq!(exposure("postgres-for-update", "", 1, &[600_000]), Exposure::NeverExpires);
+    assert_eq!(exposure("postgres-for-update", "postgres_idle_timeout=3h", 1, &[600_000]), Exposure::NoData);
     assert_eq!(exposure("redis-no-renewal", "", 3, &[1]), Exposure::WithoutPause);
 }
 

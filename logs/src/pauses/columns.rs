@@ -1,5 +1,7 @@
 //! The columns of a list that was exported as a table, such as `timestamp,pause_ms`.
 
+use std::collections::BTreeMap;
+
 use super::decimal_ns;
 use crate::options::Unit;
 use crate::read::time::{EPOCH_SECONDS, date};
@@ -8,25 +10,60 @@ pub(super) const DELIMITERS: [char; 3] = ['\t', ';', ','];
 const PAUSE_WORDS: [&str; 3] = ["pause", "duration", "value"];
 const TIME_NAMES: [&str; 6] = ["timestamp", "@timestamp", "time", "ts", "date", "datetime"];
 
+const PROCESS_NAMES: [&str; 7] = ["pod", "host", "hostname", "instance", "node", "process", "pid"];
+/// Statistics that hide the longest pause, as do percentiles.
+const AVERAGES: [&str; 5] = ["avg", "average", "mean", "median", "min"];
+/// The words by which a heading such as `pause_ms` names its unit.
+const UNIT_WORDS: [(Unit, &[&str]); 4] = [
+    (Unit::Nanoseconds, &["ns", "nanos", "nanoseconds"]),
+    (Unit::Microseconds, &["us", "µs", "micros", "microseconds"]),
+    (Unit::Milliseconds, &["ms", "millis", "milliseconds"]),
+    (Unit::Seconds, &["s", "sec", "secs", "seconds"]),
+];
+
 pub(super) struct Columns {
     delimiter: char,
     count: usize,
     pause: usize,
     time: Option<usize>,
-    /// The earliest and the latest timestamp, in nanoseconds.
-    span_ns: Option<(i64, i64)>,
+    process: Option<usize>,
+    /// The earliest and the latest timestamp of each process, in nanoseconds.
+    spans_ns: BTreeMap<String, (i64, i64)>,
+}
+
+/// Returns the unit in which a heading ends.
+pub(super) fn unit_of(heading: &str) -> Option<Unit> {
+    let heading = heading.to_lowercase().replace("pause(s)", "");
+    let last = heading.rsplit(|it: char| !it.is_alphabetic()).find(|it| !it.is_empty())?;
+    UNIT_WORDS.iter().find(|(_, words)| words.contains(&last)).map(|(unit, _)| *unit)
+}
+
+fn is_statistic(name: &str) -> bool {
+    let is_percentile = |word: &str| word.strip_prefix('p').is_some_and(|it| it.parse::<u16>().is_ok());
+    name.split(|it: char| !it.is_alphanumeric()).any(|word| AVERAGES.contains(&word) || is_percentile(word))
 }
 
 impl Columns {
-    /// Reads a header, and returns the heading of the pauses too. Returns `None` unless exactly one column holds them.
-    pub fn of(header: &str) -> Option<(Columns, String)> {
+    /// Reads a header, and returns the heading of the pauses too. Returns `None` if the line is not a header.
+    pub fn of(header: &str) -> Option<Result<(Columns, String), String>> {
         let (delimiter, header) =
             (DELIMITERS.into_iter().find(|it| header.contains(*it))?, header.to_lowercase());
         let names = fields(&header, delimiter);
-        let pauses = (0..names.len()).filter(|it| PAUSE_WORDS.iter().any(|word| names[*it].contains(word)));
-        let [pause] = Vec::from_iter(pauses)[..] else { return None };
-        let time = names.iter().position(|it| TIME_NAMES.contains(it));
-        Some((Columns { delimiter, count: names.len(), pause, time, span_ns: None }, names[pause].to_owned()))
+        let is_pause = |name: &str| PAUSE_WORDS.iter().any(|word| name.contains(word));
+        let pause = names.iter().position(|it| is_pause(it))?;
+        let durations =
+            Vec::from_iter(names.iter().copied().filter(|it| is_pause(it) || unit_of(it).is_some()));
+        if durations.len() > 1 || is_statistic(names[pause]) {
+            return Some(Err(format!(
+                "expected one column such as `pause_ms`, with each pause or the maximum, but found `{:.200}`; export only that and the time",
+                durations.join("`, `")
+            )));
+        }
+        let [time, process] =
+            [&TIME_NAMES[..], &PROCESS_NAMES].map(|all| names.iter().position(|it| all.contains(it)));
+        let columns =
+            Columns { delimiter, count: names.len(), pause, time, process, spans_ns: BTreeMap::new() };
+        Some(Ok((columns, names[pause].to_owned())))
     }
 
     /// Records the time of a row, and returns its pause.
@@ -37,9 +74,11 @@ impl Columns {
         }
         match self.time.and_then(|index| time_ns(fields[index])) {
             Some(ns) => {
-                self.span_ns = Some(self.span_ns.map_or((ns, ns), |(from, to)| (from.min(ns), to.max(ns))))
+                let process = self.process.map_or("", |index| fields[index]);
+                let (from, to) = self.spans_ns.entry(process.to_owned()).or_insert((ns, ns));
+                (*from, *to) = (ns.min(*from), ns.max(*to));
             }
-            None => (self.time, self.span_ns) = (None, None),
+            None => self.time = None,
         }
         let pause = fields[self.pause];
         let may_be_grouped = !pause.starts_with('0')
@@ -54,9 +93,11 @@ impl Columns {
         }
     }
 
-    /// Returns the time from the first row to the last, or `None` unless every row has a readable timestamp.
+    /// Returns the time covered, summed over processes, or `None` unless every row has a readable timestamp.
     pub fn period_ns(&self) -> Option<i64> {
-        self.span_ns.map(|(from, to)| to.saturating_sub(from))
+        self.time.map(|_| {
+            self.spans_ns.values().map(|(from, to)| to.saturating_sub(*from)).fold(0, i64::saturating_add)
+        })
     }
 }
 

@@ -2,18 +2,10 @@
 
 use fencepost_linear::duration;
 
-use super::columns::{Columns, DELIMITERS};
+use super::columns::{Columns, DELIMITERS, unit_of};
 use super::{LONGEST_NS, Pauses, decimal_ns};
 use crate::error::{Error, Result};
 use crate::options::Unit;
-
-/// The words by which a heading such as `pause_ms` names its unit.
-const UNIT_WORDS: [(Unit, &[&str]); 4] = [
-    (Unit::Nanoseconds, &["ns", "nanos", "nanoseconds"]),
-    (Unit::Microseconds, &["us", "µs", "micros", "microseconds"]),
-    (Unit::Milliseconds, &["ms", "millis", "milliseconds"]),
-    (Unit::Seconds, &["s", "sec", "secs", "seconds"]),
-];
 
 #[derive(Default)]
 pub(super) struct List {
@@ -47,9 +39,11 @@ impl List {
                 columns.read(line).and_then(|pause| self.push_duration(&pause))
             } else if self.has_lines {
                 self.push_duration(text)
-            } else if let Some((columns, heading)) = Columns::of(line) {
-                self.columns = Some(columns);
-                self.read_heading(&heading)
+            } else if let Some(header) = Columns::of(line) {
+                header.and_then(|(columns, heading)| {
+                    self.columns = Some(columns);
+                    self.read_heading(&heading)
+                })
             } else if has_digit {
                 self.push_duration(text)
             } else {
@@ -61,11 +55,7 @@ impl List {
     }
 
     fn read_heading(&mut self, text: &str) -> Result<(), String> {
-        let text = text.to_lowercase().replace("pause(s)", "");
-        let last = text.rsplit(|it: char| !it.is_alphabetic()).find(|it| !it.is_empty()).unwrap_or_default();
-        let Some(&(named, _)) = UNIT_WORDS.iter().find(|(_, words)| words.contains(&last)) else {
-            return Ok(());
-        };
+        let Some(named) = unit_of(text) else { return Ok(()) };
         match self.unit.replace(named) {
             Some(given) if given != named => {
                 Err(format!("the heading says {named}, but --pause-unit says {given}"))

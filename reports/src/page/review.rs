@@ -55,8 +55,9 @@ fn headline(summary: &Summary<'_>) -> Headline {
     let lease = summary.sizing.and_then(|sizing| {
         let (design, risks) =
             sizing.curves.iter().find(|(it, _)| it.row() == chosen.original.design.row())?;
-        let lock = (summary.reviews.len() > 1).then(|| format!(" For {}:", name(&chosen.original)));
-        Some(format!("{} {}", lock.unwrap_or_default(), sizing.conclusion(design, risks)))
+        let lock =
+            (summary.reviews.len() > 1).then(|| format!(" That applies to {}.", name(&chosen.original)));
+        Some(format!(" {}{}", sizing.conclusion(design, risks), lock.unwrap_or_default()))
     });
     Headline {
         kind: "Design review".to_owned(),

@@ -11,10 +11,11 @@ use super::{Paragraph, Summary, listed};
 use crate::grouping::group;
 
 /// The server settings on which a verdict or an outage most often depends.
-const DECISIVE: [&str; 6] = [
+const DECISIVE: [&str; 7] = [
     "redis_persistence",
     "sentinel_down_after",
     "consul_lock_delay",
+    "consul_check_fails_after",
     "chubby_lock_delay",
     "postgres_synchronous_commit",
     "patroni_synchronous_mode",

@@ -21,7 +21,8 @@ impl Summary<'_> {
 
     /// Returns the size of the tests of all locks, in one sentence.
     pub(crate) fn extent(&self) -> Paragraph {
-        let trials = listed(self.reviews.iter().map(|it| grouped(it.best().trials)));
+        let trials =
+            listed(self.reviews.iter().flat_map(|it| &it.best().hunt).map(|it| grouped(it.coverage.trials)));
         let runs = self.reviews[0].original.faults[0].result.seeds;
         ("Tested", vec![format!("{runs} runs per fault; {trials} hunt trials, not the full hunt.")])
     }
@@ -52,6 +53,11 @@ pub(crate) fn injected(assessment: &Assessment) -> Paragraph {
         (!it.result.lacks_fault()).then(|| format!("{}: {text}.", it.scenario.name))
     };
     ("Injected", assessment.faults.iter().filter_map(line).collect())
+}
+
+/// Lists what the hunt leaves out. The flags are those of `hunt`.
+pub(crate) fn excluded(review: &Review) -> Paragraph {
+    ("Hunt excludes", review.best().hunt.iter().map(|it| it.settings.excluded.join("; ") + ".").collect())
 }
 
 pub(crate) fn breaks(assessment: &Assessment) -> Paragraph {
@@ -112,7 +118,11 @@ fn shortfall(candidate: &Candidate) -> String {
 /// States why clean runs do not make a design safe, if they do not.
 pub(super) fn weakness(assessment: &Assessment) -> Option<&'static str> {
     let tokens = assessment.has_bad_tokens().then_some("relies on tokens that failed to increase");
-    tokens.or(assessment.is_unguarded().then_some("has no fence that rules out harm from two holders"))
+    let retries =
+        (!assessment.design.retry_fixes().is_empty()).then_some("repeats writes that may have been applied");
+    tokens
+        .or(retries)
+        .or(assessment.is_unguarded().then_some("has no fence that rules out harm from two holders"))
 }
 
 pub(super) fn failed_tests(assessment: &Assessment) -> String {

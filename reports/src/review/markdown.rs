@@ -32,7 +32,7 @@ impl Summary<'_> {
             let commands: String =
                 commands.map(|(purpose, command)| format!("# {purpose}\n{command}\n")).collect();
             blocks.push(format!("### {}", escaped(name(original))));
-            blocks.push(list([design, findings::details(review)].concat()));
+            blocks.push(list([design, findings::details(review), vec![findings::excluded(review)]].concat()));
             blocks.push(format!("```sh\n{commands}```"));
         }
         blocks.extend(self.sizing.into_iter().flat_map(leases));
@@ -48,9 +48,11 @@ fn leases(sizing: &Sizing) -> Vec<String> {
             escaped(design.row().lock.name),
             escaped(&sizing.conclusion(design, risks))
         ));
-        blocks.push(grid(&sizing::HEADER, risks.iter().map(|it| sizing.cells(design, it).to_vec())));
+        let rows = risks.iter().map(|it| sizing.cells(design, it).to_vec());
+        blocks.extend(sizing::has_table(risks).then(|| grid(&sizing::HEADER, rows)));
     }
-    [blocks, vec![escaped(sizing::LEGEND), list(sizing.caveats())]].concat()
+    blocks.extend(Some(list(sizing.caveats())).filter(|it| !it.is_empty()));
+    blocks
 }
 
 fn grid(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {

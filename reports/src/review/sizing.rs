@@ -12,7 +12,7 @@ use crate::story::wording::span;
 const DAY_NS: i64 = 86_400_000_000_000;
 
 pub(crate) const HEADER: [&str; 4] = ["lease", "double holders/day", "from", "outage"];
-pub(crate) const LEGEND: &str =
+const LEGEND: &str =
     "*: the design's lease. no data: no pause seen was long enough, which does not rule out a longer one.";
 
 /// The assumptions that turn a count of overlaps into a rate.
@@ -86,6 +86,9 @@ impl Sizing {
         if risks.iter().all(|it| it.outage.is_none()) {
             return "No client obtained the lock, so no pause was replayed.".to_owned();
         }
+        if !has_table(risks) {
+            return "There is no lease to size: a paused holder blocks the others.".to_owned();
+        }
         let own = risks.iter().find(|it| is_own(design, it)).map(|risk| {
             let lease = if risk.lease_ns == 0 {
                 "no lease".to_owned()
@@ -118,7 +121,11 @@ impl Sizing {
         Vec::from_iter(own.into_iter().chain(shortest)).join(" ")
     }
 
+    /// Returns the legend and the assumptions of the tables, if there are any.
     pub(crate) fn caveats(&self) -> Vec<Paragraph> {
+        if !self.curves.iter().any(|(_, risks)| has_table(risks)) {
+            return Vec::new();
+        }
         let [held, contention] =
             [self.usage.held, self.usage.contention].map(|it| (it * 1e12).round() / 1e10);
         let work = unbroken(&self.curves[0].0.parameters().work().in_prose(Kind::Duration));
@@ -129,10 +136,19 @@ impl Sizing {
         let short = (self.usage.period_ns < DAY_NS)
             .then(|| "Less than a day was observed, so rare long pauses may be missing.".to_owned());
         let warnings = short.into_iter().chain(self.pauses.warnings.iter().map(|it| escape::name(it)));
-        let mut all = vec![("Rates for", vec![assumed]), ("Caution", warnings.collect())];
+        let mut all = vec![
+            ("Legend", vec![LEGEND.to_owned()]),
+            ("Rates for", vec![assumed]),
+            ("Caution", warnings.collect()),
+        ];
         all.retain(|(_, sentences)| !sentences.is_empty());
         all
     }
+}
+
+/// Returns `false` for a lock that no pause can expire.
+pub(crate) fn has_table(risks: &[LeaseRisk]) -> bool {
+    risks.iter().any(|it| it.exposure != Exposure::NeverExpires)
 }
 
 pub(crate) fn is_own(design: &Design, risk: &LeaseRisk) -> bool {

@@ -14,7 +14,7 @@ const MEANINGS: [(&str, &str); 5] = [
     ("FAILS", "lost or double debits"),
     ("2 holders", "an overlap, data intact"),
     ("bad token", "one did not increase, so the fence can fail"),
-    ("none seen", "no anomaly, but no guarantee"),
+    ("none seen", "not ruled out; short jobs only make a failure rare"),
     ("holds", "withstood by design"),
 ];
 

@@ -38,11 +38,13 @@ pub fn text(summary: &Summary<'_>, width: usize, colour: bool) -> String {
     } else {
         let fixes = Vec::from_iter((summary.reviews.len() > 1).then(|| summary.fixes()));
         let mut paragraphs = [fixes, vec![summary.extent()], summary.caveats()].concat();
-        let leases = summary.sizing.map(|it| view.leases(it)).unwrap_or_default();
-        if !fits_screen([&lines, &view.paragraphs(paragraphs.clone()), &leases]) {
+        let mut ending = summary.sizing.map(|it| view.leases(it)).unwrap_or_default();
+        let chosen = summary.ranked().first().map(|it| it.best().design.hunt_flags());
+        ending.extend(chosen.map(|flags| format!("To confirm: {} hunt {flags}", summary.program)));
+        if !fits_screen([&lines, &view.paragraphs(paragraphs.clone()), &ending]) {
             paragraphs.iter_mut().filter(|it| it.1.len() > 1).for_each(|it| it.1 = vec![it.1.join(" ")]);
         }
-        lines.extend(view.paragraphs(paragraphs).into_iter().chain(leases));
+        lines.extend(view.paragraphs(paragraphs).into_iter().chain(ending));
     }
     lines.join("\n").replace('\u{a0}', " ") + "\n"
 }
@@ -125,6 +127,9 @@ impl View {
                 String::new()
             };
             lines.push(self.wrap(&(lock + &sizing.conclusion(design, risks))));
+            if !sizing::has_table(risks) {
+                continue;
+            }
             let rows = risks.iter().map(|risk| {
                 let [lease, rate, basis, outage] = sizing.cells(design, risk);
                 let bar =
@@ -133,7 +138,6 @@ impl View {
             });
             lines.extend(self.columns(&sizing::HEADER, rows).iter().map(|it| format!("  {it}")));
         }
-        lines.push(self.paint.faint(&self.wrap(sizing::LEGEND)));
         lines.extend(self.paragraphs(sizing.caveats()));
         lines
     }

@@ -23,7 +23,7 @@ const ASK_FOR_PERIOD: &str =
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Lease sizing")]
 pub(super) struct PauseArguments {
-    /// Size the lease from JVM GC logs, Go gctrace output or lists of durations; `-` reads stdin
+    /// Size the lease from JVM GC logs, Go gctrace output, CSV (timestamp,pause_ms) or lists of durations; `-` reads stdin
     #[arg(long, value_name = "FILE", num_args = 1..)]
     pauses: Vec<PathBuf>,
     /// Unit of the bare numbers in a list: ns, us, ms or s

@@ -16,6 +16,8 @@ use crate::execution::runner::Options;
 
 const TRIALS_MIN: u64 = 64;
 const TRIALS_MAX: u64 = 1_000;
+/// A hunt that has found nothing continues to three times its length, up to this many trials.
+const CLEAN_TRIALS_MAX: u64 = 1_500;
 /// The budget of a hunt on a cluster, in trials × servers × seconds of lease. Heartbeats dominate its cost.
 const CLUSTER_BUDGET: u64 = 30_000;
 
@@ -35,7 +37,7 @@ pub struct Assessment {
     pub hunt: Option<Report>,
     /// Whether a second hunt, for a design that relies on tokens, found one that failed to increase.
     pub hunt_broke_tokens: bool,
-    /// The number of trials in each hunt.
+    /// The number of trials with which each hunt starts.
     pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
     pub outage: Option<Outage>,
@@ -75,20 +77,21 @@ impl Assessment {
     }
 
     pub(super) fn run_hunt(&mut self, options: &Options) -> Result<(), ReviewError> {
-        self.hunt = Some(self.search(&self.prepared, options)?);
+        let start = |hunt: &Hunt| hunt.start(Budget::Trials(self.trials), Shard::WHOLE);
+        let mut report = finished(&self.prepared, start(&self.prepared), options)?;
+        if report.exit() == Exit::AsExpected {
+            let longer = Budget::Trials((3 * self.trials).min(CLEAN_TRIALS_MAX));
+            report = finished(&self.prepared, self.prepared.resume(report, longer, Shard::WHOLE)?, options)?;
+        }
+        self.hunt = Some(report);
         // A short hunt finds a bad token far more often than the rare schedule in which that loses data.
         if self.design.relies_on_tokens() && !self.needs_fix() {
-            let report = self.search(&self.design.hunt(Property::Contract)?, options)?;
+            let hunt = self.design.hunt(Property::Contract)?;
+            let report = finished(&hunt, start(&hunt), options)?;
             self.hunt_broke_tokens =
                 report.findings.iter().any(|it| it.cause == breach(Promise::Tokens).cause);
         }
         Ok(())
-    }
-
-    fn search(&self, hunt: &Hunt, options: &Options) -> Result<Report, ReviewError> {
-        let mut report = hunt.start(Budget::Trials(self.trials), Shard::WHOLE);
-        hunt.run(&mut report, options, &mut |_| {})?;
-        report.complete.then_some(report).ok_or(ReviewError::Interrupted)
     }
 
     /// Returns the tests with this outcome.
@@ -106,11 +109,11 @@ impl Assessment {
         self.faults.iter().any(|it| it.result.exclusion() == Verdict::Fail)
     }
 
-    /// Returns `true` if the runs violated an assumption on which the safety of the data rests.
+    /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
     pub fn is_unguarded(&self) -> bool {
         let Row { lock, fence, .. } = self.design.row();
         let is_fenced = lock.data == DataPlacement::WithLock || self.design.sound_fences().contains(&fence);
-        self.has_overlaps() && !is_fenced || self.has_bad_tokens()
+        self.has_overlaps() && !is_fenced || self.has_bad_tokens() || !self.design.retry_fixes().is_empty()
     }
 
     /// Returns `true` if the data was corrupted, or survived only by chance.
@@ -148,4 +151,9 @@ impl Assessment {
         });
         faults.fold(self.hunt.as_ref().map_or(Exit::Inconclusive, Report::exit), Exit::and)
     }
+}
+
+fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
+    hunt.run(&mut report, options, &mut |_| {})?;
+    report.complete.then_some(report).ok_or(ReviewError::Interrupted)
 }

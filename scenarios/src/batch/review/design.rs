@@ -1,6 +1,6 @@
 //! The subject of a review: a lock, a fence, a workload and the settings that apply to them.
 
-use fencepost_checker::history::FenceMode;
+use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::{Harm, WORKLOADS};
@@ -166,6 +166,19 @@ impl Design {
             ..Request::new(self.row.lock.name)
         };
         Ok(Hunt::new(&scenario, &request)?)
+    }
+
+    /// Returns a correction for each retry policy that can apply a write twice under this fence. That takes two
+    /// faults at once, which a short hunt rarely finds.
+    pub fn retry_fixes(&self) -> Vec<Change> {
+        let (config, fence) = (self.scenario.run_config(self.row, 0), self.row.fence);
+        let recomputes = config.retry_writes == RetryPolicy::Recompute && fence != FenceMode::ReadWrite;
+        let policies = [
+            (config.restart == RestartPolicy::Redo, "restart", "ask"),
+            (recomputes, "retry_writes", "never"),
+        ];
+        let flawed = policies.into_iter().filter(|(is_set, ..)| *is_set && fence != FenceMode::Idempotency);
+        flawed.map(|(_, name, value)| Change::Set(name, value.to_owned())).collect()
     }
 
     /// Returns the fences that are meant to prevent the workload's anomaly when two holders overlap.

@@ -108,7 +108,7 @@ fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<
         Change::Lock(_) => !is_library,
     });
     let fences = failed.design.sound_fences().iter().map(|it| Change::Fence(*it));
-    let extended = advised.chain(fences).map(|new| {
+    let extended = advised.chain(failed.design.retry_fixes()).chain(fences).map(|new| {
         let mut all = Vec::from_iter(changes.iter().filter(|old| !replaces(&new, old)).cloned());
         all.push(new);
         all.sort_by_key(Change::to_string);

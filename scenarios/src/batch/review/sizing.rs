@@ -5,7 +5,7 @@
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_sim::fault::FaultKind;
 
-use super::probe::{INSTANTS, Probe};
+use super::probe::{INSTANTS, PAUSE, Probe};
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::search::in_order;
 use crate::batch::hunt::trial::{SECOND, nanos};
@@ -32,6 +32,8 @@ pub enum Exposure {
     },
     /// No observed pause was long enough, which says nothing about longer ones.
     NoData,
+    /// The lock has no lease or timeout, so a paused holder keeps it.
+    NeverExpires,
 }
 
 /// The two costs of one lease.
@@ -84,6 +86,8 @@ impl Design {
         };
         let exposure = if probe.is_outlasted() || probe.overlaps(INSTANTS - 1, 0)? {
             Exposure::WithoutPause
+        } else if granted_ns == 0 && probe.outage(&PAUSE)?.is_some_and(|it| it.is_open) {
+            Exposure::NeverExpires
         } else {
             exposure(&probe, pauses_ns, options)?
         };

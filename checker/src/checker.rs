@@ -19,7 +19,6 @@ use crate::evidence::holder::Holder;
 use crate::evidence::moment::Moment;
 use crate::evidence::operations::Operations;
 use crate::evidence::reads::Reads;
-use crate::finding::Finding;
 use crate::finding::findings::Findings;
 use crate::history::{Entry, Event, Header, Hold, Lock, LockId, NodeId, WorkerId};
 use crate::lock::Views;
@@ -162,11 +161,6 @@ impl Checker {
         self.consistency.finish()?;
         let end_ns = end_ns.max(self.last_ns);
         Ok(self.conclude(Moment::end(end_ns)))
-    }
-
-    /// Returns the findings so far, in order of detection. Lost and phantom debits are known only at the end.
-    pub fn findings(&self) -> &[Finding] {
-        &self.findings.kept
     }
 
     /// Returns the peak number of grants retained. Used to test the memory bound.

@@ -60,19 +60,19 @@ pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
 
 /// Runs `config`, leaving long lists of debits [abbreviated](compact), so that memory is linear in the work.
 pub fn run_compact(config: &RunConfig) -> RunOutput {
-    run_as_compact(config, None, Box::new(|_, _| ControlFlow::Continue(())))
+    run_as_compact(config, None, Box::new(|| ControlFlow::Continue(())))
 }
 
 /// Runs `config` like [`run_compact`], and passes every trace event to `watcher`.
 pub fn run_compact_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
-    run_as_compact(config, Some(watcher), Box::new(|_, _| ControlFlow::Continue(())))
+    run_as_compact(config, Some(watcher), Box::new(|| ControlFlow::Continue(())))
 }
 
-/// Runs `config` like [`run_compact`], and shows `supervisor` the history so far at a fixed interval of simulation
-/// steps. If it breaks, the run ends with [`RunEnd::Stopped`].
+/// Runs `config` like [`run_compact`], and calls `supervisor` at a fixed interval of simulation steps. If it
+/// breaks, the run ends with [`RunEnd::Stopped`].
 pub fn run_compact_supervised(
     config: &RunConfig,
-    supervisor: impl FnMut(&Header, &[Entry]) -> ControlFlow<()> + 'static,
+    supervisor: impl FnMut() -> ControlFlow<()> + 'static,
 ) -> RunOutput {
     run_as_compact(config, None, Box::new(supervisor))
 }
@@ -84,7 +84,7 @@ fn run_as_compact(config: &RunConfig, watcher: Option<Watcher>, supervisor: Supe
     output
 }
 
-type Supervisor = Box<dyn FnMut(&Header, &[Entry]) -> ControlFlow<()>>;
+type Supervisor = Box<dyn FnMut() -> ControlFlow<()>>;
 
 /// The number of simulation steps between calls to the supervisor.
 const SUPERVISION_INTERVAL: u32 = 256;
@@ -158,7 +158,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         }],
     };
     let end = simulate(&mut world, &config, &recorder, || {
-        supervisor.as_mut().is_none_or(|supervise| supervise(&header, &recorder.entries()).is_continue())
+        supervisor.as_mut().is_none_or(|supervise| supervise().is_continue())
     });
     let mut entries = recorder.take();
     // A service may base its declaration on what happened in the run.

@@ -221,7 +221,7 @@ fn run_and_cross_check(
 }
 
 pub(crate) fn simulate(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
-    run::run_compact_supervised(config, move |_, _| {
+    run::run_compact_supervised(config, move || {
         if is_set(stop) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })
 }

@@ -126,6 +126,18 @@ fn a_pause_goes_undetected_without_the_elapsed_time_check() {
     assert!(matches!(blame, Blame::ClientBug { bug: ClientBug::WrongConclusion, .. }), "{blame:?}");
 }
 
+/// The real node-redlock has double holders while servers are unreachable, which waiting for them would hide.
+#[test]
+fn a_library_that_stops_at_a_quorum_does_not_wait_for_a_silent_server() {
+    let first_grant_ms = |lock| {
+        let mut config = two_clients(lock, 10_000, 100);
+        let (target, when) = (Target::Node("redis-5".to_owned()), Trigger::Time { ns: 0 });
+        config.faults = vec![Fault { what: FaultKind::Isolate, target, when, lasts_ns: None }];
+        judged(&config).1.acquire_ns[0] / 1_000_000
+    };
+    assert!(first_grant_ms("redlock-node-quorum") < 50 && first_grant_ms("redlock-node") >= 990);
+}
+
 /// The case that Kleppmann meant: the pause follows the elapsed-time check.
 #[test]
 fn a_pause_after_the_elapsed_time_check_admits_a_second_holder() {

@@ -149,7 +149,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         self.server.set(server);
     }
 
-    /// Sends a request and waits for its response. Calls must not overlap.
+    /// Sends a request and waits for its response. A call that overlaps another opens a new connection.
     ///
     /// # Errors
     /// Fails if the connection cannot be established, breaks or times out.

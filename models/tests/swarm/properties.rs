@@ -21,7 +21,7 @@ const FLAWED: &str = "
     redis-evalsha redis-plain-del redis-del-retry redis-shared-value redis-pexpire redis-get-then-set
     redis-extend-creates redis-extend-seconds redis-token-apart redis-token-clock redis-token-expires
     redis-orphan-renewal redis-first-try redis-provisional redis-no-ttl redis-setnx redis-setnx-repair
-    redis-getset redis-getset-mine redis-sentinel-stale redlock-rb redlock-py redlock-node
+    redis-getset redis-getset-mine redis-sentinel-stale redlock-rb redlock-py redlock-node redlock-node-quorum
     etcd-3.4.3 etcd-waits-for-one etcd-counts-old-terms etcd-unlock-retry etcd-jepsen-3.4.3
     zookeeper-sequence zookeeper-old-session zookeeper-no-cleanup consul-lock-index consul-late-index
     postgres-advisory-early-unlock postgres-advisory-pgbouncer postgres-lease-now postgres-lease-client-clock

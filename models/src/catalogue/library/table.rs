@@ -88,12 +88,9 @@ fn redlock() -> Vec<Library> {
             .default_ms("retry", 50, 250)
             .default_ms("redlock_timeout", 400, 400)
             .omits("giving up after 32 attempts, and scaling the server timeout with the lease"),
-        on("redlock-node", ("https://github.com/mike-marcacci/node-redlock", "5.0.0-beta.2"))
+        on("redlock-node-quorum", ("https://github.com/mike-marcacci/node-redlock", "5.0.0-beta.2"))
             .named("node-redlock", "node-redlock acquire() (Node.js)")
-            .omits(
-                "using(), which renews; giving up after 10 retries; and proceeding as soon as a \
-                 majority responds",
-            ),
+            .omits("using(), which renews, and giving up after 10 retries"),
         on("redlock", ("https://github.com/leandromoreira/redlock-rb", "f176e57, 2023-10-30"))
             .named("redlock-gem", "leandromoreira/redlock-rb (Ruby)")
             .default_ms("retry", 200, 250)

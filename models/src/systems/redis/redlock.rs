@@ -31,7 +31,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Decider, LockId};
 use fencepost_sim::{Node, NodeId};
-use futures_util::future::join_all;
+use futures_channel::oneshot;
+use futures_util::future::{join_all, select_all};
 
 pub use libraries::LOCKS;
 use libraries::Library;
@@ -88,13 +89,14 @@ impl Lock for Redlock {
             let (decided_by, way) = (Decider::Client, OwnConnection);
             return Ok(Some(Grant { token: None, sent_ns: votes.sent_ns, attempts: 1, decided_by, way }));
         }
-        let quorum_responded = votes.responses() >= self.quorum;
+        // A library that stops at a quorum counts errors as votes against, so one response shows a live service.
+        let is_reachable = votes.responses() >= if self.library.stops_at_quorum { 1 } else { self.quorum };
         let frees_its_keys = self.count_failed_try();
-        if frees_its_keys || !quorum_responded {
+        if frees_its_keys || !is_reachable {
             let _ = self.release(ask).await;
             ask.use_another_hold();
         }
-        if quorum_responded { Ok(None) } else { Err(votes.no_reply.into()) }
+        if is_reachable { Ok(None) } else { Err(votes.no_reply.into()) }
     }
 
     async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
@@ -172,9 +174,12 @@ impl Redlock {
         Ok(votes.yes >= self.quorum)
     }
 
-    /// Sends a command to all servers, and waits until each has responded or timed out.
-    async fn broadcast(&self, ask: &RequestContext, servers: &[Redis], command: Command) -> Votes {
+    /// Sends a command to all servers, and waits for the responses that the library needs.
+    async fn broadcast(&self, ask: &RequestContext, servers: &Rc<[Redis]>, command: Command) -> Votes {
         let sent_ns = self.node.monotonic_ns();
+        if self.library.stops_at_quorum {
+            return Votes::count(sent_ns, self.until_quorum(ask, servers, &command).await);
+        }
         let calls = servers.iter().map(|server| ask.call(server, command.clone()));
         let replies = if self.library.is_parallel {
             join_all(calls).await
@@ -186,6 +191,33 @@ impl Redlock {
             replies
         };
         Votes::count(sent_ns, replies)
+    }
+
+    /// Returns the responses up to the one that completes a quorum for or against. The other calls continue.
+    async fn until_quorum(
+        &self,
+        ask: &RequestContext,
+        servers: &Rc<[Redis]>,
+        command: &Command,
+    ) -> Vec<Result<Replied<Reply>, NoReply>> {
+        let send = |index: usize| {
+            let (sender, receiver) = oneshot::channel();
+            let (servers, request) = (servers.clone(), ask.header().before(command.clone()));
+            self.node.spawn(async move { drop(sender.send(servers[index].call(request).await)) });
+            receiver
+        };
+        let (mut pending, mut replies, mut yes) =
+            (Vec::from_iter((0..servers.len()).map(send)), Vec::new(), 0_usize);
+        while !pending.is_empty() && yes.max(replies.len() - yes) < self.quorum {
+            let (reply, _, rest) = select_all(pending).await;
+            let reply = reply.unwrap_or(Err(NoReply::Disconnected));
+            yes += usize::from(reply.as_ref().is_ok_and(|it| is_success(&it.reply)));
+            replies.push(reply);
+            pending = rest;
+        }
+        // An outstanding command may still take effect.
+        replies.extend(pending.iter().map(|_| Err(NoReply::TimedOut)));
+        replies
     }
 
     fn set_nx_px(&self, ask: &RequestContext) -> Command {
@@ -226,7 +258,7 @@ impl Votes {
         let mut votes = Votes { sent_ns, yes: 0, no: 0, errors: 0, no_reply: NoReply::NotSent };
         for reply in replies.into_iter().map(|replied| replied.map(|replied| replied.reply)) {
             match reply {
-                Ok(Reply::Ok | Reply::Integer(1)) => votes.yes += 1,
+                Ok(reply) if is_success(&reply) => votes.yes += 1,
                 Ok(Reply::Error(error)) => {
                     votes.errors += 1;
                     if votes.no_reply.is_certain() {
@@ -244,6 +276,10 @@ impl Votes {
     fn responses(&self) -> usize {
         self.yes + self.no + self.errors
     }
+}
+
+fn is_success(reply: &Reply) -> bool {
+    matches!(reply, Reply::Ok | Reply::Integer(1))
 }
 
 /// Returns the clock drift allowance: 1 % of the TTL, plus 2 ms to cover short TTLs.

@@ -4,9 +4,9 @@
 //! mike-marcacci/node-redlock `src/index.ts`. Behaviour common to all, such as the drift allowance, is not
 //! listed.
 //!
-//! Deviations: node-redlock proceeds once a majority has responded, and counts validity from its first
-//! attempt. The model waits for every response or timeout, and counts from the last attempt. A library that
-//! exhausts its retries is called again immediately.
+//! Deviations: node-redlock counts validity from its first attempt, and pipelines a command behind an unanswered one.
+//! The model counts from the last attempt, and opens another connection. A library that exhausts its retries is called
+//! again immediately.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -24,6 +24,8 @@ pub(super) struct Library {
     lock: LockInfo,
     /// Whether requests go to the servers in parallel rather than sequentially.
     pub(super) is_parallel: bool,
+    /// Whether the library proceeds once a quorum agrees, rather than waiting for every server.
+    pub(super) stops_at_quorum: bool,
     /// Whether the per-server timeout is `redlock_timeout` rather than the general `timeout`.
     has_node_timeout: bool,
     /// The source of `t1` and `t2`.
@@ -46,13 +48,15 @@ pub(super) enum Clock {
 }
 
 /// The Redlock variants.
-pub const LOCKS: &[LockInfo] = &[DOCUMENTATION.lock, REDLOCK_RB.lock, REDLOCK_PY.lock, NODE_REDLOCK.lock];
+pub const LOCKS: &[LockInfo] =
+    &[DOCUMENTATION.lock, REDLOCK_RB.lock, REDLOCK_PY.lock, UNTIMED.lock, NODE_REDLOCK.lock];
 
-const LIBRARIES: &[Library] = &[DOCUMENTATION, REDLOCK_RB, REDLOCK_PY, NODE_REDLOCK];
+const LIBRARIES: &[Library] = &[DOCUMENTATION, REDLOCK_RB, REDLOCK_PY, UNTIMED, NODE_REDLOCK];
 
 const DOCUMENTATION: Library = Library {
     lock: lock("redlock", "SET NX PX on a majority of five servers, as documented by Redis"),
     is_parallel: true,
+    stops_at_quorum: false,
     has_node_timeout: true,
     clock: Clock::Monotonic,
     checks_validity: true,
@@ -80,7 +84,7 @@ const REDLOCK_PY: Library = Library {
     ..REDLOCK_RB
 };
 
-const NODE_REDLOCK: Library = Library {
+const UNTIMED: Library = Library {
     lock: lock("redlock-node", "Redlock without the elapsed-time check; keeps keys between attempts"),
     has_node_timeout: false,
     clock: Clock::Wall,
@@ -88,6 +92,12 @@ const NODE_REDLOCK: Library = Library {
     tries_before_cleanup: 11,
     retry_delay: Some(ms(100)..=ms(300)),
     ..DOCUMENTATION
+};
+
+const NODE_REDLOCK: Library = Library {
+    lock: lock("redlock-node-quorum", "like redlock-node, but proceeds as soon as a majority agrees"),
+    stops_at_quorum: true,
+    ..UNTIMED
 };
 
 /// Builds the variant of a library that can only acquire and release.

@@ -124,9 +124,10 @@ fn a_row_without_a_fault_is_inconclusive_in_every_format() {
     assert!(row["inconclusive"].as_str().unwrap().starts_with("no fault applies"));
 
     let file = scratch("unstruck").join("output");
-    for (command, flag, expected) in
-        [("scenario", "--report", "? inconclusive"), ("suite", "--junit", "inconclusive: no fault applies")]
-    {
+    for (command, flag, expected) in [
+        ("scenario", "--report", "<i>?</i> inconclusive"),
+        ("suite", "--junit", "inconclusive: no fault applies"),
+    ] {
         assert_eq!(fencepost(&[command, "tests/inputs/unstruck.toml", flag, file.to_str().unwrap()]).code, 5);
         assert!(fs::read_to_string(&file).unwrap().contains(expected), "{flag}");
     }

@@ -13,4 +13,5 @@ mod scale;
 pub(crate) mod scenario;
 pub mod selection;
 pub(crate) mod setup;
+pub mod storage;
 pub(crate) mod template;

@@ -44,7 +44,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-// The layers, from the bottom: syntax, definition, file, execution, output, batch. The public paths are flat.
+// The layers, from the bottom: syntax, definition, file, execution, verdict, output, batch. The public paths are flat.
 mod batch;
 mod compat;
 mod definition;
@@ -52,9 +52,10 @@ mod execution;
 mod file;
 mod output;
 mod syntax;
+pub mod verdict;
 
 pub use batch::{hunt, matrix, review, shard, suite};
-pub use definition::{client, expectation, keys, measurement, parameters, selection};
+pub use definition::{client, expectation, keys, measurement, parameters, selection, storage};
 pub use execution::{judge, obstacle, runner, second, trial};
 pub use file::{builtin, folder, settings, sweep, vary};
 pub use output::{command_line, json, saved, whole_file};

@@ -4,7 +4,6 @@
 
 pub(crate) mod availability;
 pub(crate) mod decision;
-mod signal;
 pub(crate) mod standing;
 
 use fencepost_checker::analysis::Line;
@@ -18,8 +17,6 @@ use fencepost_scenarios::{LinearizabilityCounts, Results, RowResult, Scenario, V
 use crate::claim::{Claim, is_protected};
 use crate::grouping::{by_lock, group, locks_by};
 use crate::numbers::grouped;
-
-pub(crate) use signal::Signal;
 
 /// Returns the number of lost, double and phantom debits in a row.
 pub(crate) fn wrong_debits(row: &RowResult) -> u64 {

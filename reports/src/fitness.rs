@@ -5,6 +5,7 @@ use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
 use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, SEARCH_RUNS_PER_SEED, Search};
 
 use crate::numbers::{counted, grouped, long_time};
+use crate::signal::{Label, Signal};
 
 /// The legend of the fault table.
 pub(crate) const CELL_LEGEND: &str = "no-loss: the search found no anomaly, even unfenced. tokens: it broke the \
@@ -29,28 +30,6 @@ pub(crate) const FITNESS: [&str; 7] = [
     "fsyncs",
     "dead-holder wait",
 ];
-
-/// The severity that determines a label's colour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tone {
-    Plain,
-    Good,
-    Warning,
-    Bad,
-}
-
-/// The text and severity of a table cell.
-#[derive(Clone, Debug)]
-pub(crate) struct Label {
-    pub(crate) text: String,
-    pub(crate) tone: Tone,
-}
-
-impl Label {
-    fn new(text: impl Into<String>, tone: Tone) -> Label {
-        Label { text: text.into(), tone }
-    }
-}
 
 /// Returns the legend of the ratings and costs for a budget of duplicate jobs.
 pub(crate) fn columns(duplicates_max: u64) -> String {
@@ -93,12 +72,12 @@ pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
 /// Returns the label of a cell in the fault table.
 fn cell_label(cell: Cell) -> Label {
     match cell {
-        Cell::NotThere => Label::new("-", Tone::Plain),
-        Cell::Held => Label::new("no-loss", Tone::Plain),
-        Cell::Fenced(fence) => Label::new(check_name(fence), Tone::Warning),
-        Cell::Saved(fence) => Label::new(format!("{}*", check_name(fence)), Tone::Warning),
-        Cell::Failed => Label::new("LOST", Tone::Bad),
-        Cell::Unknown => Label::new("?", Tone::Warning),
+        Cell::NotThere => Label::new("-", None),
+        Cell::Held => Label::new("no-loss", None),
+        Cell::Fenced(fence) => Label::new(check_name(fence), Signal::Warn),
+        Cell::Saved(fence) => Label::new(format!("{}*", check_name(fence)), Signal::Warn),
+        Cell::Failed => Label::new("LOST", Signal::Fail),
+        Cell::Unknown => Label::new("?", Signal::Unknown),
     }
 }
 
@@ -109,24 +88,24 @@ fn check_name(fence: FenceMode) -> &'static str {
 
 /// Returns a lock's cells for the columns of [`FITNESS`].
 pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7] {
-    let plain = |text: String| Label::new(text, Tone::Plain);
+    let plain = |text: String| Label::new(text, None);
     let number = |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |it| it.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
-        (true, Some(fence)) => Label::new(format!("no loss seen with {}", check_name(fence)), Tone::Good),
-        (true, None) => Label::new("no loss seen", Tone::Plain),
-        (false, _) if fit.is_saved_by_tokens() => Label::new("no loss seen with tokens*", Tone::Warning),
-        (false, _) if fit.is_inconclusive() => Label::new("inconclusive", Tone::Warning),
-        (false, _) => Label::new("unsuitable", Tone::Bad),
+        (true, Some(fence)) => Label::new(format!("no loss seen with {}", check_name(fence)), Signal::Pass),
+        (true, None) => Label::new("no loss seen", None),
+        (false, _) if fit.is_saved_by_tokens() => Label::new("no loss seen with tokens*", Signal::Warn),
+        (false, _) if fit.is_inconclusive() => Label::new("inconclusive", Signal::Unknown),
+        (false, _) => Label::new("unsuitable", Signal::Fail),
     };
     let is_for_efficiency = fit.is_for_efficiency(duplicates_max);
     [
         plain(fit.lock.name.to_owned()),
         if is_for_efficiency {
-            Label::new("few duplicates", Tone::Good)
+            Label::new("few duplicates", Signal::Pass)
         } else if fit.duplicates.is_none() && !fit.lock.family.aims.nodes.is_empty() {
-            Label::new("inconclusive", Tone::Warning)
+            Label::new("inconclusive", Signal::Unknown)
         } else {
-            Label::new("unsuitable", Tone::Bad)
+            Label::new("unsuitable", Signal::Fail)
         },
         data,
         plain(cost.acquire_p50_ns.map_or_else(|| "-".to_owned(), |ns| format!("{:.1} ms", ns as f64 / 1e6))),
@@ -154,8 +133,8 @@ fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Label {
     let against: Vec<&str> = against.map(|fit| fit.lock.name).collect();
     let names: Vec<&str> = fits.iter().map(|fit| fit.lock.name).collect();
     match (fits.is_empty(), against.is_empty()) {
-        (true, _) => Label::new("", Tone::Plain),
-        (false, true) => Label::new(format!(" Supported above ({}).", names.join(", ")), Tone::Plain),
-        (false, false) => Label::new(format!(" NOT SUPPORTED above: {}.", against.join(", ")), Tone::Bad),
+        (true, _) => Label::new("", None),
+        (false, true) => Label::new(format!(" Supported above ({}).", names.join(", ")), None),
+        (false, false) => Label::new(format!(" NOT SUPPORTED above: {}.", against.join(", ")), Signal::Fail),
     }
 }

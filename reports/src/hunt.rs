@@ -5,8 +5,8 @@ use std::path::Path;
 use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
 use fencepost_scenarios::shard::Shard;
 
-use crate::fitness::{Label, Tone};
 use crate::numbers::{counted, grouped};
+use crate::signal::{Label, Signal};
 
 pub(crate) fn title(report: &Report) -> String {
     let it = &report.settings;
@@ -19,30 +19,31 @@ pub(crate) fn verdict(report: &Report) -> Label {
     let (property, coverage) = (report.settings.property.phrase(), &report.coverage);
     let errors = report.findings.iter().filter(|it| it.counterexample.error.is_some()).count() as u64;
     let runs = counted(coverage.runs, "run");
-    let (text, tone) = match (report.findings.len() as u64 - errors, errors, coverage.runs_judged) {
+    let (text, signal) = match (report.findings.len() as u64 - errors, errors, coverage.runs_judged) {
         (0, 0, 0) => (
             format!("INCONCLUSIVE: none of {runs} had both a fault and enough work to test {property}."),
-            Tone::Warning,
+            Signal::Unknown,
         ),
         (0, 0, judged) => {
             let judged = counted(judged, "judged run");
             let is_partial = report.coverage.placements_tried < report.coverage.placements;
-            let tone = if report.complete && !is_partial { Tone::Good } else { Tone::Warning };
+            let signal = if report.complete && !is_partial { Signal::Pass } else { Signal::Unknown };
             let scope = if is_partial {
                 " Some single faults were not tried; the default budget covers them all."
             } else {
                 ""
             };
-            (format!("No violation of {property} in {judged}. This is not a proof.{scope}"), tone)
+            (format!("No violation of {property} in {judged}. This is not a proof.{scope}"), signal)
         }
         (0, _, _) => {
-            (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Tone::Bad)
+            (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Signal::Unknown)
         }
-        (found, _, _) => {
-            (format!("FAILED: {} of {property} in {runs}.", counted(found, "distinct violation")), Tone::Bad)
-        }
+        (found, _, _) => (
+            format!("FAILED: {} of {property} in {runs}.", counted(found, "distinct violation")),
+            Signal::Fail,
+        ),
     };
-    Label { text: if report.complete { text } else { format!("Interrupted. {text}") }, tone }
+    Label::new(if report.complete { text } else { format!("Interrupted. {text}") }, signal)
 }
 
 pub(crate) fn heading(finding: &Finding) -> String {

@@ -23,6 +23,7 @@ pub mod perfetto;
 mod phase;
 pub mod review;
 mod scene;
+mod signal;
 pub mod story;
 pub mod terminal;
 

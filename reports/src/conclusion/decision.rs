@@ -5,8 +5,9 @@ use fencepost_models::client::lock::DataPlacement;
 use fencepost_scenarios::{Verdict, fence_name};
 
 use super::standing::{Assessment, Standing, alternatives};
-use super::{Signal, anomaly_name, availability};
+use super::{anomaly_name, availability};
 use crate::grouping::group;
+use crate::signal::Signal;
 use crate::story::wording::enumeration;
 
 /// The evidence counts larger groups of locks instead of naming them.

@@ -8,9 +8,10 @@ use fencepost_scenarios::expectation::{Count, Party};
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 
 use super::availability::is_stalled;
-use super::{Signal, either, is_clean, of_workload};
+use super::{either, is_clean, of_workload};
 use crate::claim::{Claim, is_protected};
 use crate::grouping::by_lock;
+use crate::signal::Signal;
 
 /// What the runs of one lock and workload show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

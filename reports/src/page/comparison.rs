@@ -12,8 +12,9 @@ use plotters::prelude::*;
 use super::chart::{self, HARM, LINE, WARN};
 use super::parts::Badge;
 use crate::conclusion::standing::{Assessment, Standing};
-use crate::conclusion::{Signal, anomaly_name, availability};
+use crate::conclusion::{anomaly_name, availability};
 use crate::numbers::{grouped, interval, share};
+use crate::signal::Signal;
 
 /// The size of a bar at 100 %, in pixels.
 const BAR: (u32, u32) = (52, 12);

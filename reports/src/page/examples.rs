@@ -11,10 +11,10 @@ use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, Verdict, b
 use super::exhibit::{Exhibit, Run, outcome};
 use super::pair::{Pair, Simulation};
 use super::shrink::Case;
-use crate::conclusion::Signal;
 use crate::conclusion::standing::{Assessment, Standing};
 use crate::grouping::with_lock;
 use crate::numbers::counted;
+use crate::signal::Signal;
 use crate::story::Story;
 
 /// The runs shown for one lock.

@@ -11,9 +11,9 @@ use super::decided::Moment;
 use super::parts::Badge;
 use super::picture;
 use super::steps::{Step, steps};
-use crate::conclusion::Signal;
 use crate::numbers::counted;
 use crate::scene::{Scene, Span, with_margin};
+use crate::signal::Signal;
 use crate::story::wording::harm;
 use crate::story::{Emphasis, Story, blame};
 

@@ -11,8 +11,6 @@ use super::pair::Pair;
 use super::parts::Headline;
 use super::shrink::Case;
 use super::{Frame, SCRIPT};
-use crate::conclusion::Signal;
-use crate::fitness::Tone;
 use crate::grouping::group;
 use crate::hunt::{coverage, details, heading, path, title, verdict};
 use crate::story::wording::enumeration;
@@ -68,11 +66,7 @@ fn headline(report: &Report, parts: &[Part<'_>]) -> Headline {
         kind: "Hunt".to_owned(),
         title: title(report).trim_start_matches("Hunt: ").to_owned(),
         question: format!("Does any schedule of faults violate {}?", settings.property.phrase()),
-        signal: match verdict.tone {
-            Tone::Good => Signal::Pass,
-            _ if report.findings.iter().any(|it| it.counterexample.error.is_none()) => Signal::Fail,
-            _ => Signal::Unknown,
-        },
+        signal: verdict.signal.unwrap_or_default(),
         answer: verdict.text,
         reason: if fixes.is_empty() {
             String::new()

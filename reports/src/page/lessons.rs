@@ -7,8 +7,8 @@ use super::exhibit::outcome;
 use super::legend::legend;
 use super::parts::Badge;
 use super::picture::responsive;
-use crate::conclusion::Signal;
 use crate::lesson::{Change, Lesson, Take};
+use crate::signal::Signal;
 use crate::story::wording::instant;
 use crate::story::{Step, blame};
 

@@ -9,10 +9,11 @@ use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search}
 use super::pair::{Pair, Simulation};
 use super::parts::{Badge, Headline};
 use super::{Frame, SCRIPT};
-use crate::conclusion::{Signal, either, listed};
-use crate::fitness::{self, FITNESS, FaultLine, Label, Tone, columns, fitness};
+use crate::conclusion::{either, listed};
+use crate::fitness::{self, FITNESS, FaultLine, columns, fitness};
 use crate::grouping::group;
 use crate::hunt::schedule;
+use crate::signal::{Label, Signal};
 use crate::story::wording::enumeration;
 
 #[derive(Template)]
@@ -51,14 +52,7 @@ struct Field {
 }
 
 impl From<Label> for Field {
-    fn from(Label { text, tone }: Label) -> Field {
-        let signal = match tone {
-            Tone::Plain => None,
-            Tone::Good => Some(Signal::Pass),
-            Tone::Warning if text == "inconclusive" => Some(Signal::Unknown),
-            Tone::Warning => Some(Signal::Warn),
-            Tone::Bad => Some(Signal::Fail),
-        };
+    fn from(Label { text, signal }: Label) -> Field {
         Field { text, signal }
     }
 }

@@ -12,8 +12,8 @@ use fencepost_scenarios::{Example, SeedResult, runner};
 use super::exhibit::{Exhibit, Run};
 use super::shrink::Case;
 use super::{decided, legend, messages};
-use crate::conclusion::Signal;
 use crate::scene::Span;
+use crate::signal::Signal;
 use crate::story::{Emphasis, Story};
 
 /// A run with more history entries than this takes too long to investigate.

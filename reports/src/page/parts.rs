@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest, Sha256};
 
-use crate::conclusion::Signal;
+use crate::signal::Signal;
 
 const STYLE: &str = concat!(
     include_str!("../../templates/picture.css"),

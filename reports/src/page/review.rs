@@ -10,9 +10,8 @@ use super::pair::{Pair, Simulation};
 use super::parts::{Badge, Headline};
 use super::shrink::Case;
 use super::{Frame, SCRIPT};
-use crate::conclusion::Signal;
-use crate::fitness::{Label, Tone};
 use crate::review::{Summary, findings, name, sizing, table};
+use crate::signal::Label;
 
 #[derive(Template)]
 #[template(path = "review.html")]
@@ -73,13 +72,7 @@ fn headline(summary: &Summary<'_>) -> Headline {
 }
 
 fn badge(label: &Label) -> Badge {
-    let signal = match label.tone {
-        Tone::Bad => Signal::Fail,
-        Tone::Warning => Signal::Warn,
-        Tone::Good => Signal::Pass,
-        Tone::Plain => Signal::Unknown,
-    };
-    Badge::new(signal, &label.text)
+    Badge::new(label.signal.unwrap_or_default(), &label.text)
 }
 
 fn part<'a>(review: &'a Review, number: usize, program: &Program) -> Part<'a> {

@@ -7,10 +7,11 @@ use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fen
 
 use super::parts::Badge;
 use crate::claim::Claim;
+use crate::conclusion::availability;
 use crate::conclusion::standing::Assessment;
-use crate::conclusion::{Signal, availability};
 use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
+use crate::signal::Signal;
 use crate::terminal::rows::{harm_title, worst};
 
 /// The formatted cells of one row.

@@ -12,10 +12,11 @@ use super::rows::{self, Line};
 use super::{Frame, SCRIPT};
 use crate::conclusion::decision::Decision;
 use crate::conclusion::standing::{Assessment, assess};
-use crate::conclusion::{CleanNote, Signal, clean_notes, inconclusive, warnings};
+use crate::conclusion::{CleanNote, clean_notes, inconclusive, warnings};
 use crate::grouping::workloads;
 use crate::injected::injected;
 use crate::numbers::counted;
+use crate::signal::Signal;
 
 /// The size of all examples together, in bytes, which keeps a report under 2 MiB.
 const EXAMPLES_MAX: usize = 1_600_000;

@@ -7,9 +7,9 @@ use fencepost_scenarios::sweep::Sweep;
 
 use super::parts::{Badge, Headline};
 use super::{Frame, SCRIPT};
-use crate::conclusion::Signal;
 use crate::numbers::{counted, grouped};
 use crate::phase::{self, CAVEAT, Cell, Diagram, Phase};
+use crate::signal::Signal;
 
 #[derive(Template)]
 #[template(path = "sweep.html")]

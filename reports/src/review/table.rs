@@ -7,8 +7,8 @@ use fencepost_scenarios::quantity::Kind;
 use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outcome, Review};
 
 use super::{Summary, exact, unbroken};
-use crate::fitness::{Label, Tone};
 use crate::numbers::long_time;
+use crate::signal::{Label, Signal};
 
 const MEANINGS: [(&str, &str); 5] = [
     ("FAILS", "lost or double debits"),
@@ -31,27 +31,21 @@ pub(crate) fn rows(review: &Review) -> Vec<(&'static str, &Assessment)> {
 /// Returns the cells of the headline faults and the hunt.
 pub(crate) fn cells(assessment: &Assessment) -> Vec<Label> {
     let fault = |test: &FaultTest| match test.outcome {
-        Outcome::Corrupted => ("FAILS", Tone::Bad),
-        Outcome::Overlapped => ("2 holders", Tone::Warning),
-        Outcome::BadToken => ("bad token", Tone::Warning),
-        Outcome::NoneSeen => ("none seen", Tone::Plain),
-        Outcome::Held => ("holds", Tone::Good),
-        _ => ("not tested", Tone::Plain),
+        Outcome::Corrupted => ("FAILS", Some(Signal::Fail)),
+        Outcome::Overlapped => ("2 holders", Some(Signal::Warn)),
+        Outcome::BadToken => ("bad token", Some(Signal::Warn)),
+        Outcome::NoneSeen => ("none seen", None),
+        Outcome::Held => ("holds", Some(Signal::Pass)),
+        _ => ("not tested", None),
     };
     let hunt = match assessment.hunt.as_ref().map(Report::exit) {
-        Some(Exit::Safety) => ("FAILS", Tone::Bad),
-        _ if assessment.hunt_broke_tokens => ("bad token", Tone::Warning),
-        Some(Exit::AsExpected) => ("none found", Tone::Plain),
-        Some(Exit::OurFault) => ("error", Tone::Plain),
-        _ => ("not tested", Tone::Plain),
+        Some(Exit::Safety) => ("FAILS", Some(Signal::Fail)),
+        _ if assessment.hunt_broke_tokens => ("bad token", Some(Signal::Warn)),
+        Some(Exit::AsExpected) => ("none found", None),
+        Some(Exit::OurFault) => ("error", None),
+        _ => ("not tested", None),
     };
-    assessment
-        .faults
-        .iter()
-        .map(fault)
-        .chain([hunt])
-        .map(|(text, tone)| Label { text: text.to_owned(), tone })
-        .collect()
+    assessment.faults.iter().map(fault).chain([hunt]).map(|(text, signal)| Label::new(text, signal)).collect()
 }
 
 pub(crate) fn outage(outage: Option<Outage>) -> String {

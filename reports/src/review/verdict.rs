@@ -9,8 +9,8 @@ use fencepost_scenarios::trial::Change;
 use super::caveats::{has_long_outage, trusts_one_server};
 use super::findings::{failed_tests, weakness};
 use super::{Summary, flags, listed, name, names, table};
-use crate::fitness::{Label, Tone};
 use crate::grouping::group;
+use crate::signal::{Label, Signal};
 
 /// The advantage that each criterion of [`rank`] stands for.
 const ADVANTAGES: [&str; 4] =
@@ -22,29 +22,29 @@ impl Summary<'_> {
         let exit = review::exit(self.reviews);
         let concerned = Vec::from_iter(self.reviews.iter().filter(|it| it.original.exit() == exit));
         let (locks, first) = (names(concerned.iter().copied()), &concerned[0].original);
-        let (text, tone) = match exit {
+        let (text, signal) = match exit {
             Exit::Safety if concerned.len() == 1 => (
                 format!("FAILED as given: {locks} corrupts the data under {}.", failed_tests(first)),
-                Tone::Bad,
+                Signal::Fail,
             ),
-            Exit::Safety => (format!("FAILED as given: {locks} corrupt the data."), Tone::Bad),
+            Exit::Safety => (format!("FAILED as given: {locks} corrupt the data."), Signal::Fail),
             Exit::AsExpected => {
-                ("The data stayed correct in every run. This is not a proof.".to_owned(), Tone::Good)
+                ("The data stayed correct in every run. This is not a proof.".to_owned(), Signal::Pass)
             }
             Exit::OurFault => {
-                (format!("INCONCLUSIVE: the hunt hit an internal error with {locks}."), Tone::Plain)
+                (format!("INCONCLUSIVE: the hunt hit an internal error with {locks}."), Signal::Unknown)
             }
             _ if concerned.iter().all(|it| it.original.is_unguarded()) => {
-                ("INCONCLUSIVE.".to_owned(), Tone::Warning)
+                ("INCONCLUSIVE.".to_owned(), Signal::Warn)
             }
-            _ => (format!("INCONCLUSIVE: {locks} could not be fully tested."), Tone::Plain),
+            _ => (format!("INCONCLUSIVE: {locks} could not be fully tested."), Signal::Unknown),
         };
         let lucky = self.reviews.iter().filter(|it| it.original.exit() == Exit::Inconclusive);
         let lucky = group(lucky.filter_map(|it| Some((weakness(&it.original)?, it)))).into_iter();
         let lucky = lucky.map(|(why, locks)| {
             format!(" With {}, no run corrupted the data, but the design {why}.", names(locks))
         });
-        Label { text: text + &String::from_iter(lucky), tone }
+        Label::new(text + &String::from_iter(lucky), signal)
     }
 
     /// Returns the designs that pass, with their fixes if need be, best first.

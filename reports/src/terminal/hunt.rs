@@ -7,9 +7,9 @@ use fencepost_scenarios::hunt::Report;
 
 use super::matrix::painted;
 use super::paint::Paint;
-use crate::fitness::Label;
 use crate::hunt::{coverage, details, heading, path, title, verdict};
 use crate::numbers::wrapped;
+use crate::signal::Label;
 
 /// Renders a hunt. `saved_in` is the directory that holds its counterexamples, if they were saved.
 pub fn text(

@@ -5,8 +5,9 @@ use std::fmt::Write;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cost, FAMILIES, Family, Fit, Matrix};
 
-use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, Label, Tone, columns, fitness};
+use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, columns, fitness};
 use crate::numbers::wrapped;
+use crate::signal::{Label, Signal};
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 
@@ -52,11 +53,11 @@ fn faults(matrix: &Matrix, paint: Paint) -> String {
 }
 
 pub(super) fn painted(label: &Label, paint: Paint) -> String {
-    match label.tone {
-        Tone::Plain => label.text.clone(),
-        Tone::Good => paint.good(&label.text),
-        Tone::Warning => paint.doubt(&label.text),
-        Tone::Bad => paint.harm(&label.text),
+    match label.signal {
+        None => label.text.clone(),
+        Some(Signal::Pass) => paint.good(&label.text),
+        Some(Signal::Warn | Signal::Unknown) => paint.doubt(&label.text),
+        Some(Signal::Fail) => paint.harm(&label.text),
     }
 }
 

@@ -6,9 +6,9 @@ use textwrap::core::display_width;
 use super::columns::in_columns;
 use super::matrix::painted;
 use super::paint::Paint;
-use crate::fitness::Label;
 use crate::numbers::wrapped;
 use crate::review::{Paragraph, Sizing, Summary, findings, name, sizing, table};
+use crate::signal::Label;
 
 /// The height of a screen, in lines.
 const SCREEN: usize = 40;

@@ -1,4 +1,4 @@
-//! The four kinds of result. Each has one colour and one sign on every page.
+//! The four kinds of result. Each has one colour and one sign in every medium.
 
 /// The kind of a result, from worst to best.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,5 +32,18 @@ impl Signal {
             Signal::Unknown => "?",
             Signal::Pass => "✓",
         }
+    }
+}
+
+/// A text, and the signal that colours it. Text without a signal stays plain.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Label {
+    pub(crate) text: String,
+    pub(crate) signal: Option<Signal>,
+}
+
+impl Label {
+    pub(crate) fn new(text: impl Into<String>, signal: impl Into<Option<Signal>>) -> Label {
+        Label { text: text.into(), signal: signal.into() }
     }
 }

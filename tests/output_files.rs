@@ -284,6 +284,83 @@ fn a_closed_pipe_affects_neither_the_file_nor_the_exit_code() {
     assert_document(&fs::read_to_string(&file).unwrap());
 }
 
+/// Each command that writes files, with its output flags. `INPUT` stands for a file that it reads.
+const COMMANDS: &[(&str, &str, &[&str])] = &[
+    ("scenario INPUT", "calm.toml", &["--json", "--report", "--save"]),
+    ("scenario INPUT --vary lease=5s,6s", "calm.toml", &["--csv", "--report"]),
+    ("hunt INPUT --lock redis", "calm.toml", &["--json", "--junit", "--report", "--save"]),
+    ("live INPUT --library redis-py", "calm.toml", &["--json", "--junit", "--report", "--save"]),
+    ("suite INPUT", "calm.toml", &["--json", "--junit"]),
+    ("replay INPUT", "calm.toml", &["--trace", "--svg", "--perfetto"]),
+    ("replay run", "run/history.jsonl", &["--trace", "--svg", "--perfetto"]),
+    ("report run", "run/run.json", &["--output"]),
+    ("check INPUT", "run/history.jsonl", &["--json", "--report", "--export"]),
+    ("merge INPUT", "hunt.json", &["--json", "--junit", "--report", "--save"]),
+    ("review --lock redis --pauses INPUT --observed 1h", "pauses.txt", &["--report", "--markdown", "--json"]),
+    ("matrix", "", &["--json", "--report", "--save"]),
+    ("teach", "", &["--report"]),
+];
+
+fn run_in(dir: &Path, line: &str) -> Ran {
+    Ran::of(program(&Vec::from_iter(line.split(' '))).current_dir(dir).output().unwrap())
+}
+
+#[test]
+fn no_command_lets_an_output_replace_another_or_an_input() {
+    let dir = scratch("collisions");
+    fs::write(dir.join("calm.toml"), run_in(&dir, "scenario calm --print").stdout).unwrap();
+    fs::write(dir.join("pauses.txt"), "1s\n2s\n").unwrap();
+    run_in(&dir, "hunt --lock redis --seeds 1 --json hunt.json");
+    run_in(&dir, "scenario gc-pause --lock redis --fence off --workload ledger --seed 3 --save .");
+    fs::rename(dir.join("gc-pause-redis-off-ledger-3"), dir.join("run")).unwrap();
+    symlink(".", dir.join("here")).unwrap();
+    let before = names_in(&dir);
+    for (command, input, flags) in COMMANDS {
+        let refuses = |outputs: String, expected: &str| {
+            let line = format!("{} {outputs}", command.replace("INPUT", input));
+            let ran = run_in(&dir, &line);
+            assert_eq!((ran.code, &*ran.stdout), (2, ""), "{line}: {}", ran.stderr);
+            assert!(ran.stderr.contains(expected), "{line}: {}", ran.stderr);
+            assert_eq!(names_in(&dir), before, "{line}");
+        };
+        for (index, flag) in flags.iter().enumerate().filter(|(_, flag)| **flag != "--save") {
+            refuses(format!("{flag} missing/x"), "there is no directory");
+            if !input.is_empty() {
+                refuses(format!("{flag} here/{input}"), "would replace a file that the command reads");
+            }
+            for other in &flags[index + 1..] {
+                if *other == "--save" {
+                    refuses(format!("{flag} x --save x/runs"), "needs a directory there");
+                    refuses(format!("{flag} run/x.toml --save run"), "--save writes files of such a name");
+                } else {
+                    refuses(format!("{flag} x {other} here/x"), "name the same file");
+                    refuses(format!("{flag} - {other} -"), "name the same file");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn an_output_can_be_in_the_new_directory_of_save() {
+    let dir = scratch("beside-saved");
+    let ran = run_in(&dir, "scenario calm --lock redis --seeds 1 --save new --json new/out.json");
+    assert_eq!(ran.code, 0, "{}", ran.stderr);
+    assert_document(&fs::read_to_string(dir.join("new/out.json")).unwrap());
+}
+
+#[test]
+fn any_document_on_stdout_replaces_the_text() {
+    for line in ["scenario calm --lock redis --seeds 1 --report -", "replay calm --seed 0 --svg -"] {
+        let ran = run_in(Path::new("."), line);
+        assert!(
+            ran.stdout.starts_with('<') && ran.stdout.trim_end().ends_with('>'),
+            "{line}: {}",
+            ran.stderr
+        );
+    }
+}
+
 /// Runs `mknod`. Returns `None` if that fails, as it does without permission.
 fn make_node(path: &Path, kind: &[&str]) -> Option<()> {
     let made = Command::new("mknod").arg(path).args(kind).output().ok()?;

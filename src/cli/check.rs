@@ -6,19 +6,18 @@ mod inputs;
 mod own;
 mod require;
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use fencepost_linear::formats::{write_edn, write_jsonl};
 use fencepost_logs::{Error, Options, Source, Status};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::page::histories::{Part, page};
 use fencepost_reports::terminal::check::{View, recorded};
-use fencepost_scenarios::{Exit, whole_file};
+use fencepost_scenarios::Exit;
 use serde_json::{Value, json};
 
-use super::output::{self, Output};
+use super::output::{Flag, Outputs};
 use super::screen::Screen;
 pub(super) use arguments::Arguments;
 
@@ -36,15 +35,13 @@ struct Checked {
 /// The settings that all histories of one invocation share.
 struct Job<'a> {
     arguments: &'a Arguments,
+    outputs: &'a Outputs,
     options: Options,
     view: View,
     is_quiet: bool,
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let to_json = Output::optional("--json", arguments.json.as_deref())?;
-    let to_page = Output::optional("--report", arguments.report.as_deref())?;
-    output::ensure_distinct(&to_json.iter().chain(&to_page).collect::<Vec<_>>())?;
     let options = arguments.options()?;
     // This fails only if the global pool is already initialized.
     let _ = rayon::ThreadPoolBuilder::new().num_threads(threads).build_global();
@@ -59,19 +56,17 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             histories.len()
         );
     }
-    let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
+    let Arguments { json, report, export, .. } = arguments;
+    let flags = [(Flag::Json, json), (Flag::Report, report), (Flag::Export, export)];
+    let outputs = Outputs::open(&flags, histories.iter().flat_map(|(_, files)| files))?;
     let is_short = screen.is_quiet() || histories.len() > DETAILED_MAX;
     let view = View { width: screen.width, colour: screen.colour, is_short };
-    let job = Job { arguments, options, view, is_quiet: screen.is_quiet() };
+    let job = Job { arguments, outputs: &outputs, options, view, is_quiet: screen.is_quiet() };
     let (mut exit, mut verdicts, mut parts) = (Exit::AsExpected, Vec::new(), Vec::new());
-    // The verdicts determine the exit code even if stdout is closed.
-    let mut printed = Ok(());
     for (name, files) in &histories {
         let checked =
-            job.check(name, files).unwrap_or_else(|error| job.without_verdict(name, &error, screen));
-        if is_text && printed.is_ok() {
-            printed = screen.print(&checked.text);
-        }
+            job.check(name, files, screen).unwrap_or_else(|error| job.without_verdict(name, &error, screen));
+        outputs.print(screen, |_| checked.text);
         exit = exit.and(checked.exit);
         verdicts.push(checked.document);
         parts.extend(checked.part);
@@ -80,14 +75,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         screen.note("note: each file was checked alone; --merge finds double holders across files");
     }
     let document = json!({ "schema": "fencepost.check/1", "histories": verdicts, "exit_code": exit.code() });
-    let json_written =
-        to_json.as_ref().map_or(Ok(()), |output| output.write(&format!("{document:#}\n"), screen));
-    let page_written = to_page.as_ref().map_or(Ok(()), |output| output.write_page(&page(parts), screen));
-    Ok(exit.and(output::reported([printed, json_written, page_written], screen)).code())
+    outputs.write(Flag::Json, screen, || format!("{document:#}\n"));
+    outputs.write(Flag::Report, screen, || page(parts));
+    Ok(outputs.report(exit, screen).code())
 }
 
 impl Job<'_> {
-    fn check(&self, name: &str, files: &[PathBuf]) -> anyhow::Result<Checked> {
+    fn check(&self, name: &str, files: &[PathBuf], screen: &mut Screen) -> anyhow::Result<Checked> {
         let mut sources = inputs::open(files, self.options.budget.memory, self.is_quiet)?;
         if sources.iter().any(own::is_native) {
             let [source] = &sources[..] else {
@@ -95,14 +89,14 @@ impl Job<'_> {
             };
             if self.options.model.is_none() {
                 if let Some(path) = &self.arguments.export {
-                    self.export(&[own::lock_operations(source)?], path)?;
+                    self.export(&[own::lock_operations(source)?], path, screen)?;
                 }
                 return own::check(name, source, self);
             }
             sources = vec![own::lock_operations(source)?];
         }
         if let Some(path) = &self.arguments.export {
-            self.export(&sources, path)?;
+            self.export(&sources, path, screen)?;
         }
         let report = fencepost_logs::check(&sources, &self.options)?;
         let checked = Checked {
@@ -132,15 +126,15 @@ impl Job<'_> {
     }
 
     /// Converts a history to the format that the extension of `to` selects.
-    fn export(&self, sources: &[Source<'_>], to: &Path) -> anyhow::Result<()> {
+    fn export(&self, sources: &[Source<'_>], to: &Path, screen: &mut Screen) -> anyhow::Result<()> {
         let (events, mut text) = (|| fencepost_logs::events(sources, &self.options), Vec::new());
         match to.extension().and_then(|it| it.to_str()) {
             Some("jsonl") => write_jsonl(&events()?, &mut text)?,
             Some("edn") => write_edn(&events()?, &mut text)?,
             _ => bail!("--export {}: the name must end with .jsonl or .edn", to.display()),
         }
-        whole_file::write(to, |file| file.write_all(&text))
-            .with_context(|| format!("--export {}", to.display()))
+        self.outputs.try_write(Flag::Export, screen, || String::from_utf8(text));
+        Ok(())
     }
 }
 

@@ -14,9 +14,10 @@ use fencepost_scenarios::hunt::{self, Allowance, Budget, Hunt, MAX_FAULTS, Prope
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::shard::Shard;
 
+use super::output::Flag;
 use super::screen::Screen;
 use super::{interrupt, scenario, values};
-use outputs::{OutputArguments, Outputs};
+use outputs::{OutputArguments, checkpoint, publish};
 use progress::Progress;
 
 /// The interval at which `--json` is rewritten, which bounds the work that a killed process loses.
@@ -81,15 +82,16 @@ fn one_of<T: Copy + Send + Sync>(
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let hunt = prepare(arguments, screen)?;
-    let outputs = Outputs::open(&arguments.outputs)?;
+    let outputs = arguments.outputs.open(arguments.scenario.as_deref().and_then(scenario::file))?;
+    let checkpoint_file = outputs.regular_file(Flag::Json);
     let timed = arguments.for_ns.map(|ns| Budget::Milliseconds(ns.unsigned_abs().div_ceil(1_000_000)));
     let budget = timed.or(arguments.seeds.map(Budget::Trials)).unwrap_or_else(|| hunt.default_budget());
     let shard = arguments.shard.unwrap_or(Shard::WHOLE);
     let mut report = if arguments.resume {
-        let path = outputs.checkpoint_file().context("--resume needs a regular file for --json")?;
+        let path = checkpoint_file.context("--resume needs a regular file for --json")?;
         resumed(&hunt, path, budget, shard).with_context(|| path.display().to_string())?
     } else {
-        outputs.checkpoint_file().map_or(Ok(()), |path| ensure_own_file(path, shard))?;
+        checkpoint_file.map_or(Ok(()), |path| ensure_own_file(path, shard))?;
         hunt.start(budget, shard)
     };
     if report.coverage.runs > 0 {
@@ -102,14 +104,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     hunt.run(&mut report, &options, &mut |report| {
         progress.show(report, screen);
         if stored.elapsed() >= CHECKPOINT {
-            outputs.checkpoint(report, screen);
+            checkpoint(report, &outputs, screen);
             stored = Instant::now();
         }
     })?;
     drop(progress);
-    let exit = outputs.write(&report, screen);
+    let exit = publish(&report, &outputs, screen);
     if !report.complete {
-        screen.note(match outputs.checkpoint_file() {
+        screen.note(match checkpoint_file {
             Some(_) => "interrupted: run the same command with --resume to continue",
             None => "interrupted: only a hunt with --json FILE can be resumed",
         });

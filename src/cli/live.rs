@@ -21,9 +21,9 @@ use fencepost_scenarios::selection::RowFilter;
 use fencepost_scenarios::{Exit, Results, Scenario, json};
 
 use super::interrupt::{self, INTERRUPTED};
-use super::output::{self, Output};
+use super::output::{Flag, Outputs};
 use super::progress::Progress;
-use super::scenario::{create_save_dir, load, summary_form};
+use super::scenario::{file, load, summary_form};
 use super::screen::Screen;
 use super::values;
 
@@ -87,29 +87,6 @@ pub(super) struct Arguments {
     print_adapter: Option<String>,
 }
 
-/// The validated destinations of the output flags.
-struct Outputs {
-    json: Option<Output>,
-    junit: Option<Output>,
-    report: Option<Output>,
-}
-
-impl Outputs {
-    fn of(arguments: &Arguments) -> anyhow::Result<Outputs> {
-        let outputs = Outputs {
-            json: Output::optional("--json", arguments.json.as_deref())?,
-            junit: Output::optional("--junit", arguments.junit.as_deref())?,
-            report: Output::optional("--report", arguments.report.as_deref())?,
-        };
-        output::ensure_distinct(&outputs.all())?;
-        Ok(outputs)
-    }
-
-    fn all(&self) -> Vec<&Output> {
-        [&self.json, &self.junit, &self.report].into_iter().flatten().collect()
-    }
-}
-
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     if let Some(shipped) = SHIPPED.iter().find(|it| Some(it.name) == arguments.print_adapter.as_deref()) {
         return screen.print_verbatim(shipped.source).map(|()| 0);
@@ -117,8 +94,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let scenario = load(arguments.scenario.as_deref().context("name a scenario")?, &arguments.set, screen)?;
     let required = arguments.require.iter().map(|text| requirement(text)).collect::<Result<Vec<_>, _>>()?;
     let plan = plan(&scenario, arguments)?;
-    let outputs = Outputs::of(arguments)?;
-    arguments.save.as_deref().map(|dir| prepare_save(dir, &scenario)).transpose()?;
+    let Arguments { save, json, junit, report, .. } = arguments;
+    let flags = [(Flag::Save, save), (Flag::Json, json), (Flag::Junit, junit), (Flag::Report, report)];
+    let outputs = Outputs::open(&flags, arguments.scenario.as_deref().and_then(file))?;
+    outputs.save_dir().map(|dir| ensure_no_runs(dir, &scenario)).transpose()?;
     interrupt::listen()?;
     let exit = match measure(&plan, &scenario.name, arguments, threads, screen) {
         Ok((scenario, results)) => publish(&scenario, &results, &required, &outputs, arguments, screen),
@@ -195,37 +174,28 @@ fn publish(
     let error = scenario.measurement().and_then(|it| it.error.as_ref());
     let exit = if error.is_some() { Exit::BadInput } else { judge::exit(results, failures) };
     let program = &screen.program.clone();
-    let mut written = Vec::new();
-    if results.runs() > 0 && !outputs.all().iter().any(|it| it.is_instead_of_text()) {
+    outputs.write(Flag::Json, screen, || {
+        json::document(scenario, results, false, failures, exit, program).text()
+    });
+    outputs.try_write(Flag::Junit, screen, || junit(scenario, results, judgement, program));
+    outputs.save(|dir| save(scenario, dir, outputs));
+    if results.runs() > 0 {
+        outputs.write(Flag::Report, screen, || page(scenario, results, program));
         let view = View { width: screen.width, colour: screen.colour, took: None, program };
-        let text = summary_form(arguments.verbose, screen);
-        written.push(screen.print(&text(scenario, results, judgement, view)));
+        outputs.print(screen, |it| summary_form(arguments.verbose, it)(scenario, results, judgement, view));
     }
-    if let Some(output) = &outputs.json {
-        written.push(
-            output.write(&json::document(scenario, results, false, failures, exit, program).text(), screen),
-        );
-    }
-    if let Some(output) = &outputs.junit {
-        let xml = junit(scenario, results, judgement, program).context("--junit");
-        written.push(xml.and_then(|xml| output.write(&xml, screen)));
-    }
-    written.extend(arguments.save.as_deref().map(|dir| save(scenario, dir, screen)));
-    if let Some(output) = outputs.report.as_ref().filter(|_| results.runs() > 0) {
-        written.push(output.write_page(&page(scenario, results, program), screen));
-    }
+    let exit = outputs.report(exit, screen);
     if results.interrupted {
         screen.note(&format!("stopped after {}", counted(results.runs(), "finished run")));
     }
     if let Some(error) = error {
         screen.error(error);
     }
-    exit.and(output::reported(written, screen))
+    exit
 }
 
-/// Creates the directory of `--save`. Fails if that could overwrite an earlier run, which cannot be reproduced.
-fn prepare_save(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
-    create_save_dir(dir)?;
+/// Fails if `--save` could overwrite an earlier run, which cannot be reproduced.
+fn ensure_no_runs(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
     let (flag, prefix) = (format!("--save {}", dir.display()), format!("{}-", scenario.name));
     let mut entries = dir.read_dir().context(flag.clone())?.flatten();
     let is_used = entries.any(|it| it.file_name().to_string_lossy().starts_with(&prefix));
@@ -238,13 +208,13 @@ fn prepare_save(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
 }
 
 /// Saves every run, since none can be reproduced.
-fn save(scenario: &Scenario, dir: &Path, screen: &Screen) -> anyhow::Result<()> {
+fn save(scenario: &Scenario, dir: &Path, outputs: &Outputs) -> anyhow::Result<()> {
     let measurement = scenario.measurement().context("nothing was measured")?;
     for (row, seed, output) in &measurement.runs {
         let digest = digest(&output.header, &output.entries);
         let run = SavedRun::new(scenario, *row, &scenario.run_config(*row, *seed), digest);
         run.write_measured(dir, output, &measurement.notes)?;
     }
-    screen.note(&format!("saved {} in {}", counted(measurement.runs.len() as u64, "run"), dir.display()));
+    outputs.note(format!("saved {} in {}", counted(measurement.runs.len() as u64, "run"), dir.display()));
     Ok(())
 }

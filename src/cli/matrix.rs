@@ -11,9 +11,9 @@ use fencepost_scenarios::matrix::{self, DUPLICATES, Document, SEEDS};
 use fencepost_scenarios::runner::Options;
 
 use super::interrupt;
-use super::output::{self, Output};
+use super::output::{Flag, NO_INPUTS, Outputs};
 use super::screen::Screen;
-use super::{hunt, scenario, values};
+use super::{scenario, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -41,10 +41,10 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let to_json = Output::optional("--json", arguments.json.as_deref())?;
-    let to_page = Output::optional("--report", arguments.report.as_deref())?;
     let parts = matrix::parts(&[&arguments.locks[..], &arguments.libraries].concat(), arguments.seeds)?;
-    arguments.save.as_deref().map(scenario::create_save_dir).transpose()?;
+    let flags =
+        [(Flag::Save, &arguments.save), (Flag::Json, &arguments.json), (Flag::Report, &arguments.report)];
+    let outputs = Outputs::open(&flags, NO_INPUTS)?;
     if let Some(part) = parts.last() {
         scenario::print_notes(&part.scenario.client_notes(&part.scenario.locks), screen);
     }
@@ -60,27 +60,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         return Ok(Exit::Interrupted.code());
     }
     let program = screen.program.clone();
-    let document = || Document::of(&matrix, arguments.duplicates, &program).text();
-    let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
-    let printed = if is_text {
-        let (width, colour, duplicates_max) = (screen.width, screen.colour, arguments.duplicates);
-        screen.print(&text(&matrix, View { width, colour, duplicates_max, program: &program }))
-    } else {
-        screen.print(&document())
-    };
-    let json_written = match &to_json {
-        Some(output) if is_text => output.write(&document(), screen),
-        _ => Ok(()),
-    };
-    let page_written = match &to_page {
-        Some(output) => output.write_page(&page(&matrix, arguments.duplicates, &program), screen),
-        None => Ok(()),
-    };
+    let duplicates_max = arguments.duplicates;
+    outputs.write(Flag::Json, screen, || Document::of(&matrix, duplicates_max, &program).text());
+    outputs.write(Flag::Report, screen, || page(&matrix, duplicates_max, &program));
     let evidence = || matrix.searches().flat_map(|search| &search.evidence);
-    let saved = arguments.save.as_ref().map_or(Ok(()), |dir| {
-        evidence().try_for_each(|it| hunt::outputs::save(&dir.join(&it.file), &it.counterexample))
-    });
-    let mut exit = output::reported([printed, json_written, page_written, saved], screen);
+    evidence().for_each(|it| outputs.save_file(&it.file, &it.counterexample.scenario));
+    let view = View { width: screen.width, colour: screen.colour, duplicates_max, program: &program };
+    let mut exit = outputs.finish(Exit::AsExpected, screen, |_| text(&matrix, view));
     for (it, error) in evidence().filter_map(|it| Some((it, it.counterexample.error.as_ref()?))) {
         screen.error(&format!("internal error in {}, which --save writes: {}: {error}", it.file, it.cause));
         exit = exit.and(Exit::OurFault);

@@ -9,8 +9,8 @@ use fencepost_reports::terminal;
 use fencepost_scenarios::hunt::{self, Report};
 use fencepost_scenarios::{Exit, suite};
 
-use super::hunt::outputs::{OutputArguments, Outputs};
-use super::output::{self, Output};
+use super::hunt::outputs::{OutputArguments, publish};
+use super::output::Flag;
 use super::screen::Screen;
 
 #[derive(Debug, Args)]
@@ -30,7 +30,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         files.push((name, text));
     }
     let merge = if files.first().is_some_and(|(_, text)| is_suite(text)) { merge_suite } else { merge_hunt };
-    Ok(merge(&files, &arguments.outputs, screen)?.code())
+    Ok(merge(&files, arguments, screen)?.code())
 }
 
 fn is_suite(text: &str) -> bool {
@@ -39,7 +39,7 @@ fn is_suite(text: &str) -> bool {
 
 fn merge_hunt(
     files: &[(String, String)],
-    outputs: &OutputArguments,
+    arguments: &Arguments,
     screen: &mut Screen,
 ) -> anyhow::Result<Exit> {
     let mut reports = Vec::new();
@@ -47,24 +47,21 @@ fn merge_hunt(
         reports.push((name.clone(), Report::parse(text).with_context(|| name.clone())?));
     }
     let report = hunt::merge(reports)?;
-    Ok(Outputs::open(outputs)?.write(&report, screen))
+    Ok(publish(&report, &arguments.outputs.open(&arguments.files)?, screen))
 }
 
 fn merge_suite(
     files: &[(String, String)],
-    outputs: &OutputArguments,
+    arguments: &Arguments,
     screen: &mut Screen,
 ) -> anyhow::Result<Exit> {
-    let OutputArguments { json, save: None, junit: None, report: None } = outputs else {
+    let OutputArguments { json: _, save: None, junit: None, report: None } = arguments.outputs else {
         bail!(
             "the shards of a suite merge only to --json\nfor JUnit, pass --junit to each shard and upload all the files"
         );
     };
-    let json = Output::optional("--json", json.as_deref())?;
+    let outputs = arguments.outputs.open(&arguments.files)?;
     let merged = suite::merge(files)?;
-    let mut written: Vec<_> = json.iter().map(|it| it.write(&merged.json, screen)).collect();
-    if !json.is_some_and(|it| it.is_instead_of_text()) {
-        written.push(screen.print(&terminal::suite::merged(&merged)));
-    }
-    Ok(merged.exit.and(output::reported(written, screen)))
+    outputs.write(Flag::Json, screen, || merged.json.clone());
+    Ok(outputs.finish(merged.exit, screen, |_| terminal::suite::merged(&merged)))
 }

@@ -1,211 +1,259 @@
-//! Output files. Regular files are replaced atomically, other file types are never replaced, and write errors are
-//! reported.
+//! Opens, checks and writes the output files of every command.
+//!
+//! A command calls [`Outputs::open`] before it runs anything, offers each of its documents, and ends with
+//! [`Outputs::finish`]. A failed write does not stop the others, and the text comes last because stdout may be closed.
 
-use std::fmt::Display;
-use std::fs::{self, File, FileType};
-use std::io::{self, ErrorKind, Write};
-use std::path::{Path, PathBuf};
+mod target;
+
+use std::cell::{Cell, RefCell};
+use std::fs;
+use std::io::Write;
+use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use fencepost_scenarios::{Exit, escape, whole_file};
 
 use super::screen::{ClosedPipe, Screen};
+use target::Target;
 
-/// The destination of an output flag such as `--json`.
+/// A flag that names a destination.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Flag {
+    Csv,
+    Export,
+    Json,
+    Junit,
+    Markdown,
+    /// The HTML page of `fencepost report`.
+    Output,
+    Perfetto,
+    /// An HTML page.
+    Report,
+    /// A directory, which [`Outputs::save`] and [`Outputs::save_file`] fill.
+    Save,
+    Svg,
+    Trace,
+}
+
+impl Flag {
+    fn name(self) -> String {
+        format!("--{self:?}").to_lowercase()
+    }
+
+    /// Returns the flag as it was typed, to introduce an error.
+    fn with(self, path: &Path) -> String {
+        format!("{} {}", self.name(), path.display())
+    }
+}
+
+/// The validated destinations of one command.
 #[derive(Debug)]
-pub(super) struct Output {
-    flag: &'static str,
+pub(super) struct Outputs {
+    files: Vec<Output>,
+    save: Option<PathBuf>,
+    /// The canonical paths of the files that the command reads.
+    inputs: Vec<PathBuf>,
+    /// Notes and errors wait for the end of the text, which would scroll them out of sight.
+    notes: RefCell<Vec<String>>,
+    errors: RefCell<Vec<anyhow::Error>>,
+    has_stdout_failed: Cell<bool>,
+}
+
+#[derive(Debug)]
+struct Output {
+    flag: Flag,
     path: PathBuf,
     target: Target,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Target {
-    /// `-`: stdout, replacing the usual text.
-    InsteadOfText,
-    /// A regular or new file, with symbolic links resolved.
-    File(PathBuf),
-    /// A pipe or device.
-    Open(PathBuf),
-    /// An open descriptor such as `/dev/fd/3`, whose existing content must be kept.
-    Append(PathBuf),
-    Socket(PathBuf),
-    Stdout,
-    Stderr,
-}
-
-/// Maximum length of a chain of symbolic links, as on Linux.
-const LINKS_MAX: usize = 40;
-
-impl Output {
-    /// Resolves and validates `path`, so that an unwritable destination fails before anything runs.
-    pub(super) fn of(flag: &'static str, path: &Path) -> anyhow::Result<Output> {
-        let target = target(path).with_context(|| flag_context(flag, path))?;
-        if let Target::File(file) = &target {
-            whole_file::check(file).with_context(|| flag_context(flag, path))?;
+impl Outputs {
+    /// Validates the flags that were given, and creates the directory of `--save`.
+    ///
+    /// Fails if a destination cannot be written, or would replace another one or one of `inputs`, where `-` is stdin.
+    pub(super) fn open(
+        flags: &[(Flag, &Option<PathBuf>)],
+        inputs: impl IntoIterator<Item = impl AsRef<Path>>,
+    ) -> anyhow::Result<Outputs> {
+        let given = flags.iter().filter_map(|(flag, path)| Some((*flag, path.as_deref()?)));
+        let (save, files): (Vec<_>, Vec<_>) = given.partition(|(flag, _)| *flag == Flag::Save);
+        let save = save.first().map(|(_, dir)| dir.to_path_buf());
+        // The directory comes first, because the other outputs may be inside it.
+        if let Some(dir) = &save {
+            create_save_dir(dir, &files)?;
         }
-        Ok(Output { flag, path: path.to_owned(), target })
-    }
-
-    /// Like [`Output::of`], for a flag that may be absent.
-    pub(super) fn optional(flag: &'static str, path: Option<&Path>) -> anyhow::Result<Option<Output>> {
-        path.map(|path| Output::of(flag, path)).transpose()
-    }
-
-    /// Returns `true` if this output replaces the usual text on stdout.
-    pub(super) fn is_instead_of_text(&self) -> bool {
-        self.target == Target::InsteadOfText
-    }
-
-    /// Returns the path if the destination is a regular file, which each write replaces.
-    pub(super) fn regular_file(&self) -> Option<&Path> {
-        matches!(self.target, Target::File(_)).then_some(&self.path)
-    }
-
-    pub(super) fn write(&self, text: &str, screen: &mut Screen) -> anyhow::Result<()> {
-        let written = match &self.target {
-            Target::InsteadOfText => return screen.print(text),
-            Target::Stdout => screen.print(text),
-            Target::Stderr => {
-                io::stderr().write_all(escape::terminal(text, false).as_bytes()).map_err(Into::into)
-            }
-            Target::File(path) => {
-                whole_file::write(path, |file| file.write_all(text.as_bytes())).map_err(Into::into)
-            }
-            Target::Open(path) => File::options()
-                .write(true)
-                .open(path)
-                .and_then(|it| write_and_flush(it, text))
-                .map_err(Into::into),
-            Target::Append(path) => File::options()
-                .append(true)
-                .open(path)
-                .and_then(|it| write_and_flush(it, text))
-                .map_err(Into::into),
-            Target::Socket(path) => to_socket(path, text).map_err(Into::into),
+        let canonical =
+            |path: &Path| if path == Path::new("-") { Path::new("/dev/stdin") } else { path }.canonicalize();
+        let mut outputs = Outputs {
+            files: Vec::new(),
+            save,
+            inputs: inputs.into_iter().filter_map(|it| canonical(it.as_ref()).ok()).collect(),
+            notes: RefCell::default(),
+            errors: RefCell::default(),
+            has_stdout_failed: Cell::new(false),
         };
-        written.with_context(|| flag_context(self.flag, &self.path))
+        for (flag, path) in files {
+            let target = Target::of(path).with_context(|| flag.with(path))?;
+            let output = Output { flag, path: path.to_owned(), target };
+            outputs.ensure_unused(&output)?;
+            outputs.files.push(output);
+        }
+        Ok(outputs)
     }
 
-    /// Writes an HTML page and prints its path to stderr.
-    pub(super) fn write_page(&self, page: &str, screen: &mut Screen) -> anyhow::Result<()> {
-        self.write(&escape::document(page), screen)?;
-        screen.note(&format!("wrote {self}"));
+    fn ensure_unused(&self, Output { flag, path, target }: &Output) -> anyhow::Result<()> {
+        let is_whole = matches!(target, Target::InsteadOfText | Target::File(_));
+        if let Some(same) = self.files.iter().find(|it| is_whole && it.target == *target) {
+            let (first, second) = (same.flag.name(), flag.name());
+            bail!("{first} and {second} name the same file: {}\ngive each its own file", path.display());
+        }
+        let Target::File(file) = target else { return Ok(()) };
+        ensure!(!self.inputs.contains(file), "{}: {REPLACES_INPUT}\nname another file", flag.with(path));
+        let is_in_save_dir =
+            self.save.iter().flat_map(|dir| dir.canonicalize()).any(|dir| file.starts_with(dir));
+        ensure!(
+            !(is_in_save_dir && has_saved_name(file)),
+            "{}: --save writes files of such a name in that directory\nname another file",
+            flag.with(path)
+        );
         Ok(())
     }
-}
 
-/// Fails if two outputs would overwrite each other.
-pub(super) fn ensure_distinct(outputs: &[&Output]) -> anyhow::Result<()> {
-    for (index, output) in outputs.iter().enumerate() {
-        let is_whole = matches!(output.target, Target::InsteadOfText | Target::File(_));
-        if let Some(same) = outputs[..index].iter().find(|it| is_whole && it.target == output.target) {
-            bail!("{} and {} name the same file: {}", same.flag, output.flag, output.path.display());
+    fn find(&self, flag: Flag) -> Option<&Output> {
+        self.files.iter().find(|it| it.flag == flag)
+    }
+
+    /// Returns `true` if no flag names a file.
+    pub(super) fn is_empty(&self) -> bool {
+        self.files.is_empty()
+    }
+
+    /// Returns `true` unless a document replaces the usual text on stdout.
+    pub(super) fn has_text(&self) -> bool {
+        self.files.iter().all(|it| it.target != Target::InsteadOfText)
+    }
+
+    /// Returns the path of `flag` if it is a regular file, which each write replaces.
+    pub(super) fn regular_file(&self, flag: Flag) -> Option<&Path> {
+        self.find(flag).filter(|it| matches!(it.target, Target::File(_))).map(|it| it.path.as_path())
+    }
+
+    /// Returns the directory of `--save`.
+    pub(super) fn save_dir(&self) -> Option<&Path> {
+        self.save.as_deref()
+    }
+
+    /// Renders and writes a document, if `flag` was given.
+    pub(super) fn write(&self, flag: Flag, screen: &mut Screen, render: impl FnOnce() -> String) {
+        self.try_write(flag, screen, || anyhow::Ok(render()));
+    }
+
+    /// Like [`Outputs::write`], for a document whose rendering can fail.
+    pub(super) fn try_write<E: Into<anyhow::Error>>(
+        &self,
+        flag: Flag,
+        screen: &mut Screen,
+        render: impl FnOnce() -> Result<String, E>,
+    ) {
+        let Some(Output { path, target, .. }) = self.find(flag) else { return };
+        let is_page = matches!(flag, Flag::Report | Flag::Output);
+        let text = render().map_err(Into::into).map(|it| if is_page { escape::document(&it) } else { it });
+        let written = text.and_then(|text| target.write(&text, screen));
+        if is_page && written.is_ok() {
+            self.note(format!("wrote {}", path.display()));
         }
+        self.record(written.with_context(|| flag.with(path)));
     }
-    Ok(())
-}
 
-/// Reports each failed write, except to a closed pipe, and returns the resulting exit status.
-pub(super) fn reported(results: impl IntoIterator<Item = anyhow::Result<()>>, screen: &Screen) -> Exit {
-    let errors = results.into_iter().filter_map(Result::err).filter(|error| !error.is::<ClosedPipe>());
-    errors.fold(Exit::AsExpected, |exit, error| {
-        screen.error(&format!("{error:#}"));
-        exit.and(Exit::BadInput)
-    })
-}
-
-impl Display for Output {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}", self.path.display())
+    /// Calls `fill` with the directory of `--save`, if that was given.
+    pub(super) fn save(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) {
+        self.record(self.save_dir().map_or(Ok(()), fill));
     }
-}
 
-fn flag_context(flag: &str, path: &Path) -> impl Display + Send + Sync + 'static + use<> {
-    format!("{flag} {}", path.display())
-}
-
-fn write_and_flush(mut file: File, text: &str) -> io::Result<()> {
-    file.write_all(text.as_bytes())?;
-    file.flush()
-}
-
-fn target(path: &Path) -> anyhow::Result<Target> {
-    if path == Path::new("-") {
-        return Ok(Target::InsteadOfText);
-    }
-    let is_dir_name = path.as_os_str().to_string_lossy().ends_with(std::path::is_separator);
-    let mut path = path.to_owned();
-    for _ in 0..LINKS_MAX {
-        let dir = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        if let Ok(dir) = dir.canonicalize()
-            && let Some(open) = open_file(&dir, &path)
-        {
-            return Ok(open);
-        }
-        let file_type = match fs::symlink_metadata(&path) {
-            Ok(metadata) => metadata.file_type(),
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                ensure!(dir.exists(), "there is no directory {}", dir.display());
-                ensure!(!is_dir_name, "expected a file, found a directory name");
-                return Ok(Target::File(canonical(dir, &path)?));
+    /// Writes a file in the directory of `--save`, if that was given.
+    pub(super) fn save_file(&self, name: impl AsRef<Path>, text: &str) {
+        self.save(|dir| {
+            let path = dir.join(name);
+            if path.canonicalize().is_ok_and(|it| self.inputs.contains(&it)) {
+                let is_same = fs::read(&path).is_ok_and(|old| old == text.as_bytes());
+                ensure!(is_same, "{}: {REPLACES_INPUT}\nname another directory", Flag::Save.with(&path));
+                return Ok(());
             }
-            Err(error) => return Err(error.into()),
-        };
-        if file_type.is_symlink() {
-            path = dir.join(fs::read_link(&path)?);
-            continue;
-        }
-        ensure!(!file_type.is_dir(), "expected a file, found a directory");
-        return Ok(match file_type {
-            plain if plain.is_file() => Target::File(canonical(dir, &path)?),
-            socket if is_socket(socket) => Target::Socket(path),
-            _ => Target::Open(path),
+            whole_file::write(&path, |file| file.write_all(text.as_bytes()))
+                .with_context(|| Flag::Save.with(&path))
         });
     }
-    bail!("more than {LINKS_MAX} levels of symbolic links")
-}
 
-/// Canonicalizes the directory, so that two paths to one file compare equal.
-fn canonical(dir: &Path, path: &Path) -> io::Result<PathBuf> {
-    let name = path
-        .file_name()
-        .ok_or_else(|| io::Error::new(ErrorKind::InvalidInput, "the path has no file name"))?;
-    Ok(dir.canonicalize()?.join(name))
-}
-
-/// Recognises an entry of a descriptor directory such as `/dev/fd` or `/proc/self/fd`, which only appears to be a
-/// link or a regular file.
-fn open_file(dir: &Path, path: &Path) -> Option<Target> {
-    let own = fs::canonicalize("/proc/self/fd");
-    let is_own = dir == Path::new("/dev/fd") || own.is_ok_and(|own| own == dir);
-    let is_open = is_own || (dir.starts_with("/proc") && dir.ends_with("fd"));
-    if !is_open || path.metadata().is_err() {
-        return None;
+    /// Prints the annotations of `--github`, and appends `summary` to that of the step.
+    pub(super) fn github(&self, annotations: &str, summary: &str, screen: &mut Screen) {
+        self.record(screen.print_verbatim(annotations));
+        let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
+            let note = "--github: GITHUB_STEP_SUMMARY is not set, so there is no step to add a summary to";
+            return self.note(note.to_owned());
+        };
+        let written = Target::Append(path.clone()).write(summary, screen);
+        self.record(written.with_context(|| format!("--github {}", path.display())));
     }
-    Some(match path.file_name()?.to_str()? {
-        "1" if is_own => Target::Stdout,
-        "2" if is_own => Target::Stderr,
-        _ => Target::Append(path.to_owned()),
-    })
+
+    /// Prints a part of the text, unless a document replaces it.
+    pub(super) fn print(&self, screen: &mut Screen, render: impl FnOnce(&Screen) -> String) {
+        if self.has_text() && !self.has_stdout_failed.get() {
+            let text = render(screen);
+            let printed = screen.print(&text);
+            self.has_stdout_failed.set(printed.is_err());
+            self.record(printed);
+        }
+    }
+
+    /// Adds a note for stderr that follows the text.
+    pub(super) fn note(&self, note: String) {
+        self.notes.borrow_mut().push(note);
+    }
+
+    fn record(&self, result: anyhow::Result<()>) {
+        self.errors.borrow_mut().extend(result.err().filter(|error| !error.is::<ClosedPipe>()));
+    }
+
+    /// Prints the text, and returns the exit status as [`Outputs::report`] does.
+    pub(super) fn finish(
+        &self,
+        exit: Exit,
+        screen: &mut Screen,
+        text: impl FnOnce(&Screen) -> String,
+    ) -> Exit {
+        self.print(screen, text);
+        self.report(exit, screen)
+    }
+
+    /// Prints the notes and errors since the last call, and returns `exit` combined with any failure to write.
+    pub(super) fn report(&self, exit: Exit, screen: &Screen) -> Exit {
+        for note in self.notes.take() {
+            screen.note(&note);
+        }
+        self.errors.take().into_iter().fold(exit, |exit, error| {
+            screen.error(&format!("{error:#}"));
+            exit.and(Exit::BadInput)
+        })
+    }
 }
 
-#[cfg(unix)]
-fn is_socket(file_type: FileType) -> bool {
-    std::os::unix::fs::FileTypeExt::is_socket(&file_type)
+/// The `inputs` of a command that reads no file.
+pub(super) const NO_INPUTS: [&Path; 0] = [];
+
+const REPLACES_INPUT: &str = "this would replace a file that the command reads";
+
+/// Returns `true` for the names of saved scenarios and of the files of a saved run.
+fn has_saved_name(file: &Path) -> bool {
+    file.extension().is_some_and(|it| it == "toml")
+        || file.ends_with("run.json")
+        || file.ends_with("history.jsonl")
 }
 
-#[cfg(not(unix))]
-fn is_socket(_: FileType) -> bool {
-    false
-}
-
-#[cfg(unix)]
-fn to_socket(path: &Path, text: &str) -> io::Result<()> {
-    std::os::unix::net::UnixStream::connect(path)?.write_all(text.as_bytes())
-}
-
-#[cfg(not(unix))]
-fn to_socket(_: &Path, _: &str) -> io::Result<()> {
-    Err(ErrorKind::Unsupported.into())
+fn create_save_dir(dir: &Path, files: &[(Flag, &Path)]) -> anyhow::Result<()> {
+    let context = || Flag::Save.with(dir);
+    let absolute = path::absolute(dir).with_context(context)?;
+    let is_in_the_way = |file: &Path| path::absolute(file).is_ok_and(|it| absolute.starts_with(it));
+    if let Some((flag, file)) = files.iter().find(|(_, file)| is_in_the_way(file)) {
+        bail!("{}: {} needs a directory there\nname another file", flag.with(file), context());
+    }
+    fs::create_dir_all(dir).and_then(|()| whole_file::check_folder(dir)).with_context(context)
 }

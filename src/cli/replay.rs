@@ -24,9 +24,10 @@ use fencepost_scenarios::trial::Baseline;
 use fencepost_scenarios::{Example, Exit, Row, Scenario};
 
 use super::example::default_run;
-use super::output::Output;
-use super::scenario::load;
-use super::screen::Screen;
+use super::output::{Flag, Outputs};
+use super::report::files_of;
+use super::scenario::{file, load};
+use super::screen::{ClosedPipe, Screen};
 use super::{steps, trace, values};
 
 #[derive(Debug, Args)]
@@ -97,9 +98,37 @@ struct Replay<'a> {
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let path = Path::new(&arguments.run);
     let is_saved = path.extension().is_some_and(|it| it == "json") || path.join("run.json").is_file();
-    if !is_saved {
-        return simulate(&select_run(arguments, screen)?, arguments, screen);
+    let inputs = if is_saved {
+        files_of(path).to_vec()
+    } else {
+        Vec::from_iter(file(&arguments.run).map(Path::to_owned))
+    };
+    let Arguments { trace, svg, perfetto, .. } = arguments;
+    let outputs =
+        Outputs::open(&[(Flag::Trace, trace), (Flag::Svg, svg), (Flag::Perfetto, perfetto)], inputs)?;
+    if arguments.step && !outputs.has_text() {
+        let flag = if trace.as_deref() == Some(Path::new("-")) { "--trace -" } else { "an output to `-`" };
+        bail!("{flag} replaces the narrative that --step shows: write it to a file");
     }
+    let replayed = if is_saved {
+        replay_saved(path, arguments, &outputs, screen)
+    } else {
+        simulate(&select_run(arguments, screen)?, arguments, &outputs, screen)
+    };
+    // A closed stdout must not hide a file that could not be written.
+    let written = outputs.report(Exit::AsExpected, screen);
+    match replayed {
+        Err(error) if error.is::<ClosedPipe>() => Ok(written.code()),
+        replayed => Ok(replayed?.and(written).code()),
+    }
+}
+
+fn replay_saved(
+    path: &Path,
+    arguments: &Arguments,
+    outputs: &Outputs,
+    screen: &mut Screen,
+) -> anyhow::Result<Exit> {
     reject_row_flags(arguments, path)?;
     let (run, revision) = SavedRun::read_with_revision(path)?;
     let (is_current, history) = (revision == Some(MODEL_REVISION), history_of(path));
@@ -130,24 +159,27 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
             Some(number) => Story::of_finding(workload, header, entries, analysis, number),
         };
         let replay = Replay { heading, workload, header, entries, analysis, story };
-        let parts = render(&replay, arguments, screen)?;
-        if narrate(&parts, arguments, screen)? {
+        let parts = render(&replay, arguments, outputs, screen)?;
+        if outputs.has_text() && narrate(&parts, arguments, screen)? {
             screen.print(&format!("\ndigest {} (stored history, verified)\n", digest.short()))?;
         }
-        return Ok(0);
+        return Ok(Exit::AsExpected);
     }
     let (scenario, row, config) = run.restore(path)?;
     let simulation =
         Simulation { scenario, row, config, digest: run.digest, history: Some(history), is_current };
-    simulate(&simulation, arguments, screen)
+    simulate(&simulation, arguments, outputs, screen)
 }
 
-fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
+fn simulate(
+    simulation: &Simulation,
+    arguments: &Arguments,
+    outputs: &Outputs,
+    screen: &mut Screen,
+) -> anyhow::Result<Exit> {
     let Simulation { scenario, row, config, .. } = simulation;
-    let trace = Output::optional("--trace", arguments.trace.as_deref())?;
-    let is_narrated = !trace.as_ref().is_some_and(Output::is_instead_of_text);
-    if arguments.step {
-        ensure_steppable(simulation, is_narrated)?;
+    if arguments.step && scenario.argument == STDIN {
+        bail!("--step reads keys from stdin, so the scenario cannot come from there: name its file instead");
     }
     let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
     let first = runner::run_seed(config).map_err(contradicts)?.digest;
@@ -158,7 +190,13 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
             arguments.run
         );
     }
-    let output = run_traced(config, trace.as_ref(), screen)?;
+    let output = if arguments.trace.is_some() {
+        let (output, steps) = trace::run(config);
+        outputs.write(Flag::Trace, screen, || steps);
+        output
+    } else {
+        run::run_compact(config)
+    };
     let result = runner::judge(config, &output).map_err(contradicts)?;
     let RunOutput { workload, header, entries, .. } = &output;
     let heading = heading(&SavedRun::new(scenario, *row, config, first), screen.width);
@@ -166,6 +204,7 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
     let mut parts = render(
         &Replay { heading, workload, header, entries, analysis: &result.analysis, story },
         arguments,
+        outputs,
         screen,
     )?;
     if let (Some(advice), Some(command)) = (parts.last_mut(), fixed_replay(simulation, story, screen)) {
@@ -177,15 +216,15 @@ fn simulate(simulation: &Simulation, arguments: &Arguments, screen: &mut Screen)
         None => describe_unsaved(simulation, screen),
     };
     // An internal error is reported even if stdout is closed.
-    let printed = if is_narrated { narrate(&parts, arguments, screen) } else { Ok(false) };
+    let printed = if outputs.has_text() { narrate(&parts, arguments, screen) } else { Ok(false) };
     if let Some(error) = digest_mismatch(result.digest, first, simulation.digest) {
         screen.error(&error);
-        return Ok(Exit::OurFault.code());
+        return Ok(Exit::OurFault);
     }
     if printed? {
         screen.print(&format!("\ndigest {} ({check})\n", result.digest.short()))?;
     }
-    Ok(0)
+    Ok(Exit::AsExpected)
 }
 
 /// Returns the command that replays the seed with its smallest tested fix. A saved run takes no flags.
@@ -197,16 +236,15 @@ fn fixed_replay(simulation: &Simulation, story: &Story, screen: &Screen) -> Opti
 }
 
 /// Writes the requested timeline files and returns the narrative, one part for each step.
-fn render(replay: &Replay<'_>, arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<Vec<String>> {
+fn render(
+    replay: &Replay<'_>,
+    arguments: &Arguments,
+    outputs: &Outputs,
+    screen: &mut Screen,
+) -> anyhow::Result<Vec<String>> {
     let Replay { heading, workload, header, entries, analysis, story } = replay;
-    let to_svg = Output::optional("--svg", arguments.svg.as_deref())?;
-    let to_perfetto = Output::optional("--perfetto", arguments.perfetto.as_deref())?;
-    if let Some(file) = to_svg {
-        file.write(&picture(workload, header, entries, analysis), screen)?;
-    }
-    if let Some(file) = to_perfetto {
-        file.write(&perfetto::trace(header, entries, analysis), screen)?;
-    }
+    outputs.write(Flag::Svg, screen, || picture(workload, header, entries, analysis));
+    outputs.write(Flag::Perfetto, screen, || perfetto::trace(header, entries, analysis));
     if let Some(number) = arguments.finding {
         ensure_finding(number, analysis)?;
     }
@@ -222,25 +260,6 @@ fn narrate(parts: &[String], arguments: &Arguments, screen: &mut Screen) -> anyh
     } else {
         screen.print(&parts.concat()).map(|()| true)
     }
-}
-
-/// Simulates the run and writes its trace, if one was requested.
-fn run_traced(config: &RunConfig, trace: Option<&Output>, screen: &mut Screen) -> anyhow::Result<RunOutput> {
-    let Some(file) = trace else { return Ok(run::run_compact(config)) };
-    let (output, steps) = trace::run(config);
-    file.write(&steps, screen)?;
-    Ok(output)
-}
-
-/// Fails unless `--step` has a narrative to show and can read keys from stdin.
-fn ensure_steppable(simulation: &Simulation, is_narrated: bool) -> anyhow::Result<()> {
-    if simulation.scenario.argument == STDIN {
-        bail!("--step reads keys from stdin, so the scenario cannot come from there: name its file instead");
-    }
-    if !is_narrated {
-        bail!("--trace - replaces the narrative that --step shows: write the trace to a file");
-    }
-    Ok(())
 }
 
 /// Returns an error message if `digest` differs from that of a second run or from the saved one.

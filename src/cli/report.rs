@@ -2,16 +2,17 @@
 
 use std::fs::File;
 use std::io::BufReader;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
 use fencepost_checker::{analyse, jsonl};
 use fencepost_models::catalogue;
 use fencepost_reports::page::histories::{Part, page};
+use fencepost_scenarios::Exit;
 use fencepost_scenarios::saved::{SavedRun, history_of};
 
-use super::output::Output;
+use super::output::{Flag, Outputs};
 use super::screen::Screen;
 
 #[derive(Debug, Args)]
@@ -25,7 +26,8 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
-    let output = Output::of("--output", &arguments.output)?;
+    let inputs = arguments.runs.iter().flat_map(|run| files_of(run));
+    let outputs = Outputs::open(&[(Flag::Output, &Some(arguments.output.clone()))], inputs)?;
     let mut parts = Vec::new();
     for (number, run) in (1..).zip(&arguments.runs) {
         let labels = SavedRun::labels(run)?;
@@ -41,6 +43,11 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
             Part::saved((number, &name), &labels, workload, (&header, &entries, analysis), &screen.program);
         parts.push(part.with_notes(&SavedRun::measurement_notes(run)?));
     }
-    output.write_page(&page(parts), screen)?;
-    Ok(0)
+    outputs.write(Flag::Output, screen, || page(parts));
+    Ok(outputs.report(Exit::AsExpected, screen).code())
+}
+
+/// Returns the files of a saved run, which is named by its directory or its run.json.
+pub(super) fn files_of(run: &Path) -> [PathBuf; 2] {
+    [if run.is_dir() { run.join("run.json") } else { run.to_owned() }, history_of(run)]
 }

@@ -13,7 +13,7 @@ use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use indicatif::{ProgressBar, ProgressFinish};
 
-use super::output::{self, Output};
+use super::output::{Flag, Outputs};
 use super::screen::Screen;
 use super::{interrupt, scenario};
 use pauses::PauseArguments;
@@ -52,7 +52,11 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let designs = designs(arguments, screen)?;
     let observed = arguments.pauses.read(&designs, screen)?;
-    let outputs = Outputs::open(arguments)?;
+    let Arguments { report, markdown, json, pauses, .. } = arguments;
+    let outputs = Outputs::open(
+        &[(Flag::Report, report), (Flag::Markdown, markdown), (Flag::Json, json)],
+        &pauses.pauses,
+    )?;
     interrupt::listen()?;
     let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
 
@@ -84,8 +88,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
     let program = screen.program.clone();
     let summary = Summary::new(&reviews, sizing.as_ref(), &program);
-    let exit = summary.map_or(exit, |it| outputs.write(&it, exit, screen));
-    if outputs.files().is_empty() && (reviews.len() > 1 || sizing.is_some()) {
+    let exit = summary.map_or(exit, |it| publish(&it, exit, &outputs, screen));
+    if outputs.is_empty() && (reviews.len() > 1 || sizing.is_some()) {
         screen.note("Add --report FILE or --markdown FILE for causes, coverage and commands.");
     }
     Ok(exit.code())
@@ -105,37 +109,10 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
     Ok(designs)
 }
 
-/// The validated destinations.
-struct Outputs {
-    page: Option<Output>,
-    markdown: Option<Output>,
-    json: Option<Output>,
-}
-
-impl Outputs {
-    fn open(arguments: &Arguments) -> anyhow::Result<Outputs> {
-        let outputs = Outputs {
-            page: Output::optional("--report", arguments.report.as_deref())?,
-            markdown: Output::optional("--markdown", arguments.markdown.as_deref())?,
-            json: Output::optional("--json", arguments.json.as_deref())?,
-        };
-        output::ensure_distinct(&outputs.files())?;
-        Ok(outputs)
-    }
-
-    fn files(&self) -> Vec<&Output> {
-        [&self.page, &self.markdown, &self.json].into_iter().flatten().collect()
-    }
-
-    /// Attempts every output, the files first because stdout may be closed, and returns the exit status.
-    fn write(&self, summary: &Summary<'_>, exit: Exit, screen: &mut Screen) -> Exit {
-        let mut results =
-            Vec::from_iter(self.markdown.iter().map(|it| it.write(&summary.markdown(), screen)));
-        results.extend(self.json.iter().map(|it| it.write(&summary.json(exit), screen)));
-        results.extend(self.page.iter().map(|it| it.write_page(&page::review::page(summary), screen)));
-        if !self.files().iter().any(|it| it.is_instead_of_text()) {
-            results.push(screen.print(&terminal::review::text(summary, screen.width, screen.colour)));
-        }
-        exit.and(output::reported(results, screen))
-    }
+/// Writes every output and returns the exit status.
+fn publish(summary: &Summary<'_>, exit: Exit, outputs: &Outputs, screen: &mut Screen) -> Exit {
+    outputs.write(Flag::Markdown, screen, || summary.markdown());
+    outputs.write(Flag::Json, screen, || summary.json(exit));
+    outputs.write(Flag::Report, screen, || page::review::page(summary));
+    outputs.finish(exit, screen, |it| terminal::review::text(summary, it.width, it.colour))
 }

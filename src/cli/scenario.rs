@@ -1,10 +1,9 @@
 //! `fencepost scenario`: runs a scenario over its seeds.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use clap::Args;
 use fencepost_checker::digest;
 use fencepost_models::harness::run;
@@ -20,11 +19,11 @@ use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
 use fencepost_scenarios::second::{self, EngineComparison};
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Results, Scenario, client, command_line, json, whole_file};
+use fencepost_scenarios::{Exit, Results, Scenario, client, command_line, folder, json};
 use fencepost_sim::EngineKind;
 
 use super::interrupt;
-use super::output::{self, Output};
+use super::output::{Flag, Outputs};
 use super::screen::Screen;
 use super::{values, vary};
 
@@ -107,18 +106,19 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     let required = arguments.require.iter().map(|text| Requirement::parse(text));
     let required = required.collect::<Result<Vec<_>, _>>()?;
+    let open = || {
+        let Arguments { save, json, csv, report, .. } = arguments;
+        let flags = [(Flag::Save, save), (Flag::Json, json), (Flag::Csv, csv), (Flag::Report, report)];
+        Outputs::open(&flags, file(&arguments.scenario))
+    };
     if !arguments.vary.is_empty() {
-        let (flags, csv, report) = (&arguments.vary, arguments.csv.as_deref(), arguments.report.as_deref());
-        let request = vary::Request { flags, rows: wanted(arguments), required: &required, csv, report };
-        return vary::run(&scenario, &request, threads, screen);
+        let request = vary::Request { flags: &arguments.vary, rows: wanted(arguments), required: &required };
+        return vary::run(&scenario, &request, &open()?, threads, screen);
     }
     let selection = Selection::of(&scenario, &wanted(arguments))?;
     let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
     scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
-    arguments.save.as_deref().map(create_save_dir).transpose()?;
-    let to_json = Output::optional("--json", arguments.json.as_deref())?;
-
-    let to_page = Output::optional("--report", arguments.report.as_deref())?;
+    let outputs = open()?;
 
     interrupt::listen()?;
     let started = Instant::now();
@@ -137,8 +137,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let failures = [demanded, expected].concat();
     let exit = judge::exit(&results, &failures);
     let program = screen.program.clone();
-    // Attempt every output even if another fails, because stdout may be closed.
-    let is_text = !to_json.as_ref().is_some_and(Output::is_instead_of_text);
+    let is_text = outputs.has_text();
     let is_compared = is_text && !screen.is_quiet() && !results.interrupted;
     let (others, is_complete) = if is_compared && arguments.verbose {
         run_variants(&scenario, &selection, &options, screen)?
@@ -146,31 +145,22 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         (Vec::new(), true)
     };
     let exit = if is_complete { exit } else { exit.and(Exit::Interrupted) };
-    let document = || json::document(&scenario, &results, judged, &failures, exit, &program).text();
-    let printed = if is_text {
+    outputs.write(Flag::Json, screen, || {
+        json::document(&scenario, &results, judged, &failures, exit, &program).text()
+    });
+    if results.runs() > 0 {
+        outputs.write(Flag::Report, screen, || page(&scenario, &results, &program));
+    }
+    outputs.save(|dir| save(&scenario, &selection, &results, dir, &outputs));
+    let exit = outputs.finish(exit, screen, |screen| {
         let took = Some((took, options.threads_for(selection.runs())));
         let view = View { width: screen.width, colour: screen.colour, took, program: &program };
         let judgement = Judgement { judged, required: &required, failures: &failures };
         let text = summary_form(arguments.verbose, screen);
         let comparison =
             if is_compared { published(&scenario, &results, &others, screen.width) } else { String::new() };
-        screen.print(&(text(&scenario, &results, judgement, view) + &comparison))
-    } else {
-        screen.print(&document())
-    };
-    let json_written = match &to_json {
-        Some(output) if is_text => output.write(&document(), screen),
-        _ => Ok(()),
-    };
-    let page_written = match &to_page {
-        Some(output) if results.runs() > 0 => output.write_page(&page(&scenario, &results, &program), screen),
-        _ => Ok(()),
-    };
-    let saved = match &arguments.save {
-        Some(dir) => save(&scenario, &selection, &results, dir, screen),
-        None => Ok(()),
-    };
-    let exit = exit.and(output::reported([printed, json_written, page_written, saved], screen));
+        text(&scenario, &results, judgement, view) + &comparison
+    });
     let exit = match EngineKind::second() {
         Some(engine) if !results.interrupted => {
             let options = Options { engine, ..options };
@@ -272,9 +262,9 @@ fn run_with_progress(
     Ok(run_scenario(scenario, selection, options, &|| progress.tick())?)
 }
 
-pub(super) fn create_save_dir(dir: &Path) -> anyhow::Result<()> {
-    let created = fs::create_dir_all(dir).and_then(|()| whole_file::check_folder(dir));
-    created.with_context(|| format!("--save {}", dir.display()))
+/// Returns the file that a scenario argument reads, or `None` for the name of a built-in scenario.
+pub(super) fn file(name: &str) -> Option<&Path> {
+    (name == command_line::STDIN || folder::is_path(name)).then(|| Path::new(name))
 }
 
 /// Renders the output of `--print` or `--print-config`.
@@ -328,7 +318,7 @@ fn save(
     selection: &Selection,
     results: &Results,
     dir: &Path,
-    screen: &Screen,
+    outputs: &Outputs,
 ) -> anyhow::Result<()> {
     let mut is_empty = true;
     for (row, (_, wanted)) in results.rows.iter().zip(&selection.rows) {
@@ -338,11 +328,13 @@ fn save(
         let output = run::run_compact(&config);
         let digest = digest(&output.header, &output.entries);
         let written = SavedRun::new(scenario, row.row, &config, digest).write(dir, &output)?;
-        screen.note(&format!("saved {}", written.display()));
+        outputs.note(format!("saved {}", written.display()));
         is_empty = false;
     }
     if is_empty {
-        screen.note("nothing was saved because no run has a finding: use --seed S to save a specific run");
+        outputs.note(
+            "nothing was saved because no run has a finding: use --seed S to save a specific run".to_owned(),
+        );
     }
     Ok(())
 }

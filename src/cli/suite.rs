@@ -1,11 +1,8 @@
 //! `fencepost suite`: checks scenarios against their expectations, for CI.
 
-use std::fs::File;
-use std::io::Write;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
 use clap::Args;
 use fencepost_reports::github::{annotations, summary};
 use fencepost_reports::junit::junit;
@@ -18,9 +15,9 @@ use fencepost_scenarios::shard::Shard;
 use fencepost_scenarios::suite::{self, Document, Entry, Outcome, Part, Report, Status, Trouble};
 
 use super::interrupt;
-use super::output::{self, Output};
+use super::output::{Flag, Outputs};
 use super::screen::Screen;
-use super::values;
+use super::{scenario, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -46,13 +43,9 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let json = Output::optional("--json", arguments.json.as_deref())?;
-    let junit_xml = Output::optional("--junit", arguments.junit.as_deref())?;
-    let outputs: Vec<&Output> = json.iter().chain(&junit_xml).collect();
-    output::ensure_distinct(&outputs)?;
-    let has_lines = !outputs.iter().any(|it| it.is_instead_of_text());
-
     let mut entries = suite::load(&arguments.paths)?;
+    let inputs = entries.iter().filter_map(|it| scenario::file(&it.file));
+    let outputs = Outputs::open(&[(Flag::Json, &arguments.json), (Flag::Junit, &arguments.junit)], inputs)?;
     let files = entries.len();
     let part = arguments.shard.map(|shard| Part::select(&mut entries, shard));
     let scenarios = entries.iter().filter_map(|entry| entry.scenario.as_ref().ok());
@@ -61,50 +54,34 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     interrupt::listen()?;
     let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
     let mut report = Report { program: screen.program.clone(), seeds: arguments.seeds, outcomes: Vec::new() };
-    let mut printed = Ok(());
     for entry in entries {
         let outcome = outcome(entry, arguments.seeds, &options, &|| progress.tick())?;
         progress.suspend(|| {
             print_error(&outcome, screen);
-            if has_lines && printed.is_ok() && outcome.status() != Status::Unfinished {
-                printed = screen.print(&line(&outcome, &screen.program, screen.width, screen.colour));
+            if outcome.status() != Status::Unfinished {
+                outputs.print(screen, |it| line(&outcome, &it.program, it.width, it.colour));
             }
         });
         report.outcomes.push(outcome);
     }
     drop(progress);
-    // Write the files first, because stdout may be closed.
     let document = || part.map_or_else(|| Document::of(&report), |part| Document::of_part(&report, &part));
-    let to_json = json.map_or(Ok(()), |output| output.write(&document().text(), screen));
-    let to_junit = junit_xml.map_or(Ok(()), |output| {
-        let text = junit(&report).context("--junit")?;
-        output.write(&text, screen)
-    });
-    let to_github = if arguments.github { write_github(&report, screen) } else { Ok(()) };
-    if has_lines && printed.is_ok() {
-        let scope = arguments
-            .shard
-            .map(|shard| format!("Shard {shard} covers {} of {files} files.\n", report.outcomes.len()));
-        printed = screen.print(&(allowed_losses(&report) + &totals(&report) + &scope.unwrap_or_default()));
+    outputs.write(Flag::Json, screen, || document().text());
+    outputs.try_write(Flag::Junit, screen, || junit(&report));
+    if arguments.github {
+        outputs.github(&annotations(&report), &summary(&report), screen);
     }
+    let scope = arguments
+        .shard
+        .map(|shard| format!("Shard {shard} covers {} of {files} files.\n", report.outcomes.len()));
+    let exit = outputs.finish(report.exit(), screen, |_| {
+        allowed_losses(&report) + &totals(&report) + &scope.unwrap_or_default()
+    });
     if let unfinished @ 1.. = report.count(Status::Unfinished) {
         let all = report.outcomes.len();
         screen.note(&format!("interrupted: {} of {all} scenarios were finished", all - unfinished));
     }
-    let written = output::reported([to_json, to_junit, to_github, printed], screen);
-    Ok(report.exit().and(written).code())
-}
-
-/// Prints the annotations and appends to the step summary.
-fn write_github(report: &Report, screen: &mut Screen) -> anyhow::Result<()> {
-    screen.print_verbatim(&annotations(report))?;
-    let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") else {
-        screen.note("--github: GITHUB_STEP_SUMMARY is not set, so there is no step to add a summary to");
-        return Ok(());
-    };
-    let file = File::options().append(true).create(true).open(&path);
-    let written = file.and_then(|mut file| file.write_all(summary(report).as_bytes()));
-    written.with_context(|| format!("--github {}", PathBuf::from(path).display()))
+    Ok(exit.code())
 }
 
 /// Runs one scenario. Only a failure to start threads aborts the suite; other errors go into the outcome.

@@ -8,8 +8,9 @@ use clap::Args;
 use fencepost_reports::lesson::{self, COURSE, Lesson};
 use fencepost_reports::page::lessons::lessons;
 use fencepost_reports::terminal::lesson::{View, course, own_numbers, screens};
+use fencepost_scenarios::Exit;
 
-use super::output::Output;
+use super::output::{Flag, NO_INPUTS, Outputs};
 use super::screen::Screen;
 use super::steps;
 
@@ -30,11 +31,11 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, program: &program };
     let chosen = arguments.lesson.as_deref().map(find_lesson).transpose()?;
-    if let Some(path) = &arguments.report {
-        let output = Output::of("--report", path)?;
+    if arguments.report.is_some() {
+        let outputs = Outputs::open(&[(Flag::Report, &arguments.report)], NO_INPUTS)?;
         let all: Vec<_> = chosen.map_or_else(|| COURSE.iter().enumerate().collect(), |lesson| vec![lesson]);
-        output.write_page(&lessons(&all).map_err(|error| anyhow!(error))?, screen)?;
-        return Ok(0);
+        outputs.try_write(Flag::Report, screen, || lessons(&all).map_err(|error| anyhow!(error)));
+        return Ok(outputs.report(Exit::AsExpected, screen).code());
     }
     let Some((index, lesson)) = chosen else {
         screen.print(&course(view))?;

@@ -1,8 +1,6 @@
 //! `fencepost scenario --vary`: sweeps one or two parameters.
 
-use std::path::Path;
-
-use anyhow::{Context, bail};
+use anyhow::bail;
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::page::sweep::page;
 use fencepost_reports::terminal::pace::Work;
@@ -15,7 +13,7 @@ use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::{Exit, Results, Row, Scenario};
 
 use super::interrupt;
-use super::output::{self, Output};
+use super::output::{Flag, Outputs};
 use super::scenario::print_notes;
 use super::screen::Screen;
 
@@ -28,13 +26,12 @@ pub(super) struct Request<'a> {
     pub(super) flags: &'a [String],
     pub(super) rows: RowFilter,
     pub(super) required: &'a [Requirement],
-    pub(super) csv: Option<&'a Path>,
-    pub(super) report: Option<&'a Path>,
 }
 
 pub(super) fn run(
     scenario: &Scenario,
     request: &Request<'_>,
+    outputs: &Outputs,
     threads: usize,
     screen: &mut Screen,
 ) -> anyhow::Result<u8> {
@@ -45,23 +42,17 @@ pub(super) fn run(
         _ => bail!("--vary takes at most two parameters: give the others one value with --set"),
     };
     print_notes(&client_notes(&sweep, &selection)?, screen);
-    let to_csv = Output::optional("--csv", request.csv)?;
-    let to_page = Output::optional("--report", request.report)?;
-    let files: Vec<&Output> = to_csv.iter().chain(&to_page).collect();
-    output::ensure_distinct(&files)?;
 
     let results = run_all(&sweep, &selection, threads, screen)?;
     let failures: Vec<_> = results.iter().map(|it| judge::requirements(request.required, it)).collect();
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, took: None, program: &program };
-    let mut written = Vec::new();
-    if !files.iter().any(|it| it.is_instead_of_text()) {
-        written.push(screen.print(&report::text(scenario, &sweep, &results, &failures, view)));
-    }
-    written.extend(to_csv.map(|it| it.write(&report::sweep_csv(&sweep, &results).context("--csv")?, screen)));
-    written.extend(to_page.map(|it| it.write_page(&page(&sweep, &results, &program), screen)));
+    outputs.try_write(Flag::Csv, screen, || report::sweep_csv(&sweep, &results));
+    outputs.write(Flag::Report, screen, || page(&sweep, &results, &program));
     let exits = results.iter().zip(&failures).map(|(results, failures)| judge::exit(results, failures));
-    let mut exit = exits.fold(output::reported(written, screen), Exit::and);
+    let exit = exits.fold(Exit::AsExpected, Exit::and);
+    let mut exit =
+        outputs.finish(exit, screen, |_| report::text(scenario, &sweep, &results, &failures, view));
     if results.len() < sweep.points.len() {
         let (done, all) = (grouped(results.len() as u64), grouped(sweep.points.len() as u64));
         screen.note(&format!("interrupted: showing {done} of {all} values"));

@@ -25,7 +25,7 @@ const ASK_FOR_PERIOD: &str =
 pub(super) struct PauseArguments {
     /// Size the lease from JVM GC logs, Go gctrace output, CSV (timestamp,pause_ms) or lists of durations; `-` reads stdin
     #[arg(long, value_name = "FILE", num_args = 1..)]
-    pauses: Vec<PathBuf>,
+    pub(super) pauses: Vec<PathBuf>,
     /// Unit of the bare numbers in a list: ns, us, ms or s
     #[arg(long, value_name = "UNIT", requires = "pauses")]
     pause_unit: Option<Unit>,

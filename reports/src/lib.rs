@@ -21,6 +21,7 @@ pub mod numbers;
 pub mod page;
 pub mod perfetto;
 mod phase;
+mod recipe;
 pub mod review;
 mod scene;
 mod signal;

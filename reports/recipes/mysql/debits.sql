@@ -1,0 +1,4 @@
+CREATE TABLE debits (
+  id VARBINARY(255) PRIMARY KEY,
+  account BIGINT NOT NULL
+) ENGINE = InnoDB;

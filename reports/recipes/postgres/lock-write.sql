@@ -1,0 +1,3 @@
+UPDATE accounts SET balance = :balance WHERE id = :account;
+INSERT INTO debits (id, account) VALUES (:debit, :account);
+COMMIT;

@@ -1,0 +1,5 @@
+UPDATE accounts SET token = :token, attempt = :attempt
+WHERE id = :account AND (token, attempt) < (:token, :attempt)
+RETURNING balance;
+-- A separate statement sees a write that the UPDATE waited for.
+SELECT EXISTS (SELECT FROM debits WHERE id = :debit) AS applied;

@@ -1,0 +1,3 @@
+ALTER TABLE accounts
+  ADD COLUMN token bigint NOT NULL DEFAULT 0,
+  ADD COLUMN attempt bigint NOT NULL DEFAULT 0;

@@ -1,0 +1,112 @@
+//! Recipes: the code and the steps with which an engineer implements a fence in a storage system.
+//!
+//! The code is in the crate's `recipes` directory. `fencepost-live` tests the PostgreSQL and Redis files on real servers.
+//! Python fragments end in `.py.txt`, because the linters would reject them as modules.
+
+/// Returns the [`Code`] that consists of the given files.
+macro_rules! code {
+    ($language:literal, $($file:literal),+) => {
+        $crate::recipe::Code {
+            language: $language,
+            text: concat!($(include_str!(concat!("../../recipes/", $file))),+).trim_ascii_end(),
+        }
+    };
+}
+
+mod dynamodb;
+mod http;
+mod mysql;
+mod postgres;
+mod redis;
+mod s3;
+mod sentences;
+#[cfg(test)]
+mod tests;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::storage::Storage;
+
+/// Instructions for one fix, for an account from which debits are taken. All prose is plain text without markup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Recipe {
+    /// A heading that names the mechanism and the storage.
+    pub(crate) title: String,
+    /// The fix in one imperative sentence.
+    pub(crate) change: &'static str,
+    /// The steps, in order.
+    pub(crate) steps: Vec<Step>,
+    /// A sentence that says whether the code is tested on a real server.
+    pub(crate) evidence: &'static str,
+}
+
+/// One instruction, and the code that follows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Step {
+    pub(crate) text: String,
+    pub(crate) code: Option<Code>,
+}
+
+/// Code to paste.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Code {
+    /// The language, as a Markdown code block names it.
+    pub(crate) language: &'static str,
+    /// The lines, without a final line break.
+    pub(crate) text: &'static str,
+}
+
+impl Recipe {
+    /// Returns the recipe for `fence`, or `None` if it is not among [`Storage::fences`].
+    pub(crate) fn fence(storage: Storage, fence: FenceMode) -> Option<Recipe> {
+        Some(match (storage, fence) {
+            (Storage::Postgres, FenceMode::Cas) => postgres::version(),
+            (Storage::Postgres, FenceMode::ReadWrite) => postgres::token(),
+            (Storage::Postgres, FenceMode::Idempotency) => postgres::key(),
+            (Storage::Mysql, FenceMode::Cas) => mysql::version(),
+            (Storage::Mysql, FenceMode::ReadWrite) => mysql::token(),
+            (Storage::Mysql, FenceMode::Idempotency) => mysql::key(),
+            (Storage::Redis, FenceMode::Cas) => redis::version(),
+            (Storage::Redis, FenceMode::ReadWrite) => redis::token(),
+            (Storage::Redis, FenceMode::Idempotency) => redis::key(),
+            (Storage::Dynamodb, FenceMode::Cas) => dynamodb::version(),
+            (Storage::Dynamodb, FenceMode::ReadWrite) => dynamodb::token(),
+            (Storage::Dynamodb, FenceMode::Idempotency) => dynamodb::key(),
+            (Storage::S3, FenceMode::Cas) => s3::version(),
+            (Storage::S3, FenceMode::Idempotency) => s3::key(),
+            (Storage::Http, FenceMode::Idempotency) => http::key(),
+            _ => return None,
+        })
+    }
+
+    /// Returns the recipe for the lock `postgres-for-update`.
+    pub(crate) fn row_lock() -> Recipe {
+        postgres::row_lock()
+    }
+
+    /// Returns the recipe for the lock `postgres-advisory-xact`.
+    pub(crate) fn transaction_lock() -> Recipe {
+        postgres::transaction_lock()
+    }
+
+    /// Renders the whole recipe, under a heading with `heading_level` number signs. The text ends in a line break.
+    pub(crate) fn markdown(&self, heading_level: usize) -> String {
+        let mut text = format!("{} {}\n\n{}\n\n", "#".repeat(heading_level), self.title, self.change);
+        for (number, step) in (1..).zip(&self.steps) {
+            text += &format!("{number}. {}\n\n", step.text);
+            if let Some(code) = step.code {
+                text += &textwrap::indent(&format!("```{}\n{}\n```\n\n", code.language, code.text), "   ");
+            }
+        }
+        text + self.evidence + "\n"
+    }
+}
+
+impl Step {
+    fn prose(sentences: &[&str]) -> Step {
+        Step { text: sentences.join(" "), code: None }
+    }
+
+    fn with_code(sentences: &[&str], code: Code) -> Step {
+        Step { code: Some(code), ..Step::prose(sentences) }
+    }
+}

@@ -1,0 +1,96 @@
+//! Recipes for MySQL with InnoDB.
+
+use super::sentences::*;
+use super::{Recipe, Step};
+
+const ROW_COUNT: &str = "If the UPDATE's row count is 0, the write is rejected.";
+
+const FAILOVER: &str = "A failover to an asynchronous replica can still lose committed debits.";
+
+pub(super) fn version() -> Recipe {
+    Recipe {
+        title: "A version check in MySQL".to_owned(),
+        change: "Add a version column, and make each UPDATE conditional on the version that was read.",
+        steps: vec![
+            Step::with_code(
+                &["Add the column, and a table that records which debits are applied.", DEBIT_ID],
+                code!("sql", "mysql/version-schema.sql", "mysql/debits.sql"),
+            ),
+            Step::with_code(
+                &["Acquire the lock, then read.", DONE_IF_APPLIED],
+                code!("sql", "mysql/version-read.sql"),
+            ),
+            Step::with_code(
+                &["Write the new balance with the version that you read.", ROW_COUNT],
+                code!("sql", "mysql/version-write.sql"),
+            ),
+            Step::prose(&[
+                VERSION_REJECTED,
+                "Read in a new transaction: under REPEATABLE READ, the default, the old one keeps returning the old \
+                 version.",
+            ]),
+            Step::prose(&[VERSION_UNKNOWN]),
+            Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, FAILOVER]),
+        ],
+        evidence: NOT_RUN,
+    }
+}
+
+pub(super) fn token() -> Recipe {
+    Recipe {
+        title: "A fencing token in MySQL".to_owned(),
+        change: "Store the lock's fencing token in the row when you read it, and make each UPDATE conditional on \
+                 that token.",
+        steps: vec![
+            Step::with_code(
+                &["Add two columns to the row that holds the data, and a table of applied debits.", DEBIT_ID],
+                code!("sql", "mysql/token-schema.sql", "mysql/debits.sql"),
+            ),
+            Step::with_code(
+                &[
+                    "Begin the read with an UPDATE, which shuts out earlier holders.",
+                    TOKEN,
+                    "If its row count is 0, the read is rejected.",
+                    DONE_IF_APPLIED,
+                ],
+                code!("sql", "mysql/token-read.sql"),
+            ),
+            Step::with_code(
+                &[
+                    "Write the new balance with the same token and attempt.",
+                    ROW_COUNT,
+                    "Connect with CLIENT_FOUND_ROWS, as Connector/J does. Otherwise MySQL counts changed rather than \
+                     matched rows, and an unchanged balance looks like a rejection.",
+                ],
+                code!("sql", "mysql/token-write.sql"),
+            ),
+            Step::prose(&[TOKEN_REJECTED]),
+            Step::prose(&[TOKEN_UNKNOWN]),
+            Step::prose(&[EVERY_WRITER, TOKEN_ORDER, OUTSIDE_EFFECTS, FAILOVER]),
+        ],
+        evidence: NOT_RUN,
+    }
+}
+
+pub(super) fn key() -> Recipe {
+    Recipe {
+        title: "A unique key in MySQL".to_owned(),
+        change: "Insert each job's ID under a unique key, in the transaction that applies the job.",
+        steps: vec![
+            Step::with_code(&[DEBITS_TABLE, DEBIT_ID], code!("sql", "mysql/debits.sql")),
+            Step::with_code(
+                &[
+                    "Record and apply the debit together. Subtract in SQL: a balance that you read may be stale.",
+                ],
+                code!("sql", "mysql/key-write.sql"),
+            ),
+            Step::prose(&[
+                "Error 1062 (duplicate entry) means that the debit was already applied, which is success. \
+                 MySQL leaves the transaction open, so roll it back. After error 1213 (deadlock), retry.",
+            ]),
+            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[EVERY_WRITER, KEY_SCOPE, FAILOVER]),
+        ],
+        evidence: NOT_RUN,
+    }
+}

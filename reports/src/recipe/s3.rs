@@ -1,0 +1,68 @@
+//! Recipes for S3, with boto3.
+
+use super::sentences::*;
+use super::{Recipe, Step};
+
+pub(super) fn version() -> Recipe {
+    Recipe {
+        title: "A conditional write in S3".to_owned(),
+        change: "Send each PutObject with If-Match and the ETag that was read, and keep a version in the object.",
+        steps: vec![
+            Step::with_code(
+                &[
+                    "Keep a version and the applied debits in the object. An ETag is usually a checksum, so without \
+                     the version it would miss a change that was reverted (the ABA problem).",
+                    DEBIT_ID,
+                ],
+                code!("json", "s3/version-schema.json"),
+            ),
+            Step::with_code(
+                &["Acquire the lock, then read.", DONE_IF_APPLIED],
+                code!("python", "s3/version-read.py.txt"),
+            ),
+            Step::with_code(
+                &["Write with the ETag that you read. Status 412 or 409 means that the write is rejected."],
+                code!("python", "s3/version-write.py.txt"),
+            ),
+            Step::prose(&[
+                VERSION_REJECTED,
+                "The SDK resends requests, so even a rejection can follow your own successful write.",
+            ]),
+            Step::prose(&[VERSION_UNKNOWN]),
+            Step::prose(&[
+                EVERY_WRITER,
+                OUTSIDE_EFFECTS,
+                "Check that an S3-compatible store enforces If-Match.",
+            ]),
+        ],
+        evidence: NOT_RUN,
+    }
+}
+
+pub(super) fn key() -> Recipe {
+    Recipe {
+        title: "One object per job in S3".to_owned(),
+        change: "Write each job's result to an object named after the job, with If-None-Match so that only the \
+                 first write succeeds.",
+        steps: vec![
+            Step::prose(&[
+                "Store each debit as its own object, and compute the balance from these objects.",
+                DEBIT_ID,
+            ]),
+            Step::with_code(
+                &["Create the object only if it does not exist."],
+                code!("python", "s3/key-write.py.txt"),
+            ),
+            Step::prose(&[
+                "Status 412 means that the debit was already applied, which is success. After 409, retry.",
+            ]),
+            Step::prose(&[KEY_UNKNOWN]),
+            Step::prose(&[
+                EVERY_WRITER,
+                "The name protects only this object. A second object, an email or an API call can still be \
+                 duplicated. Check that an S3-compatible store enforces If-None-Match.",
+            ]),
+        ],
+        evidence: NOT_RUN,
+    }
+}

@@ -1,0 +1,40 @@
+//! Sentences that hold for more than one storage system.
+
+pub(super) const DEBIT_ID: &str =
+    "Give each debit an ID that is the same in every retry and on every worker, such as the invoice number.";
+
+pub(super) const DEBITS_TABLE: &str = "Create a table that records which debits are applied.";
+
+pub(super) const DONE_IF_APPLIED: &str = "If applied is true, the debit is already done.";
+
+pub(super) const TOKEN: &str = "Use the fencing token that the lock returned with this grant, and count your \
+    reads under it as attempt 1, 2, 3 and so on.";
+
+pub(super) const TOKEN_ORDER: &str = "Tokens must increase with every grant. If a failover resets the lock's \
+    counter, new holders are rejected until it catches up.";
+
+pub(super) const VERSION_REJECTED: &str =
+    "After a rejection, discard the result, acquire the lock again and start from the read.";
+
+pub(super) const TOKEN_REJECTED: &str = "After a rejection, discard the result, acquire the lock again and start from the read with the new token.";
+
+pub(super) const VERSION_UNKNOWN: &str = "After a timeout or a lost connection, the write may have been applied \
+    or may still arrive. Start from the read with the same debit ID. A retry that skips the check of that ID can \
+    apply the debit twice.";
+
+pub(super) const TOKEN_UNKNOWN: &str = "After a timeout or a lost connection, the write may have been applied or \
+    may still arrive. Start from the read with the next attempt number, which shuts out the earlier write. A retry \
+    that skips the check of the debit ID can apply the debit twice.";
+
+pub(super) const KEY_UNKNOWN: &str = "After a timeout or a lost connection, send the same write with the same \
+    debit ID until you get a response. Never delete an ID that a worker could still send.";
+
+pub(super) const EVERY_WRITER: &str =
+    "Every writer must follow these steps, including scripts and admin tools.";
+
+pub(super) const OUTSIDE_EFFECTS: &str =
+    "A retry repeats any other effect of the work, such as an email or an API call.";
+
+pub(super) const KEY_SCOPE: &str = "The ID protects only the changes that are committed with it. An email or an API call can still happen twice.";
+
+pub(super) const NOT_RUN: &str = "Fencepost's tests do not run this code. Test it before you rely on it.";

@@ -6,10 +6,10 @@
 //! - `plot` indexes the whole run, so that later stages can look ahead;
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
 //! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
-//! - `setting`, `outcome`, `blame` and `remedy` write the opening and closing sections, and `advice` tests
-//!   the remedy.
+//! - `setting`, `outcome`, `blame` and `remedy` write the opening and closing sections, and `advice` adds
+//!   the tested changes.
 //!
-//! Findings and blame come from the checker. This module only describes them.
+//! Findings and blame come from the checker, and causes and fixes from [`Remedy`]. This module only describes them.
 //!
 //! A no-break space (U+00A0) joins each number to its unit. The terminal renderer replaces it after wrapping.
 
@@ -33,8 +33,8 @@ use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::Liveness;
 use fencepost_scenarios::trial::{Baseline, Change};
+use fencepost_scenarios::verdict::{Case, Remedy};
 
 pub use advice::{Advice, Flag};
 use focus::Focus;
@@ -123,7 +123,7 @@ pub fn listed(analysis: &Analysis) -> Vec<String> {
 impl Story {
     /// Narrates a run, focusing on its most severe finding.
     pub fn new(workload: &WorkloadInfo, header: &Header, entries: &[Entry], analysis: &Analysis) -> Story {
-        Story::build(&Plot::new(header, entries, workload), analysis, None)
+        Story::build(Case::recorded(workload, header, entries, analysis), None)
     }
 
     /// Narrates the finding at 1-based position `number` in [`Analysis::findings`], or the most severe one if
@@ -135,29 +135,30 @@ impl Story {
         analysis: &Analysis,
         number: usize,
     ) -> Story {
-        Story::build(&Plot::new(header, entries, workload), analysis, Some(number))
+        Story::build(Case::recorded(workload, header, entries, analysis), Some(number))
     }
 
     /// Narrates a simulated run, and tests the advice by running its seed again with each candidate change.
     /// `number` selects a finding as in [`Story::of_finding`].
     pub fn tested(run: Baseline<'_>, output: &RunOutput, number: Option<usize>) -> Story {
-        let mut plot = Plot::new(&output.header, &output.entries, output.workload);
-        plot.run = Some(run);
-        plot.availability = Liveness::of(run.config, output, &run.result.analysis).availability;
-        Story::build(&plot, &run.result.analysis, number)
+        Story::build(Case::simulated(run, output), number)
     }
 
-    fn build(plot: &Plot<'_>, analysis: &Analysis, number: Option<usize>) -> Story {
+    fn build(case: Case<'_>, number: Option<usize>) -> Story {
+        let (plot, analysis) = (&Plot::new(case), case.analysis);
         let narrator = Narrator::of(plot);
-        let focus = Focus::of(plot, &narrator, analysis, number);
+        let focus = Focus::of(plot, &narrator, number);
         let mut ending = vec![
             outcome::section(plot, &narrator, analysis),
             blame::section(plot, &narrator, &focus, analysis),
         ];
-        let remedy =
-            remedy::propose(plot, &narrator, &focus, analysis).map(|it| it.tested(plot, focus.finding));
-        ending.extend(remedy.as_ref().map(|remedy| remedy.section.clone()));
-        let (advice, fixes) = remedy.map(|it| (Some(it.advice), it.fixes)).unwrap_or_default();
+        let remedy = Remedy::of(&case, focus.finding);
+        let advice = remedy.as_ref().map(|remedy| {
+            let text = remedy::text(plot, &narrator, remedy, focus.finding);
+            ending.push(advice::section(&case, remedy, &text));
+            Advice::new(&case, remedy, text)
+        });
+        let fixes = remedy.map(|it| it.fixes).unwrap_or_default();
         let subject = focus.finding.map(|finding| Subject {
             number: focus.number,
             of: analysis.findings_total.max(analysis.findings.len() as u64),

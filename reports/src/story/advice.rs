@@ -1,14 +1,12 @@
-//! Tests the candidate changes of a remedy, and presents those that work.
+//! Presents the tested changes of a remedy.
 
-use fencepost_checker::Finding;
-use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue;
+use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_scenarios::fence_name;
-use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
+use fencepost_scenarios::trial::{Baseline, Change, Goal};
+use fencepost_scenarios::verdict::{Case, Remedy};
 
 use super::Section;
-use super::plot::Plot;
 use super::wording::count;
 
 /// A suggested fix for one finding.
@@ -47,89 +45,39 @@ impl Flag {
             Flag::LockAtLeast(ms) => format!("--set lock_at_least={ms}ms"),
         }
     }
-}
 
-impl Flag {
-    fn change(self) -> Option<Change> {
-        Some(match self {
-            Flag::Fence(mode) => Change::Fence(mode),
-            Flag::Lock(name) => Change::Lock(catalogue::lock(name)?),
-            Flag::Restart(policy) => Change::Set("restart", policy.to_owned()),
-            Flag::RetryWrites(policy) => Change::Set("retry_writes", policy.to_owned()),
-            Flag::LockAtLeast(ms) => Change::Set("lock_at_least", format!("{ms}ms")),
+    /// Returns the flag that expresses a change, if there is one.
+    fn of(change: &Change) -> Option<Flag> {
+        Some(match change {
+            Change::Fence(mode) => Flag::Fence(*mode),
+            Change::Lock(lock) => Flag::Lock(lock.name),
+            Change::Set("restart", policy) => Flag::Restart(RESTARTS.iter().find(|it| it.0 == policy)?.0),
+            Change::Set("retry_writes", policy) => {
+                Flag::RetryWrites(RETRIES.iter().find(|it| it.0 == policy)?.0)
+            }
+            Change::Set("lock_at_least", time) => Flag::LockAtLeast(time.strip_suffix("ms")?.parse().ok()?),
+            _ => return None,
         })
     }
 }
 
-/// An explanation and its untested candidate changes. Each must address the cause, because any change can
-/// rescue one seed by shifting its timing.
-pub(super) struct Remedy {
-    advice: Advice,
-    settings: Vec<Change>,
+impl Advice {
+    pub(super) fn new(case: &Case<'_>, remedy: &Remedy, text: String) -> Advice {
+        let changes = remedy.candidates.iter().filter(|it| case.run.is_none() || remedy.fixes.contains(it));
+        Advice { text, flags: changes.filter_map(Flag::of).collect() }
+    }
 }
 
-/// A remedy after testing.
-pub(super) struct Tested {
-    pub(super) advice: Advice,
-    pub(super) fixes: Vec<Change>,
-    pub(super) section: Section,
-}
-
-impl Remedy {
-    pub(super) fn new(text: impl Into<String>) -> Self {
-        Remedy { advice: Advice { text: text.into(), flags: Vec::new() }, settings: Vec::new() }
+/// Returns the closing section. A history alone cannot be run again, so its section names no change.
+pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
+    let mut paragraphs = vec![text.to_owned()];
+    if let Some(run) = case.run.filter(|_| !remedy.fixes.is_empty()) {
+        paragraphs.push(evidence(run, remedy.goal, &remedy.fixes));
+    } else if remedy.failures > 0 {
+        let tried = count(remedy.failures, "candidate change");
+        paragraphs.push(format!("No tested fix: this seed was run again with {tried}, without success."));
     }
-
-    /// Appends a sentence.
-    pub(super) fn and(mut self, sentence: &str) -> Self {
-        self.advice.text += &format!(" {sentence}");
-        self
-    }
-
-    /// Proposes each of `flags`.
-    pub(super) fn flags(mut self, flags: impl IntoIterator<Item = Flag>) -> Self {
-        self.advice.flags.extend(flags);
-        self
-    }
-
-    /// Proposes a setting. It is skipped if the lock does not have it, or already uses the value.
-    pub(super) fn set(mut self, name: &'static str, value: impl Into<String>) -> Self {
-        self.settings.push(Change::Set(name, value.into()));
-        self
-    }
-
-    /// Keeps the changes that fix `finding`, or the stall if there is none. A history alone cannot be run
-    /// again, so its section names no change.
-    pub(super) fn tested(self, plot: &Plot<'_>, finding: Option<&Finding>) -> Tested {
-        let Remedy { mut advice, settings } = self;
-        let mut section =
-            Section { title: "What would have helped".to_owned(), paragraphs: vec![advice.text.clone()] };
-        let Some(run) = plot.run else { return Tested { advice, fixes: Vec::new(), section } };
-        let goal = match finding.map(|finding| finding.kind) {
-            Some(FindingKind::Overlap) => Goal::Exclusion,
-            Some(_) => Goal::Data,
-            None => Goal::Progress,
-        };
-        let (mut fixes, mut failures) = (Vec::new(), 0);
-        for change in settings.into_iter().chain(advice.flags.iter().filter_map(|flag| flag.change())) {
-            match run.test(&change, goal) {
-                Outcome::Fixed => fixes.push(change),
-                Outcome::NotApplicable => {}
-                _ => failures += 1,
-            }
-        }
-        fixes.sort_by_key(Change::size);
-        advice.flags.retain(|flag| flag.change().is_some_and(|change| fixes.contains(&change)));
-        if !fixes.is_empty() {
-            section.paragraphs.push(evidence(run, goal, &fixes));
-        } else if failures > 0 {
-            let tried = count(failures, "candidate change");
-            section
-                .paragraphs
-                .push(format!("No tested fix: this seed was run again with {tried}, without success."));
-        }
-        Tested { advice, fixes, section }
-    }
+    Section { title: "What would have helped".to_owned(), paragraphs }
 }
 
 /// States what the runs with `fixes` showed.

@@ -27,7 +27,7 @@ pub(super) fn section(
             paragraphs.extend(breaches(analysis));
         }
         Some(finding) => {
-            paragraphs.push(format!("{} (Rule {}.)", verdict(plot, finding), finding.rule));
+            paragraphs.push(verdict(plot, finding));
             paragraphs.extend(also(finding));
             paragraphs.extend(others(analysis));
         }
@@ -54,7 +54,7 @@ fn no_findings(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) ->
         }
     };
     match outcome::unfinished(plot, narrator, analysis) {
-        None if plot.long_outage().is_some() => format!(
+        None if plot.case.long_outage().is_some() => format!(
             "The data is intact{exclusion}.{rejected} Blame is assigned only for safety violations, not for outages."
         ),
         None => format!("No blame: no anomaly occurred{exclusion}.{rejected}"),
@@ -89,8 +89,8 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
                 plot.cast.worker(of)
             )
         }
-        Blame::ClientBug { of, bug: ClientBug::ExtendedAnothersTenure } if plot.is_takeover(finding) => {
-            let is_ahead = plot.faults_until(finding.time_ns).any(|fault| {
+        Blame::ClientBug { of, bug: ClientBug::ExtendedAnothersTenure } if plot.case.is_takeover(finding) => {
+            let is_ahead = plot.case.faults_until(finding.time_ns).any(|fault| {
                 matches!(*fault, Nemesis::ClockStep { node, by_ns: 1.. } if Some(node) == plot.cast.machine_of(of))
             });
             let clock = if is_ahead { ", while its own clock was ahead" } else { "" };
@@ -104,7 +104,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
                 plot.cast.worker(of)
             )
         }
-        Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted)) if plot.is_family("consul") => {
+        Blame::Service(ServiceFault::EarlyEnd(EndCause::Evicted)) if plot.case.is_family("consul") => {
             "The lock service: it ended a session within its TTL, because a health check failed.".to_owned()
         }
         Blame::ClientBug { of, .. } => {
@@ -170,7 +170,7 @@ fn disruption(plot: &Plot<'_>, finding: &Finding) -> Option<String> {
     let is_server = |node| plot.cast.workers_on(node).is_empty();
     let is_on_path = |node| node == holder || is_server(node);
     let ended_ns = finding.older.and_then(|hold| plot.end_ns(hold)).unwrap_or(finding.time_ns);
-    for fault in plot.faults_until(ended_ns) {
+    for fault in plot.case.faults_until(ended_ns) {
         let (node, what) = match *fault {
             Nemesis::HoldMessage { from, to, .. } if is_on_path(from) && is_on_path(to) => return None,
             Nemesis::Cut { from, to } if is_on_path(from) && is_on_path(to) => {
@@ -207,7 +207,7 @@ fn also(finding: &Finding) -> Option<String> {
     let mut seen = vec![(finding.blame.party(), clause(finding.blame))];
     let mut clauses = Vec::new();
     let is_tampered = finding.rule == 1 || finding.also.iter().any(|&(rule, _)| rule == 1);
-    for &(rule, blame) in &finding.also {
+    for &(_, blame) in &finding.also {
         // The service only executed the request for which rule 1 blames a client.
         if is_tampered
             && matches!(
@@ -223,8 +223,8 @@ fn also(finding: &Finding) -> Option<String> {
         let is_new = !seen.contains(&(party, clause.clone()));
         if is_new {
             clauses.push(match blame {
-                Blame::Holder => format!("a holder was delayed by an external cause (rule\u{a0}{rule})"),
-                _ => format!("rule\u{a0}{rule} applies ({}: {clause})", name(party)),
+                Blame::Holder => "a holder was delayed by an external cause".to_owned(),
+                _ => format!("some blame falls on {} ({clause})", name(party)),
             });
             seen.push((party, clause));
         }

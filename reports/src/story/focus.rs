@@ -5,9 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_checker::finding::FindingKind;
+use fencepost_checker::Finding;
 use fencepost_checker::history::Hold;
-use fencepost_checker::{Analysis, Finding};
 
 use super::fold::{Shown, folded, without_cycles};
 use super::narrator::{Action, Line, Narrator};
@@ -36,14 +35,8 @@ pub(super) struct Focus<'a> {
 
 impl<'a> Focus<'a> {
     /// Focuses on finding `number` if it exists, otherwise on the most severe one.
-    pub(super) fn of(
-        plot: &Plot<'_>,
-        narrator: &Narrator<'_>,
-        analysis: &'a Analysis,
-        number: Option<usize>,
-    ) -> Self {
-        let wanted = number.and_then(|number| Some((number, analysis.findings.get(number.checked_sub(1)?)?)));
-        let found = wanted.or_else(|| worst(plot, narrator, analysis));
+    pub(super) fn of(plot: &Plot<'a>, narrator: &Narrator<'_>, number: Option<usize>) -> Self {
+        let found = plot.case.finding(number);
         let (number, finding) = found.map_or((0, None), |(number, finding)| (number, Some(finding)));
         let mut in_full: BTreeSet<Hold> = match finding {
             Some(finding) => [finding.older, finding.newer].into_iter().flatten().collect(),
@@ -142,35 +135,4 @@ fn restoring_grant(narrator: &Narrator<'_>, first: usize, last: usize) -> Option
     let harm = first + narrator.lines[first..=last].iter().position(harms)?;
     let repair = narrator.repairs.iter().copied().find(|&repair| repair > harm)?;
     narrator.lines.get(repair)?.hold
-}
-
-/// Returns the most severe finding and its 1-based number.
-fn worst<'a>(
-    plot: &Plot<'_>,
-    narrator: &Narrator<'_>,
-    analysis: &'a Analysis,
-) -> Option<(usize, &'a Finding)> {
-    (1..).zip(&analysis.findings).min_by_key(|(_, it)| {
-        // Without a lock, anomalies are everywhere: prefer the shortest example.
-        let has_service = plot.cast.has_service(it.lock);
-        let length_ns = if has_service { 0 } else { length_ns(narrator, it) };
-        (severity(it), length_ns, it.time_ns, it.index)
-    })
-}
-
-/// Returns the time from the first line of the older grant to the finding.
-fn length_ns(narrator: &Narrator<'_>, finding: &Finding) -> u64 {
-    let begins = |line: &&Line| line.hold.is_some() && line.hold == finding.older;
-    let first = narrator.lines.iter().find(begins);
-    first.map_or(u64::MAX, |first| finding.time_ns.saturating_sub(first.step.time_ns))
-}
-
-/// Ranks a finding. 0 is the most severe.
-fn severity(finding: &Finding) -> u8 {
-    match finding.kind {
-        FindingKind::LostDebit | FindingKind::DoubleDebit => 0,
-        FindingKind::PhantomDebit | FindingKind::SumMismatch => 1,
-        FindingKind::DestroyedUpdate => 2,
-        FindingKind::Overlap => 3,
-    }
 }

@@ -32,11 +32,12 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     paragraphs.extend(double_holders(plot, analysis));
     // Without a finding, a shorter outage may be the whole reason for the replay.
     let short_outage = plot
+        .case
         .availability
         .longest
         .filter(|it| analysis.findings.is_empty() && it.duration_ns() >= NOTABLE_OUTAGE_NS);
-    paragraphs.extend(plot.long_outage().or(short_outage).map(|outage| {
-        let rest = if plot.availability.open == Some(outage) { "at least " } else { "" };
+    paragraphs.extend(plot.case.long_outage().or(short_outage).map(|outage| {
+        let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
         format!(
             "From {}, no client could get the lock for {rest}{}.",
             instant(outage.from_ns),
@@ -44,8 +45,8 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
         )
     }));
     // A finding already shows how its holder lost the lock.
-    if analysis.findings.is_empty() && plot.availability.locks_lost > 0 {
-        let times = match plot.availability.locks_lost {
+    if analysis.findings.is_empty() && plot.case.availability.locks_lost > 0 {
+        let times = match plot.case.availability.locks_lost {
             1 => "once".to_owned(),
             times => count(times as usize, "time"),
         };
@@ -57,7 +58,7 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
 /// Describes the final state of one ledger.
 fn account(plot: &Plot<'_>, id: ResourceId, ledger: &Account, is_unfinished: bool) -> String {
     let name = plot.cast.resource(Some(id));
-    if !ledger.is_recorded && plot.run.is_some() {
+    if !ledger.is_recorded && plot.case.run.is_some() {
         return format!("No request reached the {name}.");
     }
     if !ledger.is_recorded {

@@ -2,16 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_checker::analysis::{Availability, Outage};
+use fencepost_checker::Chronicle;
 use fencepost_checker::history::{
     DebitId, EndCause, Entry, Event, F, Header, Hold, LockId, Nemesis, NodeId, Op, OpId, Value, WorkerId,
     compact,
 };
-use fencepost_checker::{Chronicle, Finding};
-use fencepost_models::catalogue;
-use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::workload::{Words, WorkloadInfo};
-use fencepost_scenarios::trial::Baseline;
+use fencepost_scenarios::verdict::Case;
 
 use super::cast::Cast;
 use super::wording::debits;
@@ -26,10 +23,7 @@ pub(super) struct Plot<'a> {
     header: &'a Header,
     pub(super) chronicle: Chronicle,
     pub(super) entries: &'a [Entry],
-    /// The simulation that produced the history, or `None` if only the history is known.
-    pub(super) run: Option<Baseline<'a>>,
-    /// The availability of the lock in `run`.
-    pub(super) availability: Availability,
+    pub(super) case: Case<'a>,
     lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
 }
 
@@ -73,7 +67,8 @@ impl Lifecycle<'_> {
 }
 
 impl<'a> Plot<'a> {
-    pub(super) fn new(header: &'a Header, entries: &'a [Entry], workload: &'a WorkloadInfo) -> Self {
+    pub(super) fn new(case: Case<'a>) -> Self {
+        let Case { header, entries, workload, .. } = case;
         let mut lifecycles: BTreeMap<OpId, Lifecycle<'a>> = BTreeMap::new();
         for entry in entries {
             let time_ns = entry.time_ns;
@@ -110,67 +105,12 @@ impl<'a> Plot<'a> {
             grant.worker =
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
-        Plot {
-            cast,
-            workload,
-            header,
-            chronicle,
-            entries,
-            run: None,
-            availability: Availability::default(),
-            lifecycles,
-        }
-    }
-
-    /// Returns the longest outage if it exceeds two leases, which a crashed holder does not explain.
-    pub(super) fn long_outage(&self) -> Option<Outage> {
-        let lease = self.run?.config.lease;
-        self.availability.longest.filter(|outage| u128::from(outage.duration_ns()) > 2 * lease.as_nanos())
-    }
-
-    /// Returns the modelled lock, if it is known.
-    pub(super) fn model(&self) -> Option<&'static LockInfo> {
-        self.run.map(|run| catalogue::base_lock(run.config.lock))
-    }
-
-    pub(super) fn is_family(&self, name: &str) -> bool {
-        self.model().is_some_and(|lock| lock.family.name == name)
-    }
-
-    pub(super) fn misuse(&self) -> Option<ClientMisuse> {
-        self.run?.config.misuse()
-    }
-
-    /// Returns the value of a parameter as written, or `None` if it is unknown or belongs to another lock.
-    pub(super) fn parameter(&self, name: &str) -> Option<&'a str> {
-        self.run?.parameter(name)
-    }
-
-    /// Returns `true` if a grant counts only once a replica has it.
-    pub(super) fn waits_for_replica(&self) -> bool {
-        self.model().is_some_and(|lock| lock.name.starts_with("redis-sentinel-wait"))
-            || self.parameter("patroni_synchronous_mode").is_some_and(|mode| mode != "off")
-    }
-
-    /// Returns the faults up to and including `time_ns`, latest first.
-    pub(super) fn faults_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
-        let earlier = &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)];
-        earlier.iter().rev().filter_map(|entry| match &entry.event {
-            Event::Nemesis(fault) => Some(fault),
-            _ => None,
-        })
+        Plot { cast, workload, header, chronicle, entries, case, lifecycles }
     }
 
     /// Returns `true` if `op` is an acquire.
     pub(super) fn is_acquire(&self, op: Option<OpId>) -> bool {
         op.and_then(|op| self.lifecycle(op).op).is_some_and(|op| op.f == F::Acquire)
-    }
-
-    /// Returns `true` if an acquire replaced the finding's older grant.
-    pub(super) fn is_takeover(&self, finding: &Finding) -> bool {
-        self.entries.iter().any(|entry| {
-            matches!(&entry.event, Event::End(end) if Some(end.hold) == finding.older && end.cause == EndCause::Extended && self.is_acquire(end.by.op))
-        })
     }
 
     fn entries_after(&self, entry: &Entry) -> impl Iterator<Item = &Entry> {

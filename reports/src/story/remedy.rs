@@ -1,194 +1,177 @@
-//! Proposes a remedy for a finding or a stall. `advice` tests it.
+//! Words the remedy that `verdict` selected.
 
-mod client;
-mod service;
-mod stall;
+mod blamed;
+mod holder;
 
-use fencepost_checker::finding::{Assumption, Blame, FindingKind};
-use fencepost_checker::history::{CeaseReason, Compared, Event, FenceMode, FencePromise};
-use fencepost_checker::{Analysis, Finding};
-use fencepost_models::catalogue::LOCKS;
-use fencepost_models::resources::fence;
-use fencepost_models::workload::{Harm, Words};
+use fencepost_checker::Finding;
+use fencepost_checker::finding::{Blame, ResourceFault};
+use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
+use fencepost_models::client::lock::ClientMisuse;
+use fencepost_models::workload::Words;
+use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::verdict::{Cause, Remedy};
 
-use super::advice::{Flag, Remedy};
-use super::focus::Focus;
 use super::narrator::Narrator;
 use super::plot::Plot;
-use super::wording::{harm, instant};
+use super::wording::span;
 
-/// The suffixes of variants that add a safeguard to the lock whose name they extend.
-const SAFEGUARDS: [&str; 6] = ["-wait", "-waitaof", "-here", "-timeline", "-is-owner", "-xact"];
-
-pub(super) fn propose(
+/// Explains a remedy for `finding`, or for the stall if there is none. It names no flag.
+pub(super) fn text(
     plot: &Plot<'_>,
     narrator: &Narrator<'_>,
-    focus: &Focus<'_>,
-    analysis: &Analysis,
-) -> Option<Remedy> {
-    let Some(finding) = focus.finding else { return stall::fix(plot, analysis) };
-    Some(match finding.blame {
-        Blame::Holder if finding.kind == FindingKind::Overlap => {
-            let is_damage = |it: &&Finding| it.kind != FindingKind::Overlap && it.older == finding.older;
-            Remedy::new(match analysis.findings.iter().find(is_damage) {
-                Some(damage) => format!(
-                    "No lock can rule out double holders. This one led to {}: see the advice for that finding.",
-                    harm(damage.kind)
-                ),
-                None => overlap(plot, narrator, finding),
-            })
-        }
-        Blame::Holder => check_at_resource(plot, finding),
-        Blame::ClientBug { of, bug } => client::fix(plot, finding, plot.cast.policy(of), bug),
-        Blame::Service(fault) => service::fix(plot, finding, fault),
-        Blame::Token(_) => Remedy::new(
-            "Have the lock service issue each token atomically with its grant, and store it as durably: \
-             a consensus log index has both properties. Until then, use a conditional write, which needs \
-             no token.",
-        )
-        .flags(fences(plot, finding, &[FenceMode::Cas]))
-        .flags(standard_lock(plot)),
-        Blame::Resource(fault) => service::fix_resource(plot, finding, fault),
-        Blame::Unexplained => return None,
-    })
-}
-
-/// Proposes the lock from which this variant departs: `redis` for `redis-plain-del`.
-fn standard_lock(plot: &Plot<'_>) -> Option<Flag> {
-    let lock = plot.model().filter(|lock| !SAFEGUARDS.iter().any(|suffix| lock.name.ends_with(suffix)))?;
-    let mut prefixes = lock.name.rmatch_indices('-').map(|(end, _)| &lock.name[..end]);
-    prefixes.find(|name| LOCKS.iter().any(|it| it.name == *name && it.family == lock.family)).map(Flag::Lock)
-}
-
-/// Proposes `modes`, except the current one and those that need tokens the lock lacks. For double charges it
-/// proposes idempotency keys instead, because nothing else prevents them.
-fn fences(plot: &Plot<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Flag> {
-    let has = plot.cast.fence(finding.resource);
-    let helps: &[FenceMode] = match finding.kind {
-        FindingKind::Overlap => &[],
-        FindingKind::DoubleDebit if plot.workload.harm == Harm::DoubleDebits => &[FenceMode::Idempotency],
-        _ => modes,
+    remedy: &Remedy,
+    finding: Option<&Finding>,
+) -> String {
+    let Some(finding) = finding else { return cure(plot, remedy.cause, "grant") };
+    let text = match (remedy.cause, finding.blame) {
+        (Cause::Blamed(_), Blame::Holder) => return holder::text(plot, narrator, finding),
+        (Cause::Blamed(_), Blame::ClientBug { bug, .. }) => return blamed::client(plot, finding, bug),
+        (Cause::Blamed(_), Blame::Token(_)) => return blamed::TOKEN.to_owned(),
+        (Cause::Blamed(_), Blame::Resource(fault)) => return blamed::resource(fault).to_owned(),
+        (Cause::RepeatedTick { spread_ns }, _) => return run_once(plot, finding, spread_ns),
+        (cause, Blame::Resource(ResourceFault::BrokenFence)) => return cure(plot, cause, "token"),
+        (cause, Blame::Resource(_)) => return cure(plot, cause, "write"),
+        (Cause::Blamed(_), Blame::Service(fault)) => blamed::service(fault).to_owned(),
+        (cause, _) => cure(plot, cause, "grant"),
     };
-    let has_tokens = plot.cast.has_tokens(finding.lock);
-    let applies = |fence: &&FenceMode| **fence != has && (has_tokens || !fence.promise().has_bar());
-    helps.iter().filter(applies).map(|&fence| Flag::Fence(fence)).collect()
+    let sentences = [Some(text), first_check(plot, remedy, finding), backstop(plot, remedy, finding)];
+    Vec::from_iter(sentences.into_iter().flatten()).join(" ")
 }
 
-/// Adds a fence to `remedy` as a second line of defence, if another one could prevent the finding.
-fn with_fence(remedy: Remedy, plot: &Plot<'_>, finding: &Finding, modes: &[FenceMode]) -> Remedy {
-    let flags = fences(plot, finding, modes);
+/// Addresses a cause. `item` names the state that a server lost, if it lost any.
+fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
+    let text = match cause {
+        Cause::NotRenewed { may_outlast_lease: true } => {
+            "Renew the lease while working, or use one that outlasts the work."
+        }
+        Cause::NotRenewed { .. } => {
+            "Renew the lease while working, so that a delay is less likely to outlast it."
+        }
+        Cause::RenewalFailed => "Renewals can fail or come too late.",
+        Cause::NoTimer => {
+            "Stop the work with a timer at the deadline. Until its next check, the client works without the lock."
+        }
+        Cause::LateStop => blamed::LATE_STOP,
+        Cause::SessionEnded => {
+            "The lock ends with its session. Ping the connection while working, or use an idle timeout that \
+             outlasts the work."
+        }
+        Cause::Misuse(misuse) => avoid(plot, misuse),
+        Cause::PooledSession => {
+            "A session lock belongs to a server connection, which transaction pooling passes on to other clients. \
+             Take a transaction-level lock (pg_advisory_xact_lock) in the transaction that writes, or switch \
+             PgBouncer to session pooling."
+        }
+        Cause::Takeover => {
+            "Take a lock over only if it has expired on the server's clock, and test that atomically with the \
+             update. Neither a client's clock nor an earlier read proves that it has."
+        }
+        Cause::ServerClock => {
+            "The server's clock ran ahead. Time leases with a monotonic clock, and allow for its drift."
+        }
+        Cause::SessionForgotten => {
+            "A session lock does not survive a restart or failover of its server. Write in the session that \
+             holds the lock, so that both fail together."
+        }
+        Cause::HealthCheck => {
+            "A failed health check ends a session while its holder still relies on the TTL. Create the session \
+             without health checks, or use a lock-delay that is at least as long as the TTL."
+        }
+        Cause::RestoredBackup => {
+            "A restored backup lacks every {item} made since it was taken, whether or not that was synced. \
+             Recover those from a log before serving clients again."
+        }
+        Cause::LyingDisk => {
+            "The disk reported an fsync that it had not done. Use storage that honours fsync, or keep each \
+             {item} on hosts that fail independently."
+        }
+        Cause::Failover { is_synchronous: true } => {
+            "Replication was synchronous, but the failover still promoted a server without the {item}. Use a \
+             service that commits by consensus."
+        }
+        Cause::Failover { .. } => {
+            "The failover promoted a replica that lacked the {item}, so the old primary's disk does not help. Wait \
+             for a replica before relying on a {item}. That narrows the gap; only consensus closes it."
+        }
+        Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
+        Cause::NotDurable => {
+            "The service must not acknowledge a {item} until it would survive a crash and a failover."
+        }
+        Cause::MissingReplica => {
+            "A client accepts a grant only once a replica has it, so a primary without a replica cannot serve \
+             the lock. Run enough replicas that one is left after a failover."
+        }
+        Cause::MissingLog => {
+            "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve \
+             the lock. Turn the append-only file on."
+        }
+        Cause::IdleSession => {
+            "The lock lasts as long as its session, which outlived the holder's use of it. Have the server end \
+             idle sessions soon after the longest job would have finished."
+        }
+        Cause::OrphanRenewal => {
+            "A client keeps renewing a grant that it does not use, so the lease does not expire. Stop the renewals \
+             and release the grant whenever an acquire is abandoned or the work ends."
+        }
+        Cause::NoExpiry => {
+            "An unused grant has no expiry, or one far beyond the lease. Set the expiry atomically with the grant."
+        }
+        _ => "Remove the cause that is described above.",
+    };
+    text.replace("{item}", item)
+}
+
+fn avoid(plot: &Plot<'_>, misuse: ClientMisuse) -> &'static str {
+    match misuse {
+        ClientMisuse::OnlyListens if plot.case.is_family("zookeeper") => {
+            "Stop working when the connection is SUSPENDED. By the time it is LOST, another client may hold the lock."
+        }
+        ClientMisuse::OnlyListens => {
+            "Stop at the deadline: a notification cannot reach a partitioned client."
+        }
+        ClientMisuse::FinishesFirst => "Abort the job as soon as the library reports that the lock is lost.",
+        ClientMisuse::WaitsForRenewal => "Stop at the deadline even if a renewal is still in flight.",
+        ClientMisuse::ErrorEndsRenewal | ClientMisuse::ErrorEndsAllRenewals => {
+            "Keep renewing after a renewal fails."
+        }
+        ClientMisuse::WallClock => "Measure the deadline on the monotonic clock.",
+        ClientMisuse::AnotherName => "Guard the same data with the same lock.",
+        ClientMisuse::ReadsFirst => "Acquire the lock before reading.",
+    }
+}
+
+fn run_once(plot: &Plot<'_>, finding: &Finding, spread_ns: u64) -> String {
+    let Words { job, act, .. } = plot.words();
+    format!(
+        "A lock controls who may run the task now, but does not record that it has run. However short \
+         the task, hold the lock for longer than the clock skew (lock_at_least): in this run, clients \
+         requested it up to {} apart. Only an idempotency key for each {job}, which the {} stores \
+         atomically with the {act}, guarantees that a second run is harmless.",
+        span(spread_ns),
+        plot.cast.resource(finding.resource),
+    )
+}
+
+/// Introduces the deadline check, if that is a candidate for a client that has none.
+fn first_check(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<String> {
+    let Blame::ClientBug { of, .. } = finding.blame else { return None };
+    let is_unchecked = plot.cast.policy(of).is_none_or(|it| it.check == CheckDepth::None);
+    let is_proposed = remedy.candidates.iter().any(|it| matches!(it, Change::Set("deadline_check", _)));
+    let term = plot.cast.term(finding.lock);
+    (is_unchecked && is_proposed)
+        .then(|| format!("Check the {term} immediately before each write, and stop if it has ended."))
+}
+
+/// Introduces the fence that is a candidate as a second line of defence, if there is one.
+fn backstop(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<String> {
     let (ledger, act) = (plot.cast.resource(finding.resource), plot.words().act);
-    let sentence = match flags[..] {
-        [] => return remedy,
-        [Flag::Fence(FenceMode::Idempotency)] => {
+    Some(match remedy.candidates.iter().find(|it| matches!(it, Change::Fence(_)))? {
+        Change::Fence(FenceMode::Idempotency) => {
             format!("With any lock, an idempotency key lets the {ledger} reject a second {act}.")
         }
         _ if plot.cast.promise() == FencePromise::NOTHING => {
             format!("The lock alone cannot stop a late {act}: that takes a fence at the {ledger}.")
         }
         _ => format!("A stricter fence at the {ledger} can also reject the late {act}."),
-    };
-    remedy.and(&sentence).flags(flags)
-}
-
-/// Suggests `read-write` if the resource uses a flawed variant of it.
-fn sound_fence(plot: &Plot<'_>, finding: &Finding) -> Vec<Flag> {
-    let is_flawed = fence::info(plot.cast.fence(finding.resource)).is_flawed;
-    is_flawed.then_some(Flag::Fence(FenceMode::ReadWrite)).into_iter().collect()
-}
-
-/// Explains why a double holder left the data intact.
-fn overlap(plot: &Plot<'_>, narrator: &Narrator<'_>, finding: &Finding) -> String {
-    let older = finding.older.and_then(|hold| plot.worker_of(hold));
-    let name = older.map_or_else(|| "the older holder".to_owned(), |worker| plot.cast.worker(worker));
-    let ledger = plot.cast.resource(None);
-    let Words { job, act, .. } = plot.words();
-    if let Some(miss) = narrator.near_misses.first() {
-        let (late, newer) = (plot.cast.worker(miss.late), plot.cast.worker(miss.newer));
-        return format!(
-            "Nothing more was needed this time, but the write fence sufficed only because {newer} \
-             wrote first. Had {late}'s write arrived between {newer}'s read (at {}) and write (at {}), \
-             it would have been accepted, and {newer} would have overwritten it. A fence that also \
-             checks reads closes this gap.",
-            instant(miss.read_ns),
-            instant(miss.wrote_ns),
-        );
-    }
-    let is_older = |worker| Some(worker) == older;
-    let is_late = |reason| reason == CeaseReason::DeadlinePassed;
-    let gave_up = plot
-        .entries
-        .iter()
-        .any(|entry| matches!(&entry.event, Event::Cease(it) if is_late(it.reason) && is_older(it.worker)));
-    let was_refused =
-        plot.entries.iter().any(|entry| matches!(&entry.event, Event::Refuse(it) if is_older(it.worker)));
-    if was_refused && plot.cast.fence(None).promise().keys {
-        format!(
-            "Nothing more was needed: the {ledger} recognised the {job}'s idempotency key and rejected \
-             the second {act}. This works regardless of sender and timing."
-        )
-    } else if was_refused {
-        format!(
-            "Nothing more was needed: the {ledger} rejected the stale request. No lock can do that, \
-             because only the {ledger} sees the order in which requests arrive."
-        )
-    } else if plot.cast.promise() != FencePromise::NOTHING {
-        format!("Nothing more was needed this time: the {ledger}'s fence had no request of {name} to reject.")
-    } else if gave_up {
-        format!(
-            "Nothing more was needed this time: {name} fell behind before its check, so the \
-             check caught the expiry. No check can catch a delay between the check and the {act}: that \
-             takes a fence at the {ledger}."
-        )
-    } else {
-        format!(
-            "Nothing more was needed this time: the overlap did no damage. No lock can rule out \
-             double holders, but a fence that checks both reads and writes at the {ledger} prevents lost \
-             updates."
-        )
-    }
-}
-
-/// Suggests a fence for a data anomaly caused by a correct but delayed holder.
-fn check_at_resource(plot: &Plot<'_>, finding: &Finding) -> Remedy {
-    let (ledger, Words { job, act, .. }) = (plot.cast.resource(finding.resource), plot.words());
-    let newer = finding.newer.and_then(|hold| plot.worker_of(hold));
-    let newer = newer.map_or_else(|| "the newer holder".to_owned(), |worker| plot.cast.worker(worker));
-    let late = match finding.assumption {
-        Some(Assumption::BoundedDelay) => "longer delays",
-        Some(Assumption::ClockDoesNotJump) => "larger clock errors",
-        _ => "longer pauses",
-    };
-    let lease = if plot.cast.is_lease(finding.lock) { "lease" } else { "timeout" };
-    let promise = plot.cast.fence(finding.resource).promise();
-    let text = match promise.tokens {
-        _ if finding.kind == FindingKind::DoubleDebit => format!(
-            "Give each {job} an idempotency key: a unique ID that the {ledger} stores atomically with \
-             the {act}. It can then reject a second {act} regardless of sender and timing. A longer \
-             {lease} would still fail under {late}."
-        ),
-        Compared::Nothing if promise == FencePromise::NOTHING => {
-            let how = if plot.cast.has_tokens(finding.lock) {
-                format!(
-                    "Send the token with every read and write, and have the {ledger} reject tokens below \
-                     the highest it has seen. Or have it"
-                )
-            } else {
-                "This lock has no tokens, but the resource can".to_owned()
-            };
-            format!(
-                "Only the {ledger} sees the order in which requests arrive, so it must do the checking. \
-                 {how} accept a write only if the record's version is unchanged since the read \
-                 (compare-and-set). A longer {lease} would still fail under {late}."
-            )
-        }
-        Compared::Writes => format!(
-            "Send the token with reads too. The {ledger} would then have seen {newer}'s token in time to \
-             reject the stale write. A version check (compare-and-set) also works."
-        ),
-        Compared::Nothing | Compared::ReadsAndWrites => {
-            format!("This fence should have prevented it: see above for what the {ledger} accepted.")
-        }
-    };
-    Remedy::new(text).flags(fences(plot, finding, &[FenceMode::ReadWrite, FenceMode::Cas]))
+    })
 }

@@ -109,10 +109,10 @@ fn policy(plot: &Plot<'_>, header: &Header) -> String {
     };
     let check = match worker.check {
         CheckDepth::None => format!("does not check that it still holds the lock before it {act}s"),
-        _ if plot.misuse() == Some(ClientMisuse::OnlyListens) => {
+        _ if plot.case.misuse() == Some(ClientMisuse::OnlyListens) => {
             "works until it is notified that the lock is lost".to_owned()
         }
-        _ if plot.misuse() == Some(ClientMisuse::FinishesFirst) => {
+        _ if plot.case.misuse() == Some(ClientMisuse::FinishesFirst) => {
             "finishes its job even if it loses the lock".to_owned()
         }
         CheckDepth::Timer => "sets a timer to abort its work at its deadline".to_owned(),

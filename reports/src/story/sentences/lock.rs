@@ -45,7 +45,7 @@ impl Narrator<'_> {
         let deadline_ns = op.deadline_ns.or(op.ttl_ns.map(|ttl_ns| entry.time_ns.saturating_add(ttl_ns)));
         if let Some(hold) = op.hold {
             self.state.work(hold).deadline_ns = deadline_ns;
-            if self.plot.misuse() == Some(ClientMisuse::OnlyListens) {
+            if self.plot.case.misuse() == Some(ClientMisuse::OnlyListens) {
                 self.unwatched.insert(hold);
             }
         }

@@ -120,7 +120,7 @@ impl Narrator<'_> {
                 Some(requester) => format!("lets {requester} take over {whose}'s lock{early}"),
                 None => format!("replaces {whose}'s lock{requested_by}"),
             },
-            EndCause::Evicted if self.plot.is_family("consul") => {
+            EndCause::Evicted if self.plot.case.is_family("consul") => {
                 format!("ends {whose}'s session{early}: its health check has failed")
             }
             EndCause::Evicted => format!("evicts {whose}'s lock{early}"),

@@ -1,0 +1,146 @@
+//! One run, and the facts about it from which a cause is diagnosed.
+
+use fencepost_checker::analysis::{Availability, Outage};
+use fencepost_checker::finding::FindingKind;
+use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis};
+use fencepost_checker::{Analysis, Chronicle, Finding};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::{ClientMisuse, LockInfo};
+use fencepost_models::harness::run::RunOutput;
+use fencepost_models::workload::WorkloadInfo;
+
+use crate::execution::row::Liveness;
+use crate::execution::trial::Baseline;
+
+/// A checked history and, if it is known, the simulation that produced it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Case<'a> {
+    /// The workload of the clients.
+    pub workload: &'a WorkloadInfo,
+    /// The header of the history.
+    pub header: &'a Header,
+    /// The entries of the history.
+    pub entries: &'a [Entry],
+    /// The checker's result.
+    pub analysis: &'a Analysis,
+    /// The simulation, or `None` if the history cannot be run again.
+    pub run: Option<Baseline<'a>>,
+    /// The availability of the lock in `run`.
+    pub availability: Availability,
+}
+
+impl<'a> Case<'a> {
+    /// Creates the case of a history that cannot be run again.
+    pub fn recorded(
+        workload: &'a WorkloadInfo,
+        header: &'a Header,
+        entries: &'a [Entry],
+        analysis: &'a Analysis,
+    ) -> Self {
+        Case { workload, header, entries, analysis, run: None, availability: Availability::default() }
+    }
+
+    /// Creates the case of a simulated run.
+    pub fn simulated(run: Baseline<'a>, output: &'a RunOutput) -> Self {
+        let analysis = &run.result.analysis;
+        Case {
+            run: Some(run),
+            availability: Liveness::of(run.config, output, analysis).availability,
+            ..Case::recorded(output.workload, &output.header, &output.entries, analysis)
+        }
+    }
+
+    /// Returns the finding with this 1-based number, or else the most severe one, together with its number.
+    pub fn finding(&self, number: Option<usize>) -> Option<(usize, &'a Finding)> {
+        let findings = &self.analysis.findings;
+        if let Some(found) = number.and_then(|number| Some((number, findings.get(number.checked_sub(1)?)?))) {
+            return Some(found);
+        }
+        // Without a lock, anomalies are everywhere: prefer the shortest example.
+        let is_unlocked = |finding: &Finding| self.lock(finding.lock).is_some_and(|lock| !lock.service);
+        let chronicle = findings.iter().any(is_unlocked).then(|| Chronicle::of(self.header, self.entries));
+        let length_ns = |finding: &Finding| {
+            let older = chronicle.as_ref()?.grant(finding.older?)?;
+            Some(finding.time_ns.saturating_sub(older.began().time_ns))
+        };
+        (1..).zip(findings).min_by_key(|(_, it)| {
+            let length_ns = if is_unlocked(it) { length_ns(it).unwrap_or(u64::MAX) } else { 0 };
+            (severity(it.kind), length_ns, it.time_ns, it.index)
+        })
+    }
+
+    /// Returns the longest outage if it exceeds two leases, which a crashed holder does not explain.
+    pub fn long_outage(&self) -> Option<Outage> {
+        let lease = self.run?.config.lease;
+        self.availability.longest.filter(|outage| u128::from(outage.duration_ns()) > 2 * lease.as_nanos())
+    }
+
+    /// Returns `true` if the run simulates a lock of this family.
+    pub fn is_family(&self, name: &str) -> bool {
+        self.model().is_some_and(|lock| lock.family.name == name)
+    }
+
+    /// Returns the application's misuse of its library, if it is known.
+    pub fn misuse(&self) -> Option<ClientMisuse> {
+        self.run?.config.misuse()
+    }
+
+    /// Returns the faults up to and including `time_ns`, latest first.
+    pub fn faults_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
+        let earlier = &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)];
+        earlier.iter().rev().filter_map(|entry| match &entry.event {
+            Event::Nemesis(fault) => Some(fault),
+            _ => None,
+        })
+    }
+
+    /// Returns `true` if an acquire replaced the finding's older grant.
+    pub fn is_takeover(&self, finding: &Finding) -> bool {
+        let is_acquire =
+            |id| self.has(|it| matches!(it, Event::Invoke(op) if (op.op, op.f) == (id, F::Acquire)));
+        self.has(|event| {
+            matches!(event, Event::End(end)
+                if Some(end.hold) == finding.older && end.cause == EndCause::Extended && end.by.op.is_some_and(is_acquire))
+        })
+    }
+
+    pub(super) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {
+        self.entries.iter().any(|entry| test(&entry.event))
+    }
+
+    /// Returns the modelled lock. For a library, that is the lock on which it runs.
+    pub(super) fn model(&self) -> Option<&'static LockInfo> {
+        self.run.map(|run| catalogue::base_lock(run.config.lock))
+    }
+
+    /// Returns the value of a parameter as written, or `None` if it is unknown or belongs to another lock.
+    pub(super) fn parameter(&self, name: &str) -> Option<&'a str> {
+        self.run?.parameter(name)
+    }
+
+    pub(super) fn lock(&self, lock: Option<LockId>) -> Option<&'a Lock> {
+        self.header.locks.get(lock.unwrap_or_default().0 as usize)
+    }
+
+    /// Returns `true` if the lock expires a fixed time after each grant or renewal.
+    pub(super) fn is_lease(&self, lock: Option<LockId>) -> bool {
+        self.lock(lock).is_none_or(|lock| lock.ttl_ns > 0 && !lock.by_session)
+    }
+
+    /// Returns `true` if a grant counts only once a replica has it.
+    pub(super) fn waits_for_replica(&self) -> bool {
+        self.model().is_some_and(|lock| lock.name.starts_with("redis-sentinel-wait"))
+            || self.parameter("patroni_synchronous_mode").is_some_and(|mode| mode != "off")
+    }
+}
+
+/// Ranks a kind of finding. 0 is the most severe.
+fn severity(kind: FindingKind) -> u8 {
+    match kind {
+        FindingKind::LostDebit | FindingKind::DoubleDebit => 0,
+        FindingKind::PhantomDebit | FindingKind::SumMismatch => 1,
+        FindingKind::DestroyedUpdate => 2,
+        FindingKind::Overlap => 3,
+    }
+}

@@ -1,0 +1,131 @@
+//! Diagnoses the cause of a finding or a stall, selects the changes that address it, and tests them.
+//!
+//! Only changes that address the cause are candidates, because any change can rescue one seed by shifting its timing.
+
+mod cause;
+mod client;
+mod service;
+mod stall;
+mod variant;
+
+use fencepost_checker::Finding;
+use fencepost_checker::finding::{Blame, FindingKind};
+use fencepost_checker::history::{FenceMode, TokenOrigin};
+use fencepost_models::harness::run::RunOutput;
+use fencepost_models::resources::fence;
+use fencepost_models::workload::Harm;
+
+use super::Case;
+use crate::execution::trial::{Baseline, Change, Goal, Outcome};
+use crate::syntax::distinct::distinct;
+
+pub use cause::Cause;
+use variant::corrected;
+
+/// The cause of a failure, and the changes that address it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Remedy {
+    /// The diagnosis.
+    pub cause: Cause,
+    /// The property that a change must restore.
+    pub goal: Goal,
+    /// The alternative changes that address the cause, before testing.
+    pub candidates: Vec<Change>,
+    /// The candidates that fixed this seed, smallest first. Empty if the history cannot be run again.
+    pub fixes: Vec<Change>,
+    /// The number of candidates that were run without success.
+    pub failures: usize,
+}
+
+/// Returns the changes that address the cause of a failing run and fixed its seed, smallest first. `finding` is a
+/// 1-based number; without one, the most severe finding is addressed, or else the stall.
+pub fn fixes(run: Baseline<'_>, output: &RunOutput, finding: Option<usize>) -> Vec<Change> {
+    let case = Case::simulated(run, output);
+    Remedy::of(&case, case.finding(finding).map(|(_, it)| it)).map(|it| it.fixes).unwrap_or_default()
+}
+
+impl Remedy {
+    /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
+    /// `None` if nothing went wrong or the cause is unknown.
+    pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
+        let (Diagnosis { cause, candidates }, goal) = match finding {
+            Some(finding) if finding.kind == FindingKind::Overlap => {
+                (diagnose(case, finding)?, Goal::Exclusion)
+            }
+            Some(finding) => (diagnose(case, finding)?, Goal::Data),
+            None => (stall::diagnose(case)?, Goal::Progress),
+        };
+        let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
+        for change in &candidates {
+            match case.run.map(|run| run.test(change, goal)) {
+                Some(Outcome::Fixed) => fixes.push(change.clone()),
+                None | Some(Outcome::NotApplicable) => {}
+                Some(_) => failures += 1,
+            }
+        }
+        fixes.sort_by_key(Change::size);
+        Some(Remedy { cause, goal, candidates, fixes, failures })
+    }
+}
+
+/// A cause and its untested candidates.
+struct Diagnosis {
+    cause: Cause,
+    candidates: Vec<Change>,
+}
+
+impl Diagnosis {
+    fn new(cause: Cause) -> Self {
+        Diagnosis { cause, candidates: Vec::new() }
+    }
+
+    fn with(mut self, changes: impl IntoIterator<Item = Change>) -> Self {
+        self.candidates.extend(changes);
+        self
+    }
+
+    /// Proposes a setting. The test skips it if the lock does not have it, or already uses the value.
+    fn set(self, name: &'static str, value: impl Into<String>) -> Self {
+        self.with([Change::Set(name, value.into())])
+    }
+}
+
+fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
+    let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
+    Some(match finding.blame {
+        Blame::Holder => client::holder(case, finding),
+        Blame::ClientBug { of, bug } => client::bug(case, finding, of, bug),
+        Blame::Service(fault) => service::service(case, finding, fault),
+        Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Cas])).with(corrected(case)),
+        Blame::Resource(fault) => service::resource(case, finding, fault),
+        Blame::Unexplained => return None,
+    })
+}
+
+fn current_fence(case: &Case<'_>, finding: &Finding) -> FenceMode {
+    let resource = case.header.resources.get(finding.resource.unwrap_or_default().0 as usize);
+    resource.map_or(FenceMode::Off, |it| it.fence)
+}
+
+/// Proposes `modes`, except the current one and those that need tokens that the lock lacks. For double charges it
+/// proposes idempotency keys instead, because nothing else prevents them.
+fn fences(case: &Case<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Change> {
+    let helps = match finding.kind {
+        FindingKind::Overlap => &[],
+        FindingKind::DoubleDebit if case.workload.harm == Harm::DoubleDebits => {
+            super::sound_fences(case.workload)
+        }
+        _ => modes,
+    };
+    let has_tokens = case.lock(finding.lock).is_none_or(|lock| lock.tokens != TokenOrigin::None);
+    let applies = |fence: &FenceMode| {
+        *fence != current_fence(case, finding) && (has_tokens || !fence.promise().has_bar())
+    };
+    helps.iter().copied().filter(applies).map(Change::Fence).collect()
+}
+
+/// Proposes `read-write` if the resource uses a flawed variant of it.
+fn repaired_fence(case: &Case<'_>, finding: &Finding) -> Option<Change> {
+    fence::info(current_fence(case, finding)).is_flawed.then_some(Change::Fence(FenceMode::ReadWrite))
+}

@@ -1,0 +1,68 @@
+//! The causes that a diagnosis distinguishes.
+
+use fencepost_checker::finding::Blame;
+use fencepost_models::client::lock::ClientMisuse;
+
+/// The cause of a finding or a stall, in as much detail as its remedy needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The checker's blame, to which the diagnosis adds nothing.
+    Blamed(Blame),
+
+    /// A lease that nobody renews expired during the work.
+    NotRenewed {
+        /// Whether the work may take longer than the lease even without a delay.
+        may_outlast_lease: bool,
+    },
+    /// The renewals failed or came too late.
+    RenewalFailed,
+    /// The client worked past its deadline, because it checks the deadline only before a write.
+    NoTimer,
+    /// The client's deadline check stopped it too late.
+    LateStop,
+    /// The session of a lock without a lease ended during the work.
+    SessionEnded,
+    /// The application misuses its library in a way that concerns the deadline.
+    Misuse(ClientMisuse),
+    /// A connection pooler passed the session that holds the lock to other clients.
+    PooledSession,
+    /// A client took over a lock that had not expired.
+    Takeover,
+    /// A client found the lock free, and ran a tick that had already run.
+    RepeatedTick {
+        /// The longest interval between the first and the last acquire request for one tick, in nanoseconds.
+        spread_ns: u64,
+    },
+
+    /// The server's clock ran ahead and ended a lease early.
+    ServerClock,
+    /// A restart or failover of the server ended a session lock.
+    SessionForgotten,
+    /// A failed health check ended a session within its TTL.
+    HealthCheck,
+    /// A restored backup lacked acknowledged state.
+    RestoredBackup,
+    /// A disk reported an fsync that it had not done.
+    LyingDisk,
+    /// A failover promoted a replica that lacked acknowledged state.
+    Failover {
+        /// Whether the design already waits for a replica.
+        is_synchronous: bool,
+    },
+    /// The server acknowledges state before it has synced it.
+    Unsynced,
+    /// The service lost acknowledged state for another reason.
+    NotDurable,
+
+    /// Clients wait for a replica, and none is left.
+    MissingReplica,
+    /// Clients wait for an fsync, and the server keeps no append-only file.
+    MissingLog,
+    /// A session kept the lock long after its holder had stopped using it.
+    IdleSession,
+    /// A client kept renewing a grant that it did not use.
+    OrphanRenewal,
+    /// An unused grant had no expiry, or one far beyond the lease.
+    NoExpiry,
+}

@@ -1,0 +1,142 @@
+//! Causes in a client, and the changes that address them.
+
+use std::collections::BTreeMap;
+
+use fencepost_checker::Finding;
+use fencepost_checker::finding::{ClientBug, FindingKind};
+use fencepost_checker::history::{
+    CheckDepth, Event, F, FenceMode, RestartPolicy, RetryPolicy, Worker, WorkerId,
+};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::ClientMisuse;
+use fencepost_models::workload::Pace;
+
+use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
+use crate::execution::trial::Change;
+use crate::verdict::Case;
+
+const SOUND: [FenceMode; 2] = [FenceMode::ReadWrite, FenceMode::Cas];
+
+/// Diagnoses a correct holder that was late.
+pub(super) fn holder(case: &Case<'_>, finding: &Finding) -> Diagnosis {
+    // If no fault delayed the holder, its own settings did.
+    let is_calm = case.run.is_some_and(|run| !run.result.struck.contains(&true));
+    let diagnosis = match case.is_lease(finding.lock) {
+        true if is_calm && !renews(case) => outlast_the_work(case),
+        false if is_calm => keep_session(case),
+        _ => Diagnosis::new(Cause::Blamed(finding.blame)),
+    };
+    diagnosis.with(fences(case, finding, &SOUND))
+}
+
+pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientBug) -> Diagnosis {
+    if let Some(diagnosis) = pooled_session(case) {
+        return diagnosis;
+    }
+    let worker = case.header.workers.get(of.0 as usize);
+    let retries = worker.is_some_and(|it| it.retry != RetryPolicy::Never);
+    let no_retries = retries.then(|| Change::Set("retry_writes", "never".to_owned()));
+    let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
+    match bug {
+        ClientBug::NoLock => blamed.with(fences(case, finding, &[FenceMode::Cas])),
+        ClientBug::NoCheck
+        | ClientBug::CheckedTooEarly
+        | ClientBug::IgnoredCheck
+        | ClientBug::WrongCheck
+        | ClientBug::Overstayed => missed_deadline(case, finding, worker, bug),
+        ClientBug::DidNotRead if case.workload.pace == Pace::AtEachTick => repeated_tick(case, finding),
+        ClientBug::RetriedWithoutIdempotence => {
+            let redoes = worker.is_some_and(|it| it.restart == RestartPolicy::Redo);
+            let asks = redoes.then(|| Change::Set("restart", "ask".to_owned()));
+            blamed.with(fences(case, finding, &[])).with(asks.or(no_retries))
+        }
+        ClientBug::ReleasedWithOpenWrite => {
+            blamed.with(repaired_fence(case, finding)).with(no_retries).with(corrected(case))
+        }
+        ClientBug::ExtendedAnothersTenure if case.is_takeover(finding) => {
+            Diagnosis::new(Cause::Takeover).with(corrected(case))
+        }
+        _ => blamed.with(corrected(case)),
+    }
+}
+
+/// Diagnoses a session lock behind a pooler that reassigns sessions. Both changes keep the pooler.
+pub(super) fn pooled_session(case: &Case<'_>) -> Option<Diagnosis> {
+    let is_pooled = case.model()?.name == "postgres-advisory-pgbouncer"
+        && case.parameter("pgbouncer_pool_mode") == Some("transaction");
+    let per_transaction = catalogue::lock("postgres-advisory-xact-pgbouncer").map(Change::Lock);
+    is_pooled.then(|| {
+        Diagnosis::new(Cause::PooledSession).set("pgbouncer_pool_mode", "session").with(per_transaction)
+    })
+}
+
+fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {
+    let mut first_ns = BTreeMap::new();
+    let requests = case.entries.iter().filter_map(|entry| match &entry.event {
+        Event::Invoke(op) if op.f == F::Acquire => Some((op.job?, entry.time_ns)),
+        _ => None,
+    });
+    let spreads = requests.map(|(job, at_ns)| at_ns.saturating_sub(*first_ns.entry(job).or_insert(at_ns)));
+    let spread_ns = spreads.max().unwrap_or_default();
+    // Add 10 % to the observed spread and round up.
+    let at_least_ms = (spread_ns / 1_000_000 * 11 / 10 + 1).next_multiple_of(100);
+    let lease_ms = case.lock(finding.lock).map_or(0, |lock| lock.ttl_ns / 1_000_000);
+    let hold = (at_least_ms < lease_ms).then(|| Change::Set("lock_at_least", format!("{at_least_ms}ms")));
+    Diagnosis::new(Cause::RepeatedTick { spread_ns }).with(hold).with(fences(case, finding, &[]))
+}
+
+/// Diagnoses a client that kept running past its deadline.
+fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, bug: ClientBug) -> Diagnosis {
+    use ClientMisuse::{AnotherName, FinishesFirst, OnlyListens, ReadsFirst, WaitsForRenewal};
+    let check = worker.map_or(CheckDepth::None, |it| it.check);
+    let is_lease = case.is_lease(finding.lock);
+    let mut diagnosis = match case.misuse().filter(|it| !matches!(it, AnotherName | ReadsFirst)) {
+        _ if !is_lease => keep_session(case),
+        Some(misuse) => {
+            // A library has no corrected variant, but an application can add its own check.
+            let lacks_timer =
+                matches!(misuse, OnlyListens | FinishesFirst | WaitsForRenewal) && check != CheckDepth::Timer;
+            let timer = lacks_timer.then(|| Change::Set("deadline_check", "timer".to_owned()));
+            Diagnosis::new(Cause::Misuse(misuse)).with(timer).with(corrected(case))
+        }
+        None if !renews(case) => outlast_the_work(case),
+        None if check == CheckDepth::None => Diagnosis::new(Cause::RenewalFailed),
+        None if check == CheckDepth::BeforeWrite && bug == ClientBug::Overstayed => {
+            Diagnosis::new(Cause::NoTimer).set("deadline_check", "timer").with(corrected(case))
+        }
+        None => Diagnosis::new(Cause::LateStop).with(corrected(case)),
+    };
+    // A check alone would abort such a job on every attempt. A simulated retry hides that by drawing a new duration.
+    let outlasts_lease = is_lease && !renews(case) && outlasts_lease(case) == Some(true);
+    if check == CheckDepth::None && !outlasts_lease {
+        let depth = if finding.kind == FindingKind::Overlap { "timer" } else { "before-write" };
+        diagnosis = diagnosis.set("deadline_check", depth);
+    }
+    diagnosis.with(fences(case, finding, &SOUND))
+}
+
+pub(super) fn renews(case: &Case<'_>) -> bool {
+    case.header.workers.iter().any(|worker| worker.renew_every_ns.is_some())
+}
+
+/// Returns whether the longest work takes the whole lease, or `None` if only the history is known.
+fn outlasts_lease(case: &Case<'_>) -> Option<bool> {
+    case.run.map(|run| *run.config.work.end() >= run.config.lease)
+}
+
+fn keep_session(case: &Case<'_>) -> Diagnosis {
+    Diagnosis::new(Cause::SessionEnded).set("postgres_idle_timeout", "0s").with(corrected(case))
+}
+
+/// Diagnoses a lease that is not renewed.
+pub(super) fn outlast_the_work(case: &Case<'_>) -> Diagnosis {
+    let may_outlast_lease = outlasts_lease(case) != Some(false);
+    let longer = beyond_work(case, "lease").filter(|_| may_outlast_lease);
+    Diagnosis::new(Cause::NotRenewed { may_outlast_lease }).set("renew", "on").with(longer)
+}
+
+/// Proposes twice the longest work, rounded up to seconds, for the parameter `name`.
+pub(super) fn beyond_work(case: &Case<'_>, name: &'static str) -> Option<Change> {
+    let seconds = case.run?.config.work.end().as_millis().div_ceil(500).max(1);
+    Some(Change::Set(name, format!("{seconds}s")))
+}

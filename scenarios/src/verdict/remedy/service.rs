@@ -1,0 +1,102 @@
+//! Causes in a lock service or a resource, and the changes that address them.
+
+use fencepost_checker::Finding;
+use fencepost_checker::finding::{Assumption, ResourceFault, ServiceFault};
+use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::DataPlacement;
+
+use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
+use crate::execution::trial::Change;
+use crate::syntax::distinct::distinct;
+use crate::verdict::Case;
+
+pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
+    let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
+    let is_session = case.lock(finding.lock).is_some_and(|lock| lock.by_session);
+    let diagnosis = match fault {
+        ServiceFault::EarlyEnd(_) if finding.assumption == Some(Assumption::ClockDoesNotJump) => {
+            Diagnosis::new(Cause::ServerClock)
+        }
+        ServiceFault::EarlyEnd(EndCause::Forgotten) if is_session => {
+            Diagnosis::new(Cause::SessionForgotten).with(corrected(case))
+        }
+        ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(case, finding),
+        ServiceFault::DoubleGrant => {
+            blamed.set("redis_min_replicas", "1").set("patroni_watchdog", "on").with(waiting_lock(case))
+        }
+        ServiceFault::EarlyEnd(EndCause::Evicted) if case.is_family("consul") => {
+            Diagnosis::new(Cause::HealthCheck)
+                .set("consul_check_fails_after", "0s")
+                .set("consul_lock_delay", case.parameter("lease").unwrap_or_default())
+        }
+        ServiceFault::EarlyEnd(EndCause::Evicted) => blamed.set("redis_maxmemory", "enough"),
+        ServiceFault::EarlyEnd(_) | ServiceFault::BrokenDelay | ServiceFault::FalseOk => {
+            blamed.set("etcd_version", "current").with(corrected(case))
+        }
+    };
+    diagnosis.with(fences(case, finding, &[FenceMode::Cas]))
+}
+
+pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault) -> Diagnosis {
+    let is_in_service = case.model().is_some_and(|lock| lock.data != DataPlacement::Elsewhere);
+    let blamed = Cause::Blamed(finding.blame);
+    let storage = || Diagnosis::new(broken_storage(case, finding, is_in_service).unwrap_or(blamed));
+    match fault {
+        ResourceFault::BrokenFence => storage().with(repaired_fence(case, finding)),
+        ResourceFault::LostWrite if is_in_service => lost_state(case, finding),
+        ResourceFault::LostWrite => storage(),
+        ResourceFault::ShowedThePast | ResourceFault::MadeUp => Diagnosis::new(blamed),
+    }
+}
+
+/// Diagnoses the way in which the lock service lost acknowledged state.
+fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
+    if let Some(cause) = broken_storage(case, finding, true) {
+        return Diagnosis::new(cause);
+    }
+    let has_replicas = case.is_family("redis-sentinel") || case.is_family("postgres-patroni");
+    let is_unsynced = case.parameter("redis_persistence").is_some_and(|mode| mode != "always")
+        || case.parameter("postgres_synchronous_commit") == Some("off");
+    if has_replicas && servers(case).len() > 1 {
+        let is_synchronous = case.waits_for_replica();
+        Diagnosis::new(Cause::Failover { is_synchronous })
+            .set("patroni_synchronous_mode", if is_synchronous { "strict" } else { "on" })
+            .set("redis_min_replicas", "1")
+            .with(waiting_lock(case))
+    } else if is_unsynced {
+        Diagnosis::new(Cause::Unsynced)
+            .set("redis_persistence", "always")
+            .set("postgres_synchronous_commit", "on")
+    } else {
+        Diagnosis::new(Cause::NotDurable).set("etcd_version", "current").with(corrected(case))
+    }
+}
+
+/// Returns the servers that acted on a lock.
+fn servers(case: &Case<'_>) -> Vec<NodeId> {
+    distinct(case.entries.iter().filter_map(|entry| match &entry.event {
+        Event::Grant(tenure) | Event::Renew(tenure) => Some(tenure.server),
+        Event::Authority(authority) => Some(authority.server),
+        _ => None,
+    }))
+}
+
+/// Proposes the variant of the plain Sentinel lock that waits for a replica.
+fn waiting_lock(case: &Case<'_>) -> Option<Change> {
+    let is_plain = case.run?.config.lock.name == "redis-sentinel";
+    catalogue::lock("redis-sentinel-wait").filter(|_| is_plain).map(Change::Lock)
+}
+
+/// Returns an earlier fault against which syncing is no defence, if there was one.
+fn broken_storage(case: &Case<'_>, finding: &Finding, is_in_service: bool) -> Option<Cause> {
+    let resource = case.header.resources.get(finding.resource.unwrap_or_default().0 as usize);
+    let is_resource = |node: NodeId| case.header.nodes.get(node.0 as usize) == resource.map(|it| &it.name);
+    case.faults_until(finding.time_ns).find_map(|fault| match fault {
+        Nemesis::Restore { node, .. } if is_resource(*node) != is_in_service => Some(Cause::RestoredBackup),
+        Nemesis::Disk { node, lies: true, .. } if is_resource(*node) != is_in_service => {
+            Some(Cause::LyingDisk)
+        }
+        _ => None,
+    })
+}

@@ -1,5 +1,7 @@
 //! Faults on real servers, observed through the shipped adapters.
 
+mod recipes;
+
 use std::thread;
 use std::time::{Duration, Instant};
 

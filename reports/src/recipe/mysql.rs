@@ -50,7 +50,7 @@ pub(super) fn token() -> Recipe {
                 &[
                     "Begin the read with an UPDATE, which shuts out earlier holders.",
                     TOKEN,
-                    "If its row count is 0, the read is rejected.",
+                    "If the UPDATE's row count is 0, the read is rejected.",
                     DONE_IF_APPLIED,
                 ],
                 code!("sql", "mysql/token-read.sql"),

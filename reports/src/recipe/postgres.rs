@@ -8,7 +8,8 @@ use super::{Code, Recipe, Step};
 const EVIDENCE: &str = "Fencepost's tests run these statements on a real PostgreSQL server, with a stale writer at \
     every interleaving.";
 
-const ROW_COUNT: &str = "A row count of 1 means that the write is applied, and 0 that it is rejected.";
+const ROW_COUNT: &str = "A row count of 1 means that the write is applied, and 0 that it is rejected. \
+    Inside a transaction, commit at once: until then, the write can still fail and it blocks other writers.";
 
 const SERIALIZATION: &str =
     "Under REPEATABLE READ, a conflict raises error 40001 instead: roll back and retry in a new transaction.";
@@ -54,7 +55,7 @@ pub(super) fn token() -> Recipe {
                 &[
                     "Read with an UPDATE, which shuts out earlier holders.",
                     TOKEN,
-                    "If it returns no row, the read is rejected.",
+                    "If the UPDATE returns no row, the read is rejected.",
                     DONE_IF_APPLIED,
                 ],
                 code!("sql", "postgres/token-read.sql"),
@@ -125,7 +126,7 @@ fn lock(title: &str, change: &'static str, begin: &str, read: Code, isolation: &
                 &[
                     begin,
                     "The timeout frees the lock of a paused holder, so set it above your longest job.",
-                    "If applied is true, the debit is already done: roll back.",
+                    "If the value named applied is true, the debit is already done: roll back.",
                 ],
                 read,
             ),

@@ -25,7 +25,9 @@ pub(super) fn version() -> Recipe {
                 code!("text", "redis/version-schema.txt"),
             ),
             Step::with_code(
-                &["Acquire the lock, then read. If the last value is 1, the debit is already done."],
+                &[
+                    "Acquire the lock, then read. If the last value is 1, the debit is already done: stop here.",
+                ],
                 code!("text", "redis/version-read.txt"),
             ),
             Step::with_code(
@@ -53,7 +55,7 @@ pub(super) fn token() -> Recipe {
                 &[
                     "Read with this script, which shuts out earlier holders.",
                     TOKEN,
-                    "If it returns nil, the read is rejected. If the last value is 1, the debit is already done.",
+                    "If the script returns nil, the read is rejected. If the last value is 1, the debit is already done: stop here.",
                 ],
                 code!("lua", "redis/token-read.lua"),
             ),
@@ -61,7 +63,7 @@ pub(super) fn token() -> Recipe {
                 &["Write the new balance with the same token and attempt.", RESULT],
                 code!("lua", "redis/token-write.lua"),
             ),
-            Step::prose(&[TOKEN_REJECTED, TOKEN_ORDER, "Lua compares them exactly only up to 2^53."]),
+            Step::prose(&[TOKEN_REJECTED, TOKEN_ORDER, "Lua compares tokens exactly only up to 2^53."]),
             Step::prose(&[TOKEN_UNKNOWN]),
             Step::prose(&[EVERY_WRITER, OUTSIDE_EFFECTS, DURABILITY]),
         ],

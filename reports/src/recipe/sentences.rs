@@ -5,13 +5,14 @@ pub(super) const DEBIT_ID: &str =
 
 pub(super) const DEBITS_TABLE: &str = "Create a table that records which debits are applied.";
 
-pub(super) const DONE_IF_APPLIED: &str = "If applied is true, the debit is already done.";
+pub(super) const DONE_IF_APPLIED: &str =
+    "If the value named applied is true, the debit is already done: stop here.";
 
 pub(super) const TOKEN: &str = "Use the fencing token that the lock returned with this grant, and count your \
     reads under it as attempt 1, 2, 3 and so on.";
 
-pub(super) const TOKEN_ORDER: &str = "Tokens must increase with every grant. If a failover resets the lock's \
-    counter, new holders are rejected until it catches up.";
+pub(super) const TOKEN_ORDER: &str = "Tokens must increase with every grant, so never derive them from a clock. \
+    If a failover resets the lock's counter, new holders are rejected until it catches up.";
 
 pub(super) const VERSION_REJECTED: &str =
     "After a rejection, discard the result, acquire the lock again and start from the read.";

@@ -8,7 +8,8 @@ use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Verdict, builtin, judge};
+use fencepost_scenarios::verdict::{Basis, Claim};
+use fencepost_scenarios::{Exit, builtin, judge};
 
 /// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
 ///
@@ -46,17 +47,21 @@ fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> 
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
     let summary =
         overview(&scenario, &results, Judgement { judged: false, required: &[], failures: &[] }, view);
-    for count in [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits] {
-        let total: u64 = results.rows.iter().map(|row| row.tally(count).total).sum();
-        ensure!(total == 0, "{total} {}\n\n{summary}", count.name().replace('_', " "));
+    let worst = results.rows.iter().map(|row| Basis::of(row).claim()).min();
+    if worst == Some(Claim::Fails) {
+        let total = |count| results.rows.iter().map(|row| row.tally(count).total).sum::<u64>();
+        let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits]
+            .into_iter()
+            .filter(|it| total(*it) > 0);
+        let counts =
+            Vec::from_iter(counts.map(|it| format!("{} {}", total(it), it.name().replace('_', " "))));
+        bail!("{}\n\n{summary}", counts.join(", "));
     }
     ensure!(
         !results.rows.iter().any(|row| row.is_unexpectedly_stuck()),
         "the lock stayed stuck\n\n{summary}"
     );
-    if judge::exit(&results, &[]) != Exit::AsExpected
-        || results.rows.iter().any(|row| row.data() != Verdict::Pass)
-    {
+    if judge::exit(&results, &[]) != Exit::AsExpected || worst < Some(Claim::NoneSeen) {
         bail!("the result is inconclusive\n\n{summary}");
     }
     Ok(summary)

@@ -197,3 +197,25 @@ fn diverged_zookeeper_replicas_are_no_internal_error() {
     ]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
 }
+
+#[test]
+fn a_lock_that_never_recovers_has_an_unbounded_wait() {
+    let arguments = ["--seeds", "2", "--library", "redis-py-no-timeout", "--lock", "redis"];
+    let document = json(&arguments);
+    let (stuck, redis) = (lock(&document, "redis-py-no-timeout"), lock(&document, "redis"));
+    assert!(stuck["wait_after_death_is_unbounded"] == true && stuck["wait_after_death_ms"].is_null());
+    assert!(
+        redis["wait_after_death_is_unbounded"] == false
+            && redis["wait_after_death_ms"].as_u64() > Some(9_000)
+    );
+    assert!(fencepost(&[&["matrix"], &arguments[..4]].concat()).stdout.contains(" unbounded\n"));
+}
+
+#[test]
+fn a_lock_that_fails_without_a_fault_is_fit_for_nothing() {
+    for name in ["postgres-advisory-pgbouncer", "postgres-lease-hostname", "redis-other-name"] {
+        let document = json(&["--seeds", "2", "--lock", name]);
+        let keys = ["fails_without_fault", "fit_for_efficiency", "fit_for_correctness", "inconclusive"];
+        assert_eq!(keys.map(|key| lock(&document, name)[key] == true), [true, false, false, false], "{name}");
+    }
+}

@@ -1,6 +1,4 @@
-//! Derives the conclusions of a scenario from its results, for any medium.
-//!
-//! A fence is named only if the data was wrong without it, and a row without anomalies is never called safe.
+//! Words the verdicts on a scenario, for any medium.
 
 pub(crate) mod availability;
 pub(crate) mod decision;
@@ -8,14 +6,13 @@ pub(crate) mod standing;
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::{Count, Measure, Party};
-use fencepost_scenarios::{LinearizabilityCounts, Results, RowResult, Scenario, Verdict, fence_name};
+use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::verdict::{Basis, LockVerdict, Standing, Verdicts, common_fences};
+use fencepost_scenarios::{Explanation, LinearizabilityCounts, Results, RowResult, Scenario};
 
-use crate::claim::{Claim, is_protected};
-use crate::grouping::{by_lock, group, locks_by};
+use crate::grouping::{group, locks_by};
 use crate::numbers::grouped;
 
 /// Returns the number of lost, double and phantom debits in a row.
@@ -36,16 +33,6 @@ pub(crate) fn anomaly_name(rows: &[&RowResult]) -> &'static str {
     }
 }
 
-/// Returns `true` if the rows of a lock are conclusive and show neither a double holder nor a data anomaly.
-pub(crate) fn is_clean(rows: &[&RowResult]) -> bool {
-    rows.iter().all(|row| {
-        !row.is_inconclusive()
-            && !row.is_unexpectedly_stuck()
-            && row.exclusion() != Verdict::Fail
-            && Claim::of(row) < Claim::ByLuck
-    })
-}
-
 /// Lists locks so that the baseline `none` does not read as "none of them".
 pub(crate) fn listed(locks: &[&str]) -> String {
     let names: Vec<&str> =
@@ -61,88 +48,68 @@ pub(crate) fn either(names: &[&str]) -> String {
     }
 }
 
-fn of_workload<'r>(rows: &[&'r RowResult], workload: &WorkloadInfo) -> Vec<&'r RowResult> {
-    rows.iter().copied().filter(|row| row.row.workload == workload).collect()
-}
-
-/// States what went wrong with which locks in a workload, and which fences prevented it.
-pub(crate) fn takeaways(results: &Results, workload: &WorkloadInfo) -> Vec<String> {
-    let outcome = |rows: &[&RowResult]| {
-        let rows = of_workload(rows, workload);
-        let anomaly = anomaly_name(&rows);
-        if rows.iter().any(|row| row.data() == Verdict::Fail) {
-            Some(format!("{}{}, {}", anomaly[..1].to_uppercase(), &anomaly[1..], remedy(&rows)))
-        } else if rows.iter().any(|row| row.tally(Count::DestroyedConfirmed).total > 0) {
-            Some("Confirmed updates were overwritten, and restored only by chance".to_owned())
-        } else if rows.iter().any(|row| row.tally(Count::DoubleHolders).total > 0) {
-            let is_known = rows.iter().all(|row| row.data() == Verdict::Pass);
-            Some(if is_known {
-                format!("Double holders, but no {anomaly} in these runs")
-            } else {
-                "Double holders".to_owned()
-            })
+/// States what went wrong with which locks of one workload, and which fences prevented it.
+pub(crate) fn takeaways(locks: &[LockVerdict<'_>]) -> Vec<String> {
+    let outcome = |lock: &LockVerdict<'_>| {
+        let anomaly = anomaly_name(&lock.rows);
+        let occurred = |count| lock.rows.iter().any(|row| row.tally(count).total > 0);
+        let is_known = lock.rows.iter().all(|row| lock.basis(row.row.fence) != Basis::Untested);
+        let lapse = if lock.has_wrong_data() {
+            return Some(format!("{}{}, {}", anomaly[..1].to_uppercase(), &anomaly[1..], remedy(&[lock])));
+        } else if occurred(Count::DestroyedConfirmed) {
+            return Some("Confirmed updates were overwritten, and restored only by chance".to_owned());
+        } else if occurred(Count::DoubleHolders) {
+            "Double holders"
+        } else if occurred(Count::DoubleGrants) {
+            return Some("The service had two grants in force at once".to_owned());
+        } else if occurred(Count::StaleRejected) {
+            "Stale requests were rejected"
         } else {
-            let is_split = rows.iter().any(|row| row.exclusion() == Verdict::Fail);
-            is_split.then(|| "The service had two grants in force at once".to_owned())
-        }
+            return None;
+        };
+        Some(if is_known { format!("{lapse}, but no {anomaly} in these runs") } else { lapse.to_owned() })
     };
-    locks_by(results, outcome)
-        .iter()
-        .map(|(outcome, locks)| format!("{outcome}: {}.", listed(locks)))
-        .collect()
+    let groups = group(locks.iter().filter_map(|it| Some((outcome(it)?, it.lock.name))));
+    groups.iter().map(|(outcome, locks)| format!("{outcome}: {}.", listed(locks))).collect()
 }
 
-/// Returns `true` if the ledger is on the lock's own server, and that server lost writes.
-fn has_lost_commits(row: &RowResult) -> bool {
-    row.row.lock.data != DataPlacement::Elsewhere && row.blamed_seeds(Party::Resource) > 0
-}
-
-/// Names the fences that protected the data in every one of these rows that has them.
-fn remedy(rows: &[&RowResult]) -> String {
-    let fenced =
-        group(rows.iter().filter(|row| row.row.fence != FenceMode::Off).map(|row| (row.row.fence, *row)));
-    let effective = fenced.iter().filter(|(_, rows)| rows.iter().all(|row| is_protected(row)));
-    let effective: Vec<&str> = effective.map(|(fence, _)| fence_name(*fence)).collect();
-    match (fenced.is_empty(), effective.is_empty()) {
-        (true, _) => "and no fence was tried".to_owned(),
-        (false, true) if rows.iter().all(|row| row.data() == Verdict::Fail) => {
-            let cause = if rows.iter().all(|row| has_lost_commits(row)) {
-                ", because the ledger is on the server that lost commits"
-            } else {
-                ""
-            };
-            format!("with every fence tried{cause}")
-        }
-        (false, true) => "and none of these fences rules them out".to_owned(),
-        (false, false) => format!("prevented by {}", effective.join(" or ")),
+/// Names the fences that protected the data with all of these failing locks.
+fn remedy(locks: &[&LockVerdict<'_>]) -> String {
+    let fences = common_fences(locks);
+    if !fences.is_empty() {
+        format!("prevented by {}", standing::alternatives(&fences))
+    } else if locks.iter().flat_map(|it| &it.rows).all(|row| row.row.fence == FenceMode::Off) {
+        "and no fence was tried".to_owned()
+    } else if locks.iter().any(|it| it.failed_fences().len() < it.rows.len()) {
+        "and none of these fences rules them out".to_owned()
+    } else if locks.iter().all(|it| it.has_lost_commits()) {
+        "with every fence tried, because the ledger is on the server that lost commits".to_owned()
+    } else {
+        "with every fence tried".to_owned()
     }
 }
 
 /// Sums up, in one sentence, a workload that has no table.
-pub(crate) fn workload_in_brief(results: &Results, workload: &WorkloadInfo) -> String {
-    let locks: Vec<_> = by_lock(results).iter().map(|(_, rows)| of_workload(rows, workload)).collect();
-    let failing: Vec<_> =
-        locks.iter().filter(|rows| rows.iter().any(|row| row.data() == Verdict::Fail)).cloned().collect();
-    let (name, anomaly) = (workload.name, anomaly_name(&locks.concat()));
-    match failing.len() {
-        0 => format!("--workload {name}: no {anomaly} were found."),
-        1 => format!(
-            "--workload {name}: {anomaly} with {}, {}.",
-            listed(&[failing[0][0].row.lock.name]),
-            remedy(&failing[0])
-        ),
-        count => format!("--workload {name}: {anomaly} with {count} locks, {}.", remedy(&failing.concat())),
-    }
+pub(crate) fn workload_in_brief(workload: &WorkloadInfo, locks: &[LockVerdict<'_>]) -> String {
+    let failing = Vec::from_iter(locks.iter().filter(|it| it.has_wrong_data()));
+    let rows = Vec::from_iter(locks.iter().flat_map(|it| it.rows.clone()));
+    let (name, anomaly) = (workload.name, anomaly_name(&rows));
+    let who = match failing[..] {
+        [] => return format!("--workload {name}: no {anomaly} were found."),
+        [only] => listed(&[only.lock.name]),
+        _ => format!("{} locks", failing.len()),
+    };
+    format!("--workload {name}: {anomaly} with {who}, {}.", remedy(&failing))
 }
 
 /// States the problems that counts of holders and debits do not show.
-pub(crate) fn warnings(results: &Results) -> Vec<String> {
+pub(crate) fn warnings(results: &Results, verdicts: &Verdicts<'_>) -> Vec<String> {
     let contract = |rows: &[&RowResult]| {
         if rows.iter().any(|row| row.contract.tokens == Line::Broken) {
             Some("Fencing tokens repeated or decreased")
         } else {
             let is_broken = rows.iter().any(|row| !row.contract.broken().is_empty());
-            (is_broken && is_clean(rows))
+            (is_broken && clean(verdicts, rows).is_some())
                 .then_some("The contract was broken, though it caused no anomaly here")
         }
     };
@@ -152,6 +119,11 @@ pub(crate) fn warnings(results: &Results) -> Vec<String> {
         .collect();
     lines.extend(availability::warnings(results));
     lines
+}
+
+/// Returns the standing of the lock with these rows, if it is clean. It is then the same in every workload.
+fn clean(verdicts: &Verdicts<'_>, rows: &[&RowResult]) -> Option<Standing> {
+    verdicts.locks().iter().find(|it| it.lock == rows[0].row.lock && it.is_clean).map(|it| it.standing)
 }
 
 /// Sums the linearizability verdicts of some rows.
@@ -177,43 +149,45 @@ pub(crate) struct CleanNote {
 }
 
 /// Explains every clean lock.
-pub(crate) fn clean_notes(scenario: &Scenario, results: &Results, program: &Program) -> Vec<CleanNote> {
+pub(crate) fn clean_notes(
+    scenario: &Scenario,
+    results: &Results,
+    verdicts: &Verdicts<'_>,
+    program: &Program,
+) -> Vec<CleanNote> {
     let key = |rows: &[&RowResult]| {
-        let fired = rows.iter().flat_map(|row| &row.faults).any(|fault| fault.runs > 0);
-        let explanation = scenario.explanation_of(rows[0].row.lock);
-        let stalled = explanation.is_none() && rows.iter().any(|row| row.liveness() == Verdict::Fail);
+        let (standing, explanation) = (clean(verdicts, rows)?, scenario.explanation_of(rows[0].row.lock));
         let lost_lock = |row: &&RowResult| row.measure(Measure::LocksLost).is_some_and(|it| it.value > 0);
-        let lost = explanation.is_none() && !stalled && rows.iter().any(lost_lock);
-        is_clean(rows).then_some((explanation, fired, stalled, lost))
-    };
-    let attribution = if scenario.is_builtin() { "" } else { ", according to the file" };
-    let mut notes = Vec::new();
-    for ((explanation, fired, stalled, lost), locks) in locks_by(results, key) {
-        let example = explanation.as_ref().and_then(|it| it.counterexample.as_ref());
-        let command = example.map(|example| command_line::counterexample(program, scenario, &locks, example));
-        let verdict = match &explanation {
-            Some(it) if it.withstands && command.is_some() => {
-                format!("withstands this fault: {}. Fails elsewhere:", it.reason)
+        let text = match (&explanation, standing) {
+            (Some(it), _) if !it.withstands => format!("weak spot not reached: {}. To reach it:", it.reason),
+            // The note attributes the claim of a file that is not built in.
+            (Some(it), Standing::Withstands | Standing::Unexplained) if scenario.measurement().is_none() => {
+                let elsewhere = if it.counterexample.is_some() { " Fails elsewhere:" } else { "" };
+                format!("withstands this fault: {}.{elsewhere}", it.reason)
             }
-            Some(it) if it.withstands => format!("withstands this fault: {}.", it.reason),
-            Some(it) => format!("weak spot not reached: {}. To reach it:", it.reason),
-            None if stalled => "no double holder or wrong debit, but liveness failed.".to_owned(),
-            None if lost => {
-                "no double holder in these runs, but a live holder lost the lock. That is safe only \
-                             if it stops before another client acquires it."
+            (_, Standing::Stalled) => "no double holder or wrong debit, but work stalled.".to_owned(),
+            (_, Standing::Exposed) => "no double holder or wrong debit, but that is not guaranteed.".to_owned(),
+            _ if rows.iter().any(lost_lock) => {
+                "no double holder in these runs, but a live holder lost the lock. That is safe only if it stops \
+                 before another client acquires it."
                     .to_owned()
             }
-            None if fired => {
-                "no anomaly in these runs. The scenario does not say whether the design withstands the \
-                              fault or these parameters miss its weak spot."
-                    .to_owned()
-            }
-            None => "no anomaly, but no fault was injected.".to_owned(),
+            (_, Standing::NoFault) => "no anomaly, but no fault was injected.".to_owned(),
+            _ => "no anomaly in these runs. The scenario does not say whether the design withstands the fault or \
+                  these parameters miss its weak spot."
+                .to_owned(),
         };
-        let source = if explanation.is_some() { attribution } else { "" };
-        notes.push(CleanNote { text: format!("{}{source}: {verdict}", locks.join(", ")), command });
-    }
-    notes
+        Some((explanation.filter(|it| text.contains(&it.reason)), text))
+    };
+    let note = |((explanation, text), locks): ((Option<Explanation>, String), Vec<&str>)| {
+        let source =
+            if explanation.is_some() && !scenario.is_builtin() { ", according to the file" } else { "" };
+        let example = explanation.and_then(|it| it.counterexample);
+        let command =
+            example.map(|example| command_line::counterexample(program, scenario, &locks, &example));
+        CleanNote { text: format!("{}{source}: {text}", locks.join(", ")), command }
+    };
+    locks_by(results, key).into_iter().map(note).collect()
 }
 
 /// States which rows are inconclusive, and why.

@@ -1,24 +1,25 @@
 //! Labels and legends of the matrix, shared by the terminal and HTML views.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::Verdict;
 use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
-use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, SEARCH_RUNS_PER_SEED, Search};
+use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, Search};
 
+use crate::conclusion::{either, listed};
+use crate::grouping::group;
 use crate::numbers::{counted, grouped, long_time};
 use crate::signal::{Label, Signal};
+use crate::story::wording::enumeration;
 
 /// The legend of the fault table.
-pub(crate) const CELL_LEGEND: &str = "no-loss: the search found no anomaly, even unfenced. tokens: it broke the \
-    lock, but lost no data with fencing tokens. cas: only version checks held, which need no lock. LOST: no fence \
-    did. *: the service itself failed too: it let a second holder in early, or its tokens did \
-    not increase. -: the fault does not apply. ?: inconclusive. Most applications have no deadline check. A longer \
-    `hunt` can find more.";
+pub(crate) const CELL_LEGEND: &str = "A * means that the service itself failed too: it let a second holder in early, \
+    or its tokens did not increase. A ? was not tested, and a - does not apply. A longer `hunt` can find more.";
 
 /// The legend of the ratings and costs.
-const COLUMN_LEGEND: &str = "Efficiency: one fault causes at most {max} duplicates in 10,000 jobs. Correctness: \
-    unsuitable after LOST, or after * unless tokens always held; disk is not rated. Neither rating is a proof. Round trips and fsyncs are those \
-    that one acquire waits for in sequence. Dead-holder wait: the longest wait for the lock after the holder's \
-    host died.";
+const COLUMN_LEGEND: &str = "An efficiency lock only saves work, so one fault may cause up to {max} duplicates in \
+    10,000 jobs. A correctness lock protects data, so it is unsuitable after LOST, or after a * unless tokens always \
+    held. Disk faults are not rated, and neither rating is a proof. One acquire waits for its round trips and fsyncs \
+    in sequence. The dead-holder wait is the longest wait for the lock after the holder's host died.";
 
 /// Column headers: the lock, two ratings and four costs.
 pub(crate) const FITNESS: [&str; 7] = [
@@ -40,9 +41,47 @@ pub(crate) fn columns(duplicates_max: u64) -> String {
 pub(crate) fn about(matrix: &Matrix) -> String {
     let scripted = matrix.parts.iter().map(|finished| finished.results.runs());
     let runs = grouped(scripted.chain(matrix.searches().map(|search| search.runs)).sum());
-    let (locks, each) =
-        (counted(matrix.locks.len() as u64, "lock"), grouped(matrix.seeds * SEARCH_RUNS_PER_SEED));
-    format!("{locks} under {} classes of fault: {runs} runs, {each} searched per clean fence", FAMILIES.len())
+    format!(
+        "{} under {} classes of fault, in {runs} runs",
+        counted(matrix.locks.len() as u64, "lock"),
+        FAMILIES.len()
+    )
+}
+
+/// Says which locks and fences the searches support for protecting data.
+pub(crate) fn answer(fits: &[Fit]) -> Label {
+    let mut options =
+        group(fits.iter().filter(|fit| fit.is_recommended()).map(|fit| (fit.fence(), fit.lock.name)));
+    options.sort();
+    let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
+        None => either(locks),
+        Some(FenceMode::Cas) => "version checks (cas), which need no lock".to_owned(),
+        Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
+    };
+    let signal = match fits.iter().any(Fit::needs_fence) {
+        _ if options.is_empty() && fits.iter().any(|it| it.loses_data() || it.fails_without_fault()) => {
+            Signal::Fail
+        }
+        true => Signal::Warn,
+        false => Signal::Unknown,
+    };
+    let text = match options.len() {
+        0 => "These searches support none of these locks for protecting data.".to_owned(),
+        _ => format!("Disk faults aside, use {}.", Vec::from_iter(options.iter().map(option)).join("; or ")),
+    };
+    Label::new(text, signal)
+}
+
+/// Names the locks that pass a test, or returns `None` if there are none.
+pub(crate) fn locks_that(fits: &[Fit], test: fn(&Fit) -> bool) -> Option<String> {
+    let names = Vec::from_iter(fits.iter().filter(|fit| test(fit)).map(|fit| listed(&[fit.lock.name])));
+    (!names.is_empty()).then(|| enumeration(&names))
+}
+
+/// Names the locks that fail without any fault, if there are any.
+pub(crate) fn broken(fits: &[Fit]) -> Option<String> {
+    let locks = locks_that(fits, Fit::fails_without_fault)?;
+    Some(format!("With no fault at all, {locks} failed to let clients work one at a time."))
 }
 
 /// Describes the assumption of a fault class and the kinds of fault in it.
@@ -91,27 +130,31 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7]
     let plain = |text: String| Label::new(text, None);
     let number = |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |it| it.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
+        _ if fit.fails_without_fault() => Label::new("fails with no fault", Signal::Fail),
         (true, Some(fence)) => Label::new(format!("no loss seen with {}", check_name(fence)), Signal::Pass),
         (true, None) => Label::new("no loss seen", None),
         (false, _) if fit.is_saved_by_tokens() => Label::new("no loss seen with tokens*", Signal::Warn),
         (false, _) if fit.is_inconclusive() => Label::new("inconclusive", Signal::Unknown),
         (false, _) => Label::new("unsuitable", Signal::Fail),
     };
-    let is_for_efficiency = fit.is_for_efficiency(duplicates_max);
+    let efficiency = match fit.efficiency(duplicates_max) {
+        _ if fit.fails_without_fault() => data.clone(),
+        Verdict::Pass => Label::new("few duplicates", Signal::Pass),
+        Verdict::Unknown => Label::new("inconclusive", Signal::Unknown),
+        Verdict::Fail => Label::new("unsuitable", Signal::Fail),
+    };
+    let wait = match cost.after_death_ns {
+        Some(Cost::UNBOUNDED) => Label::new("unbounded", Signal::Fail),
+        wait => plain(wait.map_or_else(|| "-".to_owned(), long_time)),
+    };
     [
         plain(fit.lock.name.to_owned()),
-        if is_for_efficiency {
-            Label::new("few duplicates", Signal::Pass)
-        } else if fit.duplicates.is_none() && !fit.lock.family.aims.nodes.is_empty() {
-            Label::new("inconclusive", Signal::Unknown)
-        } else {
-            Label::new("unsuitable", Signal::Fail)
-        },
+        efficiency,
         data,
         plain(cost.acquire_p50_ns.map_or_else(|| "-".to_owned(), |ns| format!("{:.1} ms", ns as f64 / 1e6))),
         number(cost.round_trips),
         number(cost.fsyncs),
-        plain(cost.after_death_ns.map_or_else(|| "-".to_owned(), long_time)),
+        wait,
     ]
 }
 

@@ -40,9 +40,3 @@ pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
 pub(crate) fn blamed(rows: &[&RowResult]) -> Vec<Party> {
     Party::ALL.iter().copied().filter(|party| rows.iter().any(|row| row.blamed_seeds(*party) > 0)).collect()
 }
-
-/// Returns the rows that have a lock, or all rows if none has.
-pub(crate) fn with_lock(results: &Results) -> Vec<&RowResult> {
-    let all: Vec<&RowResult> = results.rows.iter().filter(|row| row.row.lock.name != "none").collect();
-    if all.is_empty() { results.rows.iter().collect() } else { all }
-}

@@ -25,15 +25,18 @@ pub(crate) fn verdict(report: &Report) -> Label {
             Signal::Unknown,
         ),
         (0, 0, judged) => {
-            let judged = counted(judged, "judged run");
+            let judged = counted(judged, "run");
             let is_partial = report.coverage.placements_tried < report.coverage.placements;
             let signal = if report.complete && !is_partial { Signal::Pass } else { Signal::Unknown };
             let scope = if is_partial {
-                " Some single faults were not tried; the default budget covers them all."
+                " The search was too short to try each fault at every step, as one of the default length does."
             } else {
                 ""
             };
-            (format!("No violation of {property} in {judged}. This is not a proof.{scope}"), signal)
+            (
+                format!("No violation of {property} in {judged} with faults. This is not a proof.{scope}"),
+                signal,
+            )
         }
         (0, _, _) => {
             (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Signal::Unknown)
@@ -74,11 +77,20 @@ pub(crate) fn path(saved_in: Option<&Path>, name: &str) -> String {
 pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
     let (it, settings) = (&report.coverage, &report.settings);
     let unjudged = if it.runs_judged < it.runs {
-        "; in the others no fault fired or too little work finished"
+        " In the others, no fault fired or too little work finished."
     } else {
         ""
     };
-    let [tried, all, judged] = [it.placements_tried, it.placements, it.placements_judged].map(grouped);
+    let steps = match it.placements_tried {
+        _ if it.placements == 0 => String::new(),
+        tried if tried >= it.placements => {
+            "Each kind of fault was tried alone at every step of a run.".to_owned()
+        }
+        tried => format!(
+            "Trying each kind of fault alone at every step of a run is {}\u{a0}% complete.",
+            u128::from(tried) * 100 / u128::from(it.placements)
+        ),
+    };
     let kinds = || settings.faults.iter().filter_map(|kind| Some((kind, *it.faults_fired.get(kind)?)));
     let fired = kinds()
         .filter(|(_, count)| *count > 0)
@@ -86,8 +98,15 @@ pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
     let unfired = kinds().filter(|(_, count)| *count == 0).map(|(kind, _)| kind.as_str());
     let fixed = settings.parameters.iter().filter(|(name, _)| !settings.varied.contains(name));
     let lines = [
-        ("runs", format!("{}, of which {} judged{unjudged}", grouped(it.runs), grouped(it.runs_judged))),
-        ("placements", format!("{tried} of {all} single faults tried, {judged} judged")),
+        (
+            "runs",
+            format!(
+                "{} of {} put the design to the test.{unjudged}",
+                grouped(it.runs_judged),
+                counted(it.runs, "run")
+            ),
+        ),
+        ("progress", steps),
         ("fired", Vec::from_iter(fired).join(", ")),
         ("never fired", Vec::from_iter(unfired).join(", ")),
         ("varied", settings.varied.join(", ")),

@@ -1,37 +1,40 @@
 //! Phase diagrams: the worst outcome at each point of a sweep.
 
+use std::collections::BTreeSet;
+
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::expectation::Measure;
 use fencepost_scenarios::sweep::{Combination, Sweep};
-use fencepost_scenarios::{Results, RowResult, Verdict, fence_name};
+use fencepost_scenarios::verdict::Phase;
+use fencepost_scenarios::{Results, RowResult, fence_name};
 
 use crate::numbers::counted;
+use crate::signal::Signal;
 
 pub(crate) const CAVEAT: &str = "Each cell shows its worst outcome and the percentage of runs with it. Every run is aimed at the \
     fault, so these are not production failure rates, and a cell without an anomaly is not a proof.";
 
-/// The worst outcome of the runs at one point, ordered from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Phase {
-    NoAnomaly,
-    Inconclusive,
-    Stuck,
-    DoubleHolder,
-    DataLoss,
+/// Returns the symbol, the name and the signal of a phase. The absence of an anomaly is neither a pass nor a doubt.
+fn appearance(phase: Phase) -> (&'static str, &'static str, Option<Signal>) {
+    match phase {
+        Phase::DataLoss => ("█", "lost or double debits", Some(Signal::Fail)),
+        Phase::LockFailed => ("▒", "lock failed, no loss seen", Some(Signal::Warn)),
+        Phase::Stuck => ("!", "stuck lock", Some(Signal::Warn)),
+        Phase::NoAnomaly => ("·", "no anomaly", None),
+        _ => ("?", "inconclusive", Some(Signal::Unknown)),
+    }
 }
 
-impl Phase {
-    pub const ALL: [Phase; 5] =
-        [Phase::DataLoss, Phase::DoubleHolder, Phase::Stuck, Phase::Inconclusive, Phase::NoAnomaly];
+pub(crate) fn symbol(phase: Phase) -> &'static str {
+    appearance(phase).0
+}
 
-    pub fn symbol(self) -> &'static str {
-        ["·", "?", "!", "▒", "█"][self as usize]
-    }
+pub(crate) fn name(phase: Phase) -> &'static str {
+    appearance(phase).1
+}
 
-    pub fn name(self) -> &'static str {
-        ["no anomaly", "inconclusive", "stuck lock", "double holders only", "lost or double debits"]
-            [self as usize]
-    }
+pub(crate) fn signal(phase: Phase) -> Option<Signal> {
+    appearance(phase).2
 }
 
 /// One row's result at one point.
@@ -45,14 +48,7 @@ pub(crate) struct Cell<'a> {
 
 impl<'a> Cell<'a> {
     fn new(point: &'a Combination, row: &'a RowResult) -> Cell<'a> {
-        let most = |counts: &[Count]| counts.iter().map(|it| row.tally(*it).seeds).max().unwrap_or(0);
-        let anomalies = [
-            (Phase::DataLoss, most(&[Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits])),
-            (Phase::DoubleHolder, most(&[Count::DoubleHolders, Count::DoubleGrants])),
-            (Phase::Stuck, row.measure(Measure::StuckRuns).map_or(0, |it| it.value)),
-        ];
-        let clean = if row.data() == Verdict::Pass { Phase::NoAnomaly } else { Phase::Inconclusive };
-        let (phase, runs) = anomalies.into_iter().find(|(_, runs)| *runs > 0).unwrap_or((clean, 0));
+        let (phase, runs) = Phase::of(row);
         Cell { point, row, phase, runs }
     }
 
@@ -117,8 +113,8 @@ impl<'a> Diagram<'a> {
 
 /// Returns the phases that occur, worst first.
 pub(crate) fn legend(diagrams: &[Diagram<'_>]) -> Vec<Phase> {
-    let occurs = |phase: &Phase| diagrams.iter().flat_map(|it| &it.cells).any(|it| it.phase == *phase);
-    Phase::ALL.into_iter().filter(occurs).collect()
+    let phases = BTreeSet::from_iter(diagrams.iter().flat_map(|it| &it.cells).map(|it| it.phase));
+    phases.into_iter().rev().collect()
 }
 
 /// Returns the heading of a sweep. It omits a title that quotes a varied parameter.

@@ -50,7 +50,7 @@ fn a_write_fence_is_never_credited_for_read_modify_write() {
     assert_eq!(write.data(), Verdict::Pass, "20 seeds show nothing");
     let text = printed(&scenario, &results, NOTHING);
     assert!(takeaway(&scenario, &results, "zookeeper").ends_with("prevented by read-write"), "{text}");
-    assert!(in_one_line(&text).contains("this fence does not check reads"), "{text}");
+    assert!(in_one_line(&text).contains("A fence for a ledger must also check reads"), "{text}");
 }
 
 /// Every run is aimed at the fault, so duplicates are counted per fault.

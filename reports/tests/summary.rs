@@ -135,7 +135,7 @@ fn a_fault_that_never_fired_is_inconclusive() {
         "{text}"
     );
     assert!(line.contains("fired in none of 3 runs"), "{text}");
-    assert!(!line.contains("held here") && !line.contains("required holds"), "{text}");
+    assert!(!line.contains("withstands") && !line.contains("required holds"), "{text}");
     assert_eq!(judge::exit(&results, &failures), Exit::Inconclusive);
 }
 
@@ -218,7 +218,7 @@ fn a_destroyed_update_counts_even_if_restored_by_chance() {
     let (scenario, results) = one_row("delayed-packet", &[], 40);
     let text = printed(&scenario, &results, NOTHING);
     let row = text.lines().find(|line| line.starts_with("  off ")).unwrap();
-    assert!(row.contains("destroyed") && !row.contains("held here"), "{text}");
+    assert!(row.contains("destroyed") && !row.contains("withstands"), "{text}");
     assert!(in_one_line(&text).contains("another stale write happened to restore it"), "{text}");
 }
 

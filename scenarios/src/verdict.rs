@@ -4,9 +4,18 @@
 //! explains why the data survived it.
 
 mod case;
+mod choice;
 mod claim;
+mod phase;
+mod progress;
 mod remedy;
+mod standing;
 
 pub use case::Case;
-pub use claim::{Basis, Claim, sound_fences};
-pub use remedy::{Cause, Remedy, fixes};
+pub use choice::{Choice, common_fences};
+pub(crate) use claim::Facts;
+pub use claim::{Basis, Claim, has_failed, sound_fences};
+pub use phase::Phase;
+pub use progress::{efficiency, is_broken, is_stalled, never_recovers, stuck_runs, unfinished_runs};
+pub use remedy::{Cause, Remedy, fixes, goal};
+pub use standing::{LockVerdict, Standing, Verdicts};

@@ -1,6 +1,7 @@
 //! States outages, lost locks and unfinished work. Rows share their seeds, so a lock is represented by its worst row.
 
 use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::verdict::{stuck_runs, unfinished_runs};
 use fencepost_scenarios::{Reading, Results, RowResult};
 
 use crate::grouping::locks_by;
@@ -24,7 +25,7 @@ pub(super) fn warnings(results: &Results) -> Vec<String> {
             outage(rows).filter(|_| rows.iter().any(|it| has_notable_outage(it)))
         }),
         line("Runs in which the lock stayed stuck", |rows| share(rows, stuck_runs)),
-        line("Runs that stalled or left jobs unfinished", |rows| share(rows, other_failures)),
+        line("Runs that stalled or left jobs unfinished", |rows| share(rows, unfinished_runs)),
         line("Runs in which every waiter gave up", |rows| share(rows, RowResult::uncontended_runs)),
         line("A live holder lost the lock", |rows| losses(rows).filter(|_| has_notable_losses(rows))),
     ];
@@ -48,24 +49,6 @@ pub(crate) fn has_notable_outage(row: &RowResult) -> bool {
 fn has_notable_losses(rows: &[&RowResult]) -> bool {
     rows.iter().any(|row| row.is_about_availability())
         || rows.iter().all(|row| row.tally(Count::DoubleHolders).total == 0 && row.stuck_seeds == 0)
-}
-
-/// Returns `true` if some run did not finish its work, as opposed to finishing it late.
-pub(super) fn is_stalled(row: &RowResult) -> bool {
-    stuck_runs(row) + other_failures(row) > 0
-}
-
-fn stuck_runs(row: &RowResult) -> u64 {
-    row.measure(Measure::StuckRuns).map_or(0, |stuck| stuck.value)
-}
-
-/// Returns the liveness failures, unless an outage that only delayed the work, or a stuck lock, accounts for them.
-fn other_failures(row: &RowResult) -> u64 {
-    let total = |count| row.tally(count).total;
-    let is_only_late = row.measure(Measure::OutageMaxMs).is_some()
-        && total(Count::JobsUnfinished) + total(Count::Unfinished) == 0
-        && total(Count::JobsGivenUp) == total(Count::JobsUnknown);
-    if is_only_late || row.liveness_failures == stuck_runs(row) { 0 } else { row.liveness_failures }
 }
 
 fn share(rows: &[&RowResult], runs: fn(&RowResult) -> u64) -> Option<String> {

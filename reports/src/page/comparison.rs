@@ -6,13 +6,13 @@
 use askama::Template;
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::verdict::{Claim, LockVerdict, Standing};
 use fencepost_scenarios::{RowResult, Verdict, fence_name};
 use plotters::prelude::*;
 
 use super::chart::{self, HARM, LINE, WARN};
 use super::parts::Badge;
-use crate::conclusion::standing::{Assessment, Standing};
-use crate::conclusion::{anomaly_name, availability};
+use crate::conclusion::{anomaly_name, availability, standing};
 use crate::numbers::{grouped, interval, share};
 use crate::signal::Signal;
 
@@ -47,15 +47,15 @@ struct Cell {
 }
 
 impl Comparison {
-    pub(super) fn new(locks: &[Assessment<'_>]) -> Comparison {
+    pub(super) fn new(locks: &[LockVerdict<'_>]) -> Comparison {
         let rows: Vec<&RowResult> = locks.iter().flat_map(|it| it.rows.clone()).collect();
         let has_run = |fence: &FenceMode| rows.iter().any(|row| row.row.fence == *fence);
         let fences: Vec<FenceMode> = FenceMode::ALL.into_iter().filter(has_run).collect();
         let mut fencing: Vec<bool> = fences.iter().map(|fence| *fence != FenceMode::Off).collect();
         fencing.dedup();
-        let line = |lock: &Assessment<'_>| Line {
+        let line = |lock: &LockVerdict<'_>| Line {
             lock: lock.lock.name,
-            verdict: Badge::new(lock.signal(), lock.label()),
+            verdict: Badge::new(standing::signal(lock), standing::label(lock)),
             cells: [
                 fencing.iter().map(|is_fenced| holders(lock, *is_fenced)).collect(),
                 fences.iter().map(|fence| debits(lock, *fence)).collect(),
@@ -88,44 +88,46 @@ impl Comparison {
         let texts = cells.map(|cell| cell.as_ref().map_or("n/a", |cell| cell.text.as_str()));
         let used: Vec<&str> = texts.chain(self.columns[1].iter().copied()).collect();
         let terms = [
-            ("✓ 0", "tested, and held"),
-            ("0*", "none seen, no guarantee"),
-            ("?", "not tested"),
-            ("n/a", "lock has no tokens"),
-            ("write", "token checked on writes"),
-            ("read-write", "token checked on reads and writes"),
-            ("cas", "version checked"),
-            ("idempotency", "one key per charge"),
+            ("✓ 0", "was tested, and held."),
+            ("0*", "is not guaranteed."),
+            ("?", "was not tested."),
+            ("n/a", "marks a lock without tokens."),
+            ("write", "checks a token on writes."),
+            ("read-write", "checks a token on every request."),
+            ("cas", "checks the record's version."),
+            ("idempotency", "checks a key for each charge."),
         ];
         terms.into_iter().filter(move |(term, _)| used.contains(term))
     }
 }
 
 /// Returns the double holders without a fence, or under the fence that had the most.
-fn holders(lock: &Assessment<'_>, is_fenced: bool) -> Option<Cell> {
+fn holders(lock: &LockVerdict<'_>, is_fenced: bool) -> Option<Cell> {
     let runs = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
     let rows = lock.rows.iter().filter(|row| (row.row.fence != FenceMode::Off) == is_fenced);
     let row = rows.max_by_key(|row| (runs(row), row.exclusion() == Verdict::Unknown))?;
     Some(match runs(row) {
-        0 => Cell::zero(row, row.exclusion(), lock.standing == Standing::Withstands),
+        0 if row.exclusion() == Verdict::Unknown => Cell::zero(row, Claim::NotTested),
+        0 if lock.standing == Standing::Withstands => Cell::zero(row, Claim::Withstands),
+        0 => Cell::zero(row, Claim::NoneSeen),
         runs => Cell::bar(row, runs, Signal::Warn, WARN),
     })
 }
 
-fn debits(lock: &Assessment<'_>, fence: FenceMode) -> Option<Cell> {
+fn debits(lock: &LockVerdict<'_>, fence: FenceMode) -> Option<Cell> {
     let row = lock.row(fence)?;
     let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
     Some(match counts.iter().map(|count| row.tally(*count).seeds).max()? {
-        0 => Cell::zero(row, row.data(), lock.supports(fence)),
+        0 => Cell::zero(row, lock.basis(fence).claim()),
         runs => Cell::bar(row, runs, Signal::Fail, HARM),
     })
 }
 
 impl Cell {
-    fn zero(row: &RowResult, verdict: Verdict, is_supported: bool) -> Cell {
-        let (signal, text, detail) = match verdict {
-            Verdict::Unknown => (Signal::Unknown, "?", "not tested".to_owned()),
-            _ if is_supported => (Signal::Pass, "✓ 0", detail(0, row)),
+    fn zero(row: &RowResult, claim: Claim) -> Cell {
+        let (signal, text, detail) = match claim {
+            Claim::NotTested => (Signal::Unknown, "?", "not tested".to_owned()),
+            Claim::Withstands => (Signal::Pass, "✓ 0", detail(0, row)),
             _ => (Signal::Unknown, "0*", detail(0, row)),
         };
         Cell { signal, text: text.to_owned(), detail, bar: String::new() }

@@ -6,13 +6,12 @@ use fencepost_checker::analyse;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::trial::Change;
-use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, Verdict, builtin, fence_name};
+use fencepost_scenarios::verdict::{LockVerdict, Standing, Verdicts};
+use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, builtin, fence_name};
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::pair::{Pair, Simulation};
 use super::shrink::Case;
-use crate::conclusion::standing::{Assessment, Standing};
-use crate::grouping::with_lock;
 use crate::numbers::counted;
 use crate::signal::Signal;
 use crate::story::Story;
@@ -28,7 +27,8 @@ pub(super) struct Illustration {
 pub(super) fn illustrate(
     scenario: &Scenario,
     results: &Results,
-    lock: &Assessment<'_>,
+    verdicts: &Verdicts<'_>,
+    lock: &LockVerdict<'_>,
     in_depth: bool,
     program: &Program,
 ) -> Option<Illustration> {
@@ -44,19 +44,10 @@ pub(super) fn illustrate(
             (case, format!("The simplest failing run found: {clients} with {jobs} each."))
         }
         None => {
-            weak_spot(scenario, results, lock).unwrap_or_else(|| slowest(scenario, lock, results.first_seed))
+            weak_spot(scenario, verdicts, lock).unwrap_or_else(|| slowest(scenario, lock, results.first_seed))
         }
     };
-    let is_credible = |change: &Change| match change {
-        Change::Fence(fence) if lock.has_wrong_data() => {
-            lock.row(*fence).is_none() || lock.fences.contains(fence)
-        }
-        Change::Lock(other) => {
-            let changed = Row { lock: other, ..case.row };
-            !results.rows.iter().any(|it| it.row == changed && it.data() == Verdict::Fail)
-        }
-        _ => true,
-    };
+    let is_credible = |change: &Change| !verdicts.refutes(case.row, change);
     // A fence protects the data. If it removes a double holder, that is chance.
     let fences = lock.fences.iter().filter(|_| lock.has_wrong_data());
     let fences: Vec<Change> = fences.copied().map(Change::Fence).collect();
@@ -69,7 +60,7 @@ pub(super) fn illustrate(
 }
 
 /// Returns the first run with wrong data, or else with a double holder.
-fn failure(lock: &Assessment<'_>) -> Option<(Row, u64)> {
+fn failure(lock: &LockVerdict<'_>) -> Option<(Row, u64)> {
     let first =
         |seed: fn(&RowResult) -> Option<u64>| lock.rows.iter().find_map(|it| Some((it.row, seed(it)?)));
     first(RowResult::first_harmed_seed)
@@ -77,12 +68,12 @@ fn failure(lock: &Assessment<'_>) -> Option<(Row, u64)> {
 }
 
 /// Runs the experiment in which, according to the scenario, a clean lock fails.
-fn weak_spot(scenario: &Scenario, results: &Results, lock: &Assessment<'_>) -> Option<(Case, String)> {
+fn weak_spot(scenario: &Scenario, verdicts: &Verdicts<'_>, lock: &LockVerdict<'_>) -> Option<(Case, String)> {
     let explanation = scenario.explanation_of(lock.lock).filter(|_| lock.standing == Standing::NotReached)?;
     let experiment = explanation.counterexample?;
     let mut other = match &experiment.scenario {
         // A report in which nothing failed should show its own runs, not those of another scenario.
-        Some(_) if with_lock(results).iter().all(|row| row.data() != Verdict::Fail) => return None,
+        Some(_) if verdicts.locks().iter().all(|it| it.is_baseline() || !it.has_wrong_data()) => return None,
         Some(name) => builtin::find(name)?.scenario().ok()?,
         None if experiment.settings.is_empty() || lock.rows[0].is_about_availability() => return None,
         None => scenario.clone(),
@@ -101,7 +92,7 @@ fn weak_spot(scenario: &Scenario, results: &Results, lock: &Assessment<'_>) -> O
 }
 
 /// Returns a run with a stall or another violation, or else the one with the longest outage.
-fn slowest(scenario: &Scenario, lock: &Assessment<'_>, first_seed: u64) -> (Case, String) {
+fn slowest(scenario: &Scenario, lock: &LockVerdict<'_>, first_seed: u64) -> (Case, String) {
     let stalled = lock.rows.iter().filter(|it| it.liveness_failures > 0);
     let violating = stalled.chain(&lock.rows).find_map(|it| {
         Some((it.row, it.first_violating_seed?, "first run with a stall or a broken guarantee"))
@@ -120,7 +111,7 @@ fn slowest(scenario: &Scenario, lock: &Assessment<'_>, first_seed: u64) -> (Case
 /// Shows a lock's worst run on real servers and, if its data is wrong, one in which a fence held.
 fn recorded(
     scenario: &Scenario,
-    lock: &Assessment<'_>,
+    lock: &LockVerdict<'_>,
     first_seed: u64,
     program: &Program,
 ) -> Option<Illustration> {

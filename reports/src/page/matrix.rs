@@ -2,19 +2,15 @@
 
 use askama::Template;
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::DataPlacement;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
 
 use super::pair::{Pair, Simulation};
 use super::parts::{Badge, Headline};
 use super::{Frame, SCRIPT};
-use crate::conclusion::{either, listed};
 use crate::fitness::{self, FITNESS, FaultLine, columns, fitness};
-use crate::grouping::group;
 use crate::hunt::schedule;
 use crate::signal::{Label, Signal};
-use crate::story::wording::enumeration;
 
 #[derive(Template)]
 #[template(path = "matrix.html")]
@@ -119,28 +115,12 @@ fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
 }
 
 fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
-    let suitable = fits.iter().filter(|fit| fit.is_for_correctness() || fit.is_saved_by_tokens());
-    // A lock apart from the data cannot do without a fence, however clean its searches.
-    let suitable = suitable.filter(|fit| fit.fence().is_some() || fit.lock.data == DataPlacement::WithLock);
-    let mut options = group(suitable.map(|fit| (fit.fence(), fit.lock.name)));
-    options.sort();
-    let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
-        None => either(locks),
-        Some(FenceMode::Cas) => "version checks (cas), which need no lock".to_owned(),
-        Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
-    };
-    let rated = |test: fn(&Cell) -> bool| -> Vec<String> {
-        let has_one =
-            |fit: &&Fit| fit.cells.iter().zip(FAMILIES).any(|(cell, family)| family.counts && test(cell));
-        fits.iter().filter(has_one).map(|fit| listed(&[fit.lock.name])).collect()
-    };
-    let (failed, lost) =
-        (rated(|it| it.fence().is_some() || *it == Cell::Failed), rated(|it| *it == Cell::Failed));
-    let mut reason =
-        format!("Without a fence, {} of {} locks failed under some fault", failed.len(), fits.len());
-    if !lost.is_empty() {
-        reason += &format!("; {} lost data with every fence", enumeration(&lost));
-    }
+    let answer = fitness::answer(fits);
+    let failed = fits.iter().filter(|fit| fit.needs_fence()).count();
+    let mut reason = format!("Without a fence, {failed} of {} locks failed under some fault", fits.len());
+    reason.extend(
+        fitness::locks_that(fits, Fit::loses_data).map(|it| format!("; {it} lost data with every fence")),
+    );
     let mut notes =
         vec!["Faults were searched one class at a time, and a clean search is not a proof.".to_owned()];
     notes.extend(matrix.interrupted.then(|| "The run was interrupted.".to_owned()));
@@ -148,19 +128,9 @@ fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
         kind: format!("Matrix · {}", fitness::about(matrix)),
         title: "Lock comparison".to_owned(),
         question: "Which lock and which fence keep the data correct?".to_owned(),
-        signal: match failed.len() {
-            0 => Signal::Unknown,
-            _ if options.is_empty() && !lost.is_empty() => Signal::Fail,
-            _ => Signal::Warn,
-        },
-        answer: match options.len() {
-            0 => "These searches support none of these locks for protecting data.".to_owned(),
-            _ => format!(
-                "Disk faults aside, use {}.",
-                options.iter().map(option).collect::<Vec<_>>().join("; or ")
-            ),
-        },
-        reason: reason + ".",
+        signal: answer.signal.unwrap_or_default(),
+        answer: answer.text,
+        reason: fitness::broken(fits).map(|it| it + " ").unwrap_or_default() + &reason + ".",
         notes,
     }
 }

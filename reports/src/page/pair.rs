@@ -1,13 +1,12 @@
 //! A failing run above the same run with a tested fix.
 
 use askama::Template;
-use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::Event;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
-use fencepost_scenarios::{Example, SeedResult, runner};
+use fencepost_scenarios::{Example, SeedResult, runner, verdict};
 
 use super::exhibit::{Exhibit, Run};
 use super::shrink::Case;
@@ -123,11 +122,8 @@ impl<'a> Simulation<'a> {
 
     /// Returns the property that a fix must restore, or `None` if nothing went wrong.
     fn goal(&self) -> Option<Goal> {
-        match self.story.subject().map(|it| it.kind) {
-            Some(FindingKind::Overlap) => Some(Goal::Exclusion),
-            Some(_) => Some(Goal::Data),
-            None => self.result.is_stuck().then_some(Goal::Progress),
-        }
+        let finding = self.story.finding(&self.result.analysis);
+        (finding.is_some() || self.result.is_stuck()).then(|| verdict::goal(finding))
     }
 
     /// Extends a window to the last accepted request if that is near, so that the retry of a rejected write shows.

@@ -3,15 +3,14 @@
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::parameters::Origin;
+use fencepost_scenarios::verdict::LockVerdict;
 use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario, fence_name};
 
 use super::parts::Badge;
-use crate::claim::Claim;
+use crate::claim::label;
 use crate::conclusion::availability;
-use crate::conclusion::standing::Assessment;
 use crate::grouping::locks_by;
 use crate::numbers::{grouped, rate};
-use crate::signal::Signal;
 use crate::terminal::rows::{harm_title, worst};
 
 /// The formatted cells of one row.
@@ -27,11 +26,12 @@ pub(super) struct Line {
     pub(super) blame: String,
 }
 
-pub(super) fn lines(lock: &Assessment<'_>) -> Vec<Line> {
+pub(super) fn lines(lock: &LockVerdict<'_>) -> Vec<Line> {
     let line = |row: &&RowResult| {
         let count = Count::harm_of(row.row.workload);
         let (worst, _) = worst(row, count);
         let blame = row.blamed().iter().map(|party| party.name()).collect::<Vec<_>>().join(", ");
+        let claim = label(lock.basis(row.row.fence));
         Line {
             lock: row.row.lock.name,
             fence: fence_name(row.row.fence),
@@ -39,13 +39,7 @@ pub(super) fn lines(lock: &Assessment<'_>) -> Vec<Line> {
             seeds: grouped(row.seeds),
             holders: rate(row.tally(Count::DoubleHolders).seeds, row.seeds),
             harm: format!("{} {}", rate(row.tally(worst).seeds, row.seeds), harm_title(count)),
-            verdict: match Claim::of(row) {
-                Claim::Failed => Badge::new(Signal::Fail, "wrong"),
-                Claim::ByLuck => Badge::new(Signal::Warn, "correct by chance"),
-                Claim::Unknown => Badge::new(Signal::Unknown, "not tested"),
-                _ if lock.supports(row.row.fence) => Badge::new(Signal::Pass, "held"),
-                _ => Badge::new(Signal::Unknown, "no guarantee"),
-            },
+            verdict: Badge::new(claim.signal.unwrap_or_default(), claim.text.to_lowercase()),
             outage: availability::outage(&[row]).unwrap_or("n/a".to_owned()),
             blame: if blame.is_empty() { "–".to_owned() } else { blame },
         }

@@ -3,6 +3,7 @@
 use askama::Template;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::measurement::Measurement;
+use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
 use fencepost_scenarios::{Results, Scenario};
 
 use super::comparison::Comparison;
@@ -11,7 +12,7 @@ use super::parts::{Badge, Headline};
 use super::rows::{self, Line};
 use super::{Frame, SCRIPT};
 use crate::conclusion::decision::Decision;
-use crate::conclusion::standing::{Assessment, assess};
+use crate::conclusion::standing;
 use crate::conclusion::{CleanNote, clean_notes, inconclusive, warnings};
 use crate::grouping::workloads;
 use crate::injected::injected;
@@ -50,13 +51,14 @@ struct Panel {
 
 /// Renders the report for a scenario's results. Nothing is simulated if they were measured on real servers.
 pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String {
-    let all = failures_first(scenario, results);
+    let verdicts = Verdicts::of(scenario, results);
+    let all = failures_first(results, &verdicts);
     let (locks, others) = all.split_first().map_or((&[][..], &[][..]), |(locks, others)| (locks, others));
-    let other = |locks: &Vec<Assessment<'_>>| {
+    let other = |locks: &Vec<LockVerdict<'_>>| {
         let decision = Decision::new(locks);
         (workload(locks), format!("{} {}", decision.answer(), decision.reason()), Comparison::new(locks))
     };
-    let panels = panels(scenario, results, locks, program);
+    let panels = panels(scenario, results, &verdicts, locks, program);
     let mut headline = headline(scenario, results, locks, others);
     if let Some(fix) = panels.first().and_then(|it| it.illustration.as_ref()?.pair.fix.as_ref())
         && headline.signal <= Signal::Warn
@@ -66,13 +68,16 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
     }
     let (command, clean_notes) = match scenario.measurement() {
         Some(_) => (command_line::scenario(program, scenario), Vec::new()),
-        None => (command_line::report(program, scenario, results), clean_notes(scenario, results, program)),
+        None => (
+            command_line::report(program, scenario, results),
+            clean_notes(scenario, results, &verdicts, program),
+        ),
     };
     let page = Page {
         title: headline.title.clone(),
         headline,
         comparison: Comparison::new(locks).linked(),
-        notes: [injected(scenario, results), warnings(results)].concat(),
+        notes: [injected(scenario, results), warnings(results, &verdicts)].concat(),
         clean_notes,
         panels,
         others: others.iter().map(other).collect(),
@@ -87,36 +92,49 @@ pub fn page(scenario: &Scenario, results: &Results, program: &Program) -> String
     page.to_string()
 }
 
-/// Assesses the locks of each workload. Failing locks and workloads lead, so that clean ones cannot hide them.
-fn failures_first<'r>(scenario: &Scenario, results: &'r Results) -> Vec<Vec<Assessment<'r>>> {
-    let rank = |it: &Assessment<'_>| (it.is_baseline(), !it.has_wrong_data(), it.signal().max(Signal::Warn));
-    let mut all: Vec<_> = workloads(results).iter().map(|it| assess(scenario, results, it)).collect();
+/// Returns the locks of each workload. Failing locks and workloads lead, so that clean ones cannot hide them.
+fn failures_first<'r>(results: &Results, verdicts: &Verdicts<'r>) -> Vec<Vec<LockVerdict<'r>>> {
+    let rank = |it: &LockVerdict<'_>| {
+        (it.is_baseline(), !it.has_wrong_data(), standing::signal(it).max(Signal::Warn))
+    };
+    let mut all: Vec<_> = workloads(results).iter().map(|it| verdicts.of_workload(it)).collect();
     all.iter_mut().for_each(|locks| locks.sort_by_key(rank));
     all.sort_by_key(|locks| locks.first().map(rank));
     all
 }
 
-fn panels(scenario: &Scenario, results: &Results, locks: &[Assessment<'_>], program: &Program) -> Vec<Panel> {
+fn panels(
+    scenario: &Scenario,
+    results: &Results,
+    verdicts: &Verdicts<'_>,
+    locks: &[LockVerdict<'_>],
+    program: &Program,
+) -> Vec<Panel> {
     let mut room = EXAMPLES_MAX;
-    let panel = |(index, lock): (usize, &Assessment<'_>)| {
-        let illustration = illustrate(scenario, results, lock, index == 0, program).and_then(|it| {
-            room = room.checked_sub(it.pair.to_string().len())?;
-            Some(it)
-        });
-        Panel { lock: lock.lock.name, verdict: Badge::new(lock.signal(), lock.label()), illustration }
+    let panel = |(index, lock): (usize, &LockVerdict<'_>)| {
+        let illustration =
+            illustrate(scenario, results, verdicts, lock, index == 0, program).and_then(|it| {
+                room = room.checked_sub(it.pair.to_string().len())?;
+                Some(it)
+            });
+        Panel {
+            lock: lock.lock.name,
+            verdict: Badge::new(standing::signal(lock), standing::label(lock)),
+            illustration,
+        }
     };
     locks.iter().enumerate().map(panel).collect()
 }
 
-fn workload(locks: &[Assessment<'_>]) -> &'static str {
+fn workload(locks: &[LockVerdict<'_>]) -> &'static str {
     locks.first().map_or("", |lock| lock.rows[0].row.workload.name)
 }
 
 fn headline(
     scenario: &Scenario,
     results: &Results,
-    locks: &[Assessment<'_>],
-    others: &[Vec<Assessment<'_>>],
+    locks: &[LockVerdict<'_>],
+    others: &[Vec<LockVerdict<'_>>],
 ) -> Headline {
     let mut notes = inconclusive(scenario, results);
     let condition = locks.iter().filter(|it| it.has_lost_commits()).find_map(|it| scenario.injects(it.lock));

@@ -4,12 +4,12 @@ use askama::Template;
 use fencepost_scenarios::Results;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::sweep::Sweep;
+use fencepost_scenarios::verdict::Phase;
 
 use super::parts::{Badge, Headline};
 use super::{Frame, SCRIPT};
 use crate::numbers::{counted, grouped};
-use crate::phase::{self, CAVEAT, Cell, Diagram, Phase};
-use crate::signal::Signal;
+use crate::phase::{self, CAVEAT, Cell, Diagram};
 
 #[derive(Template)]
 #[template(path = "sweep.html")]
@@ -36,14 +36,14 @@ pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
         "The worst outcome, in {} of {}: {}.",
         grouped(affected as u64),
         counted(all as u64, "cell"),
-        worst.name()
+        phase::name(worst)
     );
     let mut sentences = diagrams.iter().find_map(boundary).into_iter().chain([share]);
     let headline = Headline {
         kind: "Sweep".to_owned(),
         title: title.clone(),
         question: "For which values does the lock fail?".to_owned(),
-        signal: worst.signal().unwrap_or_default(),
+        signal: phase::signal(worst).unwrap_or_default(),
         answer: sentences.next().unwrap_or_default(),
         reason: sentences.collect(),
         notes: interrupted.into_iter().chain([CAVEAT.to_owned()]).collect(),
@@ -65,27 +65,15 @@ fn boundary(diagram: &Diagram<'_>) -> Option<String> {
     Some(format!("{} failed {first}{}.", diagram.cells[0].row.row.lock.name, last.unwrap_or_default()))
 }
 
-impl Phase {
-    /// Returns `None` for the absence of an anomaly, which is neither a pass nor a doubt.
-    fn signal(self) -> Option<Signal> {
-        match self {
-            Phase::NoAnomaly => None,
-            Phase::Inconclusive => Some(Signal::Unknown),
-            Phase::Stuck | Phase::DoubleHolder => Some(Signal::Warn),
-            Phase::DataLoss => Some(Signal::Fail),
-        }
-    }
-
-    fn badge(self) -> Option<Badge> {
-        Some(Badge::new(self.signal()?, self.name()))
-    }
+fn badge(phase: &Phase) -> Option<Badge> {
+    Some(Badge::new(phase::signal(*phase)?, phase::name(*phase)))
 }
 
 impl Cell<'_> {
     fn badge(&self) -> Option<Badge> {
         let word = if self.phase == Phase::Stuck { " stuck" } else { "" };
         Some(Badge::new(
-            self.phase.signal()?,
+            phase::signal(self.phase)?,
             self.percent().map(|it| format!("{it}{word}")).unwrap_or_default(),
         ))
     }

@@ -165,12 +165,14 @@ fn first_check(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<St
 /// Introduces the fence that is a candidate as a second line of defence, if there is one.
 fn backstop(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<String> {
     let (ledger, act) = (plot.cast.resource(finding.resource), plot.words().act);
+    let has_cas = remedy.candidates.contains(&Change::Fence(FenceMode::Cas));
+    let example = if has_cas { ", such as a check of the record's version (cas)" } else { "" };
     Some(match remedy.candidates.iter().find(|it| matches!(it, Change::Fence(_)))? {
         Change::Fence(FenceMode::Idempotency) => {
             format!("With any lock, an idempotency key lets the {ledger} reject a second {act}.")
         }
         _ if plot.cast.promise() == FencePromise::NOTHING => {
-            format!("The lock alone cannot stop a late {act}: that takes a fence at the {ledger}.")
+            format!("The lock alone cannot stop a late {act}: that takes a fence at the {ledger}{example}.")
         }
         _ => format!("A stricter fence at the {ledger} can also reject the late {act}."),
     })

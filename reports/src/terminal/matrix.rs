@@ -7,9 +7,14 @@ use fencepost_scenarios::matrix::{Cost, FAMILIES, Family, Fit, Matrix};
 
 use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, columns, fitness};
 use crate::numbers::wrapped;
-use crate::signal::{Label, Signal};
+use crate::signal::Label;
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
+
+/// The introduction to the fault table.
+const CELLS: &str = "Each cell shows what the storage had to check so that no data was lost: nothing (no-loss), fencing \
+    tokens (tokens), or the record's version (cas, for compare-and-set). LOST means that no check helped. Most \
+    applications have no deadline check, so the second line of a lock applies to them.";
 
 /// Display options.
 #[derive(Clone, Copy, Debug)]
@@ -29,13 +34,16 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     let paint = Paint::new(view.colour);
     let fits = matrix.fits();
     let plain = |text: &str| paint.faint(&wrapped(text, view.width, "", ""));
+    let answer = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(&fits).text]));
     let parts = [
-        paint.strong(&wrapped(&fitness::about(matrix), view.width, "", "  ")),
-        faults(matrix, paint).trim_end().to_owned(),
-        plain(CELL_LEGEND),
-        assumptions(view.width),
+        paint.strong(&wrapped(&fitness::about(matrix), view.width, "", "  "))
+            + "\n"
+            + &wrapped(&answer.join(" "), view.width, "", ""),
+        wrapped(CELLS, view.width, "", ""),
+        faults(matrix, paint) + &plain(CELL_LEGEND),
         ratings_and_costs(&fits, &matrix.costs, view.duplicates_max, paint).trim_end().to_owned(),
         plain(&columns(view.duplicates_max)),
+        assumptions(view.width),
         advice(matrix, view, paint).trim_end().to_owned(),
     ];
     parts.join("\n\n") + "\n"
@@ -48,17 +56,11 @@ fn faults(matrix: &Matrix, paint: Paint) -> String {
         let labels = cells.iter().map(|(label, _)| painted(label, paint));
         std::iter::once(heading.replace('\u{a0}', " ")).chain(labels).collect::<Vec<_>>()
     };
-    let table = in_columns(&header, fitness::fault_lines(matrix).into_iter().map(row), 1, paint).concat();
-    format!("Weakest fence with which a search within each class lost no data:\n{table}")
+    in_columns(&header, fitness::fault_lines(matrix).into_iter().map(row), 1, paint).concat()
 }
 
 pub(super) fn painted(label: &Label, paint: Paint) -> String {
-    match label.signal {
-        None => label.text.clone(),
-        Some(Signal::Pass) => paint.good(&label.text),
-        Some(Signal::Warn | Signal::Unknown) => paint.doubt(&label.text),
-        Some(Signal::Fail) => paint.harm(&label.text),
-    }
+    paint.label(label)
 }
 
 fn assumptions(width: usize) -> String {

@@ -2,6 +2,8 @@
 
 use anstyle::{AnsiColor, Style};
 
+use crate::signal::{Label, Signal};
+
 /// Text styles that can be disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Paint {
@@ -37,6 +39,16 @@ impl Paint {
     /// Styles secondary text.
     pub fn faint(self, text: &str) -> String {
         self.apply(Style::new().dimmed(), text)
+    }
+
+    /// Styles a label by its signal.
+    pub(crate) fn label(self, label: &Label) -> String {
+        match label.signal {
+            None => label.text.clone(),
+            Some(Signal::Pass) => self.good(&label.text),
+            Some(Signal::Warn | Signal::Unknown) => self.doubt(&label.text),
+            Some(Signal::Fail) => self.harm(&label.text),
+        }
     }
 
     fn apply(self, style: Style, text: &str) -> String {

@@ -3,10 +3,12 @@
 use comfy_table::{Cell, CellAlignment};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::verdict::{Basis, Verdicts};
 use fencepost_scenarios::{RowResult, fence_name};
 
-use crate::claim::Claim;
+use crate::claim::label;
 use crate::numbers::{grouped, rate};
+use crate::signal::Label;
 use crate::terminal::columns::in_columns;
 use crate::terminal::notes::Notes;
 use crate::terminal::paint::Paint;
@@ -18,6 +20,7 @@ const WIDE: usize = 112;
 pub(crate) fn table(
     workload: &WorkloadInfo,
     rows: &[&RowResult],
+    verdicts: &Verdicts<'_>,
     notes: &Notes,
     width: usize,
     paint: Paint,
@@ -28,7 +31,7 @@ pub(crate) fn table(
     if wide {
         header.splice(3..3, ["stale accepted", "stale rejected"]);
     }
-    let cells = rows.iter().map(|row| cells(row, harm, notes, wide, paint));
+    let cells = rows.iter().map(|row| cells(row, verdicts.basis(row.row), harm, notes, wide, paint));
     // Cells are not wrapped, so each row is one line.
     let mut lines = in_columns(&header, cells, if wide { 2 } else { 3 }, paint).into_iter();
     let mut text = lines.next().unwrap_or_default();
@@ -46,12 +49,13 @@ pub(crate) fn table(
     text
 }
 
-fn cells(row: &RowResult, harm: Count, notes: &Notes, wide: bool, paint: Paint) -> Vec<Cell> {
+fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, wide: bool, paint: Paint) -> Vec<Cell> {
+    let Label { text, signal } = label(basis);
     let mut cells = vec![
         Cell::new(format!("  {}", fence_name(row.row.fence))),
         Cell::new(seeds_with(row, Count::DoubleHolders)),
         Cell::new(worst_cell(row, harm)),
-        Cell::new(painted(Claim::of(row), &notes.marks(row), paint)),
+        Cell::new(paint.label(&Label::new(text + &notes.marks(row, basis), signal))),
         Cell::new(blame(row)),
     ];
     if wide {
@@ -108,14 +112,4 @@ fn blame(row: &RowResult) -> String {
         return "-".to_owned();
     }
     blamed.iter().map(|party| party.name()).collect::<Vec<_>>().join(", ")
-}
-
-fn painted(claim: Claim, marks: &str, paint: Paint) -> String {
-    match claim {
-        Claim::Failed => paint.harm(&format!("FAILED HERE{marks}")),
-        Claim::Held => paint.good(&format!("held here{marks}")),
-        Claim::ByLuck => paint.doubt(&format!("by chance{marks}")),
-        Claim::NotGuaranteed | Claim::ReadsUnseen => paint.doubt(&format!("held here{marks}")),
-        Claim::Unknown => paint.doubt(&format!("unknown{marks}")),
-    }
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Example, Results, RowResult, Scenario};
 
 use crate::grouping::workloads;
@@ -45,11 +46,13 @@ pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>,
     let mut sections = overview::sections(scenario, results, view);
     sections.push(setting::story(scenario, view.width));
     sections.push(setting::setups(scenario, results, view.width));
-    let notes = Notes::of(&results.rows);
-    sections
-        .extend(workloads(results).iter().map(|it| workload_part(it, results, &notes, view.width, paint)));
+    let verdicts = Verdicts::of(scenario, results);
+    let notes = Notes::of(&results.rows, &verdicts);
+    sections.extend(
+        workloads(results).iter().map(|it| workload_part(it, results, &verdicts, &notes, view.width, paint)),
+    );
     sections.push(below_tables(results, &notes, view.width));
-    sections.push(verdicts::verdicts(scenario, results, view.width, paint));
+    sections.push(verdicts::verdicts(scenario, results, &verdicts, view.width, paint));
     sections.push(judged::judged(scenario, results, judgement, view));
     joined(&sections) + &closing(scenario, results, view)
 }
@@ -88,6 +91,7 @@ fn joined(sections: &[String]) -> String {
 fn workload_part(
     workload: &WorkloadInfo,
     results: &Results,
+    verdicts: &Verdicts<'_>,
     notes: &Notes,
     width: usize,
     paint: Paint,
@@ -99,7 +103,7 @@ fn workload_part(
         "{}\n{}\n\n{}",
         paint.strong(&wrapped(&title, width, "", "  ")),
         paint.faint(&wrapped(unit, width, "", "  ")),
-        rows::table(workload, &rows, notes, width, paint)
+        rows::table(workload, &rows, verdicts, notes, width, paint)
     )
 }
 

@@ -10,7 +10,8 @@ use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::vary::Vary;
-use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, command_line, fence_name};
+use fencepost_scenarios::verdict::{Basis, Verdicts};
+use fencepost_scenarios::{Results, RowResult, Scenario, command_line, fence_name};
 
 use crate::conclusion::availability;
 use crate::numbers::{counted, grouped, rate, wrapped};
@@ -112,11 +113,13 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
             paint.doubt("the fault never fired")
         } else if row.is_unexpectedly_stuck() {
             paint.harm("the lock stayed stuck")
-        } else if row.data() == Verdict::Unknown && row.uncontended_runs() > 0 {
-            paint.doubt("the waiters gave up")
-        } else if row.data() == Verdict::Unknown {
-            let is_short = row.writes_applied > 0 && row.is_cut_short();
-            paint.doubt(if is_short { "hit the time limit" } else { "no write accepted" })
+        } else if Basis::of(row) == Basis::Untested {
+            paint.doubt(match row.writes_applied {
+                _ if row.uncontended_runs() > 0 => "the waiters gave up",
+                0 => "no write accepted",
+                _ if row.is_cut_short() => "hit the time limit",
+                _ => "not tested",
+            })
         } else {
             bar(row, count, bar_width)
         };
@@ -150,7 +153,12 @@ fn bar(row: &RowResult, count: Count, width: usize) -> String {
 /// # Errors
 /// Fails if serialization does.
 pub fn csv(vary: &Vary, points: &[Point<'_>]) -> Result<String, csv::Error> {
-    records::csv(std::slice::from_ref(vary), points.iter().map(|it| (vec![it.value.to_owned()], it.results)))
+    records::csv(
+        std::slice::from_ref(vary),
+        points
+            .iter()
+            .map(|it| (vec![it.value.to_owned()], it.results, Verdicts::without_scenario(it.results))),
+    )
 }
 
 /// Renders a sweep like [`csv()`], with a leading column for each parameter.
@@ -158,7 +166,11 @@ pub fn csv(vary: &Vary, points: &[Point<'_>]) -> Result<String, csv::Error> {
 /// # Errors
 /// Fails if serialization does.
 pub fn sweep_csv(sweep: &Sweep, results: &[Results]) -> Result<String, csv::Error> {
-    records::csv(&sweep.axes, sweep.points.iter().map(|it| it.values.clone()).zip(results))
+    let points = sweep.points.iter().zip(results);
+    records::csv(
+        &sweep.axes,
+        points.map(|(it, results)| (it.values.clone(), results, Verdicts::of(&it.scenario, results))),
+    )
 }
 
 /// Renders the requirements that failed for one value, with replay commands.

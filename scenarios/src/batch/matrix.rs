@@ -18,6 +18,7 @@ use thiserror::Error;
 use crate::batch::hunt::search::in_order;
 use crate::definition::scenario::{Row, Scenario, applies};
 use crate::definition::selection::Selection;
+use crate::execution::row::RowResult;
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::file::builtin;
 use crate::syntax::lock_names;
@@ -102,13 +103,14 @@ pub const FAMILIES: &[Family] = &[
     },
 ];
 
+const CONTENTION: &str = "matrix-contention";
 const DEATH: &str = "matrix-death";
 const CALM: &str = "matrix-calm";
 
 /// One scenario of the matrix and its selected rows.
 #[derive(Clone, Debug)]
 pub struct Part {
-    /// The fault family, or `None` if the part measures costs.
+    /// The fault family, or `None` if the part runs without faults or measures costs.
     pub family: Option<&'static Family>,
     /// The scenario.
     pub scenario: Scenario,
@@ -162,7 +164,7 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
     }
     let with_family = FAMILIES.iter().flat_map(|it| it.scenarios.iter().map(move |name| (Some(it), *name)));
     let mut parts = Vec::new();
-    for (family, name) in with_family.chain([(None, DEATH), (None, CALM)]) {
+    for (family, name) in with_family.chain([(None, CONTENTION), (None, DEATH), (None, CALM)]) {
         let mut scenario = scenario(name);
         let is_for =
             |lock: &&LockInfo| representative(lock, &typical).is_some_and(|it| scenario.locks.contains(&it));
@@ -253,6 +255,12 @@ impl Matrix {
     /// Returns the search of one cell, or `None` if the fault or the kind of client does not apply to the lock.
     pub fn search(&self, lock: &LockInfo, family: &Family, is_unchecked: bool) -> Option<&Search> {
         self.searches().find(|it| (it.lock, it.family, it.is_unchecked) == (lock, family, is_unchecked))
+    }
+
+    /// Returns the row of a lock in a part that belongs to no fault family.
+    fn row_in(&self, scenario: &str, lock: &LockInfo) -> Option<&RowResult> {
+        let part = self.parts.iter().find(|it| it.part.scenario.name == scenario)?;
+        part.results.rows.iter().find(|row| row.row.lock == lock)
     }
 
     /// Searches every cell. Returns `false` if it was interrupted.

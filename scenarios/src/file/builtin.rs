@@ -112,6 +112,7 @@ const MATRIX: &[Builtin] = builtin![
     "matrix-failover",
     "matrix-cut",
     "matrix-disk",
+    "matrix-contention",
     "matrix-death",
     "matrix-calm",
 ];

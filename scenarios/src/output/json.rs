@@ -27,6 +27,7 @@ use crate::execution::judge::{ExpectationSource, Failure};
 use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
 use crate::execution::runner::Results;
 use crate::output::command_line::{self, Program};
+use crate::verdict::{Basis, Claim, Verdicts};
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.scenario/1";
@@ -91,7 +92,9 @@ pub(crate) struct RowDocument {
     seeds_with: BTreeMap<&'static str, u64>,
     ci95: BTreeMap<&'static str, Interval>,
     contract: Contract,
-    verdicts: Verdicts,
+    verdicts: Properties,
+    claim: Claim,
+    basis: Basis,
     inconclusive: Option<String>,
     control: bool,
     linearizability: LinearizabilityTally,
@@ -124,7 +127,7 @@ struct Quantiles {
 }
 
 #[derive(Debug, Serialize)]
-struct Verdicts {
+struct Properties {
     exclusion: Verdict,
     data: Verdict,
     liveness: Verdict,
@@ -169,7 +172,7 @@ pub fn document<'a>(
         },
         seeds: SeedRange { first: results.first_seed, count: results.seeds() },
         interrupted: results.interrupted,
-        rows: results.rows.iter().map(|row| row_document(scenario, row, program)).collect(),
+        rows: row_documents(scenario, results, program),
         expectations: Expectations {
             judged,
             failed: failures.iter().filter(|it| it.is_broken).map(failed_document).collect(),
@@ -192,7 +195,12 @@ fn retry(parameters: &Parameters) -> RetryPolicy {
     RETRIES[written.span.low as usize].1
 }
 
-pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Program) -> RowDocument {
+pub(crate) fn row_documents(scenario: &Scenario, results: &Results, program: &Program) -> Vec<RowDocument> {
+    let verdicts = Verdicts::of(scenario, results);
+    results.rows.iter().map(|row| row_document(scenario, row, verdicts.basis(row.row), program)).collect()
+}
+
+fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Program) -> RowDocument {
     let counted = |value: &dyn Fn(Count) -> u64| {
         Count::ALL.iter().map(|count| (count.name(), value(*count))).collect::<BTreeMap<_, _>>()
     };
@@ -232,7 +240,9 @@ pub(crate) fn row_document(scenario: &Scenario, row: &RowResult, program: &Progr
         seeds_with: counted(&|count| row.tally(count).seeds),
         ci95: Count::ALL.iter().map(|count| (count.name(), row.interval(*count))).collect(),
         contract: row.contract,
-        verdicts: Verdicts { exclusion: row.exclusion(), data: row.data(), liveness: row.liveness() },
+        claim: basis.claim(),
+        basis,
+        verdicts: Properties { exclusion: row.exclusion(), data: row.data(), liveness: row.liveness() },
         inconclusive: row.inconclusive_reason(scenario),
         control: scenario.is_control(row.row.lock),
         linearizability: row.linearizability,

@@ -7,6 +7,7 @@ use fencepost_models::workload::{Harm, WorkloadInfo};
 use serde::Serialize;
 
 use crate::definition::expectation::Count;
+use crate::definition::scenario::Row;
 use crate::execution::row::{RowResult, Verdict};
 
 /// The conclusion about data safety that some evidence supports, ordered from worst to best.
@@ -51,6 +52,8 @@ pub enum Basis {
     Restored,
     /// The fence compares tokens, and a token failed to increase.
     BadTokens,
+    /// The store lost writes in other runs, and no fence restores those.
+    LossyStore,
     /// The lock failed, and the fence has a known gap or does not guard this workload.
     WeakFence,
     /// The lock did not fail, so nothing put the fence to the test.
@@ -59,28 +62,30 @@ pub enum Basis {
     Fenced,
     /// The lock failed, and the store that it shares with the data let only the owner write.
     SharedStore,
+    /// The lock did not fail, and a built-in scenario explains why this fault cannot make it fail.
+    Explained,
 }
 
 impl Basis {
-    /// Classifies the runs of a row.
+    /// Classifies the runs of a row by themselves. [`Verdicts`](super::Verdicts) also considers the other rows.
     pub fn of(result: &RowResult) -> Basis {
-        let (row, total) = (result.row, |count| result.tally(count).total);
-        let shares_store = row.lock.data == DataPlacement::WithLock;
-        let promise = row.fence.promise();
-        let has_failed = result.exclusion() == Verdict::Fail
-            || total(Count::StaleAccepted) + total(Count::StaleRejected) > 0;
-        match result.data() {
-            Verdict::Fail => Basis::Corrupted,
-            Verdict::Unknown => Basis::Untested,
-            Verdict::Pass if total(Count::DestroyedConfirmed) > 0 => Basis::Restored,
-            Verdict::Pass if promise.has_bar() && !shares_store && total(Count::TokenFaults) > 0 => {
-                Basis::BadTokens
-            }
-            Verdict::Pass if !has_failed => Basis::NoAnomaly,
-            Verdict::Pass if sound_fences(row.workload).contains(&row.fence) => Basis::Fenced,
-            Verdict::Pass if shares_store && !fence::info(row.fence).is_flawed => Basis::SharedStore,
-            Verdict::Pass if promise == FencePromise::NOTHING => Basis::Unfenced,
-            Verdict::Pass => Basis::WeakFence,
+        Facts::of(result).basis()
+    }
+
+    /// Returns the serialized name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Basis::Corrupted => "corrupted",
+            Basis::Untested => "untested",
+            Basis::Unfenced => "unfenced",
+            Basis::Restored => "restored",
+            Basis::BadTokens => "bad-tokens",
+            Basis::LossyStore => "lossy-store",
+            Basis::WeakFence => "weak-fence",
+            Basis::NoAnomaly => "no-anomaly",
+            Basis::Fenced => "fenced",
+            Basis::SharedStore => "shared-store",
+            Basis::Explained => "explained",
         }
     }
 
@@ -89,12 +94,75 @@ impl Basis {
         match self {
             Basis::Corrupted => Claim::Fails,
             Basis::Untested => Claim::NotTested,
-            Basis::Unfenced | Basis::Restored | Basis::BadTokens | Basis::WeakFence | Basis::NoAnomaly => {
-                Claim::NoneSeen
-            }
-            Basis::Fenced | Basis::SharedStore => Claim::Withstands,
+            Basis::Unfenced
+            | Basis::Restored
+            | Basis::BadTokens
+            | Basis::LossyStore
+            | Basis::WeakFence
+            | Basis::NoAnomaly => Claim::NoneSeen,
+            Basis::Fenced | Basis::SharedStore | Basis::Explained => Claim::Withstands,
         }
     }
+}
+
+/// The observations from which a [`Basis`] follows, whether they come from a scenario's rows or from a search.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Facts {
+    pub row: Row,
+    /// The verdict on the final data.
+    pub data: Verdict,
+    /// Whether a confirmed update was overwritten.
+    pub is_overwritten: bool,
+    /// Whether a token failed to increase.
+    pub has_bad_tokens: bool,
+    /// Whether the lock let two holders, or a stale request, through.
+    pub has_failed: bool,
+    /// Whether the store itself lost writes.
+    pub has_lossy_store: bool,
+    /// Whether the lock's own store lets only the owner write.
+    pub is_guarded: bool,
+}
+
+impl Facts {
+    pub(super) fn of(result: &RowResult) -> Facts {
+        let (data, total) = (result.data(), |count| result.tally(count).total);
+        let is_guarded = result.row.lock.data == DataPlacement::WithLock;
+        let is_protected = is_guarded || sound_fences(result.row.workload).contains(&result.row.fence);
+        Facts {
+            row: result.row,
+            data: if data == Verdict::Pass && result.is_inconclusive() { Verdict::Unknown } else { data },
+            is_overwritten: total(Count::DestroyedConfirmed) > 0,
+            has_bad_tokens: total(Count::TokenFaults) > 0,
+            // A protection that only ever accepted stale requests has not been put to the test.
+            has_failed: has_failed(result) || total(Count::StaleAccepted) > 0 && !is_protected,
+            has_lossy_store: false,
+            is_guarded,
+        }
+    }
+
+    pub(crate) fn basis(self) -> Basis {
+        let Row { fence, workload, .. } = self.row;
+        match self.data {
+            Verdict::Fail => Basis::Corrupted,
+            Verdict::Unknown => Basis::Untested,
+            Verdict::Pass if self.is_overwritten => Basis::Restored,
+            Verdict::Pass if self.has_lossy_store => Basis::LossyStore,
+            Verdict::Pass if fence.promise().has_bar() && !self.is_guarded && self.has_bad_tokens => {
+                Basis::BadTokens
+            }
+            Verdict::Pass if !self.has_failed => Basis::NoAnomaly,
+            Verdict::Pass if sound_fences(workload).contains(&fence) => Basis::Fenced,
+            Verdict::Pass if self.is_guarded && !fence::info(fence).is_flawed => Basis::SharedStore,
+            Verdict::Pass if fence.promise() == FencePromise::NOTHING => Basis::Unfenced,
+            Verdict::Pass => Basis::WeakFence,
+        }
+    }
+}
+
+/// Returns `true` if the lock or the data suffered an anomaly in a row, whether or not a fence contained it.
+pub fn has_failed(row: &RowResult) -> bool {
+    [row.exclusion(), row.data()].contains(&Verdict::Fail)
+        || row.tally(Count::DestroyedConfirmed).total + row.tally(Count::StaleRejected).total > 0
 }
 
 /// Returns the fences that rule out a workload's anomaly when two holders overlap.

@@ -45,17 +45,24 @@ pub fn fixes(run: Baseline<'_>, output: &RunOutput, finding: Option<usize>) -> V
     Remedy::of(&case, case.finding(finding).map(|(_, it)| it)).map(|it| it.fixes).unwrap_or_default()
 }
 
+/// Returns the property that a fix for `finding` must restore, or a fix for a stall if there is no finding.
+pub fn goal(finding: Option<&Finding>) -> Goal {
+    match finding.map(|it| it.kind) {
+        Some(FindingKind::Overlap) => Goal::Exclusion,
+        Some(_) => Goal::Data,
+        None => Goal::Progress,
+    }
+}
+
 impl Remedy {
     /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
     /// `None` if nothing went wrong or the cause is unknown.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
-        let (Diagnosis { cause, candidates }, goal) = match finding {
-            Some(finding) if finding.kind == FindingKind::Overlap => {
-                (diagnose(case, finding)?, Goal::Exclusion)
-            }
-            Some(finding) => (diagnose(case, finding)?, Goal::Data),
-            None => (stall::diagnose(case)?, Goal::Progress),
+        let Diagnosis { cause, candidates } = match finding {
+            Some(finding) => diagnose(case, finding)?,
+            None => stall::diagnose(case)?,
         };
+        let goal = goal(finding);
         let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
         for change in &candidates {
             match case.run.map(|run| run.test(change, goal)) {

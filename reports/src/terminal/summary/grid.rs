@@ -3,10 +3,10 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::{Count, Party};
+use fencepost_scenarios::verdict::{Claim, Verdicts};
 use fencepost_scenarios::{Results, RowResult, Verdict, fence_name};
 
-use crate::claim::Claim;
-use crate::conclusion::{anomaly_name, is_clean, wrong_debits};
+use crate::conclusion::{anomaly_name, either, wrong_debits};
 use crate::grouping::{blamed, group};
 use crate::numbers::grouped;
 use crate::terminal::paint::Paint;
@@ -30,7 +30,7 @@ struct Column {
 }
 
 impl<'r> Grid<'r> {
-    pub(super) fn new(results: &'r Results, workload: &WorkloadInfo) -> Self {
+    pub(super) fn new(results: &'r Results, verdicts: &Verdicts<'_>, workload: &WorkloadInfo) -> Self {
         let rows: Vec<&RowResult> = super::of_workload(results, workload).collect();
         let locks = group(rows.iter().map(|row| (row.row.lock.name, *row)));
         let column = |title, cell: &dyn Fn(&[&RowResult]) -> Option<String>| {
@@ -43,8 +43,9 @@ impl<'r> Grid<'r> {
         let runs = column("runs", &|rows| Some(grouped(rows[0].seeds)));
         let holders =
             [column("off", &|rows| holders(rows, false)), column("fenced", &|rows| holders(rows, true))];
-        let debits =
-            workload.fences().filter_map(|fence| column(fence_name(fence), &|rows| debits(rows, fence)));
+        let debits = workload
+            .fences()
+            .filter_map(|fence| column(fence_name(fence), &|rows| debits(rows, verdicts, fence)));
         let sections = vec![
             ("", runs.into_iter().collect()),
             ("double holders", holders.into_iter().flatten().collect()),
@@ -139,12 +140,11 @@ fn holders(rows: &[&RowResult], fenced: bool) -> Option<String> {
     Some(if is_unknown(worst) { UNKNOWN.to_owned() } else { grouped(count(worst)) })
 }
 
-fn debits(rows: &[&RowResult], fence: FenceMode) -> Option<String> {
+fn debits(rows: &[&RowResult], verdicts: &Verdicts<'_>, fence: FenceMode) -> Option<String> {
     let row = rows.iter().find(|row| row.row.fence == fence)?;
-    Some(match Claim::of(row) {
-        Claim::Unknown => UNKNOWN.to_owned(),
-        // A clean lock gets its own explanation below the table.
-        Claim::ByLuck | Claim::NotGuaranteed | Claim::ReadsUnseen if !is_clean(rows) => UNPROVEN.to_owned(),
+    Some(match verdicts.basis(row.row).claim() {
+        Claim::NotTested => UNKNOWN.to_owned(),
+        Claim::NoneSeen => UNPROVEN.to_owned(),
         _ => grouped(wrong_debits(row)),
     })
 }
@@ -175,22 +175,38 @@ pub(super) fn legend(grids: &[Grid<'_>]) -> String {
         grids.iter().flat_map(|grid| &grid.locks).flat_map(|(_, rows)| rows).copied().collect();
     let has_mark =
         |mark: &str| grids.iter().flat_map(Grid::columns).flat_map(|it| &it.cells).any(|it| it == mark);
-    let has_fence = |fence| rows.iter().any(|row| row.row.fence == fence);
     let is_mixed = grids.iter().flat_map(|grid| &grid.sections).any(|(title, _)| title.starts_with("wrong"));
     let has_faults = rows.iter().any(|row| !row.faults.is_empty());
+    let has_fence = |fence: &FenceMode| rows.iter().any(|row| row.row.fence == *fence);
+    let fences = Vec::from_iter(FenceMode::ALL.into_iter().filter(has_fence));
+    let checks = Vec::from_iter(fences.iter().filter_map(|fence| check(*fence, &fences)));
+    let checks = format!(
+        "A fence makes the storage check {}.",
+        either(&Vec::from_iter(checks.iter().map(String::as_str)))
+    );
     let entries = [
-        (has_faults, "Totals over runs aimed at the fault, by fence."),
-        (!has_faults, "Totals over all runs, by fence."),
-        (
-            rows.iter().any(|row| row.row.fence.promise().has_bar()),
-            "write, read-write: token checked on those requests.",
-        ),
-        (has_fence(FenceMode::Cas), "cas:\u{a0}version checked."),
-        (has_mark(NOT_APPLICABLE), "-:\u{a0}no tokens."),
-        (has_mark(UNPROVEN), "0*:\u{a0}not guaranteed."),
-        (has_mark(UNKNOWN), "?:\u{a0}unknown."),
-        (is_mixed, "wrong:\u{a0}lost, doubled or phantom."),
-        (blamed(&rows).contains(&Party::Holder), "holder:\u{a0}no bug, a timing assumption failed."),
+        (has_faults, "Counts are totals over runs aimed at the fault."),
+        (!has_faults, "Counts are totals over all runs."),
+        (fences != [FenceMode::Off], &checks),
+        (has_mark(UNPROVEN), "A\u{a0}0* is not guaranteed."),
+        (has_mark(UNKNOWN), "A\u{a0}? was not tested."),
+        (has_mark(NOT_APPLICABLE), "A\u{a0}- marks a lock without tokens."),
+        (is_mixed, "A wrong debit is lost, doubled or invented."),
+        (blamed(&rows).contains(&Party::Holder), "A blamed holder was late, but had no bug."),
     ];
     entries.iter().filter(|(is_used, _)| *is_used).map(|(_, text)| *text).collect::<Vec<_>>().join(" ")
+}
+
+/// Names what the storage checks under one of the table's fences. The variants of `read-write` share an entry.
+fn check(fence: FenceMode, all: &[FenceMode]) -> Option<String> {
+    let first_alike = all.iter().find(|it| it.promise() == fence.promise());
+    let what = match fence {
+        _ if first_alike != Some(&fence) => return None,
+        FenceMode::Off => return None,
+        FenceMode::Write => "a token on writes",
+        FenceMode::Cas => "the record's version",
+        FenceMode::Idempotency => "a key for each charge",
+        _ => "a token on every request",
+    };
+    Some(format!("{what} ({})", fence_name(fence)))
 }

@@ -1,12 +1,13 @@
 //! The parts of the one-screen summary.
 
+use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Results, Scenario, command_line};
 
 use super::grid::{Grid, legend};
 use super::setting::with_units;
 use super::{View, prediction, verdicts};
 use crate::conclusion::{self, CleanNote};
-use crate::grouping::{by_lock, locks_by, with_lock, workloads};
+use crate::grouping::{by_lock, locks_by, workloads};
 use crate::injected::injected;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
@@ -26,19 +27,18 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let workloads = workloads(results);
     let all_fit = by_lock(results).len() * workloads.len() <= TABLE_LINES_MAX;
     let (tabled, others) = workloads.split_at(if all_fit { workloads.len() } else { 1 });
-    let grids: Vec<Grid<'_>> = tabled.iter().map(|workload| Grid::new(results, workload)).collect();
+    let verdicts = Verdicts::of(scenario, results);
+    let grids: Vec<Grid<'_>> =
+        tabled.iter().map(|workload| Grid::new(results, &verdicts, workload)).collect();
     let tables: Vec<String> = grids.iter().map(|grid| grid.render(width, paint)).collect();
 
-    let mut findings: Vec<String> = tabled.iter().flat_map(|it| conclusion::takeaways(results, it)).collect();
+    let mut findings: Vec<String> =
+        tabled.iter().flat_map(|it| conclusion::takeaways(&verdicts.of_workload(it))).collect();
     findings.dedup();
-    findings.extend(others.iter().map(|it| conclusion::workload_in_brief(results, it)));
-    findings.extend(conclusion::warnings(results));
+    findings.extend(others.iter().map(|it| conclusion::workload_in_brief(it, &verdicts.of_workload(it))));
+    findings.extend(conclusion::warnings(results, &verdicts));
     let costs = locks_by(results, |rows| verdicts::scenario_metric(scenario, rows));
     findings.extend(costs.iter().map(|(cost, locks)| format!("{}: {cost}.", locks.join(", "))));
-    let locked = with_lock(results);
-    if locked.iter().any(|row| row.linearizability.overall.illegal > 0) {
-        findings.push(format!("Not linearizable: {}.", conclusion::linearizability(&locked)));
-    }
 
     let note = |CleanNote { text, command }| {
         paragraphs([text], width) + &command.map(|it| command_lines(&it, width)).unwrap_or_default()
@@ -51,7 +51,7 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
             + &paragraphs(injected(scenario, results), width),
         tables.join("\n") + &paint.faint(&wrapped(&legend(&grids), width, "", "")),
         paragraphs(findings, width),
-        conclusion::clean_notes(scenario, results, view.program).into_iter().map(note).collect(),
+        conclusion::clean_notes(scenario, results, &verdicts, view.program).into_iter().map(note).collect(),
         paragraphs(measurement.and_then(|it| it.advice.clone()), width),
         measurement.map(|it| prediction::table(&it.comparisons, width, paint)).unwrap_or_default(),
     ]

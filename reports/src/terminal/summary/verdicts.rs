@@ -9,33 +9,46 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::expectation::{Check, Count, Party};
 use fencepost_scenarios::matrix::DUPLICATES;
+use fencepost_scenarios::verdict::{Verdicts, efficiency};
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 
-use crate::claim::Claim;
+use crate::claim::label;
 use crate::conclusion::{availability, linearizability};
-use crate::grouping::{blamed, by_lock};
+use crate::grouping::{blamed, by_lock, group};
 use crate::numbers::{grouped, interval, long_time, share, wrapped};
+use crate::signal::Label;
 use crate::terminal::paint::Paint;
 use crate::terminal::progress;
 
-pub(super) fn verdicts(scenario: &Scenario, results: &Results, width: usize, paint: Paint) -> String {
+pub(super) fn verdicts(
+    scenario: &Scenario,
+    results: &Results,
+    verdicts: &Verdicts<'_>,
+    width: usize,
+    paint: Paint,
+) -> String {
     let mut text =
         paint.strong("Verdict") + ", for this scenario and these seeds (a clean result is not a proof)\n";
     for (lock, rows) in by_lock(results) {
         let _ = writeln!(text, "{}", paint.strong(lock));
-        for line in lock_verdict(scenario, &rows, paint) {
+        for line in lock_verdict(scenario, &rows, verdicts, paint) {
             let _ = writeln!(text, "{}", wrapped(&line, width, "  ", "    "));
         }
     }
     text
 }
 
-fn lock_verdict(scenario: &Scenario, rows: &[&RowResult], paint: Paint) -> Vec<String> {
+fn lock_verdict(
+    scenario: &Scenario,
+    rows: &[&RowResult],
+    verdicts: &Verdicts<'_>,
+    paint: Paint,
+) -> Vec<String> {
     let mut lines = vec![exclusion_line(rows, paint)];
     lines.extend(efficiency_line(rows, paint));
     lines.extend(cost_line(rows));
     lines.extend(attempts_line(scenario, rows));
-    lines.push(correctness_line(rows, paint));
+    lines.push(correctness_line(rows, verdicts, paint));
     lines.push(format!("not linearizable: {}", linearizability(rows)));
     lines.extend(contract_line(rows, paint));
     lines.extend(availability::in_full(rows));
@@ -101,25 +114,21 @@ fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
 fn efficiency_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
     let row = rows.iter().find(|row| row.row.fence.promise().keys && row.jobs > 0)?;
     let duplicates = row.tally(Count::DuplicateRuns).total;
-    let (in_10_000, again) = match row.duplicates_per_fault() {
-        Some(0.0) => (0.0, "no duplicate jobs".to_owned()),
-        Some(each) => (each, format!("{each:.1} duplicate jobs per fault")),
-        None => {
-            let again = format!("{} of the jobs were duplicated", share(duplicates, row.jobs));
-            (duplicates as f64 * 10_000.0 / row.jobs as f64, again)
-        }
+    let again = match row.duplicates_per_fault() {
+        Some(0.0) => "no duplicate jobs".to_owned(),
+        Some(each) => format!("{each:.1} duplicate jobs per fault"),
+        None => format!("{} of the jobs were duplicated", share(duplicates, row.jobs)),
     };
-    let is_rare = in_10_000 <= DUPLICATES as f64;
-    let (verdict, rest) = match (is_rare, row.liveness()) {
-        _ if row.tally(Count::JobsFinished).total == 0 => {
+    let (verdict, rest) = match efficiency(row, DUPLICATES) {
+        Verdict::Fail if row.tally(Count::JobsFinished).total == 0 => {
             (paint.harm("failed here"), ", and no job finished".to_owned())
         }
-        (false, _) => (paint.harm("failed here"), String::new()),
-        (true, Verdict::Fail) => {
+        Verdict::Fail => (paint.harm("failed here"), String::new()),
+        Verdict::Unknown => (paint.doubt("unknown"), String::new()),
+        Verdict::Pass if row.liveness() == Verdict::Fail => {
             (paint.doubt("held here"), format!("; but {}", progress::liveness_label(row)))
         }
-        (true, Verdict::Unknown) => (paint.doubt("unknown"), String::new()),
-        (true, Verdict::Pass) => (paint.good("held here"), String::new()),
+        Verdict::Pass => (paint.good("held here"), String::new()),
     };
     Some(format!("as an efficiency lock: {verdict}: {again} (budget: {DUPLICATES} in 10,000 jobs){rest}"))
 }
@@ -158,32 +167,18 @@ fn attempts_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
 }
 
 /// Rates the lock for correctness under each fence, using the worst workload.
-fn correctness_line(rows: &[&RowResult], paint: Paint) -> String {
-    let mut fences: Vec<(FenceMode, Claim)> = Vec::new();
-    for row in rows {
-        let (fence, claim) = (row.row.fence, Claim::of(row));
-        match fences.iter_mut().find(|(it, _)| *it == fence) {
-            Some((_, worst)) => *worst = claim.max(*worst),
-            None => fences.push((fence, claim)),
-        }
-    }
-    let with = |wanted: Claim| -> Option<String> {
-        let names = fences.iter().filter(|(_, claim)| *claim == wanted).map(|(fence, _)| fence_name(*fence));
-        let names: Vec<&str> = names.collect();
-        (!names.is_empty()).then(|| names.join(", "))
-    };
-    let parts = [
-        with(Claim::Failed).map(|names| format!("{} with fence {names}", paint.harm("failed here"))),
-        with(Claim::ByLuck).map(|names| format!("{} with fence {names}", paint.doubt("held by chance"))),
-        with(Claim::ReadsUnseen)
-            .map(|names| format!("{} with fence {names}, but not guaranteed", paint.doubt("held here"))),
-        with(Claim::Unknown).map(|names| format!("{} with fence {names}", paint.doubt("unknown"))),
-        with(Claim::NotGuaranteed).map(|names| {
-            format!("{} with fence {names}, but not guaranteed for invoices", paint.doubt("held here"))
-        }),
-        with(Claim::Held).map(|names| format!("{} with fence {names}", paint.good("held here"))),
-    ];
-    format!("as a correctness lock: {}", parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
+fn correctness_line(rows: &[&RowResult], verdicts: &Verdicts<'_>, paint: Paint) -> String {
+    let fences = group(rows.iter().map(|row| (row.row.fence, verdicts.basis(row.row))));
+    let mut worst = Vec::from_iter(fences.into_iter().filter_map(|(fence, bases)| {
+        Some((bases.into_iter().min_by_key(|it| (it.claim(), label(*it).signal))?, fence_name(fence)))
+    }));
+    worst.sort_by_key(|(basis, _)| basis.claim());
+    let painted = |basis| paint.label(&Label { text: label(basis).text.to_lowercase(), ..label(basis) });
+    let groups = group(worst.into_iter().map(|(basis, fence)| (painted(basis), fence)));
+    let parts = Vec::from_iter(
+        groups.iter().map(|(claim, fences)| format!("{claim} with fence {}", fences.join(", "))),
+    );
+    format!("as a correctness lock: {}", parts.join("; "))
 }
 
 /// Lists the violated guarantees, even if no anomaly resulted, each with the count of its worst row.

@@ -5,10 +5,10 @@ use std::fmt::Write;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Count;
 use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::verdict::{Claim, LockVerdict, Verdicts};
 use fencepost_scenarios::{RowResult, Scenario, Verdict, command_line, fence_name};
 
 use super::Point;
-use crate::claim::{Claim, is_protected};
 use crate::grouping::{blamed, by_lock, workloads};
 use crate::numbers::{grouped, interval, wrapped};
 use crate::terminal::columns::in_columns;
@@ -28,7 +28,13 @@ pub(super) fn answers(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], vi
     for index in 0..locks.len() {
         for point in points {
             let (_, rows) = &by_lock(point.results)[index];
-            let mut line = line(&format!("  {}", point.value), rows, &workloads, paint);
+            let mut line = line(
+                &format!("  {}", point.value),
+                rows,
+                &Verdicts::of(scenario, point.results),
+                &workloads,
+                paint,
+            );
             line.push(stalled_share(rows).unwrap_or_else(|| "-".to_owned()));
             lines.push(line);
         }
@@ -69,9 +75,18 @@ fn stalled_share(rows: &[&RowResult]) -> Option<String> {
 }
 
 /// Returns the cells that summarize one lock's rows.
-fn line(name: &str, rows: &[&RowResult], workloads: &[&WorkloadInfo], paint: Paint) -> Vec<String> {
+fn line(
+    name: &str,
+    rows: &[&RowResult],
+    verdicts: &Verdicts<'_>,
+    workloads: &[&WorkloadInfo],
+    paint: Paint,
+) -> Vec<String> {
     let mut cells = vec![name.to_owned(), holders(rows)];
-    cells.extend(workloads.iter().map(|workload| weakest_fence(rows, workload, paint)));
+    for workload in workloads {
+        let lock = verdicts.of_workload(workload).into_iter().find(|it| it.lock == rows[0].row.lock);
+        cells.push(lock.map_or("-".to_owned(), |it| weakest_fence(&it, paint)));
+    }
     cells.push(blame(rows));
     cells
 }
@@ -102,23 +117,19 @@ fn holders(rows: &[&RowResult]) -> String {
 
 /// Names the weakest fence that kept the data correct by more than chance, or else the outcome with the strongest
 /// fence tried.
-fn weakest_fence(rows: &[&RowResult], workload: &WorkloadInfo, paint: Paint) -> String {
-    let of_workload = || rows.iter().filter(|row| row.row.workload == workload);
-    let Some(strongest) = of_workload().next_back() else { return "-".to_owned() };
-    // Without a failure, the runs do not show which fence the lock needs.
-    if of_workload().all(|row| row.data() == Verdict::Pass) {
-        return paint.doubt("no loss here");
-    }
-    if let Some(row) = of_workload().find(|row| is_protected(row)) {
-        return paint.good(fence_name(row.row.fence));
-    }
-    match Claim::of(strongest) {
-        Claim::Failed if workload.fences().last() == Some(strongest.row.fence) => paint.harm("all failed"),
-        Claim::Failed => paint.harm("all tried failed"),
-        Claim::Unknown => paint.doubt("unknown"),
-        Claim::Held | Claim::NotGuaranteed | Claim::ReadsUnseen | Claim::ByLuck => {
-            paint.doubt("not guaranteed")
+fn weakest_fence(lock: &LockVerdict<'_>, paint: Paint) -> String {
+    let claims = Vec::from_iter(lock.rows.iter().map(|it| lock.basis(it.row.fence).claim()));
+    let strongest = lock.rows[claims.len() - 1].row;
+    match (lock.fences.first(), claims[claims.len() - 1]) {
+        // Without a failure, the runs do not show which fence the lock needs.
+        _ if claims.iter().all(|it| *it >= Claim::NoneSeen) => paint.doubt("no loss here"),
+        (Some(fence), _) => paint.good(fence_name(*fence)),
+        (None, Claim::Fails) if strongest.workload.fences().last() == Some(strongest.fence) => {
+            paint.harm("all failed")
         }
+        (None, Claim::Fails) => paint.harm("all tried failed"),
+        (None, Claim::NotTested) => paint.doubt("unknown"),
+        (None, _) => paint.doubt("not guaranteed"),
     }
 }
 

@@ -2,9 +2,11 @@
 
 use fencepost_scenarios::Results;
 use fencepost_scenarios::sweep::Sweep;
+use fencepost_scenarios::verdict::Phase;
 
 use crate::numbers::wrapped;
-use crate::phase::{self, CAVEAT, Cell, Diagram, Phase};
+use crate::phase::{self, CAVEAT, Cell, Diagram};
+use crate::signal::Label;
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 use crate::terminal::summary::View;
@@ -22,7 +24,8 @@ pub(super) fn diagrams(sweep: &Sweep, results: &[Results], view: View<'_>) -> St
         text.extend(diagram.warning().map(|it| paint.doubt(&wrap(&it)) + "\n"));
         text.extend(diagram.replay(view.program).map(|it| format!("  {it}\n")));
     }
-    let key = |phase: Phase| format!("{} {}", phase.symbol(), phase.name()).replace(' ', "\u{a0}");
+    let key =
+        |phase: Phase| format!("{} {}", phase::symbol(phase), phase::name(phase)).replace(' ', "\u{a0}");
     let legend: Vec<String> = phase::legend(&diagrams).into_iter().map(key).collect();
     text + &format!("\n{}\n{}\n", wrap(&legend.join("   ")), paint.faint(&wrap(CAVEAT)))
 }
@@ -46,10 +49,7 @@ fn grid(diagram: &Diagram<'_>, width: usize, paint: Paint) -> String {
 }
 
 fn cell(cell: &Cell<'_>, paint: Paint) -> String {
-    let text = cell.phase.symbol().to_owned() + &cell.percent().map(|it| it.to_string()).unwrap_or_default();
-    match cell.phase {
-        Phase::DataLoss => paint.harm(&text),
-        Phase::DoubleHolder | Phase::Stuck | Phase::Inconclusive => paint.doubt(&text),
-        Phase::NoAnomaly => text,
-    }
+    let text =
+        phase::symbol(cell.phase).to_owned() + &cell.percent().map(|it| it.to_string()).unwrap_or_default();
+    paint.label(&Label::new(text, phase::signal(cell.phase)))
 }

@@ -2,18 +2,19 @@
 
 use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::verdict::{Basis, Verdicts};
 use fencepost_scenarios::{Results, RowResult, fence_name};
 
 /// Writes a record for each row of each point. A point has one value per axis.
 pub(super) fn csv<'a>(
     axes: &[Vary],
-    points: impl Iterator<Item = (Vec<String>, &'a Results)>,
+    points: impl Iterator<Item = (Vec<String>, &'a Results, Verdicts<'a>)>,
 ) -> Result<String, csv::Error> {
     let mut writer = csv::Writer::from_writer(Vec::new());
     writer.write_record(axes.iter().map(|it| &it.key).chain(&columns()))?;
-    for (values, results) in points {
+    for (values, results, verdicts) in points {
         for row in &results.rows {
-            writer.write_record(values.iter().chain(&fields(row)))?;
+            writer.write_record(values.iter().chain(&fields(row, verdicts.basis(row.row))))?;
         }
     }
     let bytes = writer.into_inner().map_err(|error| error.into_error())?;
@@ -35,11 +36,11 @@ fn columns() -> Vec<String> {
         ]);
     }
     header.extend(Measure::ALL.iter().map(|it| it.name().to_owned()));
-    header.push("outage_is_lower_bound".to_owned());
+    header.extend(["outage_is_lower_bound", "claim", "basis"].map(str::to_owned));
     header
 }
 
-fn fields(row: &RowResult) -> Vec<String> {
+fn fields(row: &RowResult, basis: Basis) -> Vec<String> {
     let fired = row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
     let mut fields = vec![
         row.row.lock.name.to_owned(),
@@ -59,5 +60,6 @@ fn fields(row: &RowResult) -> Vec<String> {
     let readings = || Measure::ALL.iter().map(|it| row.measure(*it));
     fields.extend(readings().map(|reading| reading.map(|it| it.value.to_string()).unwrap_or_default()));
     fields.push(readings().flatten().any(|it| it.is_lower_bound).to_string());
+    fields.extend([basis.claim().name(), basis.name()].map(str::to_owned));
     fields
 }

@@ -4,7 +4,9 @@ use fencepost_models::client::lock::LockInfo;
 
 use super::{CALM, DEATH, Matrix};
 use crate::definition::selection::{RowFilter, Selection};
+use crate::execution::row::{RowResult, Verdict};
 use crate::execution::runner::{Options, RunError, run_scenario};
+use crate::verdict::never_recovers;
 
 /// The costs of a lock. Times are in nanoseconds, and `None` means not measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,8 +19,13 @@ pub struct Cost {
     pub round_trips: Option<u64>,
     /// The number of sequential `fsync`s per acquire.
     pub fsyncs: Option<u64>,
-    /// The longest wait for a lock whose holder had crashed.
+    /// The longest wait for a lock whose holder had crashed, or [`Cost::UNBOUNDED`] if it never recovered.
     pub after_death_ns: Option<u64>,
+}
+
+impl Cost {
+    /// The wait for a lock that never becomes free again.
+    pub const UNBOUNDED: u64 = u64::MAX;
 }
 
 /// Fixed latencies, from which the numbers of round trips and `fsync`s are derived.
@@ -27,20 +34,23 @@ const FSYNC_NS: u64 = 20_000_000;
 
 impl Matrix {
     pub(super) fn cost(&self, lock: &'static LockInfo, options: &Options) -> Result<Cost, RunError> {
-        let quantile = |scenario: &str, quantile: f64| {
-            let part = self.parts.iter().find(|it| it.part.scenario.name == scenario)?;
-            part.results.rows.iter().find(|row| row.row.lock == lock)?.acquire_quantile_ns(quantile)
+        let quantile = |quantile: f64| self.row_in(CALM, lock)?.acquire_quantile_ns(quantile);
+        let after_death = |row: &RowResult| match row.exclusion() {
+            // Nobody waited for a lock that excludes nobody.
+            Verdict::Fail => None,
+            _ if never_recovers(row) => Some(Cost::UNBOUNDED),
+            _ => row.acquire_quantile_ns(1.0),
         };
         let has_servers = !lock.family.aims.nodes.is_empty();
         let without = if has_servers { acquire_ns(lock, "0s", options)? } else { None };
         let with = if has_servers { acquire_ns(lock, "20ms", options)? } else { None };
         let nearest = |ns: u64, unit_ns: u64| (ns + unit_ns / 2) / unit_ns;
         Ok(Cost {
-            acquire_p50_ns: quantile(CALM, 0.5),
-            acquire_p99_ns: quantile(CALM, 0.99),
+            acquire_p50_ns: quantile(0.5),
+            acquire_p99_ns: quantile(0.99),
             round_trips: without.map(|ns| nearest(ns, 2 * LATENCY_NS)),
             fsyncs: without.zip(with).map(|(without, with)| nearest(with.saturating_sub(without), FSYNC_NS)),
-            after_death_ns: quantile(DEATH, 1.0),
+            after_death_ns: self.row_in(DEATH, lock).and_then(after_death),
         })
     }
 }

@@ -6,7 +6,8 @@ use super::advice::ADVICE;
 use super::{Cell, Cost, Evidence, FAMILIES, Family, Fit, Matrix, Search, best_fence};
 use crate::definition::scenario::fence_name;
 use crate::output::command_line::Program;
-use crate::output::json::{RowDocument, row_document};
+use crate::output::json::{RowDocument, row_documents};
+use crate::verdict::{Basis, Claim};
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.matrix/1";
@@ -31,6 +32,7 @@ struct LockDocument {
     /// Empty if the client has no deadline check that can be turned off.
     faults_without_deadline_check: Vec<CellDocument>,
     inconclusive: bool,
+    fails_without_fault: bool,
     fit_for_correctness: bool,
     fit_for_efficiency: bool,
     duplicates_per_fault: Option<f64>,
@@ -39,6 +41,7 @@ struct LockDocument {
     round_trips: Option<u64>,
     fsyncs: Option<u64>,
     wait_after_death_ms: Option<u64>,
+    wait_after_death_is_unbounded: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -47,6 +50,8 @@ struct CellDocument {
     result: &'static str,
     /// The sufficient fence, or `None` if no fence was needed or none helped.
     fence: Option<&'static str>,
+    claim: Claim,
+    basis: Basis,
     runs_searched: u64,
     evidence: Vec<Evidence>,
 }
@@ -61,10 +66,13 @@ impl CellDocument {
             Cell::Failed => "failed",
             Cell::Unknown => "unknown",
         };
+        let basis = search.map_or(Basis::Untested, |it| it.basis);
         CellDocument {
             fault: family.name,
             result,
             fence: cell.fence().map(fence_name),
+            claim: basis.claim(),
+            basis,
             runs_searched: search.map_or(0, |it| it.runs),
             evidence: search.map(|it| it.evidence.clone()).unwrap_or_default(),
         }
@@ -104,10 +112,12 @@ impl Document {
             }
         });
         let rows = matrix.parts.iter().flat_map(|finished| {
-            finished.results.rows.iter().map(|row| FaultRow {
-                fault: finished.part.family.map(|family| family.name),
-                scenario: finished.part.scenario.name.clone(),
-                row: row_document(&finished.part.scenario, row, program),
+            row_documents(&finished.part.scenario, &finished.results, program).into_iter().map(|row| {
+                FaultRow {
+                    fault: finished.part.family.map(|family| family.name),
+                    scenario: finished.part.scenario.name.clone(),
+                    row,
+                }
             })
         });
         Document {
@@ -140,14 +150,16 @@ fn lock_document(matrix: &Matrix, fit: &Fit, cost: &Cost, duplicates_max: u64) -
         faults_without_deadline_check: unchecked
             .map(|it| CellDocument::of(it.family, it.cell, Some(it)))
             .collect(),
+        fails_without_fault: fit.fails_without_fault(),
         inconclusive: fit.is_inconclusive(),
         fit_for_correctness: fit.is_for_correctness(),
         fit_for_efficiency: fit.is_for_efficiency(duplicates_max),
-        duplicates_per_fault: fit.duplicates,
+        duplicates_per_fault: fit.duplicates.filter(|it| it.is_finite()),
         acquire_p50_ms: ms(cost.acquire_p50_ns),
         acquire_p99_ms: ms(cost.acquire_p99_ns),
         round_trips: cost.round_trips,
         fsyncs: cost.fsyncs,
-        wait_after_death_ms: cost.after_death_ns.map(|ns| ns / 1_000_000),
+        wait_after_death_ms: cost.after_death_ns.filter(|ns| *ns != Cost::UNBOUNDED).map(|ns| ns / 1_000_000),
+        wait_after_death_is_unbounded: cost.after_death_ns == Some(Cost::UNBOUNDED),
     }
 }

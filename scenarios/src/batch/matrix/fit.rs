@@ -1,10 +1,11 @@
 //! Rates locks for correctness and efficiency.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
-use super::{FAMILIES, Family, Matrix};
-use crate::execution::row::RowResult;
+use super::{CONTENTION, FAMILIES, Family, Matrix};
+use crate::execution::row::{RowResult, Verdict};
+use crate::verdict::{Basis, is_broken};
 
 /// The result of one lock under one fault family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,11 +22,22 @@ pub enum Cell {
     Saved(FenceMode),
     /// The data was wrong with every fence.
     Failed,
-    /// Inconclusive: no fault fired, nothing was written, or the model failed.
+    /// Inconclusive: no fault fired, nothing was written, the model failed, or the data survived only by chance.
     Unknown,
 }
 
 impl Cell {
+    /// Derives the cell from the last fence that its search tried.
+    pub(super) fn of(basis: Basis, fence: FenceMode, has_service_failed: bool) -> Cell {
+        match basis {
+            Basis::Corrupted => Cell::Failed,
+            Basis::NoAnomaly | Basis::SharedStore => Cell::Held,
+            Basis::Fenced if has_service_failed => Cell::Saved(fence),
+            Basis::Fenced => Cell::Fenced(fence),
+            _ => Cell::Unknown,
+        }
+    }
+
     /// Returns the fence that was needed and sufficient, if any.
     pub fn fence(self) -> Option<FenceMode> {
         match self {
@@ -42,14 +54,46 @@ pub struct Fit {
     pub lock: &'static LockInfo,
     /// The result for each of the [`FAMILIES`].
     pub cells: Vec<Cell>,
-    /// Duplicate runs per fault in the worst family, or `None` if unknown.
+    /// Duplicate runs per fault in the worst family, or `None` if unknown. Infinite if the lock fails without any fault.
     pub duplicates: Option<f64>,
 }
 
 impl Fit {
+    /// Returns `true` if the lock failed, or let no job finish, although no fault was injected.
+    pub fn fails_without_fault(&self) -> bool {
+        self.duplicates == Some(f64::INFINITY)
+    }
+
+    /// Returns `true` if the searches support the lock, with its [`fence`](Fit::fence), for protecting data.
+    pub fn is_recommended(&self) -> bool {
+        // A lock apart from the data cannot do without a fence, however clean its searches.
+        (self.is_for_correctness() || self.is_saved_by_tokens())
+            && (self.fence().is_some() || self.lock.data == DataPlacement::WithLock)
+    }
+
+    /// Returns `true` if a rated family broke the lock, whether or not a fence then protected the data.
+    pub fn needs_fence(&self) -> bool {
+        self.fence().is_some() || self.loses_data()
+    }
+
+    /// Returns `true` if a rated family lost data with every fence.
+    pub fn loses_data(&self) -> bool {
+        self.counted().any(|cell| cell == Cell::Failed)
+    }
+
+    /// Returns the verdict on the lock as an efficiency lock. The unlocked baseline duplicates work without any fault.
+    pub fn efficiency(&self, duplicates_max: u64) -> Verdict {
+        match self.duplicates {
+            _ if self.is_for_efficiency(duplicates_max) => Verdict::Pass,
+            None if !self.lock.family.aims.nodes.is_empty() => Verdict::Unknown,
+            _ => Verdict::Fail,
+        }
+    }
+
     /// Returns `true` if the data stayed correct and the service did not fail.
     pub fn is_for_correctness(&self) -> bool {
-        self.counted().all(|cell| matches!(cell, Cell::NotThere | Cell::Held | Cell::Fenced(_)))
+        !self.fails_without_fault()
+            && self.counted().all(|cell| matches!(cell, Cell::NotThere | Cell::Held | Cell::Fenced(_)))
     }
 
     /// Returns `true` if fencing tokens were needed and kept the data correct, even where the service failed.
@@ -57,12 +101,13 @@ impl Fit {
         let is_enough = |cell: Cell| {
             matches!(cell, Cell::NotThere | Cell::Held) || cell.fence() == Some(FenceMode::ReadWrite)
         };
-        self.fence().is_some() && self.counted().all(is_enough)
+        !self.fails_without_fault() && self.fence().is_some() && self.counted().all(is_enough)
     }
 
     /// Returns `true` if only inconclusive cells keep the lock from being fit for correctness.
     pub fn is_inconclusive(&self) -> bool {
         !self.is_for_correctness()
+            && !self.fails_without_fault()
             && !self.counted().any(|cell| matches!(cell, Cell::Saved(_) | Cell::Failed))
     }
 
@@ -91,7 +136,8 @@ impl Matrix {
         let counted = FAMILIES.iter().filter(|family| family.counts);
         let duplicates = counted.filter_map(|family| self.duplicates(lock, family)).reduce(f64::max);
         let cells = FAMILIES.iter().map(|family| self.cell(lock, family)).collect();
-        Fit { lock, cells, duplicates }
+        let is_broken = self.row_in(CONTENTION, lock).is_some_and(is_broken);
+        Fit { lock, cells, duplicates: if is_broken { Some(f64::INFINITY) } else { duplicates } }
     }
 
     /// Returns the scripted rows of a lock under a fault family.

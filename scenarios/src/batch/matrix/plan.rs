@@ -17,7 +17,7 @@ use crate::syntax::quantity::Kind;
 
 const UNCHECKED: &str = "deadline_check=off";
 
-fn unfenced(lock: &'static LockInfo) -> Row {
+pub(super) fn unfenced(lock: &'static LockInfo) -> Row {
     Row { lock, fence: FenceMode::Off, workload: catalogue::workload("ledger").expect("it is built in") }
 }
 

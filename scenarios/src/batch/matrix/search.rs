@@ -5,13 +5,15 @@ use fencepost_checker::finding::Party;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
+use super::plan::unfenced;
 use super::{Cell, Family, best_fence};
 use crate::batch::hunt::oracle::{Observation, Stop, Violation, breach, overlaps};
 use crate::batch::hunt::trial::Trial;
 use crate::batch::hunt::{Counterexample, Hunt, Property, Request};
-use crate::definition::scenario::{Scenario, fence_name};
-use crate::execution::row::SeedResult;
+use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::execution::row::{SeedResult, Verdict};
 use crate::syntax::distinct::distinct;
+use crate::verdict::{Basis, Claim, Facts};
 
 /// The number of seeds of a known scenario that breaks the tokens on which the fence relies.
 const NEAR_MISS_SEEDS: u64 = 100;
@@ -28,6 +30,8 @@ pub struct Search {
     pub is_unchecked: bool,
     /// The result.
     pub cell: Cell,
+    /// The basis of the claim for the lock with the strongest fence that the search had to try.
+    pub basis: Basis,
     /// The number of runs, without those for shrinking.
     pub runs: u64,
     /// A loss under the strongest fence that failed, or else a double holder; then the service's own failure, if any.
@@ -75,6 +79,9 @@ struct Seen<'a> {
     runs: u64,
     /// Whether a run under the current fence was judged.
     is_judged: bool,
+    /// Whether a token failed to increase while a fence relied on it.
+    has_bad_tokens: bool,
+    has_lossy_store: bool,
     loss: Option<Witness<'a>>,
     overlap: Option<Witness<'a>>,
     breach: Option<Witness<'a>>,
@@ -84,31 +91,44 @@ impl Task {
     /// Returns `None` if the search was cancelled.
     pub fn run(&self, stop: Stop) -> Option<Search> {
         let mut seen = Seen::default();
-        let cell = self.weakest_fence(&mut seen, stop)?;
+        let (fence, basis) = self.weakest_fence(&mut seen, stop)?;
+        let cell = Cell::of(basis, fence, seen.breach.is_some());
         let witnesses = [seen.loss.or(seen.overlap).zip(Some("")), seen.breach.zip(Some(".service"))]
             .into_iter()
             .flatten();
         let evidence =
             witnesses.map(|(witness, suffix)| self.shrunk(witness, suffix, stop)).collect::<Option<_>>()?;
         let Task { lock, family, is_unchecked, .. } = *self;
-        Some(Search { lock, family, is_unchecked, cell, runs: seen.runs, evidence })
+        Some(Search { lock, family, is_unchecked, cell, basis, runs: seen.runs, evidence })
     }
 
-    fn weakest_fence<'a>(&'a self, seen: &mut Seen<'a>, stop: Stop) -> Option<Cell> {
+    /// Tries ever stronger fences until one settles the cell, and returns the last one tried.
+    fn weakest_fence<'a>(&'a self, seen: &mut Seen<'a>, stop: Stop) -> Option<(FenceMode, Basis)> {
+        let mut last = None;
         for fence in distinct([FenceMode::Off, best_fence(self.lock), FenceMode::Cas]) {
             let is_lost = self.loses_data(fence, seen, stop)?;
             let is_error = seen.loss.as_ref().is_some_and(|it| it.violation.detail.is_some());
-            return Some(match fence {
-                _ if is_error || !is_lost && !seen.is_judged => Cell::Unknown,
-                _ if is_lost => continue,
-                // The unfenced data survived only by chance.
-                FenceMode::Off if seen.overlap.is_some() || seen.breach.is_some() => continue,
-                FenceMode::Off => Cell::Held,
-                _ if seen.breach.is_some() => Cell::Saved(fence),
-                _ => Cell::Fenced(fence),
-            });
+            let facts = Facts {
+                row: Row { fence, ..unfenced(self.lock) },
+                data: match is_lost {
+                    true if !is_error => Verdict::Fail,
+                    false if seen.is_judged => Verdict::Pass,
+                    _ => Verdict::Unknown,
+                },
+                // The search counts an overwritten update as a loss.
+                is_overwritten: false,
+                has_bad_tokens: seen.has_bad_tokens,
+                has_failed: seen.loss.is_some() || seen.overlap.is_some() || seen.breach.is_some(),
+                has_lossy_store: seen.has_lossy_store,
+                is_guarded: self.lock.data == DataPlacement::WithLock && seen.loss.is_none(),
+            };
+            let basis = facts.basis();
+            last = Some((fence, basis));
+            if basis.claim() == Claim::Withstands || matches!(basis, Basis::NoAnomaly | Basis::Untested) {
+                break;
+            }
         }
-        Some(Cell::Failed)
+        last
     }
 
     fn hunt(&self, scenario: &Scenario, fence: FenceMode, property: Property) -> Hunt {
@@ -182,7 +202,9 @@ impl<'a> Seen<'a> {
             |property, violation| Witness { scenario, fence, property, trial: trial.clone(), violation };
         self.runs += 1;
         self.is_judged |= observation.is_judged;
+        self.has_bad_tokens |= hunt.has_bad_tokens(&observation);
         if let Some(result) = &observation.result {
+            self.has_lossy_store |= result.analysis.blame.iter().any(|it| it == Party::Resource);
             // If lock and data share a store, no client relies on the lock alone.
             let is_relied_on = hunt.row().lock.data != DataPlacement::WithLock;
             if self.overlap.is_none() && is_relied_on {

@@ -1,0 +1,37 @@
+//! Reduces a row to its worst outcome, for one cell of a sweep.
+
+use super::{Basis, stuck_runs};
+use crate::definition::expectation::Count;
+use crate::execution::row::RowResult;
+
+/// The worst outcome of a row's runs, ordered from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Phase {
+    /// The runs showed no anomaly.
+    NoAnomaly,
+    /// The runs could not have shown one.
+    Inconclusive,
+    /// The lock stayed stuck.
+    Stuck,
+    /// The lock failed, but the final data was not wrong.
+    LockFailed,
+    /// A debit was lost, doubled or invented.
+    DataLoss,
+}
+
+impl Phase {
+    /// Returns the phase of a row, and the number of runs with its most frequent anomaly of that phase.
+    pub fn of(row: &RowResult) -> (Phase, u64) {
+        use Count::*;
+        let most = |counts: &[Count]| counts.iter().map(|it| row.tally(*it).seeds).max().unwrap_or(0);
+        let failures = [DoubleHolders, DoubleGrants, DestroyedConfirmed, StaleRejected];
+        match Basis::of(row) {
+            Basis::Corrupted => (Phase::DataLoss, most(&[LostDebits, DoubleDebits, PhantomDebits])),
+            _ if super::has_failed(row) => (Phase::LockFailed, most(&failures)),
+            _ if stuck_runs(row) > 0 => (Phase::Stuck, stuck_runs(row)),
+            Basis::Untested => (Phase::Inconclusive, 0),
+            _ => (Phase::NoAnomaly, 0),
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Judges whether work got done: stalls, recovery and duplicate jobs.
+
+use super::has_failed;
+use crate::definition::expectation::{Count, Measure};
+use crate::execution::row::{RowResult, Verdict};
+
+/// Returns `true` if some run did not finish its work, as opposed to finishing it late.
+pub fn is_stalled(row: &RowResult) -> bool {
+    stuck_runs(row) + unfinished_runs(row) > 0
+}
+
+/// Returns the number of runs in which the lock stayed stuck after the faults had healed.
+pub fn stuck_runs(row: &RowResult) -> u64 {
+    row.measure(Measure::StuckRuns).map_or(0, |stuck| stuck.value)
+}
+
+/// Returns the liveness failures, unless an outage that only delayed the work, or a stuck lock, accounts for them.
+pub fn unfinished_runs(row: &RowResult) -> u64 {
+    let total = |count| row.tally(count).total;
+    let is_only_late = row.measure(Measure::OutageMaxMs).is_some()
+        && total(Count::JobsUnfinished) + total(Count::Unfinished) == 0
+        && total(Count::JobsGivenUp) == total(Count::JobsUnknown);
+    if is_only_late || row.liveness_failures == stuck_runs(row) { 0 } else { row.liveness_failures }
+}
+
+/// Returns `true` if the lock was still unavailable at the end of some run, so that no bound on its outage is known.
+pub fn never_recovers(row: &RowResult) -> bool {
+    stuck_runs(row) + row.uncontended_runs() > 0
+        || row.measure(Measure::OutageMaxMs).is_some_and(|it| it.is_lower_bound)
+}
+
+/// Returns `true` if the lock failed, or let no job finish. In a row without faults, that makes it fit for nothing.
+pub fn is_broken(row: &RowResult) -> bool {
+    has_failed(row) || row.tally(Count::JobsFinished).total == 0
+}
+
+/// Judges a row as an efficiency lock, with a budget of duplicates in 10,000 jobs. Every run is aimed at its fault, so
+/// one fault stands for 10,000 jobs.
+pub fn efficiency(row: &RowResult, duplicates_max: u64) -> Verdict {
+    let per_job = || row.tally(Count::DuplicateRuns).total as f64 / row.jobs.max(1) as f64;
+    let duplicates = row.duplicates_per_fault().unwrap_or_else(|| per_job() * 10_000.0);
+    match row.liveness() {
+        _ if row.tally(Count::JobsFinished).total == 0 || duplicates > duplicates_max as f64 => Verdict::Fail,
+        Verdict::Unknown => Verdict::Unknown,
+        Verdict::Pass | Verdict::Fail => Verdict::Pass,
+    }
+}

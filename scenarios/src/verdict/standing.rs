@@ -1,0 +1,254 @@
+//! Judges each lock by all of its rows and by what the scenario knows about it. A zero alone supports nothing.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::resources::fence;
+use fencepost_models::workload::{Harm, WorkloadInfo};
+
+use super::claim::Facts;
+use super::{Basis, Claim, has_failed, is_stalled, sound_fences};
+use crate::definition::expectation::{Count, Party};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::row::{RowResult, Verdict};
+use crate::execution::runner::Results;
+use crate::execution::trial::Change;
+use crate::syntax::distinct::distinct;
+
+/// What the runs of one lock and workload show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Standing {
+    /// The data was wrong, and no fence that ran rules that out.
+    Unprotected,
+    /// The lock failed, and a fence kept the data correct.
+    Fenced,
+    /// The lock failed, and the store that it shares with the data stopped the stale holder.
+    Guarded,
+    /// The lock failed, and the data survived without a guarantee.
+    Exposed,
+    /// The lock was safe, but work was left unfinished.
+    Stalled,
+    /// Some rows did not put the lock to the test.
+    Inconclusive,
+    /// No anomaly occurred, but another experiment is known to cause one.
+    NotReached,
+    /// No anomaly occurred, for no established reason.
+    Unexplained,
+    /// No anomaly occurred, and no fault was injected.
+    NoFault,
+    /// The fault fired, no anomaly followed, and a built-in scenario explains why none can.
+    Withstands,
+}
+
+impl Standing {
+    /// Returns `true` if the lock failed or stalled, whether or not the data suffered.
+    pub fn is_failure(self) -> bool {
+        use Standing::{Exposed, Fenced, Guarded, Stalled, Unprotected};
+        matches!(self, Unprotected | Fenced | Guarded | Exposed | Stalled)
+    }
+}
+
+/// The verdicts on all locks and rows of a scenario.
+#[derive(Clone, Debug)]
+pub struct Verdicts<'r> {
+    locks: Vec<LockVerdict<'r>>,
+}
+
+/// The rows of one lock and workload, and their meaning.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct LockVerdict<'r> {
+    /// The lock.
+    pub lock: &'static LockInfo,
+    /// Its rows, one for each fence. There is at least one.
+    pub rows: Vec<&'r RowResult>,
+    /// What they show together.
+    pub standing: Standing,
+    /// The fences to recommend. Empty unless the lock is [`Standing::Fenced`].
+    pub fences: Vec<FenceMode>,
+    /// Whether work stalled even with the best fence.
+    pub stalls: bool,
+    /// Whether the lock's rows are conclusive and free of anomalies in every workload.
+    pub is_clean: bool,
+    /// The basis of each of `rows`.
+    bases: Vec<Basis>,
+}
+
+impl<'r> Verdicts<'r> {
+    /// Judges the results of a scenario.
+    pub fn of(scenario: &Scenario, results: &'r Results) -> Self {
+        Verdicts::judge(Some(scenario), results)
+    }
+
+    /// Judges simulated results whose scenario is unknown, so that nothing explains a lock without anomalies.
+    pub fn without_scenario(results: &'r Results) -> Self {
+        Verdicts::judge(None, results)
+    }
+
+    fn judge(scenario: Option<&Scenario>, results: &'r Results) -> Self {
+        let judge = |(lock, workload)| {
+            let all = Vec::from_iter(results.rows.iter().filter(|it| it.row.lock == lock));
+            LockVerdict::new(scenario, &all, workload)
+        };
+        let groups = distinct(results.rows.iter().map(|it| (it.row.lock, it.row.workload)));
+        Verdicts { locks: groups.into_iter().map(judge).collect() }
+    }
+
+    /// Returns the verdict on each lock and workload, in table order.
+    pub fn locks(&self) -> &[LockVerdict<'r>] {
+        &self.locks
+    }
+
+    /// Returns the verdict on each lock that ran a workload, in table order.
+    pub fn of_workload(&self, workload: &WorkloadInfo) -> Vec<LockVerdict<'r>> {
+        self.locks.iter().filter(|it| it.rows[0].row.workload == workload).cloned().collect()
+    }
+
+    /// Returns the basis of a row's claim in the light of the other rows. A row that did not run is untested.
+    pub fn basis(&self, row: Row) -> Basis {
+        self.lock_of(row).map_or(Basis::Untested, |lock| lock.basis(row.fence))
+    }
+
+    /// Returns `true` if these runs speak against a change to a failing row. It may still fix one seed, by chance.
+    pub fn refutes(&self, row: Row, change: &Change) -> bool {
+        match change {
+            Change::Fence(fence) => self.lock_of(row).is_some_and(|it| {
+                it.has_wrong_data() && it.row(*fence).is_some() && !it.fences.contains(fence)
+            }),
+            Change::Lock(lock) => self.basis(Row { lock, ..row }).claim() == Claim::Fails,
+            _ => false,
+        }
+    }
+
+    fn lock_of(&self, row: Row) -> Option<&LockVerdict<'r>> {
+        self.locks.iter().find(|it| (it.lock, it.rows[0].row.workload) == (row.lock, row.workload))
+    }
+}
+
+impl<'r> LockVerdict<'r> {
+    /// `all` holds the lock's rows in every workload, so that trouble in any of them rules out a recommendation.
+    fn new(scenario: Option<&Scenario>, all: &[&'r RowResult], workload: &WorkloadInfo) -> Self {
+        let rows = Vec::from_iter(all.iter().copied().filter(|it| it.row.workload == workload));
+        let is_clean =
+            !all.iter().any(|it| it.is_inconclusive() || it.is_unexpectedly_stuck() || has_failed(it));
+        let is_simulated = scenario.is_none_or(|it| it.measurement().is_none());
+        let mut bases = Vec::from_iter(rows.iter().map(|row| among(row, &rows, is_simulated).basis()));
+        let standing = if !rows.iter().any(|row| has_failed(row)) {
+            // An explanation is about the model, not about a real system.
+            without_failure(scenario.filter(|_| is_simulated), all, is_clean)
+        } else if bases.contains(&Basis::SharedStore) {
+            Standing::Guarded
+        } else if bases.contains(&Basis::Fenced) {
+            Standing::Fenced
+        } else if bases.contains(&Basis::Corrupted) {
+            Standing::Unprotected
+        } else {
+            Standing::Exposed
+        };
+        for (basis, row) in bases.iter_mut().zip(&rows) {
+            // No lock stops a client from repeating a charge whose response was lost.
+            let is_covered = workload.harm == Harm::LostDebits || row.row.fence.promise().keys;
+            if standing == Standing::Withstands && *basis == Basis::NoAnomaly && is_covered {
+                *basis = Basis::Explained;
+            }
+        }
+        let is_held = |basis: &Basis| standing == Standing::Fenced && *basis == Basis::Fenced;
+        let held = Vec::from_iter(rows.iter().zip(&bases).filter(|(_, it)| is_held(it)).map(|(row, _)| *row));
+        let stalls = standing == Standing::Stalled
+            || if held.is_empty() { &rows } else { &held }.iter().all(|row| is_stalled(row));
+        let fences = held.iter().filter(|row| stalls || !is_stalled(row)).map(|row| row.row.fence).collect();
+        LockVerdict { lock: rows[0].row.lock, rows, standing, fences, stalls, is_clean, bases }
+    }
+
+    /// Returns the row of a fence, if it ran.
+    pub fn row(&self, fence: FenceMode) -> Option<&'r RowResult> {
+        self.rows.iter().copied().find(|row| row.row.fence == fence)
+    }
+
+    /// Returns the basis of the claim for a fence. A fence that did not run is untested.
+    pub fn basis(&self, fence: FenceMode) -> Basis {
+        self.rows
+            .iter()
+            .position(|row| row.row.fence == fence)
+            .map_or(Basis::Untested, |index| self.bases[index])
+    }
+
+    /// Returns the fences with which the data was wrong.
+    pub fn failed_fences(&self) -> Vec<FenceMode> {
+        self.rows
+            .iter()
+            .map(|it| it.row.fence)
+            .filter(|fence| self.basis(*fence) == Basis::Corrupted)
+            .collect()
+    }
+
+    /// Returns `true` if the data was wrong with any fence.
+    pub fn has_wrong_data(&self) -> bool {
+        self.bases.contains(&Basis::Corrupted)
+    }
+
+    /// Returns `true` if the data is on the lock's own server, and that server lost writes.
+    pub fn has_lost_commits(&self) -> bool {
+        self.lock.data != DataPlacement::Elsewhere
+            && self.rows.iter().any(|row| !is_flawed(row) && row.blamed_seeds(Party::Resource) > 0)
+    }
+
+    /// Returns `true` for the unlocked baseline.
+    pub fn is_baseline(&self) -> bool {
+        self.lock.name == "none"
+    }
+
+    /// Returns `true` if the results support using the lock without a fence against this fault.
+    pub fn needs_no_fence(&self) -> bool {
+        matches!(self.standing, Standing::Withstands | Standing::Guarded) && !self.stalls
+    }
+
+    /// Returns `true` if the results support using the lock with this fence against the fault.
+    pub fn supports(&self, fence: FenceMode) -> bool {
+        self.fences.contains(&fence) && !self.stalls
+    }
+}
+
+fn is_flawed(row: &RowResult) -> bool {
+    fence::info(row.row.fence).is_flawed
+}
+
+/// Returns the facts about a row, together with those that the rows of the other fences reveal about its lock.
+fn among(row: &RowResult, rows: &[&RowResult], is_simulated: bool) -> Facts {
+    let own = Facts::of(row);
+    let any = |test: &dyn Fn(&RowResult) -> bool| rows.iter().any(|it| test(it));
+    let is_wrong = |it: &RowResult| it.data() == Verdict::Fail;
+    let is_guarded = own.is_guarded && !any(&|it| is_wrong(it) && !is_flawed(it));
+    let loses_writes = |it: &RowResult| {
+        it.blamed_seeds(Party::Resource) > 0
+            || own.is_guarded && is_wrong(it) && it.blamed_seeds(Party::Service) > 0
+    };
+    // Simulated rows share their schedules, so a failure in one row puts the protection of the others to the test.
+    let is_protected = is_guarded || sound_fences(row.row.workload).contains(&row.row.fence);
+    let is_tested = (is_simulated || row.tally(Count::Conflicts).total > 0)
+        && any(&|it| is_wrong(it) || is_guarded && has_failed(it));
+    Facts {
+        has_bad_tokens: any(&|it| Facts::of(it).has_bad_tokens),
+        has_failed: own.has_failed || is_protected && is_tested,
+        has_lossy_store: any(&|it| !is_flawed(it) && loses_writes(it)),
+        is_guarded,
+        ..own
+    }
+}
+
+/// Explains a zero.
+fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: bool) -> Standing {
+    let any = |test: fn(&RowResult) -> bool| rows.iter().any(|row| test(row));
+    let has_fired = any(|row| row.faults.iter().any(|fault| fault.runs > 0));
+    match scenario.and_then(|it| it.explanation_of(rows[0].row.lock)) {
+        _ if any(RowResult::is_inconclusive) => Standing::Inconclusive,
+        _ if any(is_stalled) => Standing::Stalled,
+        _ if !is_clean => Standing::NotReached,
+        Some(explanation) if has_fired && !explanation.withstands => Standing::NotReached,
+        _ if any(|row| !row.contract.broken().is_empty()) => Standing::Exposed,
+        None if any(|row| row.liveness() == Verdict::Fail) => Standing::Stalled,
+        _ if !has_fired => Standing::NoFault,
+        Some(_) if scenario.is_some_and(Scenario::is_builtin) => Standing::Withstands,
+        _ => Standing::Unexplained,
+    }
+}

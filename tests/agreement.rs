@@ -1,0 +1,224 @@
+//! Every command and format draws the same conclusion about a design, and the built-in explanations are true.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use fencepost::models::catalogue;
+use fencepost::models::resources::fence;
+use fencepost::scenarios::builtin;
+use fencepost::scenarios::fault::kinds;
+use serde_json::Value;
+
+use crate::support::{Ran, fencepost, scratch};
+
+/// A scenario, its locks and its fences. Together they cover sound and flawed designs, and every claim.
+const SAMPLE: [(&str, &[&str], &[&str]); 8] = [
+    ("gc-pause", &["redis", "zookeeper", "consul"], &["off", "write", "read-write", "cas"]),
+    ("gc-pause", &["redis"], &["off", "read-write-lazy", "read-write-in-memory"]),
+    ("gc-pause", &["redisson", "postgres-for-update", "postgres-advisory-pgbouncer"], &["off", "cas"]),
+    ("gc-pause", &["etcd-is-owner", "postgres-lease-here"], &["off", "cas"]),
+    ("failover", &["redis-sentinel", "etcd"], &["off", "read-write", "cas"]),
+    ("clock-step", &["redis", "postgres-lease-client-clock"], &["off", "read-write"]),
+    ("lost-fsync", &["redis", "postgres-for-update"], &["off", "cas"]),
+    ("tests/inputs/unstruck.toml", &["postgres-lease"], &["off"]),
+];
+
+fn run(command: &str) -> Ran {
+    fencepost(&command.split_whitespace().collect::<Vec<_>>())
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn flags(name: &str, values: &[&str]) -> String {
+    values.iter().map(|value| format!(" --{name} {value}")).collect()
+}
+
+fn text<'a>(value: &'a Value, key: &str) -> &'a str {
+    value[key].as_str().unwrap_or_else(|| panic!("no {key} in {value}"))
+}
+
+fn json(command: &str, key: &str) -> Vec<Value> {
+    let ran = run(&format!("{command} --json -"));
+    let document: Value =
+        serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{command}: {}", ran.stderr));
+    document[key].as_array().unwrap().clone()
+}
+
+fn claim<'a>(rows: &'a [Value], lock: &str, fence: &str) -> Option<&'a str> {
+    rows.iter().find(|row| row["lock"] == lock && row["fence"] == fence).map(|row| text(row, "claim"))
+}
+
+/// Reads the claim from a cell of the terminal's table.
+fn in_terminal(table: &str, lock: &str, column: usize, columns: usize) -> &'static str {
+    let cells = table.split_whitespace().skip_while(|word| *word != lock).skip(1);
+    let cells: Vec<&str> = cells.take_while(|cell| !cell.starts_with(char::is_alphabetic)).collect();
+    match cells[cells.len() - columns + column] {
+        "0" => "withstands",
+        "0*" => "none-seen",
+        "?" => "not-tested",
+        _ => "fails",
+    }
+}
+
+/// Reads the claim from the page's table of all rows.
+fn in_page(html: &str, lock: &str, fence: &str) -> &'static str {
+    let start = format!("<th scope=\"row\">{lock}</th><td>{fence}</td>");
+    let line = html.lines().find(|line| line.contains(&start)).unwrap();
+    let labels = [
+        ("failed here", "fails"),
+        ("not tested", "not-tested"),
+        ("none seen", "none-seen"),
+        ("by chance", "none-seen"),
+        ("withstands", "withstands"),
+    ];
+    labels.into_iter().find(|(label, _)| line.contains(label)).unwrap().1
+}
+
+#[test]
+fn the_terminal_the_page_and_the_json_agree() {
+    let (dir, mut claims) = (scratch("agreement"), BTreeSet::new());
+    let (page, document) = (dir.join("page.html"), dir.join("rows.json"));
+    for (scenario, locks, fences) in SAMPLE {
+        let command = format!(
+            "scenario {scenario} --workload ledger --seeds 3{}{}",
+            flags("lock", locks),
+            flags("fence", fences)
+        );
+        let outputs = ["--report", page.to_str().unwrap(), "--json", document.to_str().unwrap()];
+        let ran = fencepost(&command.split(' ').chain(outputs).collect::<Vec<_>>());
+        let html = fs::read_to_string(&page).expect(&ran.stderr);
+        let document: Value = serde_json::from_str(&fs::read_to_string(&document).unwrap()).unwrap();
+        let rows = document["rows"].as_array().unwrap();
+        let table = ran.stdout.split_once("blame\n").unwrap().1;
+        let header = ran.stdout.lines().find(|line| line.ends_with("blame")).unwrap();
+        let columns: Vec<&str> = header.split_whitespace().rev().skip(1).take(fences.len()).collect();
+        for row in rows {
+            let (lock, fence, claim) = (text(row, "lock"), text(row, "fence"), text(row, "claim"));
+            let place = format!("{command}: {lock}, {fence}\n{}", ran.stdout);
+            // A long title is broken over two lines, and its last part heads the column.
+            let from_right = columns.iter().position(|title| *title == fence);
+            let from_right =
+                from_right.or(columns.iter().position(|title| fence.ends_with(&format!("-{title}"))));
+            let column = fences.len() - 1 - from_right.expect(&place);
+            assert_eq!(in_terminal(table, lock, column, fences.len()), claim, "{place}");
+            assert_eq!(in_page(&html, lock, fence), claim, "{place}");
+            assert_eq!(row["verdicts"]["data"] == "fail", claim == "fails", "{place}");
+            let is_flawed = fence::info(catalogue::fence(fence).unwrap()).is_flawed;
+            assert!(!is_flawed || claim != "withstands", "{place}");
+            claims.insert(claim.to_owned());
+        }
+        for remedy in one_line(&ran.stdout).split("prevented by ").skip(1) {
+            let (remedies, locks) = remedy.split_once('.').unwrap().0.split_once(": ").unwrap();
+            for lock in locks.split(", ") {
+                assert!(
+                    remedies.split(" or ").all(|it| claim(rows, lock, it) == Some("withstands")),
+                    "{command}"
+                );
+                assert!(html.contains(&format!("needs {remedies}")), "{command}");
+            }
+        }
+    }
+    assert_eq!(Vec::from_iter(claims), ["fails", "none-seen", "not-tested", "withstands"]);
+}
+
+#[test]
+fn a_flawed_fence_is_never_the_remedy() {
+    let command =
+        "scenario gc-pause --lock redis --workload ledger --fence off --fence read-write-lazy --seeds 3";
+    assert!(one_line(&run(command).stdout).contains("none of these fences rules them out: redis."));
+    let row = &json(command, "rows")[1];
+    assert_eq!((text(row, "claim"), text(row, "basis")), ("none-seen", "weak-fence"));
+}
+
+#[test]
+fn a_sweep_agrees_with_the_scenario_at_each_point() {
+    let command = "scenario gc-pause --lock redis --lock zookeeper --workload ledger --seeds 3";
+    let csv = run(&format!("{command} --vary pause=1s,15s --csv -")).stdout;
+    let records: Vec<Vec<&str>> = csv.lines().map(|line| line.split(',').collect()).collect();
+    assert!(records[0].ends_with(&["claim", "basis"]), "{csv}");
+    for pause in ["1s", "15s"] {
+        let rows = json(&format!("{command} --set pause={pause}"), "rows");
+        let expected = rows.iter().map(|row| ["lock", "fence", "claim", "basis"].map(|key| text(row, key)));
+        let found = records
+            .iter()
+            .filter(|it| it[0] == pause)
+            .map(|it| [it[1], it[2], it[it.len() - 2], it[it.len() - 1]]);
+        assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn the_matrix_and_replay_advise_only_what_the_scenario_supports() {
+    let locks = ["redis", "redisson", "redis-sentinel", "postgres-advisory-pgbouncer"];
+    let matrix = json(&format!("matrix --seeds 4{}", flags("lock", &locks)), "locks");
+    for (lock, rated) in locks.into_iter().zip(&matrix) {
+        for (scenario, family) in [("gc-pause", "pause"), ("clock-step", "clock")] {
+            let design = format!("{scenario} --lock {lock} --workload ledger");
+            let rows = json(&format!("scenario {design} --seeds 4"), "rows");
+            let cell = rated["faults"].as_array().unwrap().iter().find(|it| it["fault"] == family).unwrap();
+            assert_eq!(claim(&rows, lock, "off"), Some("fails"), "{design}");
+            assert_eq!(
+                claim(&rows, lock, text(cell, "fence")),
+                Some(text(cell, "claim")),
+                "{design}: {cell}"
+            );
+
+            let seed = &rows[0]["first_violating_seed"];
+            let story = one_line(&run(&format!("replay {design} --fence off --seed {seed}")).stdout);
+            let advice =
+                story.split_once("Tested on this seed only").expect(&story).1.split_once(". ").unwrap().0;
+            for fence in advice.split("--fence ").skip(1).map(|it| it.split([' ', ',']).next().unwrap()) {
+                assert_eq!(claim(&rows, lock, fence), Some("withstands"), "{design}: {advice}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_failure_without_a_fault_is_fixed_at_its_cause() {
+    let tick = "--library shedlock-jdbc --workload tick --set lease=1min --set tick_every=1min";
+    for (design, fixes) in [
+        (
+            "--lock postgres-advisory-pgbouncer".to_owned(),
+            "with --set pgbouncer_pool_mode=session or --lock postgres-advisory-xact-pgbouncer,",
+        ),
+        ("--lock redis-other-name".to_owned(), "with --lock redis,"),
+        ("--lock postgres-lease-reads-first".to_owned(), "with --lock postgres-lease,"),
+        ("--lock redis-waitaof".to_owned(), "with --set redis_persistence=always,"),
+        (
+            "--lock redis-no-renewal --set lease=2s --set work=3s --set attempts=5".to_owned(),
+            "with --set renew=on",
+        ),
+        (format!("{tick} --set lock_at_least=45s --set work=5min..10min"), "with --set renew=on"),
+        (format!("{tick} --set work=10ms --set clock_offset=0s..2s"), "with --set lock_at_least="),
+    ] {
+        let ran = run(&format!("replay calm --fence off {design}"));
+        assert!(one_line(&ran.stdout).contains(fixes), "{design}\n{}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
+    let (mut claims, mut refuted) = (0, Vec::new());
+    for builtin in builtin::all() {
+        let scenario = builtin.scenario().unwrap();
+        for lock in
+            catalogue::LOCKS.iter().filter(|it| scenario.explanation_of(it).is_some_and(|it| it.withstands))
+        {
+            let faults =
+                BTreeSet::from_iter(scenario.faults_of(lock).iter().map(|it| kinds::of(&it.what).name));
+            let faults = Vec::from_iter(faults).join(",");
+            let command = format!(
+                "hunt {} --lock {} --fence off --faults {faults} --seeds 300",
+                builtin.name, lock.name
+            );
+            let ran = run(&command);
+            claims += 1;
+            refuted.extend((ran.code != 0).then(|| format!("{command}\n{}{}", ran.stdout, ran.stderr)));
+        }
+    }
+    assert!(claims >= 20 && refuted.is_empty(), "{claims} claims\n{}", refuted.join("\n"));
+}

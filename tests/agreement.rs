@@ -205,19 +205,17 @@ fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
     let (mut claims, mut refuted) = (0, Vec::new());
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        for lock in
-            catalogue::LOCKS.iter().filter(|it| scenario.explanation_of(it).is_some_and(|it| it.withstands))
-        {
+        let withstands = |lock: &&_| scenario.explanation_of(lock).is_some_and(|it| it.withstands);
+        for lock in catalogue::LOCKS.iter().filter(withstands) {
             let faults =
                 BTreeSet::from_iter(scenario.faults_of(lock).iter().map(|it| kinds::of(&it.what).name));
-            let faults = Vec::from_iter(faults).join(",");
-            let command = format!(
-                "hunt {} --lock {} --fence off --faults {faults} --seeds 300",
-                builtin.name, lock.name
-            );
-            let ran = run(&command);
-            claims += 1;
-            refuted.extend((ran.code != 0).then(|| format!("{command}\n{}{}", ran.stdout, ran.stderr)));
+            let (faults, name) = (Vec::from_iter(faults).join(","), builtin.name);
+            for workload in &scenario.workloads {
+                let design = format!("--lock {} --fence off --workload {}", lock.name, workload.name);
+                let ran = run(&format!("hunt {name} {design} --faults {faults} --seeds 300"));
+                claims += 1;
+                refuted.extend((ran.code != 0).then(|| format!("{name}: {}{}", ran.stdout, ran.stderr)));
+            }
         }
     }
     assert!(claims >= 20 && refuted.is_empty(), "{claims} claims\n{}", refuted.join("\n"));

@@ -161,7 +161,7 @@ pub(crate) fn clean_notes(
         let text = match (&explanation, standing) {
             (Some(it), _) if !it.withstands => format!("weak spot not reached: {}. To reach it:", it.reason),
             // The note attributes the claim of a file that is not built in.
-            (Some(it), Standing::Withstands | Standing::Unexplained) if scenario.measurement().is_none() => {
+            (Some(it), _) if standing == Standing::Withstands || standing == Standing::Unexplained && !scenario.is_builtin() => {
                 let elsewhere = if it.counterexample.is_some() { " Fails elsewhere:" } else { "" };
                 format!("withstands this fault: {}.{elsewhere}", it.reason)
             }

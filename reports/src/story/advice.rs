@@ -93,5 +93,6 @@ fn evidence(run: Baseline<'_>, goal: Goal, fixes: &[Change]) -> String {
         1 => "the fault still fires, but ",
         _ => "the faults still fire, but ",
     };
-    format!("Tested on this seed only: with {}, {faults}{result} and the work finishes.", flags.join(" or "))
+    let work = if run.skips_ticks() { "ticks are skipped while one runs" } else { "the work finishes" };
+    format!("Tested on this seed only: with {}, {faults}{result} and {work}.", flags.join(" or "))
 }

@@ -8,6 +8,7 @@ use std::fmt;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_models::workload::Pace;
 
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
@@ -144,6 +145,11 @@ impl<'a> Baseline<'a> {
         parameter(self.scenario, self.config.lock, name)
     }
 
+    /// Returns `true` if a scheduled job can outlast its interval, so that a working lock makes clients skip ticks.
+    pub fn skips_ticks(&self) -> bool {
+        self.config.workload.pace == Pace::AtEachTick && *self.config.work.end() > self.config.tick_every
+    }
+
     /// Runs the same seed and faults with `change`.
     pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
         let RunConfig { lock, fence, workload, seed, .. } = *self.config;
@@ -163,7 +169,10 @@ impl<'a> Baseline<'a> {
             return Outcome::FaultMissed;
         }
         // A temporary stall is an acceptable price for safety.
-        let result = SeedResult { stuck_allowed_ns: u64::MAX, ..result };
+        let mut result = SeedResult { stuck_allowed_ns: u64::MAX, ..result };
+        if self.skips_ticks() {
+            result.analysis.counts.jobs_unfinished = 0;
+        }
         if result.is_stuck() || result.analysis.counts.jobs_finished == 0 {
             Outcome::Unfinished
         } else {

@@ -3,7 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::resources::fence;
-use fencepost_models::workload::{Harm, WorkloadInfo};
+use fencepost_models::workload::WorkloadInfo;
 
 use super::claim::Facts;
 use super::{Basis, Claim, has_failed, is_stalled, sound_fences};
@@ -145,12 +145,8 @@ impl<'r> LockVerdict<'r> {
         } else {
             Standing::Exposed
         };
-        for (basis, row) in bases.iter_mut().zip(&rows) {
-            // No lock stops a client from repeating a charge whose response was lost.
-            let is_covered = workload.harm == Harm::LostDebits || row.row.fence.promise().keys;
-            if standing == Standing::Withstands && *basis == Basis::NoAnomaly && is_covered {
-                *basis = Basis::Explained;
-            }
+        if standing == Standing::Withstands {
+            bases.iter_mut().filter(|it| **it == Basis::NoAnomaly).for_each(|it| *it = Basis::Explained);
         }
         let is_held = |basis: &Basis| standing == Standing::Fenced && *basis == Basis::Fenced;
         let held = Vec::from_iter(rows.iter().zip(&bases).filter(|(_, it)| is_held(it)).map(|(row, _)| *row));
@@ -240,6 +236,9 @@ fn among(row: &RowResult, rows: &[&RowResult], is_simulated: bool) -> Facts {
 fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: bool) -> Standing {
     let any = |test: fn(&RowResult) -> bool| rows.iter().any(|row| test(row));
     let has_fired = any(|row| row.faults.iter().any(|fault| fault.runs > 0));
+    // Tests hunt for counterexamples to the built-in explanations, but only in each scenario's own workloads.
+    let is_verified =
+        |it: &Scenario| it.is_builtin() && rows.iter().all(|row| it.workloads.contains(&row.row.workload));
     match scenario.and_then(|it| it.explanation_of(rows[0].row.lock)) {
         _ if any(RowResult::is_inconclusive) => Standing::Inconclusive,
         _ if any(is_stalled) => Standing::Stalled,
@@ -248,7 +247,7 @@ fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: b
         _ if any(|row| !row.contract.broken().is_empty()) => Standing::Exposed,
         None if any(|row| row.liveness() == Verdict::Fail) => Standing::Stalled,
         _ if !has_fired => Standing::NoFault,
-        Some(_) if scenario.is_some_and(Scenario::is_builtin) => Standing::Withstands,
+        Some(_) if scenario.is_some_and(is_verified) => Standing::Withstands,
         _ => Standing::Unexplained,
     }
 }

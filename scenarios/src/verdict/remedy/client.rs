@@ -56,6 +56,14 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
         ClientBug::ExtendedAnothersTenure if case.is_takeover(finding) => {
             Diagnosis::new(Cause::Takeover).with(corrected(case))
         }
+        // An error of milliseconds in the lease is not the cause if the work takes longer than the whole lease.
+        ClientBug::OverstatedLease if needs_renewal(case, finding) => {
+            missed_deadline(case, finding, worker, bug).with(corrected(case))
+        }
+        // A late release ends another tenure only because the client's own has expired.
+        ClientBug::EndedAnothersTenure if needs_renewal(case, finding) => {
+            blamed.with(outlast_the_work(case).candidates).with(corrected(case))
+        }
         _ => blamed.with(corrected(case)),
     }
 }
@@ -89,9 +97,8 @@ fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {
 fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, bug: ClientBug) -> Diagnosis {
     use ClientMisuse::{AnotherName, FinishesFirst, OnlyListens, ReadsFirst, WaitsForRenewal};
     let check = worker.map_or(CheckDepth::None, |it| it.check);
-    let is_lease = case.is_lease(finding.lock);
     let mut diagnosis = match case.misuse().filter(|it| !matches!(it, AnotherName | ReadsFirst)) {
-        _ if !is_lease => keep_session(case),
+        _ if !case.is_lease(finding.lock) => keep_session(case),
         Some(misuse) => {
             // A library has no corrected variant, but an application can add its own check.
             let lacks_timer =
@@ -107,8 +114,7 @@ fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, 
         None => Diagnosis::new(Cause::LateStop).with(corrected(case)),
     };
     // A check alone would abort such a job on every attempt. A simulated retry hides that by drawing a new duration.
-    let outlasts_lease = is_lease && !renews(case) && outlasts_lease(case) == Some(true);
-    if check == CheckDepth::None && !outlasts_lease {
+    if check == CheckDepth::None && !needs_renewal(case, finding) {
         let depth = if finding.kind == FindingKind::Overlap { "timer" } else { "before-write" };
         diagnosis = diagnosis.set("deadline_check", depth);
     }
@@ -122,6 +128,11 @@ pub(super) fn renews(case: &Case<'_>) -> bool {
 /// Returns whether the longest work takes the whole lease, or `None` if only the history is known.
 fn outlasts_lease(case: &Case<'_>) -> Option<bool> {
     case.run.map(|run| *run.config.work.end() >= run.config.lease)
+}
+
+/// Returns `true` if the work can outlast a lease that is not renewed.
+fn needs_renewal(case: &Case<'_>, finding: &Finding) -> bool {
+    case.is_lease(finding.lock) && !renews(case) && outlasts_lease(case) == Some(true)
 }
 
 fn keep_session(case: &Case<'_>) -> Diagnosis {

@@ -4,8 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use fencepost::scenarios::saved::{MODEL_REVISION, SavedRun};
+use serde_json::Value;
 
-use crate::support::{Ran, fencepost, program, refused, scratch};
+use crate::support::{Ran, fencepost, names_in, program, refused, scratch};
 
 fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")
@@ -31,15 +32,98 @@ fn every_released_run_replays_and_keeps_its_findings() {
         let ran = Ran::of(program(&arguments).current_dir(released()).output().unwrap());
         assert_eq!(ran.code.to_string(), fields[1], "{case}: {}", ran.stderr);
         if arguments[0] == "replay" {
-            assert_eq!(
-                ran.stderr,
-                format!("model revision unknown (current: {MODEL_REVISION}): replaying the stored history\n")
-            );
+            let (_, revision) = SavedRun::read_with_revision(&released().join(arguments[1])).unwrap();
+            // A run of the current revision is simulated again.
+            let check = if revision == Some(MODEL_REVISION) {
+                "(as saved, and again on a second run)\n"
+            } else {
+                "(stored history, verified)\n"
+            };
             assert!(
-                ran.stdout.contains("What happened") && ran.stdout.ends_with("(stored history, verified)\n")
+                ran.stdout.contains("What happened") && ran.stdout.ends_with(check),
+                "{case}: {}",
+                ran.stdout
             );
+            if revision.is_none() && !arguments[1].contains("/live-") {
+                assert_eq!(
+                    ran.stderr,
+                    format!(
+                        "model revision unknown (current: {MODEL_REVISION}): replaying the stored history\n"
+                    )
+                );
+            }
         }
     }
+}
+
+#[test]
+fn every_released_file_has_a_case_and_every_run_a_page() {
+    for release in names_in(&released()).iter().filter(|it| *it != "CASES.tsv") {
+        for name in names_in(&released().join(release)) {
+            assert!(include_str!("released/CASES.tsv").contains(&format!("{release}/{name}")), "{name}");
+            let run = released().join(release).join(&name);
+            if run.is_dir() {
+                let ran = fencepost(&["report", run.to_str().unwrap(), "--output", "-"]);
+                assert!(ran.code == 0 && ran.stdout.contains("<svg"), "{name}: {}", ran.stderr);
+            }
+        }
+    }
+}
+
+/// Copies the released shards after `edit`, which gets the number of each, and merges them into every format.
+fn merged(name: &str, edit: impl Fn(u8, &mut Value)) -> (Ran, PathBuf) {
+    let dir = scratch(name);
+    for number in [1, 2] {
+        let name = format!("hunt-{number}.json");
+        let mut shard =
+            serde_json::from_slice(&fs::read(released().join("7fe7864").join(&name)).unwrap()).unwrap();
+        edit(number, &mut shard);
+        fs::write(dir.join(name), shard.to_string()).unwrap();
+    }
+    let line = "merge hunt-1.json hunt-2.json --json all.json --junit all.xml --report all.html --save found";
+    (Ran::of(program(&Vec::from_iter(line.split(' '))).current_dir(&dir).output().unwrap()), dir)
+}
+
+fn make_older(shard: &mut Value) {
+    shard["version"] = "0.0.1".into();
+    shard["model_revision"] = (MODEL_REVISION - 1).into();
+    shard["fingerprint"] = "0".repeat(64).into();
+}
+
+#[test]
+fn shards_of_an_earlier_revision_report_their_findings_in_every_format() {
+    // With its pause shortened, the first finding stands for one that the models no longer reproduce.
+    let (ran, dir) = merged("released-shards", |number, shard| {
+        make_older(shard);
+        if number == 1 {
+            let scenario = &mut shard["findings"][0]["counterexample"]["scenario"];
+            *scenario = scenario.as_str().unwrap().replace("\"45s\"", "\"1ms\"").into();
+        }
+    });
+    assert_eq!(ran.code, 1, "{}", ran.stderr);
+    let read = |name: &str| fs::read_to_string(dir.join(name)).unwrap();
+    let document: Value = serde_json::from_str(&read("all.json")).unwrap();
+    assert_eq!(document["model_revision"], MODEL_REVISION - 1);
+    let findings = document["findings"].as_array().unwrap();
+    assert_eq!(findings.len(), 3);
+    let saved = Vec::from_iter(names_in(&dir.join("found")).iter().map(|it| read(&format!("found/{it}"))));
+    let text = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
+    for finding in findings {
+        assert!(saved.iter().any(|it| finding["counterexample"]["scenario"] == *it));
+        for output in [&text, &read("all.xml"), &read("all.html")] {
+            assert!(output.contains(finding["cause"].as_str().unwrap()), "{output}");
+            assert!(output.contains("so a replay may differ"), "{output}");
+        }
+    }
+    let page = read("all.html");
+    assert_eq!(page.matches("do not reproduce this run").count(), 1);
+    assert!(!page.contains("id=\"f1-a") && page.contains("id=\"f2-a"));
+}
+
+#[test]
+fn shards_of_different_revisions_do_not_merge() {
+    let (ran, _) = merged("released-mixed", |number, shard| shard["model_revision"] = number.into());
+    assert!(ran.code == 2 && ran.stderr.contains("`model_revision` is 1 in one and 2"), "{}", ran.stderr);
 }
 
 #[test]

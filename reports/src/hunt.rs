@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
+use fencepost_scenarios::saved::MODEL_REVISION;
 use fencepost_scenarios::shard::Shard;
 
 use crate::numbers::{counted, grouped};
@@ -97,7 +98,11 @@ pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
         .map(|(kind, count)| format!("{kind}\u{a0}{}", grouped(count)));
     let unfired = kinds().filter(|(_, count)| *count == 0).map(|(kind, _)| kind.as_str());
     let fixed = settings.parameters.iter().filter(|(name, _)| !settings.varied.contains(name));
+    let models = report.other_revision().map(|revision| {
+        format!("revision {revision}; this build has revision {MODEL_REVISION}, so a replay may differ")
+    });
     let lines = [
+        ("models", models.unwrap_or_default()),
         (
             "runs",
             format!(

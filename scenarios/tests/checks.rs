@@ -4,6 +4,7 @@
 
 mod aliases;
 mod as_expected;
+mod auto_traits;
 mod availability;
 mod broken;
 mod bugs;

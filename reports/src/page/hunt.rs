@@ -37,9 +37,16 @@ struct Part<'a> {
 pub fn page<'a>(report: &'a Report, saved_in: Option<&Path>, program: &Program) -> String {
     let part = |(finding, number): (&'a Finding, usize)| {
         let (example, path) = (&finding.counterexample, path(saved_in, &report.file_name(finding)));
-        let pair =
-            case(example, &path).and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
-        Part { heading: heading(finding), details: details(finding), path, scenario: &example.scenario, pair }
+        // A timeline is simulated anew, and must not contradict the finding above it.
+        let is_outdated = report.other_revision().is_some() && !example.reproduces();
+        let case = case(example, &path).filter(|_| !is_outdated);
+        let pair = case.and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
+        let mut details = details(finding);
+        details.extend(
+            is_outdated
+                .then(|| "the current models do not reproduce this run, so it has no timeline".to_owned()),
+        );
+        Part { heading: heading(finding), details, path, scenario: &example.scenario, pair }
     };
     let parts: Vec<Part<'_>> = report.findings.iter().zip(1..).map(part).collect();
     let page = Page {

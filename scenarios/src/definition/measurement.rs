@@ -1,6 +1,7 @@
 //! The record of a scenario's runs on real servers. Such runs cannot be simulated again, so every output takes their
 //! histories and their description from here.
 
+use std::panic::RefUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -40,6 +41,10 @@ pub struct Measurement {
     #[serde(skip)]
     pub runs: Vec<(Row, u64, RunOutput)>,
 }
+
+// Only the steps of a row's workload, a trait object, withhold the automatic implementation, and they have no state.
+// The JSON documents borrow a measurement, and their unwind safety is public API.
+impl RefUnwindSafe for Measurement {}
 
 /// The measured and the simulated rate of one anomaly in one row.
 #[derive(Clone, Copy, Debug, Serialize)]

@@ -11,6 +11,9 @@ use super::trial::{Knob, Trial};
 use crate::definition::fault::telling::in_full;
 use crate::definition::parameters::literal;
 use crate::definition::scenario::{Scenario, fence_name};
+use crate::definition::selection::Selection;
+use crate::execution::judge;
+use crate::execution::runner::{Options, run_scenario};
 use crate::file::diagnostic::ScenarioError;
 use crate::file::written;
 use crate::output::command_line::Program;
@@ -44,6 +47,16 @@ impl Counterexample {
     /// Fails if the text was edited, or names a lock that is not installed.
     pub fn parse(&self, path: &str) -> Result<Scenario, ScenarioError> {
         Scenario::parse("counterexample", path, &self.scenario)
+    }
+
+    /// Returns `true` if the current models still show what the scenario expects, with the numbered finding.
+    pub fn reproduces(&self) -> bool {
+        let Ok(scenario) = self.parse("counterexample") else { return false };
+        let results = run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {});
+        results.is_ok_and(|results| {
+            let has_finding = results.rows.iter().any(|row| row.findings >= self.finding.unwrap_or(0) as u64);
+            has_finding && judge::expectations(&scenario, &results).is_empty()
+        })
     }
 
     /// Returns the command that narrates the failure, once the scenario is saved at `path`.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Counterexample, HuntError, Property};
 use crate::batch::shard::Shard;
 use crate::execution::exit::Exit;
+use crate::output::saved::MODEL_REVISION;
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.hunt/1";
@@ -148,6 +149,11 @@ impl Report {
     /// Returns the JSON form, with a trailing newline.
     pub fn text(&self) -> String {
         serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
+    }
+
+    /// Returns the revision of the models that ran the hunt, or `None` if it is the current one.
+    pub fn other_revision(&self) -> Option<u32> {
+        Some(self.model_revision).filter(|it| *it != MODEL_REVISION)
     }
 
     /// Returns the exit status.

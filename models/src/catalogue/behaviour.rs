@@ -4,12 +4,13 @@
 
 use std::time::Duration;
 
-use fencepost_checker::history::CheckDepth;
+use fencepost_checker::history::{CheckDepth, RestartPolicy};
 
 use super::{LOCKS, Library, base_lock};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, LockInfo};
 use crate::harness::config::RunConfig;
+use crate::workload::Pace;
 
 const SWITCH: &[&str] = &["default", "on", "off"];
 
@@ -164,6 +165,39 @@ impl RunConfig {
             Some(OnlyListens | FinishesFirst | WaitsForRenewal) if self.chosen_check().is_some() => None,
             misuse => misuse,
         }
+    }
+
+    /// Returns why the client's flaw cannot be modelled with this fence, workload or setting, or `None` if it can.
+    ///
+    /// Such a configuration runs as a client without the flaw, so its results say nothing about the client it names.
+    pub fn conflict(&self) -> Option<&'static str> {
+        use ClientMisuse::{AnotherName, ErrorEndsAllRenewals, ErrorEndsRenewal, ReadsFirst, WallClock};
+        let (pace, is_leader) = (self.workload.pace, self.workload.elects_leader());
+        let is_batch = pace == Pace::FromAList;
+        Some(match self.misuse() {
+            Some(ReadsFirst) if is_leader || pace != Pace::OneAfterTheOther => {
+                "only the workloads ledger and invoice can read before they acquire the lock"
+            }
+            Some(ReadsFirst) if self.fence.promise().compares_tokens(true) => {
+                "this client reads before it has a token, so the fence would reject every read and no job would finish"
+            }
+            Some(AnotherName) if is_batch => {
+                "a batch has a lock for each account, and the model misnames only a single lock"
+            }
+            Some(ErrorEndsAllRenewals) if is_batch => {
+                "a batch takes a new lock for each account, so a failed renewal would not affect later grants"
+            }
+            Some(ErrorEndsRenewal | ErrorEndsAllRenewals) if self.chosen_renew_deadline().is_some() => {
+                "renew_deadline retries a failed renewal, which this client never does"
+            }
+            Some(WallClock) if self.check() == CheckDepth::Timer => {
+                "the deadline timer runs on the monotonic clock, which this client does not use"
+            }
+            _ if self.restart == RestartPolicy::Redo && (is_batch || is_leader) => {
+                "a worker checks each job of a shared queue before it starts, so restart=redo would never redo one"
+            }
+            _ => return None,
+        })
     }
 
     /// Returns `true` if the holder passes a fencing token to the resource.

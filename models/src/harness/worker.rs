@@ -175,7 +175,7 @@ impl Worker {
     }
 
     /// Performs the premature read of [`ClientMisuse::ReadsFirst`]. Returns `None` for other clients, or if the read
-    /// fails, as it does when the fence requires a token.
+    /// fails, in which case this attempt reads under the lock. See [`RunConfig::conflict`] for where every read would.
     async fn read_first(&self, job: JobId) -> Option<Value> {
         let query = self.config.workload.steps.query(false);
         let query = query.filter(|_| self.config.lock.slip == Some(ClientMisuse::ReadsFirst))?;

@@ -13,6 +13,7 @@ mod search;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::harness::config::RunConfig;
 use thiserror::Error;
 
 use crate::batch::hunt::search::in_order;
@@ -227,9 +228,14 @@ fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
     }
 }
 
-/// Returns `read-write` if the lock has tokens, and `cas` otherwise.
-fn best_fence(lock: &LockInfo) -> FenceMode {
-    if applies(lock, FenceMode::ReadWrite) { FenceMode::ReadWrite } else { FenceMode::Cas }
+/// Returns `read-write` if the client can send a token with each read, and `cas` otherwise.
+fn best_fence(lock: &'static LockInfo) -> FenceMode {
+    let config = RunConfig::new(0, lock, &catalogue::WORKLOADS[0], FenceMode::ReadWrite);
+    if applies(lock, config.fence) && config.conflict().is_none() {
+        FenceMode::ReadWrite
+    } else {
+        FenceMode::Cas
+    }
 }
 
 impl Part {

@@ -141,6 +141,13 @@ impl Scenario {
         &self.library_parameters.get_or_init(all)[index]
     }
 
+    /// Returns a lock's parameters as the file has them, without overrides or the defaults of a library.
+    pub(crate) fn original_parameters_of(&self, lock: &LockInfo) -> &Parameters {
+        let own =
+            self.setup_of(lock).and_then(|own| self.original_setups.iter().find(|it| it.locks == own.locks));
+        own.map_or(&self.original, |setup| &setup.parameters)
+    }
+
     /// Returns the faults scheduled for a lock.
     pub fn faults_of(&self, lock: &LockInfo) -> &[Template] {
         self.setup_of(lock).map_or(&self.faults, |setup| &setup.faults)
@@ -186,7 +193,8 @@ impl Scenario {
         self.rows().into_iter().any(|row| row.lock == lock && self.expects_any(row, &anomalies))
     }
 
-    /// Returns the rows, ordered by lock, then workload, then applicable fence mode.
+    /// Returns the rows, ordered by lock, then workload, then applicable fence mode. A `Selection` omits those that have
+    /// a [`conflict`](Self::conflict).
     pub fn rows(&self) -> Vec<Row> {
         self.rows_of(&self.locks, &self.workloads, self.fences.as_deref())
     }
@@ -206,6 +214,11 @@ impl Scenario {
         let tokens = self.parameters_of(lock).get(behaviour::TOKENS.name);
         let is_off = tokens.is_some_and(|it| it.span.written(it.kind) == "off");
         applies(&LockInfo { tokens: lock.tokens && !is_off, ..*lock }, fence)
+    }
+
+    /// Returns why a row cannot run, or `None` if it can: the model would drop the flaw of the client that the row names.
+    pub fn conflict(&self, row: Row) -> Option<&'static str> {
+        self.run_config(row, 0).conflict()
     }
 
     /// Returns the expectations that select a row.

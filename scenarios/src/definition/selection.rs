@@ -9,6 +9,7 @@ use fencepost_checker::history::FenceMode;
 
 use crate::definition::fault::strike::workload_fits;
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, fence_name};
+use crate::syntax::distinct::distinct;
 use crate::syntax::lock_names;
 use crate::syntax::nearest::did_you_mean;
 
@@ -89,10 +90,11 @@ fn alternatives(what: &str, all: &str) -> String {
 const FENCES_NEED: &str = "`write` and `read-write` need a lock with tokens, `cas` works with any lock, `idempotency` belongs to `invoice`";
 
 impl Selection {
-    /// Selects the scenario's own rows and seeds.
+    /// Selects the scenario's own rows and seeds, except for rows that have a [conflict](Scenario::conflict).
     pub fn all(scenario: &Scenario) -> Selection {
         let seeds = |row: Row| (row, scenario.seeds.of(row.lock));
-        Selection { rows: scenario.rows().into_iter().map(seeds).collect(), first_seed: 0 }
+        let rows = scenario.rows().into_iter().filter(|row| scenario.conflict(*row).is_none());
+        Selection { rows: rows.map(seeds).collect(), first_seed: 0 }
     }
 
     /// Applies the filters to a scenario. They may name locks that the scenario does not list.
@@ -100,24 +102,15 @@ impl Selection {
     /// # Errors
     /// [`SelectionError`] if a name is unknown or the filters leave nothing to run.
     pub fn of(scenario: &Scenario, wanted: &RowFilter) -> Result<Selection, SelectionError> {
-        let locks = locks(scenario, &wanted.locks)?;
-        let workloads = workloads(scenario, &wanted.workloads)?;
-        let fences = fences(scenario, &wanted.fences)?;
-        let rows = scenario.rows_of(&locks, &workloads, fences.as_deref());
-        if rows.is_empty() {
+        let rows = candidates(scenario, wanted)?;
+        let (rows, omitted): (Vec<Row>, _) =
+            rows.into_iter().partition(|row| scenario.conflict(*row).is_none());
+        if rows.is_empty() || each_has_a_row(scenario, wanted, &rows).is_err() {
+            let reasons = conflicts(scenario, &omitted).join("; ");
             return Err(SelectionError::Nothing(format!(
-                "fence {} does not apply to lock {} with workload {} ({FENCES_NEED})",
-                names(fences.iter().flatten().map(|fence| fence_name(*fence))),
-                names(locks.iter().map(|it| it.name)),
-                names(workloads.iter().map(|it| it.name)),
+                "{reasons}\nselect another fence, workload or setting, or a lock without this flaw"
             )));
         }
-        for row in &rows {
-            workload_fits(scenario.faults_of(row.lock), *row).map_err(|(_, why)| {
-                SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why }
-            })?;
-        }
-        each_has_a_row(scenario, wanted, &rows)?;
         let (first_seed, seeds) = match (wanted.seed, wanted.seeds) {
             (Some(seed), _) if seed >= SEEDS_MAX => {
                 return Err(SelectionError::SeedTooLarge { flag: "seed", seed });
@@ -131,6 +124,12 @@ impl Selection {
         };
         let seeds = |row: Row| (row, seeds.unwrap_or_else(|| scenario.seeds.of(row.lock)));
         Ok(Selection { rows: rows.into_iter().map(seeds).collect(), first_seed })
+    }
+
+    /// Describes the rows that [`Selection::of`] omits because they have a [conflict](Scenario::conflict).
+    pub fn omissions(scenario: &Scenario, wanted: &RowFilter) -> Vec<String> {
+        let reasons = conflicts(scenario, &candidates(scenario, wanted).unwrap_or_default());
+        reasons.iter().map(|reason| format!("Some rows are left out, because {reason}.")).collect()
     }
 
     /// Returns `true` if the scenario's expectations apply: the rows and parameters are the file's own, with at
@@ -153,6 +152,45 @@ impl Selection {
     pub fn runs(&self) -> u64 {
         self.rows.iter().map(|(_, seeds)| seeds).sum()
     }
+}
+
+/// Returns the rows that the filters name, whether or not they have a conflict.
+fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, SelectionError> {
+    let locks = locks(scenario, &wanted.locks)?;
+    let workloads = workloads(scenario, &wanted.workloads)?;
+    let fences = fences(scenario, &wanted.fences)?;
+    let rows = scenario.rows_of(&locks, &workloads, fences.as_deref());
+    if rows.is_empty() {
+        return Err(SelectionError::Nothing(format!(
+            "fence {} does not apply to lock {} with workload {} ({FENCES_NEED})",
+            names(fences.iter().flatten().map(|fence| fence_name(*fence))),
+            names(locks.iter().map(|it| it.name)),
+            names(workloads.iter().map(|it| it.name)),
+        )));
+    }
+    for row in &rows {
+        workload_fits(scenario.faults_of(row.lock), *row).map_err(|(_, why)| SelectionError::NoFault {
+            lock: row.lock.name,
+            workload: row.workload.name,
+            why,
+        })?;
+    }
+    each_has_a_row(scenario, wanted, &rows)?;
+    Ok(rows)
+}
+
+/// States each distinct conflict among `rows`, with the rows that have it.
+fn conflicts(scenario: &Scenario, rows: &[Row]) -> Vec<String> {
+    let all = Vec::from_iter(rows.iter().filter_map(|row| Some((row, scenario.conflict(*row)?))));
+    let describe = |reason| {
+        let list = |name: fn(&Row) -> &'static str| {
+            distinct(all.iter().filter(|(_, it)| *it == reason).map(|(row, _)| name(row))).join(" or ")
+        };
+        let (locks, fences, workloads) =
+            (list(|it| it.lock.name), list(|it| fence_name(it.fence)), list(|it| it.workload.name));
+        format!("{locks} cannot run with fence {fences} in workload {workloads}: {reason}")
+    };
+    distinct(all.iter().map(|(_, reason)| *reason)).into_iter().map(describe).collect()
 }
 
 /// Rejects a requested name that would otherwise be silently ignored.

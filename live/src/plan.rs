@@ -69,6 +69,11 @@ impl Plan {
         Ok(plan)
     }
 
+    /// Returns the simulated lock that stands in for the client.
+    pub fn model(&self) -> &'static LockInfo {
+        self.subject.model()
+    }
+
     /// Returns the scenario and rows for a client that behaves like `lock`.
     pub(crate) fn select(&self, lock: LockInfo) -> Result<(Scenario, Selection), Error> {
         let mut scenario = self.scenario.clone();

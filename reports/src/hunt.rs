@@ -74,6 +74,14 @@ pub(crate) fn path(saved_in: Option<&Path>, name: &str) -> String {
     saved_in.unwrap_or(Path::new("")).join(name).display().to_string()
 }
 
+/// Returns a caveat if the hunt ran on other models than those of this build.
+pub(crate) fn other_models(report: &Report) -> Option<String> {
+    let revision = report.other_revision()?;
+    Some(format!(
+        "This hunt ran on model revision {revision}. This build has {MODEL_REVISION}, so a replay may differ."
+    ))
+}
+
 /// Returns what was and was not tried, as labelled paragraphs.
 pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
     let (it, settings) = (&report.coverage, &report.settings);
@@ -98,11 +106,8 @@ pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
         .map(|(kind, count)| format!("{kind}\u{a0}{}", grouped(count)));
     let unfired = kinds().filter(|(_, count)| *count == 0).map(|(kind, _)| kind.as_str());
     let fixed = settings.parameters.iter().filter(|(name, _)| !settings.varied.contains(name));
-    let models = report.other_revision().map(|revision| {
-        format!("revision {revision}; this build has revision {MODEL_REVISION}, so a replay may differ")
-    });
     let lines = [
-        ("models", models.unwrap_or_default()),
+        ("models", other_models(report).unwrap_or_default()),
         (
             "runs",
             format!(

@@ -11,3 +11,4 @@ pub(crate) mod row;
 pub mod runner;
 pub mod second;
 pub mod trial;
+mod undersized;

@@ -99,7 +99,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let outputs = Outputs::open(&flags, arguments.scenario.as_deref().and_then(file))?;
     outputs.save_dir().map(|dir| ensure_no_runs(dir, &scenario)).transpose()?;
     interrupt::listen()?;
-    let exit = match measure(&plan, &scenario.name, arguments, threads, screen) {
+    let exit = match measure(&plan, &scenario, arguments, threads, screen) {
         Ok((scenario, results)) => publish(&scenario, &results, &required, &outputs, arguments, screen),
         Err(error) => {
             screen.error(&error.to_string());
@@ -144,17 +144,20 @@ fn plan(scenario: &Scenario, arguments: &Arguments) -> anyhow::Result<Plan> {
 
 fn measure(
     plan: &Plan,
-    name: &str,
+    unscaled: &Scenario,
     arguments: &Arguments,
     threads: usize,
     screen: &Screen,
 ) -> Result<(Scenario, Results), Error> {
     screen.note("running the control without faults");
     let batch = Batch::new(plan, plan.control(&INTERRUPTED)?, arguments.parallel.map(usize::from), threads)?;
-    let work = Work { name: name.to_owned(), runs: batch.runs(), smaller: Vec::new() };
+    let work = Work { name: unscaled.name.clone(), runs: batch.runs(), smaller: Vec::new() };
     let progress = Progress::paced(work, screen.is_quiet(), Pace::without_estimate);
     let options = Options { threads, stop: Some(&INTERRUPTED), ..Options::default() };
-    let (scenario, results, mut measurement) = batch.measure(&options, &|| progress.tick())?;
+    let (scenario, mut results, mut measurement) = batch.measure(&options, &|| progress.tick())?;
+    if !arguments.require.is_empty() {
+        judge::check_fault_sizes(unscaled, Some(plan.model()), &mut results, &options)?;
+    }
     measurement.arguments = std::env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned()).collect();
     measurement.saved_in.clone_from(&arguments.save);
     Ok((scenario.measured(measurement), results))

@@ -111,11 +111,12 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let flags = [(Flag::Save, save), (Flag::Json, json), (Flag::Csv, csv), (Flag::Report, report)];
         Outputs::open(&flags, file(&arguments.scenario))
     };
+    let selection = Selection::of(&scenario, &wanted(arguments))?;
+    print_notes(&Selection::omissions(&scenario, &wanted(arguments)), screen);
     if !arguments.vary.is_empty() {
         let request = vary::Request { flags: &arguments.vary, rows: wanted(arguments), required: &required };
         return vary::run(&scenario, &request, &open()?, threads, screen);
     }
-    let selection = Selection::of(&scenario, &wanted(arguments))?;
     let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
     scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
     let outputs = open()?;
@@ -128,7 +129,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         engine: if arguments.wrong_order { EngineKind::WrongOrder } else { options.engine },
         ..options
     };
-    let results = run_with_progress(&scenario, &selection, &options, screen)?;
+    let mut results = run_with_progress(&scenario, &selection, &options, screen)?;
+    if !required.is_empty() {
+        judge::check_fault_sizes(&scenario, None, &mut results, &options)?;
+    }
     let took = started.elapsed();
 
     let judged = selection.is_judged(&scenario) && !results.interrupted;

@@ -43,7 +43,7 @@ pub(super) fn run(
     };
     print_notes(&client_notes(&sweep, &selection)?, screen);
 
-    let results = run_all(&sweep, &selection, threads, screen)?;
+    let results = run_all(&sweep, &selection, request.required, threads, screen)?;
     let failures: Vec<_> = results.iter().map(|it| judge::requirements(request.required, it)).collect();
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, took: None, program: &program };
@@ -93,6 +93,12 @@ fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<Stri
                 sweep.label(point)
             );
         }
+        if let Some(reason) = selection.rows.iter().find_map(|(row, _)| point.scenario.conflict(*row)) {
+            bail!(
+                "--vary {}: {reason}\nleave out that value, or select another lock or workload",
+                sweep.label(point)
+            );
+        }
         point.scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
         for note in point.scenario.setting_notes(&locks) {
             if !notes.contains(&note) {
@@ -107,6 +113,7 @@ fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<Stri
 fn run_all(
     sweep: &Sweep,
     selection: &Selection,
+    required: &[Requirement],
     threads: usize,
     screen: &Screen,
 ) -> anyhow::Result<Vec<Results>> {
@@ -117,7 +124,10 @@ fn run_all(
     let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
     let mut results = Vec::new();
     for point in &sweep.points {
-        let found = run_scenario(&point.scenario, selection, &options, &|| progress.tick())?;
+        let mut found = run_scenario(&point.scenario, selection, &options, &|| progress.tick())?;
+        if !required.is_empty() {
+            judge::check_fault_sizes(&point.scenario, None, &mut found, &options)?;
+        }
         // The rates of a partially run point are not comparable.
         if found.interrupted {
             break;

@@ -7,7 +7,7 @@ use fencepost_scenarios::hunt::Report;
 
 use super::matrix::painted;
 use super::paint::Paint;
-use crate::hunt::{coverage, details, heading, path, title, verdict};
+use crate::hunt::{coverage, details, heading, other_models, path, title, verdict};
 use crate::numbers::wrapped;
 use crate::signal::Label;
 
@@ -41,6 +41,9 @@ pub fn text(
     } else if saved_in.is_none() {
         let hint = "Add --save DIR to keep each one as a scenario file for `replay` and `suite`.";
         lines.extend([String::new(), paint.faint(&wrapped(hint, width, "", ""))]);
+    }
+    if let Some(caveat) = other_models(report).filter(|_| !report.findings.is_empty()) {
+        lines.extend([String::new(), wrapped(&caveat, width, "", "")]);
     }
     lines.join("\n") + "\n"
 }

@@ -52,6 +52,7 @@ pub fn text(
         }
         _ => (diagram::diagrams(sweep, results, view), ALARMS_MAX),
     };
+    text += &small_faults(sweep, results, view);
     let mut failed = sweep.points.iter().zip(failures).filter(|(_, failures)| !failures.is_empty());
     for (point, failures) in failed.by_ref().take(listed) {
         text += &alarms_at(&point.scenario, &sweep.label(point), failures, view);
@@ -60,6 +61,22 @@ pub fn text(
         0 => text,
         more => text + &format!("\nThe requirements were not met in {}.\n", counted(more, "more cell")),
     }
+}
+
+/// Reports the last point whose fault is too small for its lease. In a sweep of the lease, its remedy suits them all.
+fn small_faults(sweep: &Sweep, results: &[Results], view: View<'_>) -> String {
+    let rows =
+        sweep.points.iter().zip(results).flat_map(|(point, it)| it.rows.iter().map(move |row| (point, row)));
+    let noted =
+        rows.filter_map(|(point, row)| Some((point, row.has_outgrown_fault(), row.small_fault_note()?)));
+    noted.max_by_key(|(_, is_inconclusive, _)| *is_inconclusive).map_or_else(
+        String::new,
+        |(point, is_inconclusive, note)| {
+            let label = if is_inconclusive { "INCONCLUSIVE" } else { "NOTE" };
+            let line = wrapped(&format!("{label} at {}: {note}.", sweep.label(point)), view.width, "", "  ");
+            format!("\n{}\n", Paint::new(view.colour).doubt(&line))
+        },
+    )
 }
 
 /// Renders a block per row, or per lock if there are many rows, with a line for each value.
@@ -111,6 +128,8 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
         let shown = rate(harmed, row.seeds) + word;
         let rest = if row.lacks_fault() {
             paint.doubt("the fault never fired")
+        } else if row.has_outgrown_fault() {
+            paint.doubt("the fault is too small")
         } else if row.is_unexpectedly_stuck() {
             paint.harm("the lock stayed stuck")
         } else if Basis::of(row) == Basis::Untested {

@@ -11,6 +11,7 @@ use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
 
 pub use crate::execution::requirement::{Requirement, RequirementError};
+pub use crate::execution::undersized::check_fault_sizes;
 
 pub use crate::compat::judge::*;
 
@@ -122,7 +123,10 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
         Exit::Safety
     } else if broken(Property::Liveness) || results.rows.iter().any(RowResult::is_unexpectedly_stuck) {
         Exit::Liveness
-    } else if !failures.is_empty() || results.rows.iter().any(RowResult::is_inconclusive) {
+    } else if !failures.is_empty()
+        || results.rows.is_empty()
+        || results.rows.iter().any(RowResult::is_inconclusive)
+    {
         Exit::Inconclusive
     } else {
         Exit::AsExpected

@@ -30,6 +30,7 @@ pub use liveness::{Liveness, Recovery};
 pub use seed::SeedResult;
 pub use share::Share;
 pub use tally::{Example, Tally};
+pub(crate) use verdict::Undersized;
 pub use verdict::Verdict;
 
 /// The results of one row, aggregated in seed order.
@@ -83,6 +84,8 @@ pub struct RowResult {
     has_bounds: bool,
     /// Whether a real holder was paused beyond its lease.
     has_expired_lease: bool,
+    /// The finding that the fault is too small for the lease, if that was checked.
+    pub(crate) undersized: Option<Undersized>,
     availability: AvailabilityTally,
     /// Runs that hit the time limit.
     #[doc(alias = "timed_out")]
@@ -164,6 +167,7 @@ impl RowResult {
             expects_undone: false,
             has_bounds: false,
             has_expired_lease: false,
+            undersized: None,
             availability: AvailabilityTally::default(),
             cut_off: 0,
             relevant_runs: 0,

@@ -96,6 +96,8 @@ pub(crate) struct RowDocument {
     claim: Claim,
     basis: Basis,
     inconclusive: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fault_too_small: Option<String>,
     control: bool,
     linearizability: LinearizabilityTally,
     /// The parameters in which the lock's setup differs from the scenario.
@@ -244,6 +246,7 @@ fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Pr
         basis,
         verdicts: Properties { exclusion: row.exclusion(), data: row.data(), liveness: row.liveness() },
         inconclusive: row.inconclusive_reason(scenario),
+        fault_too_small: row.small_fault_note().map(str::to_owned),
         control: scenario.is_control(row.row.lock),
         linearizability: row.linearizability,
         parameters: parameters

@@ -87,6 +87,12 @@ pub(super) fn alarms(
     for line in inconclusive(scenario, results) {
         let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
     }
+    let note =
+        |row: &RowResult| row.small_fault_note().filter(|_| !row.has_outgrown_fault()).map(str::to_owned);
+    for (note, locks) in locks_by(results, |rows| rows.iter().find_map(|row| note(row))) {
+        let line = format!("NOTE: {note}: {}.", locks.join(", "));
+        let _ = writeln!(text, "{}", paint.doubt(&wrapped(&line, width, "", "  ")));
+    }
     text
 }
 
@@ -102,7 +108,7 @@ fn gaps(scenario: &Scenario, results: &Results) -> impl Iterator<Item = &'static
         |verdict: fn(&RowResult) -> Verdict| results.rows.iter().any(|row| verdict(row) == Verdict::Fail);
     let has_intact_lease = scenario.measurement().is_none()
         && !fails(RowResult::exclusion)
-        && results.rows.iter().any(|it| has_lease(it.row.lock));
+        && results.rows.iter().any(|it| has_lease(it.row.lock) && it.small_fault_note().is_none());
     let all = [
         (
             fails(RowResult::data),

@@ -33,7 +33,27 @@ impl Verdict {
     }
 }
 
+/// A fault that is too small for the lease.
+#[derive(Clone, Debug)]
+pub(crate) struct Undersized {
+    /// Whether the row keeps its verdicts, because the size is the one that the user or the scenario meant to test.
+    pub is_judged: bool,
+    /// A clause that states the sizes and the remedy.
+    pub reason: String,
+}
+
 impl RowResult {
+    /// Returns `true` if a longer lease has made the built-in fault too small to matter, which is inconclusive.
+    pub fn has_outgrown_fault(&self) -> bool {
+        self.undersized.as_ref().is_some_and(|it| !it.is_judged)
+    }
+
+    /// Returns how the fault is too small for the lease and how to resize it, whether or not the row is still judged.
+    /// Only [`check_fault_sizes`](crate::judge::check_fault_sizes) finds that out.
+    pub fn small_fault_note(&self) -> Option<&str> {
+        self.undersized.as_ref().map(|it| it.reason.as_str())
+    }
+
     /// Returns the indices of the applicable faults that never fired. A clean result without them proves nothing.
     pub fn missing_faults(&self) -> impl Iterator<Item = usize> {
         let is_missing = |strikes: &Strikes| self.needs_fault && strikes.applies && strikes.runs == 0;
@@ -50,6 +70,9 @@ impl RowResult {
     pub fn inconclusive_reason(&self, scenario: &Scenario) -> Option<String> {
         if !self.is_inconclusive() {
             return None;
+        }
+        if self.has_outgrown_fault() {
+            return self.small_fault_note().map(str::to_owned);
         }
         let faults = scenario.faults_of(self.row.lock);
         Some(if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
@@ -87,15 +110,20 @@ impl RowResult {
         cut_off > 0 && cut_off * 10 >= self.relevant_runs
     }
 
-    /// Returns `true` if a fault never fired or had no time to take effect, or if nothing was written or contended.
+    /// Returns `true` if a fault never fired, was too small or had no time to take effect, or if nothing was written or contended.
     /// A stuck lock is conclusive, and so is a stall that the file expects.
     pub fn is_inconclusive(&self) -> bool {
-        self.lacks_fault() || self.is_data_untested() && !self.is_unexpectedly_stuck()
+        self.lacks_fault()
+            || self.has_outgrown_fault()
+            || self.is_data_untested() && !self.is_unexpectedly_stuck()
     }
 
     /// Returns `true` if a lock that stayed stuck left the data untested, and the file does not expect that.
     pub fn is_unexpectedly_stuck(&self) -> bool {
-        self.availability.stuck.value > 0 && !self.lacks_fault() && self.is_data_untested()
+        self.availability.stuck.value > 0
+            && !self.lacks_fault()
+            && !self.has_outgrown_fault()
+            && self.is_data_untested()
     }
 
     /// Records that a real holder was paused beyond its lease. Without a double holder, the row is then inconclusive.
@@ -145,7 +173,12 @@ impl RowResult {
     fn verdict(&self, counts: &[Count], is_known: bool) -> Verdict {
         if counts.iter().any(|count| self.tally(*count).total > 0) {
             Verdict::Fail
-        } else if is_known && !self.lacks_fault() && !self.is_cut_short() && !self.is_uncontended() {
+        } else if is_known
+            && !self.lacks_fault()
+            && !self.has_outgrown_fault()
+            && !self.is_cut_short()
+            && !self.is_uncontended()
+        {
             Verdict::Pass
         } else {
             Verdict::Unknown

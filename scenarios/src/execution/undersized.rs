@@ -1,0 +1,268 @@
+//! Detects a fault that is too small for the lease, and finds a size that is not.
+//!
+//! A pause that ends before the lease does harms no design, so a requirement that holds under it proves nothing. Sizes
+//! alone cannot tell that from a design that withstands the fault. A row without any anomaly therefore runs again with a
+//! fault that outlasts the lease, and the fault counts as too small only if anomalies then appear.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_sim::fault::FaultKind;
+
+use crate::definition::expectation::Count;
+use crate::definition::fault::strike::can_strike;
+use crate::definition::fault::{Number, Template, kinds};
+use crate::definition::parameters::{Origin, Parameters};
+use crate::definition::scenario::{Row, Scenario};
+use crate::definition::selection::Selection;
+use crate::execution::row::{RowResult, Undersized};
+use crate::execution::runner::{Options, Results, RunError, run_scenario};
+use crate::file::builtin;
+use crate::syntax::distinct::distinct;
+use crate::syntax::quantity::{Kind, Span};
+
+const SECOND_NS: i64 = 1_000_000_000;
+/// The least margin of a resized fault over the lease, and the unit to which it is rounded up.
+const STEP_NS: i64 = 10 * SECOND_NS;
+/// The number of runs for each size that is tried.
+const SEEDS: u64 = 10;
+/// The parameters that can end a job or a run before a longer fault has its effect.
+const BOUNDS: [&str; 4] = ["work", "timeout", "give_up_after", "limit"];
+
+/// The counts that show that holders overlapped or that data was harmed. A duplicate run does not: a timeout causes one.
+const ANOMALIES: [Count; 6] = [
+    Count::DoubleHolders,
+    Count::DoubleGrants,
+    Count::LostDebits,
+    Count::DestroyedUpdates,
+    Count::DoubleDebits,
+    Count::PhantomDebits,
+];
+/// The counts that show that a late request reached the resource, which is all that a delay does to a fenced design.
+const LATE_REQUESTS: [Count; 3] = [Count::StaleAccepted, Count::StaleRejected, Count::Conflicts];
+
+/// Marks the rows that show no anomaly only because their fault is too small for the lease.
+///
+/// If the lease is longer than the one that a built-in fault was written for, the row becomes inconclusive. Any other
+/// such row keeps its verdicts, with a [note](RowResult::small_fault_note). For results from real servers, `model` is
+/// the simulated lock that stands in for the client, and `scenario` has the times before they were scaled.
+///
+/// # Errors
+/// [`RunError`].
+pub fn check_fault_sizes(
+    scenario: &Scenario,
+    model: Option<&'static LockInfo>,
+    results: &mut Results,
+    options: &Options,
+) -> Result<(), RunError> {
+    for result in &mut results.rows {
+        if results.interrupted || result.is_inconclusive() || shows(result, &ANOMALIES) {
+            continue;
+        }
+        let mut row = Row { lock: model.unwrap_or(result.row.lock), ..result.row };
+        // A real client can have tokens that its model lacks.
+        if !scenario.supports(row.lock, row.fence) {
+            row.fence = FenceMode::Off;
+        }
+        let had_late_request = shows(result, &LATE_REQUESTS);
+        let mut probe = Probe { scenario, row, had_late_request, options, interrupted: false };
+        result.undersized = probe.undersized()?;
+        results.interrupted = probe.interrupted;
+    }
+    Ok(())
+}
+
+fn shows(result: &RowResult, counts: &[Count]) -> bool {
+    counts.iter().any(|count| result.tally(*count).total > 0)
+}
+
+/// Returns the parameters whose sum is the time until a silent holder's lock passes to another client.
+fn timers(lock: &LockInfo) -> Vec<&'static str> {
+    let (lease, suffix) =
+        if has_lease(lock) { (Some("lease"), "_lock_delay") } else { (None, "_idle_timeout") };
+    let settings = lock.family.settings.iter().map(|it| it.name).filter(|name| name.ends_with(suffix));
+    lease.into_iter().chain(settings).collect()
+}
+
+fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
+    parameters.get(name).map_or(0, |it| it.span.high)
+}
+
+/// Returns the key and the value that decide whether a fault outlasts a lease. A fault that destroys state, such as a
+/// crash or a failover, has none: a longer lease does not make it harmless.
+fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
+    use FaultKind::{Busy, ClockStep, Cut, HoldMessage, Isolate, Pause, SlowDisk, SlowLink};
+    match &mut fault.what {
+        ClockStep { by_ns } | SlowLink { by_ns } | SlowDisk { by_ns } => Some(("by", by_ns)),
+        Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate => {
+            Some(("duration", fault.lasts_ns.as_mut()?))
+        }
+        _ => None,
+    }
+}
+
+/// A fault that may be too small.
+struct Candidate {
+    /// Its position among the faults of the lock.
+    index: usize,
+    kind: &'static str,
+    key: &'static str,
+    size: Number,
+}
+
+/// A larger experiment: the size of the candidates, and the bounds that grow with it.
+#[derive(Clone)]
+struct Resize {
+    size: Span,
+    bounds: Vec<(&'static str, Span)>,
+}
+
+/// The search for a size at which the faults of one row matter.
+struct Probe<'a> {
+    scenario: &'a Scenario,
+    row: Row,
+    /// Whether the row had late requests before any change, so that more of them show nothing new.
+    had_late_request: bool,
+    options: &'a Options,
+    interrupted: bool,
+}
+
+impl Probe<'_> {
+    fn undersized(&mut self) -> Result<Option<Undersized>, RunError> {
+        let (scenario, lock) = (self.scenario, self.row.lock);
+        let (now, original) = (scenario.parameters_of(lock), scenario.original_parameters_of(lock));
+        let timers = timers(lock);
+        let expiry_ns = |parameters| timers.iter().map(|name| longest_ns(parameters, name)).sum::<i64>();
+        // A timeout of zero is off.
+        let Some(lease) = timers.first().filter(|_| expiry_ns(now) > 0) else { return Ok(None) };
+        let written_lease_ns = longest_ns(original, lease);
+        let enough_ns = expiry_ns(now) + (expiry_ns(now) / 3).max(STEP_NS);
+
+        let is_builtin = builtin::all().iter().any(|it| it.source == scenario.source);
+        let is_users = |it: &Candidate| {
+            let parameter = it.size.parameter.as_ref().and_then(|name| now.get(name));
+            !is_builtin || parameter.is_some_and(|it| it.origin == Origin::Override)
+        };
+        let (users, mut built_in): (Vec<_>, Vec<_>) =
+            self.candidates(enough_ns).into_iter().partition(is_users);
+        // A built-in fault that was always far shorter than the lease tests something else.
+        built_in.retain(|it| it.size.most() >= written_lease_ns / 2);
+        let has_grown = written_lease_ns > 0 && expiry_ns(now) > expiry_ns(original);
+
+        let is_named = |name: &&&str| *name == lease || longest_ns(now, name) > longest_ns(original, name);
+        let named = Vec::from_iter(timers.iter().filter(is_named).map(|name| now.flag(name))).join(" and ");
+        for (candidates, is_judged) in [(built_in, !has_grown), (users, true)] {
+            if let Some(resize) = self.resize(&candidates, enough_ns, written_lease_ns)? {
+                return Ok(Some(Undersized { is_judged, reason: describe(&candidates, &named, &resize) }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the faults of the row that can be shorter than `enough_ns`. A step back in time expires nothing.
+    fn candidates(&self, enough_ns: i64) -> Vec<Candidate> {
+        let faults = self.scenario.faults_of(self.row.lock).iter().cloned().enumerate();
+        let candidate = |(index, mut fault): (usize, Template)| {
+            can_strike(&fault, self.row).ok()?;
+            let kind = kinds::of(&fault.what).name;
+            let (key, size) = size(&mut fault)?;
+            let is_short = size.most() > 0 && size.spans.iter().any(|it| it.low < enough_ns);
+            is_short.then(|| Candidate { index, kind, key, size: size.clone() })
+        };
+        faults.filter_map(candidate).collect()
+    }
+
+    /// Returns the smallest change found that makes the candidates cause an anomaly.
+    fn resize(
+        &mut self,
+        candidates: &[Candidate],
+        enough_ns: i64,
+        lease_ns: i64,
+    ) -> Result<Option<Resize>, RunError> {
+        if candidates.is_empty() {
+            return Ok(None);
+        }
+        let parameters = self.scenario.parameters_of(self.row.lock);
+        // Some services, such as Consul, wait for twice the lease.
+        for size_ns in [enough_ns, 2 * enough_ns] {
+            let size = Span::exactly((size_ns + STEP_NS - 1) / STEP_NS * STEP_NS);
+            let alone = Resize { size, bounds: Vec::new() };
+            if self.matters(candidates, &alone)? {
+                return Ok(Some(alone));
+            }
+            // The file may have sized these against its lease too. The user's own values stay.
+            let factor = size_ns / lease_ns.max(SECOND_NS) + 1;
+            let grown = |name| {
+                let span = parameters
+                    .get(name)
+                    .filter(|it| it.origin == Origin::File && it.span.high > lease_ns)?
+                    .span;
+                Some((
+                    name,
+                    Span { low: span.low.checked_mul(factor)?, high: span.high.checked_mul(factor)? },
+                ))
+            };
+            let mut resize = Resize { size, bounds: BOUNDS.into_iter().filter_map(grown).collect() };
+            if resize.bounds.is_empty() || !self.matters(candidates, &resize)? {
+                continue;
+            }
+            for index in (0..resize.bounds.len()).rev() {
+                let mut fewer = resize.clone();
+                fewer.bounds.remove(index);
+                if !fewer.bounds.is_empty() && self.matters(candidates, &fewer)? {
+                    resize = fewer;
+                }
+            }
+            return Ok(Some(resize));
+        }
+        Ok(None)
+    }
+
+    /// Returns `true` if the row shows an anomaly after a change.
+    fn matters(&mut self, candidates: &[Candidate], resize: &Resize) -> Result<bool, RunError> {
+        let mut faults = self.scenario.faults_of(self.row.lock).to_vec();
+        let mut values: Vec<(&str, Span)> = resize.bounds.clone();
+        for candidate in candidates {
+            values.extend(candidate.size.parameter.as_deref().map(|name| (name, resize.size)));
+            if let Some((_, size)) = size(&mut faults[candidate.index]) {
+                size.spans = vec![resize.size];
+            }
+        }
+        let larger = self.scenario.rescaled(self.row.lock, &values, &faults, |span| span);
+        let selection = Selection { rows: vec![(self.row, SEEDS)], first_seed: 0 };
+        let results = run_scenario(&larger, &selection, self.options, &|| {})?;
+        self.interrupted |= results.interrupted;
+        Ok(results
+            .rows
+            .iter()
+            .any(|it| shows(it, &ANOMALIES) || !self.had_late_request && shows(it, &LATE_REQUESTS)))
+    }
+}
+
+/// States what is too small for the `timers`, and how to resize it.
+fn describe(candidates: &[Candidate], timers: &str, resize: &Resize) -> String {
+    let written = |span: Span| span.written(Kind::Duration);
+    let sizes = candidates.iter().map(|it| {
+        let spans = Vec::from_iter(it.size.spans.iter().map(|span| written(*span))).join(" or ");
+        format!("{}={spans}", it.size.parameter.as_deref().unwrap_or(it.key))
+    });
+    let parameters = candidates.iter().filter_map(|it| Some((it.size.parameter.as_deref()?, resize.size)));
+    let values = parameters.chain(resize.bounds.iter().copied());
+    let flags = distinct(values.map(|(name, span)| format!("--set {name}={}", written(span))));
+    let literals = candidates.iter().filter(|it| it.size.parameter.is_none());
+    let edits = distinct(literals.map(|it| format!("the `{}` of its {} fault", it.key, it.kind)));
+
+    let edit = (!edits.is_empty()).then(|| {
+        format!(
+            "save the scenario with --print and raise {} to {}",
+            edits.join(" and "),
+            written(resize.size)
+        )
+    });
+    let add = (!flags.is_empty()).then(|| format!("add {}", flags.join(" ")));
+    let remedy = Vec::from_iter(edit.into_iter().chain(add)).join(", then ");
+    format!(
+        "the fault ({}) is too small to matter with {timers} (to test the design, {remedy})",
+        distinct(sizes).join(", ")
+    )
+}

@@ -59,3 +59,14 @@ fn the_matrix_does_not_credit_tokens_to_a_client_that_reads_without_one() {
     let document: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!(document["locks"][0]["best_fence"], "cas");
 }
+
+#[test]
+fn a_selection_whose_first_lock_lacks_a_workload_can_be_printed() {
+    for flags in [
+        "--lock postgres-lease-reads-first --lock redis --workload batch --workload ledger",
+        "--lock none --lock redis --workload tick --workload invoice --fence write --fence cas",
+    ] {
+        let ran = fencepost(&Vec::from_iter(format!("scenario gc-pause {flags} --print").split(' ')));
+        assert!(ran.code == 0 && ran.stdout.contains("\nworkloads = ["), "{flags}: {}", ran.stderr);
+    }
+}

@@ -54,7 +54,12 @@ impl Scenario {
         let text = file.to_string();
         let read = Scenario::parse(&self.name, &self.label, &text);
         let read = read.map_err(|error| NarrowError::Unfit(Box::new(error)))?;
-        assert_eq!(Selection::all(&read), selection, "{text}");
+        // If the first lock lacks the first workload, the file lists its workloads in another order.
+        let all = Selection::all(&read).rows;
+        assert!(
+            all.len() == selection.rows.len() && all.iter().all(|it| selection.rows.contains(it)),
+            "{text}"
+        );
         Ok(text)
     }
 }

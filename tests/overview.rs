@@ -169,10 +169,9 @@ fn a_deadline_check_is_not_advised_for_a_job_that_outlasts_its_lease() {
 
 #[test]
 fn requirements_that_hold_name_what_they_miss() {
-    for (flags, expected) in [("--workload invoice", [true, false]), ("--set lease=60s", [false, true])] {
-        let line = format!(
-            "scenario gc-pause --library redsync --fence off --seeds 5 --require lost_debits=0 {flags}"
-        );
+    for (flags, expected) in [("gc-pause --workload invoice", [true, false]), ("calm", [false, true])] {
+        let line =
+            format!("scenario {flags} --library redsync --fence off --seeds 5 --require lost_debits=0");
         let ran = fencepost(&line.split(' ').collect::<Vec<_>>());
         let notes = ["The data was still wrong", "No two holders met"].map(|it| ran.stdout.contains(it));
         assert_eq!((ran.code, notes), (0, expected), "{}", ran.stdout);

@@ -78,8 +78,12 @@ fn requirements_apply_to_every_value() {
     let text = &broken.stdout;
     assert!(text.contains("NOT AS REQUIRED with lease=5s") && !text.contains("with lease=25s"), "{text}");
     assert!(text.contains("--set lease=5s"), "{text}");
-    assert_eq!(with("token_faults=0").code, 0);
-    assert_eq!(with("token_faults<0.1%").code, 5, "60 seeds are too few");
+    assert_eq!(with("token_faults=0").code, 5, "the pause is too short for the last lease");
+    let resized = |require| {
+        fencepost(&[&CURVE[..], &["--seeds", "60", "--set", "pause=40s", "--require", require]].concat())
+    };
+    assert_eq!(resized("token_faults=0").code, 0);
+    assert_eq!(resized("token_faults<0.1%").code, 5, "60 seeds are too few");
 }
 
 #[test]

@@ -1,6 +1,6 @@
-# Copy to .github/workflows/fencepost.yml and put your scenario files in scenarios/.
+# Copy to .github/workflows/fencepost.yml and put your design and scenario files in locks/.
 # Set the repository variables FENCEPOST_GIT (the URL of Fencepost's repository) and FENCEPOST_REV (a commit).
-name: Lock scenarios
+name: Locks
 
 on: [push, pull_request]
 
@@ -27,9 +27,9 @@ jobs:
           FENCEPOST_REV: ${{ vars.FENCEPOST_REV }}
         run: cargo install --locked --git "$FENCEPOST_GIT" --rev "$FENCEPOST_REV"
 
-      # Fails on a broken expectation, and also on an inconclusive scenario.
-      - name: Run the scenarios
-        run: fencepost suite scenarios --github --junit fencepost.xml --json fencepost.json
+      # Fails if a design does not pass or an expectation is broken, and also if a result is inconclusive.
+      - name: Check the designs and scenarios
+        run: fencepost suite locks --github --junit fencepost.xml --json fencepost.json
 
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}

@@ -84,7 +84,7 @@ impl Common {
 enum Command {
     /// Run a scenario over its seeds and summarize the anomalies
     Scenario(scenario::Arguments),
-    /// Test one design against the main faults, find the smallest fix, and size its lease
+    /// Test a design against the main faults, say how to fix it, and size its lease
     Review(review::Arguments),
     /// Search for faults that break a lock, and shrink them to small scenarios
     Hunt(hunt::Arguments),
@@ -102,7 +102,7 @@ enum Command {
     Check(check::Arguments),
     /// Compare typical locks under each class of fault
     Matrix(matrix::Arguments),
-    /// Check scenarios for their expectations and for determinism, as in CI
+    /// Check a directory of scenario and design files, as in CI
     Suite(suite::Arguments),
     /// Join the results of shards that ran on several machines
     Merge(merge::Arguments),

@@ -9,25 +9,30 @@ use serde_json::{Map, Value, json};
 
 use crate::support::{fencepost, scratch};
 
-/// Inlines the scenario schema and forbids undeclared fields. The published schemas allow those, for later versions.
-fn strict(schema: &Value) -> Value {
+/// Inlines references and forbids undeclared fields. The published schemas allow those, for later versions.
+fn strict(schema: &Value, root: &Value) -> Value {
+    if let Some(reference) = schema["$ref"].as_str() {
+        let (file, pointer) = reference.split_once('#').unwrap_or((reference, ""));
+        let root = if file.is_empty() { root } else { &published(file) };
+        return strict(root.pointer(pointer).unwrap(), root);
+    }
     match schema {
-        Value::Object(_) if schema["$ref"] == "scenario.schema.json" => strict(&scenario_schema()),
         Value::Object(fields) => {
-            let mut fields: Map<_, _> = fields.iter().map(|(name, it)| (name.clone(), strict(it))).collect();
+            let mut fields: Map<_, _> =
+                fields.iter().map(|(name, it)| (name.clone(), strict(it, root))).collect();
             if fields.contains_key("properties") || schema["type"] == "object" {
                 fields.entry("additionalProperties").or_insert(json!(false));
             }
             Value::Object(fields)
         }
-        Value::Array(items) => items.iter().map(strict).collect(),
+        Value::Array(items) => items.iter().map(|it| strict(it, root)).collect(),
         other => other.clone(),
     }
 }
 
-fn errors(schema: &Value, document: &Value) -> Vec<String> {
+pub fn errors(schema: &Value, document: &Value) -> Vec<String> {
     jsonschema::meta::validate(schema).unwrap();
-    let validator = jsonschema::validator_for(&strict(schema)).unwrap();
+    let validator = jsonschema::validator_for(&strict(schema, schema)).unwrap();
     validator.iter_errors(document).map(|error| format!("{}: {error}", error.instance_path())).collect()
 }
 
@@ -40,8 +45,14 @@ pub fn assert_described(schema: &Value, mut document: Value, pointer: &str) {
     assert_eq!(errors(schema, &document), [expected]);
 }
 
+/// Reads a schema from `docs/`.
+pub fn published(file: &str) -> Value {
+    serde_json::from_slice(&fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(file)).unwrap())
+        .unwrap()
+}
+
 pub fn scenario_schema() -> Value {
-    serde_json::from_str(include_str!("../docs/scenario.schema.json")).unwrap()
+    published("scenario.schema.json")
 }
 
 fn document() -> Value {

@@ -1,6 +1,8 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
 
+mod files;
 mod page;
+mod reasoning;
 mod sizing;
 
 use fencepost_reports::review::advice;
@@ -10,6 +12,7 @@ use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
 use serde_json::Value;
 
+use crate::json_schema::{assert_described, published};
 use crate::support::{Ran, fencepost, refused, scratch};
 
 fn words(line: &str) -> Vec<&str> {
@@ -21,9 +24,20 @@ fn run(test: &str, flags: &[&str]) -> (Ran, Value) {
     let path = scratch(test).join("review.json");
     let ran = fencepost(&[&["review", "--json", path.to_str().unwrap()], flags].concat());
     let json = std::fs::read(path).unwrap_or_else(|_| panic!("{}", ran.stderr));
-    let mut prose = ran.stdout.lines().filter(|it| !it.contains(" replay ") && !it.contains(" hunt --"));
-    assert!(ran.stdout.lines().count() <= 40 && prose.all(|it| it.chars().count() <= 80), "{}", ran.stdout);
-    (ran, serde_json::from_slice(&json).unwrap())
+    let prose =
+        || ran.stdout.lines().filter(|it| !it.starts_with("  cargo run -- ") && !it.contains("fencepost "));
+    assert!(ran.stdout.lines().count() <= 40 && prose().all(|it| it.chars().count() <= 80), "{}", ran.stdout);
+    for jargon in ["Rule ", "judged", "single faults", " cas ", " cas."] {
+        assert!(prose().all(|it| !it.contains(jargon)), "{jargon}: {}", ran.stdout);
+    }
+    let json: Value = serde_json::from_slice(&json).unwrap();
+    assert_described(&published("review.schema.json"), json.clone(), "/reviews/0/original/baseline");
+    (ran, json)
+}
+
+/// Returns the text on one line.
+fn text(ran: &Ran) -> String {
+    words(&ran.stdout).join(" ")
 }
 
 fn design(lock: &str, fence: &str, settings: &str) -> Design {
@@ -48,12 +62,13 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     assert_eq!(fix["flags"], "--library spring-redis --fence cas");
     let rejected = [0, 1].map(|index| &json["reviews"][0]["rejected"][index]["changes"][0]);
     assert_eq!(rejected, ["--set deadline_check=before-write", "--set lease=2min"]);
-    assert!(ran.stdout.contains("effects outside the protected storage"));
+    assert!(text(&ran).contains("An email or API call in a job can happen twice"));
 
     let command = |name| words(ran.stdout[ran.stdout.rfind(name).unwrap()..].lines().next().unwrap());
     let replay = fencepost(&command(" replay gc-pause "));
     assert!(replay.stdout.contains("lost debit"), "{}{}", replay.stdout, replay.stderr);
-    let hunt = fencepost(&[command(" hunt --"), words("--seeds 1500 --threads 1 --json -")].concat());
+    let flags = design("spring-redis", "cas", "").hunt_flags();
+    let hunt = fencepost(&words(&format!("hunt {flags} --seeds 1500 --threads 1 --json -")));
     assert_eq!(serde_json::from_str::<Value>(&hunt.stdout).unwrap(), fix["hunt"]);
 }
 
@@ -89,7 +104,7 @@ fn the_pause_outlasts_a_lock_delay() {
 fn the_servers_keep_the_configuration_of_the_design() {
     let (ran, _) = run("review-postgres", &words("--lock postgres-for-update"));
     assert_eq!(ran.code, 0, "lost-fsync alone would turn synchronous_commit off");
-    let text = words(&ran.stdout).join(" ");
+    let text = text(&ran);
     for expected in ["postgres_synchronous_commit=on", "no replica is ever promoted", "an outage of 2.2 h"] {
         assert!(text.contains(expected), "{expected}: {text}");
     }
@@ -122,7 +137,8 @@ fn a_lock_that_is_never_granted_is_not_a_pass() {
 
 #[test]
 fn a_pause_that_no_other_client_meets_is_not_a_pass() {
-    let flags = "--lock redis --workload tick --fence idempotency --set lease=5min --set tick_every=10s";
+    let flags = "--lock redis --workload tick --fence idempotency --set lease=5min --set tick_every=10s \
+                 --set jobs=12";
     let (ran, json) = run("review-ticks", &words(flags));
     assert_eq!(
         (ran.code, json["reviews"][0]["original"]["faults"][0]["outcome"].as_str()),
@@ -194,6 +210,12 @@ fn a_setting_applies_to_the_locks_that_have_it() {
 fn flags_without_effect_are_refused() {
     for (flags, expected) in [
         ("", "--lock"),
+        ("redisson", "--library redisson"),
+        ("--lock redis --storage postgress", "did you mean `postgres`?"),
+        ("--lock etcd --fence read-write --storage s3", "cannot compare fencing tokens"),
+        ("--lock postgres-for-update --storage redis", "in the lock's own store"),
+        ("--lock redis --lock etcd --print", "one design"),
+        ("--lock redis --max-outage 30", "with a unit"),
         ("--lock etcd --set redis_persistence=always", "does not apply to etcd"),
         ("--lock postgres-advisory --set lease=5s", "has no lease"),
         ("--lock redis --lock redlock --fence write", "need a lock with tokens"),

@@ -3,10 +3,11 @@
 use std::fmt::Write;
 
 use fencepost_scenarios::escape;
-use fencepost_scenarios::suite::{Report, Status};
+use fencepost_scenarios::suite::{DesignOutcome, Report, Status, Whole};
 
 use crate::numbers::grouped;
-use crate::terminal::suite::{problems, totals};
+use crate::review::answer;
+use crate::terminal::suite::{problems, whole_totals};
 
 /// GitHub rejects summaries over 1 MiB. This leaves room for other writers.
 const SUMMARY_MAX: usize = 900 * 1024;
@@ -15,14 +16,37 @@ const ANNOTATIONS_MAX: usize = 10;
 
 /// Renders a Markdown table of the scenarios, followed by their problems.
 pub fn summary(report: &Report) -> String {
-    let mut text = format!("### Locks: {}\n\n| | scenario | runs |\n|---|---|---|\n", totals(report).trim());
-    let mut details = String::new();
+    whole_summary(report.with(&[]))
+}
+
+fn sign(status: Status) -> &'static str {
+    match status {
+        Status::Passed => "✅",
+        Status::Failed | Status::Error => "❌",
+        Status::Inconclusive | Status::NotJudged | Status::Unfinished => "❔",
+    }
+}
+
+fn message(outcome: &DesignOutcome) -> String {
+    outcome.review.as_ref().map_or_else(String::clone, answer::in_short)
+}
+
+/// Like [`summary`], with a table of the designs first.
+pub fn whole_summary(whole: Whole<'_>) -> String {
+    let (report, mut details) = (whole.report, String::new());
+    let mut text = format!("### Locks: {}\n", whole_totals(whole).trim());
+    if !whole.designs.is_empty() {
+        text += "\n| | design | result |\n|---|---|---|\n";
+    }
+    for it in whole.designs {
+        let [file, message] = [&it.file, &message(it)].map(|it| escape_markdown(it));
+        let _ = writeln!(text, "| {} | {file} | {message} |", sign(it.status()));
+    }
+    if !report.outcomes.is_empty() || whole.designs.is_empty() {
+        text += "\n| | scenario | runs |\n|---|---|---|\n";
+    }
     for outcome in &report.outcomes {
-        let sign = match outcome.status() {
-            Status::Passed => "✅",
-            Status::Failed | Status::Error => "❌",
-            Status::Inconclusive | Status::NotJudged | Status::Unfinished => "❔",
-        };
+        let sign = sign(outcome.status());
         match &outcome.verdict {
             Ok(verdict) => {
                 let (name, runs) = (escape_markdown(&verdict.scenario.name), grouped(verdict.results.runs()));
@@ -49,13 +73,23 @@ pub fn summary(report: &Report) -> String {
 
 /// Renders workflow commands that attach each problem to its scenario file.
 pub fn annotations(report: &Report) -> String {
-    let mut all = Vec::new();
+    whole_annotations(report.with(&[]))
+}
+
+fn level(status: Status) -> Option<&'static str> {
+    match status {
+        Status::Passed => None,
+        Status::Failed | Status::Error => Some("error"),
+        Status::Inconclusive | Status::NotJudged | Status::Unfinished => Some("warning"),
+    }
+}
+
+/// Like [`annotations`], for design files too.
+pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
+    let mut all =
+        Vec::from_iter(designs.iter().filter_map(|it| Some((level(it.status())?, &it.file, message(it)))));
     for outcome in &report.outcomes {
-        let level = match outcome.status() {
-            Status::Passed => continue,
-            Status::Failed | Status::Error => "error",
-            Status::Inconclusive | Status::NotJudged | Status::Unfinished => "warning",
-        };
+        let Some(level) = level(outcome.status()) else { continue };
         let messages: Vec<String> = match &outcome.verdict {
             Ok(verdict) => {
                 problems(verdict, &report.program).into_iter().map(|(message, _)| message).collect()

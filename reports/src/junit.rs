@@ -3,6 +3,7 @@
 //! Each scenario is a test suite and each row a test case. Unlike the JSON output, this includes wall time, which
 //! CI servers sort by.
 
+mod design;
 pub mod hunt;
 pub mod live;
 
@@ -11,7 +12,7 @@ use std::time::Duration;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Property;
 use fencepost_scenarios::judge::Failure;
-use fencepost_scenarios::suite::{Outcome, Report, Trouble, Verdict};
+use fencepost_scenarios::suite::{Outcome, Report, Trouble, Verdict, Whole};
 use fencepost_scenarios::{RowResult, Scenario, escape, fence_name};
 use quick_junit::{
     NonSuccessKind, Property as JunitProperty, SerializeError, TestCase, TestCaseStatus, TestSuite,
@@ -22,9 +23,19 @@ use quick_junit::{
 /// # Errors
 /// Fails if serialization does.
 pub fn junit(report: &Report) -> Result<String, SerializeError> {
+    whole_junit(report.with(&[]))
+}
+
+/// Like [`junit`], with a test suite for each design too.
+///
+/// # Errors
+/// Fails if serialization does.
+pub fn whole_junit(Whole { report, designs, .. }: Whole<'_>) -> Result<String, SerializeError> {
     let mut document = quick_junit::Report::new("fencepost suite");
-    document.set_time(report.outcomes.iter().map(|it| it.took).sum::<Duration>());
+    let times = report.outcomes.iter().map(|it| it.took).chain(designs.iter().map(|it| it.elapsed));
+    document.set_time(times.sum::<Duration>());
     document.add_test_suites(report.outcomes.iter().map(|it| test_suite(it, &report.program)));
+    document.add_test_suites(designs.iter().map(|it| design::test_suite(it, &report.program)));
     Ok(escape::document(&document.to_string()?))
 }
 

@@ -1,22 +1,21 @@
 //! The content of a design review, shared by the terminal, Markdown and HTML views.
 
-mod caveats;
+pub(crate) mod answer;
+pub(crate) mod caveats;
+pub(crate) mod changes;
 pub(crate) mod findings;
 mod json;
 mod markdown;
 pub(crate) mod sizing;
 pub(crate) mod table;
-mod verdict;
 
-use fencepost_models::harness::run::run_compact;
+use fencepost_models::workload::WORKLOADS;
+use fencepost_scenarios::Span;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, Failure, Review};
-use fencepost_scenarios::trial::{Baseline, Change};
-use fencepost_scenarios::{Span, fence_name, runner};
+use fencepost_scenarios::review::{Failure, Review};
+use fencepost_scenarios::trial::Change;
 
-use crate::grouping::group;
-use crate::story::Story;
 use crate::story::wording::enumeration;
 
 pub use sizing::{Sizing, Usage};
@@ -24,7 +23,7 @@ pub use sizing::{Sizing, Usage};
 /// A label and its sentences.
 pub(crate) type Paragraph = (&'static str, Vec<String>);
 
-/// The reviews of one or more locks with the same fence and workload.
+/// The reviews of one or more designs.
 #[derive(Clone, Copy, Debug)]
 pub struct Summary<'a> {
     pub(crate) reviews: &'a [Review],
@@ -39,44 +38,62 @@ impl<'a> Summary<'a> {
     }
 
     pub(crate) fn title(&self) -> String {
-        let row = self.reviews[0].original.design.row();
-        format!("{}, fence {}, workload {}", names(self.reviews), fence_name(row.fence), row.workload.name)
+        if let [only] = self.reviews { title(only) } else { names(self.reviews) }
     }
 
-    /// Describes each review, and names the locks unless the text applies to all.
-    fn per_lock<T: IntoIterator<Item = String>>(&self, describe: impl Fn(&Review) -> T) -> Vec<String> {
-        let pairs = self.reviews.iter().flat_map(|it| describe(it).into_iter().map(move |text| (text, it)));
-        let line = |(text, reviews): (String, Vec<&Review>)| {
-            if reviews.len() == self.reviews.len() { text } else { format!("{}: {text}", names(reviews)) }
-        };
-        group(pairs).into_iter().map(line).collect()
+    /// Returns the name and the text of each file that `--save` writes: the design with its fix, and the
+    /// counterexamples to the design as it was given.
+    pub fn files(&self) -> Vec<(String, String)> {
+        let mut files = Vec::new();
+        for (number, review) in (1..).zip(self.reviews) {
+            // Two designs can have the same lock.
+            let prefix = if self.reviews.len() > 1 { format!("{number}-") } else { String::new() };
+            let found = review.original.counterexamples().map(|(name, it)| (name, it.scenario.clone()));
+            let design = (design_file(review), review.best().design.text());
+            files
+                .extend([design].into_iter().chain(found).map(|(name, text)| (prefix.clone() + &name, text)));
+        }
+        files
     }
+}
+
+/// Names a design, and what it protects.
+pub(crate) fn title(review: &Review) -> String {
+    let (design, row) = (&review.original.design, review.original.design.row());
+    let file = design.file().map(|it| format!("{it}: ")).unwrap_or_default();
+    let workload = (*row.workload != WORKLOADS[0]).then(|| format!(" ({} workload)", row.workload.name));
+    let storage = design.storage().map(|it| format!(", protecting data in {}", it.title()));
+    let lock = if design.has_lock() { row.lock.name } else { "a design without a lock" };
+    format!("{file}{lock}{}{}", workload.unwrap_or_default(), storage.unwrap_or_default())
+}
+
+/// Returns the name under which a design is saved, with its fix if it has one.
+fn design_file(review: &Review) -> String {
+    let state = if review.fix.is_some() { "fixed" } else { "design" };
+    format!("{}-{state}.toml", review.original.design.row().lock.name)
+}
+
+/// Explains how to use the design file as a gate.
+pub(crate) fn gate_note(review: &Review) -> String {
+    let (file, subject) =
+        (design_file(review), if review.fix.is_some() { "the design with its fix" } else { "the design" });
+    format!(
+        "This file describes {subject}. Save it as {file} and run fencepost review {file} in CI, which fails unless the \
+         design passes. It checks the description, not your code, so change the two together."
+    )
 }
 
 /// Returns the changes that address the cause of a failure and fix that run: the advisor for [`Review::run`].
 pub fn advice(failure: &Failure) -> Vec<Change> {
-    let config = failure.scenario.run_config(failure.row, failure.example.seed);
-    let output = run_compact(&config);
-    let Ok(result) = runner::judge(&config, &output) else { return Vec::new() };
-    Story::tested(Baseline::new(&failure.scenario, &config, &result), &output, failure.example.finding)
-        .fixes()
-        .to_vec()
-}
-
-pub(crate) fn name(assessment: &Assessment) -> &'static str {
-    assessment.design.row().lock.name
+    failure.fixes()
 }
 
 fn names<'r>(reviews: impl IntoIterator<Item = &'r Review>) -> String {
-    listed(reviews.into_iter().map(|it| name(&it.original)))
+    listed(reviews.into_iter().map(|it| it.original.design.name()))
 }
 
 fn listed(items: impl IntoIterator<Item = impl Into<String>>) -> String {
     enumeration(&Vec::from_iter(items.into_iter().map(Into::into)))
-}
-
-fn flags(changes: &[Change]) -> String {
-    Vec::from_iter(changes.iter().map(|it| unbroken(&it.to_string()))).join(" ")
 }
 
 /// Formats a configured duration exactly.

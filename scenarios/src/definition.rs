@@ -2,6 +2,7 @@
 //! them.
 
 pub mod client;
+pub(crate) mod design;
 mod draw;
 pub mod expectation;
 pub(crate) mod explanation;
@@ -9,7 +10,7 @@ pub mod fault;
 pub mod keys;
 pub mod measurement;
 pub mod parameters;
-mod scale;
+pub(crate) mod scale;
 pub(crate) mod scenario;
 pub mod selection;
 pub(crate) mod setup;

@@ -6,6 +6,7 @@
 mod case;
 mod choice;
 mod claim;
+pub(crate) mod design;
 mod phase;
 mod progress;
 mod remedy;

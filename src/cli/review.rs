@@ -3,69 +3,115 @@
 mod pauses;
 
 use std::path::PathBuf;
+use std::time::Instant;
 
+use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args};
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
 use fencepost_scenarios::Exit;
+use fencepost_scenarios::builtin::LoadError;
 use fencepost_scenarios::review::{self, Design, Review, ReviewError};
 use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::selection::RowFilter;
+use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::suite::{DesignOutcome, Report};
 use indicatif::{ProgressBar, ProgressFinish};
 
 use super::output::{Flag, Outputs};
 use super::screen::Screen;
-use super::{interrupt, scenario};
+use super::{interrupt, scenario, suite};
 use pauses::PauseArguments;
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("subject").required(true).multiple(true)))]
 pub(super) struct Arguments {
+    /// A design file, or `-` for stdin; give several to compare them. The flags below override its values
+    #[arg(value_name = "DESIGN.toml", group = "subject", conflicts_with_all = ["locks", "libraries"])]
+    files: Vec<String>,
     /// The lock to review (see `fencepost list locks`); repeat it to compare several
     #[arg(long = "lock", value_name = "LOCK", group = "subject")]
     locks: Vec<String>,
     /// The library to review, with its own defaults (see `fencepost list libraries`); repeatable
     #[arg(long = "library", value_name = "LIBRARY", group = "subject", value_parser = scenario::library)]
     libraries: Vec<String>,
-    /// The check that your storage makes (see `fencepost list fences`)
-    #[arg(long, default_value = "off")]
-    fence: String,
-    /// The work done under the lock [default: ledger, or invoice with --fence idempotency]
+    /// Where the protected data is: postgres, mysql, redis, dynamodb, s3 or http. The advice is limited to what it can do
+    #[arg(long)]
+    storage: Option<Storage>,
+    /// The check that your storage already makes (see `fencepost list fences`) [default: off]
+    #[arg(long)]
+    fence: Option<String>,
+    /// The work done under the lock [default: ledger, or invoice with --fence idempotency or --storage http]
     #[arg(long)]
     workload: Option<String>,
     /// A value of your design, such as lease=30s, work=1s..2s or redis_persistence=always; repeatable
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Write a self-contained HTML report, with a failing run above the same run with the fix
+    /// The longest acceptable outage after a holder dies or a server fails over, such as 45s. Exits with 3 if exceeded
+    #[arg(long, value_name = "DURATION", value_parser = pauses::duration)]
+    max_outage: Option<i64>,
+    /// Print the design as a file, without testing it
+    #[arg(long, conflicts_with_all = ["verbose", "report", "markdown", "json", "junit", "github", "save", "pauses"])]
+    print: bool,
+    /// Also print the faults, the causes, every change that was tested and the extent of the search
+    #[arg(long, short, conflicts_with = "quiet")]
+    verbose: bool,
+    /// Write a self-contained HTML report, with the code for the fix and a failing run
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-    /// Write a summary for a design document; `-` writes it to stdout instead of the text
+    /// Write the review and the code for the fix, for a design document; `-` writes it to stdout instead of the text
     #[arg(long, value_name = "FILE.md")]
     markdown: Option<PathBuf>,
     /// Write the results as JSON; `-` writes them to stdout instead of the text
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
+    /// Write the results as JUnit XML, for a CI server; `-` writes them to stdout instead of the text
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// On GitHub Actions: add a summary to the step (GITHUB_STEP_SUMMARY), and annotate a design that fails
+    #[arg(long)]
+    github: bool,
+    /// Save the design with its fix as a file for CI, and each counterexample as a scenario file, in DIR
+    #[arg(long, value_name = "DIR")]
+    save: Option<PathBuf>,
     #[command(flatten)]
     pauses: PauseArguments,
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let designs = designs(arguments, screen)?;
+    if arguments.print {
+        ensure!(
+            designs.len() == 1,
+            "a design file holds one design\nselect one lock, and print a file for each"
+        );
+        screen.print(&designs[0].text())?;
+        return Ok(0);
+    }
     let observed = arguments.pauses.read(&designs, screen)?;
-    let Arguments { report, markdown, json, pauses, .. } = arguments;
+    let Arguments { report, markdown, json, junit, save, pauses, files, .. } = arguments;
     let outputs = Outputs::open(
-        &[(Flag::Report, report), (Flag::Markdown, markdown), (Flag::Json, json)],
-        &pauses.pauses,
+        &[
+            (Flag::Report, report),
+            (Flag::Markdown, markdown),
+            (Flag::Json, json),
+            (Flag::Junit, junit),
+            (Flag::Save, save),
+        ],
+        files.iter().map(PathBuf::from).chain(pauses.pauses.iter().cloned()),
     )?;
     interrupt::listen()?;
     let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
 
     let spinner = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
     let spinner = spinner.with_finish(ProgressFinish::AndClear);
-    let (mut reviews, mut curves) = (Vec::new(), Vec::new());
+    let (mut reviews, mut outcomes, mut curves) = (Vec::new(), Vec::new(), Vec::new());
     let ended = designs.iter().try_for_each(|design| {
         let progress = |it: &Design| spinner.set_message(format!("testing {}", it.flags()));
-        reviews.push(Review::run(design, advice, &options, &progress)?);
+        let started = Instant::now();
+        let review = Review::run(design, advice, &options, &progress)?;
+        outcomes.push(DesignOutcome::of(review.clone(), started.elapsed()));
+        reviews.push(review);
         if let Some((pauses, _)) = &observed {
             spinner.set_message("replaying the pauses");
             let leases_ns = arguments.pauses.leases_ns(design, pauses);
@@ -87,32 +133,59 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 
     let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
     let program = screen.program.clone();
-    let summary = Summary::new(&reviews, sizing.as_ref(), &program);
-    let exit = summary.map_or(exit, |it| publish(&it, exit, &outputs, screen));
-    if outputs.is_empty() && (reviews.len() > 1 || sizing.is_some()) {
-        screen.note("Add --report FILE or --markdown FILE for causes, coverage and commands.");
+    let Some(summary) = Summary::new(&reviews, sizing.as_ref(), &program) else { return Ok(exit.code()) };
+    outputs.write(Flag::Markdown, screen, || summary.markdown());
+    outputs.write(Flag::Json, screen, || summary.json(exit));
+    outputs.write(Flag::Report, screen, || page::review::page(&summary));
+    let no_scenarios = Report { program: program.clone(), seeds: None, outcomes: Vec::new() };
+    suite::publish(&no_scenarios, &outcomes, arguments.github, &outputs, screen);
+    if let Some(dir) = outputs.save_dir() {
+        let files = summary.files();
+        files.iter().for_each(|(name, text)| outputs.save_file(name, text));
+        let others = if files.len() > 1 { format!(" and {} more", files.len() - 1) } else { String::new() };
+        outputs.note(format!("saved {}{others}", dir.join(&files[0].0).display()));
+    } else if outputs.is_empty() && !arguments.verbose && !arguments.github {
+        outputs.note(
+            "For code to paste, add --storage and --report FILE. For evidence, add --verbose.".to_owned(),
+        );
     }
-    Ok(exit.code())
+    let text = if arguments.verbose { terminal::review::verbose } else { terminal::review::text };
+    Ok(outputs.finish(exit, screen, |it| text(&summary, it.width, it.colour)).code())
 }
 
 fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>> {
-    let filter = RowFilter {
-        locks: [&arguments.locks[..], &arguments.libraries].concat(),
-        fences: vec![arguments.fence.clone()],
-        workloads: Vec::from_iter(arguments.workload.clone()),
-        ..RowFilter::default()
+    let Arguments { fence, workload, storage, set, .. } = arguments;
+    let settings = scenario::with_overrides(Design::defaults(), set)?;
+    let designs = if arguments.files.is_empty() {
+        let workload = workload.as_deref().or(storage.and_then(Storage::default_workload));
+        let filter = RowFilter {
+            locks: [&arguments.locks[..], &arguments.libraries].concat(),
+            fences: vec![fence.as_deref().unwrap_or("off").to_owned()],
+            workloads: Vec::from_iter(workload.map(str::to_owned)),
+            ..RowFilter::default()
+        };
+        Design::select(&settings, &filter)?
+    } else {
+        let amended =
+            |path: &String| Ok(load(path, screen)?.amended(fence.as_deref(), workload.as_deref(), set)?);
+        arguments.files.iter().map(amended).collect::<anyhow::Result<_>>()?
     };
-    let settings = scenario::with_overrides(Design::defaults(), &arguments.set)?;
-    let designs = Design::select(&settings, &filter)?;
     let locks = Vec::from_iter(designs.iter().map(|it| it.row().lock));
     scenario::print_notes(&settings.setting_notes(&locks), screen);
-    Ok(designs)
+    let complete = |design: Design| {
+        let design = arguments.max_outage.iter().fold(design, |it, ns| it.with_max_outage(ns.unsigned_abs()));
+        storage.iter().try_fold(design, |it, storage| it.with_storage(*storage))
+    };
+    Ok(designs.into_iter().map(complete).collect::<Result<_, _>>()?)
 }
 
-/// Writes every output and returns the exit status.
-fn publish(summary: &Summary<'_>, exit: Exit, outputs: &Outputs, screen: &mut Screen) -> Exit {
-    outputs.write(Flag::Markdown, screen, || summary.markdown());
-    outputs.write(Flag::Json, screen, || summary.json(exit));
-    outputs.write(Flag::Report, screen, || page::review::page(summary));
-    outputs.finish(exit, screen, |it| terminal::review::text(summary, it.width, it.colour))
+/// Loads a design file. Parse errors keep their source excerpt.
+fn load(path: &str, screen: &Screen) -> anyhow::Result<Design> {
+    match Design::load(path) {
+        Err(LoadError::Invalid(error)) => bail!("{}", error.render(screen.error_colour())),
+        Err(error @ LoadError::NotFound { .. }) if !path.contains(['/', '.']) => {
+            bail!("{error}\nto name a lock or library, use --lock {path} or --library {path}")
+        }
+        loaded => Ok(loaded?),
+    }
 }

@@ -1,18 +1,21 @@
-//! `fencepost suite`: checks scenarios against their expectations, for CI.
+//! `fencepost suite`: checks scenarios against their expectations and reviews designs, for CI.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use fencepost_reports::github::{annotations, summary};
-use fencepost_reports::junit::junit;
+use fencepost_reports::github::{whole_annotations, whole_summary};
+use fencepost_reports::junit::whole_junit;
+use fencepost_reports::review::advice;
 use fencepost_reports::terminal::pace::Work;
-use fencepost_reports::terminal::suite::{allowed_losses, line, totals};
+use fencepost_reports::terminal::suite::{allowed_losses, design_line, line, whole_totals};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::builtin::LoadError;
 use fencepost_scenarios::runner::{Options, RunError};
 use fencepost_scenarios::shard::Shard;
-use fencepost_scenarios::suite::{self, Document, Entry, Outcome, Part, Report, Status, Trouble};
+use fencepost_scenarios::suite::{
+    self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble,
+};
 
 use super::interrupt;
 use super::output::{Flag, Outputs};
@@ -21,7 +24,7 @@ use super::{scenario, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Directories to search recursively for *.toml, scenario files, built-in names, or `-` for stdin [default: all
+    /// Directories to search recursively for *.toml, scenario or design files, built-in names, or `-` for stdin [default: all
     /// built-in scenarios]
     #[arg(value_name = "DIR")]
     paths: Vec<PathBuf>,
@@ -47,7 +50,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let inputs = entries.iter().filter_map(|it| scenario::file(&it.file));
     let outputs = Outputs::open(&[(Flag::Json, &arguments.json), (Flag::Junit, &arguments.junit)], inputs)?;
     let files = entries.len();
-    let part = arguments.shard.map(|shard| Part::select(&mut entries, shard));
+    let mut designs = suite::take_designs(&mut entries);
+    let mut part = arguments.shard.map(|shard| Part::select(&mut entries, shard));
+    part.iter_mut().for_each(|it| it.select_designs(&mut designs));
     let scenarios = entries.iter().filter_map(|entry| entry.scenario.as_ref().ok());
     let runs = scenarios.map(|it| suite::runs(it, arguments.seeds)).sum();
     let progress = screen.progress(Work { name: "suite".to_owned(), runs, smaller: Vec::new() });
@@ -65,23 +70,41 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         report.outcomes.push(outcome);
     }
     drop(progress);
-    let document = || part.map_or_else(|| Document::of(&report), |part| Document::of_part(&report, &part));
-    outputs.write(Flag::Json, screen, || document().text());
-    outputs.try_write(Flag::Junit, screen, || junit(&report));
-    if arguments.github {
-        outputs.github(&annotations(&report), &summary(&report), screen);
+    let mut reviewed = Vec::new();
+    for entry in designs {
+        let outcome = entry.review(advice, &options);
+        if outcome.status() != Status::Unfinished {
+            outcome.review.as_ref().err().into_iter().for_each(|message| screen.error(message));
+            outputs.print(screen, |it| design_line(&outcome, it.width, it.colour));
+        }
+        reviewed.push(outcome);
     }
-    let scope = arguments
-        .shard
-        .map(|shard| format!("Shard {shard} covers {} of {files} files.\n", report.outcomes.len()));
-    let exit = outputs.finish(report.exit(), screen, |_| {
-        allowed_losses(&report) + &totals(&report) + &scope.unwrap_or_default()
+    let (whole, all) = (report.with(&reviewed), report.outcomes.len() + reviewed.len());
+    outputs.write(Flag::Json, screen, || Document::of_whole(whole, part.as_ref()).text());
+    publish(&report, &reviewed, arguments.github, &outputs, screen);
+    let scope = arguments.shard.map(|shard| format!("Shard {shard} covers {all} of {files} files.\n"));
+    let exit = outputs.finish(whole.exit(), screen, |_| {
+        allowed_losses(&report) + &whole_totals(whole) + &scope.unwrap_or_default()
     });
-    if let unfinished @ 1.. = report.count(Status::Unfinished) {
-        let all = report.outcomes.len();
+    if let unfinished @ 1.. = whole.count(Status::Unfinished) {
         screen.note(&format!("interrupted: {} of {all} scenarios were finished", all - unfinished));
     }
     Ok(exit.code())
+}
+
+/// Writes the outputs that CI servers read: `--junit`, and `--github` if it was given.
+pub(super) fn publish(
+    report: &Report,
+    designs: &[DesignOutcome],
+    github: bool,
+    outputs: &Outputs,
+    screen: &mut Screen,
+) {
+    let whole = report.with(designs);
+    outputs.try_write(Flag::Junit, screen, || whole_junit(whole));
+    if github {
+        outputs.github(&whole_annotations(whole), &whole_summary(whole), screen);
+    }
 }
 
 /// Runs one scenario. Only a failure to start threads aborts the suite; other errors go into the outcome.

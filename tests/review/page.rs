@@ -33,6 +33,6 @@ fn the_page_leads_with_the_decision_and_shows_each_fix() {
     }
     browser.click(".heat a[href='#design-2']");
     browser.wait_for("!document.getElementById('design-1').offsetParent");
-    assert!(browser.visible(".panel h2")[0].starts_with("redislock"));
+    assert!(browser.visible(".panel h2")[0].starts_with("a design without a lock"), "it ranks last");
     assert!(browser.complaints().is_empty());
 }

@@ -4,13 +4,13 @@ mod lease_chart;
 
 use askama::Template;
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::review::{Failure, Review};
+use fencepost_scenarios::review::{self, Failure, Review};
 
 use super::pair::{Pair, Simulation};
 use super::parts::{Badge, Headline};
 use super::shrink::Case;
 use super::{Frame, SCRIPT};
-use crate::review::{Summary, findings, name, sizing, table};
+use crate::review::{Summary, answer, caveats, changes, findings, gate_note, sizing, table, title};
 use crate::signal::Label;
 
 #[derive(Template)]
@@ -36,9 +36,8 @@ pub fn page(summary: &Summary<'_>) -> String {
         title: format!("Review: {}", summary.title()),
         headline: headline(summary),
         summary,
-        parts: summary
-            .reviews
-            .iter()
+        parts: review::ranked(summary.reviews)
+            .into_iter()
             .zip(1..)
             .map(|(it, number)| part(it, number, summary.program))
             .collect(),
@@ -49,26 +48,32 @@ pub fn page(summary: &Summary<'_>) -> String {
 }
 
 fn headline(summary: &Summary<'_>) -> Headline {
-    let verdict = badge(&summary.verdict());
-    let chosen = summary.ranked().first().copied().unwrap_or(&summary.reviews[0]);
+    let chosen = review::recommended(summary.reviews).unwrap_or(&summary.reviews[0]);
     let lease = summary.sizing.and_then(|sizing| {
-        let (design, risks) =
-            sizing.curves.iter().find(|(it, _)| it.row() == chosen.original.design.row())?;
-        let lock =
-            (summary.reviews.len() > 1).then(|| format!(" That applies to {}.", name(&chosen.original)));
+        let index = summary.reviews.iter().position(|it| std::ptr::eq(it, chosen))?;
+        let (design, risks) = sizing.curves.get(index)?;
+        let lock = (summary.reviews.len() > 1).then(|| format!(" That applies to {}.", design.name()));
         Some(format!(" {}{}", sizing.conclusion(design, risks), lock.unwrap_or_default()))
     });
+    let (answer, reason) = match summary.reviews {
+        [only] => (verdict(only), answer::fix(only).map(|it| format!("Fix: {it}")).unwrap_or_default()),
+        _ => summary.choice(),
+    };
     Headline {
         kind: "Design review".to_owned(),
         title: summary.title(),
-        question: "Does the data survive a pause, a clock step, a failover and a power loss?".to_owned(),
-        signal: verdict.signal,
-        answer: summary.recommendation(),
-        reason: verdict.text + &lease.unwrap_or_default(),
+        question: "Does the data survive a pause, a clock jump, a failover and a power loss?".to_owned(),
+        signal: summary.signal(),
+        answer,
+        reason: reason + &lease.unwrap_or_default(),
         notes: vec![
             "The runs are simulated and aimed at each fault. Clean runs are evidence, not proof.".to_owned(),
         ],
     }
+}
+
+fn verdict(review: &Review) -> String {
+    format!("{}. {}", answer::status(&review.original).text, answer::problem(&review.original))
 }
 
 fn badge(label: &Label) -> Badge {
@@ -85,5 +90,10 @@ fn part<'a>(review: &'a Review, number: usize, program: &Program) -> Part<'a> {
     // The run's own advice may be a change that the review rejected.
     let fix = review.fix.as_ref().map_or(&[][..], |it| &it.changes);
     let pair = Simulation::of(&case).map(|it| it.pair(fix, |_| false, &format!("r{number}"), program));
-    Part { review, pair: pair.map(|it| Pair { remedy: Vec::from_iter(findings::fix(review)), ..it }), file }
+    Part {
+        review,
+        pair: pair
+            .map(|it| Pair { remedy: Vec::from_iter(review.fix.iter().map(changes::instructions)), ..it }),
+        file,
+    }
 }

@@ -4,10 +4,9 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_scenarios::expectation::Measure;
-use fencepost_scenarios::review::{Assessment, FaultTest, Outcome, Review};
+use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 
-use super::{Paragraph, Summary, listed};
+use super::{Paragraph, answer, listed, table};
 use crate::grouping::group;
 
 /// The server settings on which a verdict or an outage most often depends.
@@ -23,28 +22,27 @@ const DECISIVE: [&str; 7] = [
 
 const IDLE_TIMEOUT: &str = "postgres_idle_timeout";
 
-/// An outage that is long enough to decide against a lock.
-const LONG_OUTAGE_NS: u64 = 300_000_000_000;
+const NEVER_TESTED: &str = "Your real code, and faults in the storage, disks or backups.";
 
-const NEVER_TESTED: &str = "Your real code, lying disks, backups, storage faults and liveness.";
+/// Returns the caveats that no reader may miss.
+pub(crate) fn essential(review: &Review) -> Vec<Paragraph> {
+    vec![
+        ("Remains", remaining(review)),
+        ("Assumed", Vec::from_iter(assumed(review))),
+        ("Not tested", [untested(review), vec![NEVER_TESTED.to_owned()]].concat()),
+    ]
+}
 
-impl Summary<'_> {
-    pub(crate) fn caveats(&self) -> Vec<Paragraph> {
-        let untested = [self.per_lock(untested), vec![NEVER_TESTED.to_owned()]].concat();
-        let mut all = vec![
-            ("Remains", self.per_lock(remaining)),
-            ("Assumed", self.per_lock(assumed)),
-            ("Not tested", untested),
-        ];
-        all.retain(|(_, sentences)| !sentences.is_empty());
-        all
-    }
+/// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
+pub(crate) fn all(review: &Review) -> Vec<Paragraph> {
+    let omits = Library::of(review.original.design.row().lock).map(|it| format!("{}.", it.omits));
+    [essential(review), vec![("Model omits", Vec::from_iter(omits))]].concat()
+}
 
-    /// Lists the parts of each library that its model lacks.
-    pub(crate) fn omissions(&self) -> Paragraph {
-        let omits = |it: &Review| Some(format!("{}.", Library::of(it.original.design.row().lock)?.omits));
-        ("Model omits", self.per_lock(omits))
-    }
+/// States the outage after a holder dies, unless the conditions of the design already do.
+pub(crate) fn dead_holder(it: &Assessment) -> Option<String> {
+    let is_stated = it.conditions().contains(&Condition::OutageAccepted) || it.needs_fix();
+    it.outage.filter(|_| !is_stated && it.design.has_lock()).map(|outage| answer::unavailable(None, outage))
 }
 
 fn assumed(review: &Review) -> Option<String> {
@@ -54,69 +52,62 @@ fn assumed(review: &Review) -> Option<String> {
     let lease = (has_lease && !has_own_lease).then_some("lease");
     let is_decisive = |name: &&str| DECISIVE.contains(name) || !has_lease && *name == IDLE_TIMEOUT;
     let server = lock.family.settings.iter().map(|it| it.name).filter(is_decisive);
-    let unset = lease.into_iter().chain(server).filter(|it| !design.sets(it));
+    let unset = lease.into_iter().chain(["work"]).chain(server).filter(|it| !design.sets(it));
     let defaults = Vec::from_iter(
         unset.filter_map(|name| Some(format!("{name}={}", design.parameters().get(name)?.written))),
     );
-    (!defaults.is_empty()).then(|| defaults.join(", ") + ".")
+    (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).")
 }
 
-/// Returns `true` if the data or its tokens are on a server that was tested without replicas.
-pub(super) fn trusts_one_server(it: &Assessment) -> bool {
-    (it.design.row().lock.data != DataPlacement::Elsewhere || it.design.relies_on_tokens())
-        && it.faults.iter().any(FaultTest::lacks_replica)
-}
-
-pub(super) fn has_long_outage(assessment: &Assessment) -> bool {
-    assessment.outage.is_some_and(|it| it.is_open || it.ns > LONG_OUTAGE_NS)
+/// Reports the side effects that a correct ledger hides.
+fn repeats(best: &Assessment) -> Option<String> {
+    let exposed = match best.design.row().fence {
+        FenceMode::Idempotency => "An email or API call that does not take the job's key",
+        _ => "An email or API call in a job",
+    };
+    let worst =
+        [&best.baseline].into_iter().chain(&best.faults).rev().max_by_key(|it| it.runs_with_repeats())?;
+    match (worst.runs_with_repeats(), worst.result.seeds) {
+        (0, _) => {
+            best.has_overlaps().then(|| format!("{exposed} can happen twice, because holders can overlap."))
+        }
+        (runs, all) => Some(format!(
+            "{exposed} can happen twice: a job was repeated in {runs} of {all} runs of {}.",
+            table::noun(worst)
+        )),
+    }
 }
 
 fn remaining(review: &Review) -> Vec<String> {
-    let (best, row) = (review.best(), review.best().design.row());
-    let exposed = if row.fence == FenceMode::Idempotency {
-        "without an idempotency key"
-    } else {
-        "outside the protected storage, such as emails or API calls,"
-    };
-    let is_stuck = |it: &&FaultTest| it.result.measure(Measure::StuckRuns).is_some_and(|runs| runs.value > 0);
-    let stuck = listed(best.faults.iter().filter(is_stuck).map(|it| &it.scenario.name));
-    let is_orphaned = best.outage.is_some_and(|it| it.is_open);
-    let is_session = best.lease_ns == 0 && row.lock.family.settings.iter().any(|it| it.name == IDLE_TIMEOUT);
-    let risks = [
-        (best.has_overlaps(), format!("Two holders can overlap, so effects {exposed} can happen twice.")),
-        (
-            trusts_one_server(best),
-            "An asynchronous replica would lose writes or tokens in a failover.".to_owned(),
-        ),
-        (!stuck.is_empty(), format!("The lock stays stuck after {stuck}.")),
-        (is_orphaned, "No client obtained the lock of a dead holder.".to_owned()),
-        (
-            is_session && !is_orphaned && has_long_outage(best),
-            format!("{IDLE_TIMEOUT} bounds the outage, but acts as a lease."),
-        ),
-        (best.is_outlasted, "Jobs can outlast the lease, which is not renewed.".to_owned()),
-    ];
-    let missed = best
-        .faults
-        .iter()
-        .filter_map(FaultTest::weak_spot)
-        .map(|(why, scenario)| format!("{why} (scenario {scenario})."));
-    risks.into_iter().filter_map(|(applies, text)| applies.then_some(text)).chain(missed).collect()
+    let best = review.best();
+    let defects = best.defects();
+    // A design that is still broken has no residual risks worth listing.
+    if defects.contains(&Defect::FailsWithoutFault) {
+        return Vec::new();
+    }
+    let outages = best.outages().into_iter().filter(|_| !defects.contains(&Defect::LongOutage));
+    let outages = outages.filter(|(test, it)| test.is_some() && (it.is_open || Some(*it) > best.outage));
+    let outages = outages.map(|(test, it)| answer::unavailable(test, it));
+    let outlasted =
+        best.is_outlasted.then(|| "A job can outlast the lease, which is not renewed.".to_owned());
+    let missed = best.faults.iter().filter_map(FaultTest::weak_spot);
+    let missed = missed.map(|(why, scenario)| format!("{why} (see the scenario {scenario})."));
+    repeats(best).into_iter().chain(outages).chain(outlasted).chain(missed).collect()
 }
 
 fn untested(review: &Review) -> Vec<String> {
     let reason = |test: &FaultTest| match (&test.outcome, replicated(test.result.row.lock)) {
         (_, Some(lock)) if test.lacks_replica() => {
-            Some(format!("only a restart; for replicas, review {lock}"))
+            Some(format!("the server only restarts; for replicas, review {lock}"))
         }
-        (Outcome::Inconclusive(reason) | Outcome::Inapplicable(reason), _) => Some(reason.clone()),
-        _ => test.lacks_replica().then(|| "only a restart".to_owned()),
+        _ if test.lacks_replica() && !review.best().design.has_lock() => None,
+        (Outcome::Inapplicable(reason), _) => Some(reason.clone()),
+        // The verdict states these, unless a worse defect takes their place.
+        (Outcome::Inconclusive(reason), _) => review.best().needs_fix().then(|| reason.clone()),
+        _ => test.lacks_replica().then(|| "the server only restarts".to_owned()),
     };
-    let pairs = review.original.faults.iter().zip(&review.best().faults);
-    let reasons = pairs.filter_map(|(before, after)| {
-        Some((reason(after).or_else(|| reason(before))?, &before.scenario.name))
-    });
-    group(reasons).into_iter().map(|(reason, faults)| format!("{} ({reason}).", listed(faults))).collect()
+    let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
+    group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests))).collect()
 }
 
 /// Returns the nearest lock that has replicas.

@@ -1,162 +1,151 @@
-//! What breaks a design, the changes that were tested, and the commands that reproduce both.
+//! The evidence of a review: what broke a design, the changes that were tested, and the commands that reproduce both.
 
-use fencepost_checker::history::FenceMode;
-use fencepost_models::resources::fence;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::fault::telling::in_full;
-use fencepost_scenarios::review::{Assessment, Candidate, FaultTest, Outcome, Review};
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::review::{Assessment, Candidate, Defect, FaultTest, Outcome, Review};
 
-use super::{Paragraph, Summary, flags, listed, table};
+use super::{Paragraph, answer, changes, listed, table};
 use crate::grouping::group;
 use crate::hunt::heading;
-use crate::numbers::{counted, grouped};
+use crate::numbers::grouped;
 
-impl Summary<'_> {
-    /// Returns the fix of each lock, without the evidence.
-    pub(crate) fn fixes(&self) -> Paragraph {
-        ("Fix", self.per_lock(fix))
-    }
+/// The number of insufficient changes that a first screen names.
+const INSUFFICIENT_MAX: usize = 3;
 
-    /// Returns the size of the tests of all locks, in one sentence.
-    pub(crate) fn extent(&self) -> Paragraph {
-        let trials =
-            listed(self.reviews.iter().flat_map(|it| &it.best().hunt).map(|it| grouped(it.coverage.trials)));
-        let runs = self.reviews[0].original.faults[0].result.seeds;
-        ("Tested", vec![format!("{runs} runs per fault; {trials} hunt trials, not the full hunt.")])
-    }
+/// Returns the other approaches that passed.
+pub(crate) fn alternatives(review: &Review) -> Paragraph {
+    let describe = |it: &Candidate| {
+        let (design, fixed) = (&it.assessment.design, &review.best().design);
+        if !design.has_lock() && design.row().fence == fixed.row().fence {
+            "The same check also passed without any lock, at the price of a retry after each conflict."
+                .to_owned()
+        } else {
+            answer::change(it)
+        }
+    };
+    ("Or instead", review.alternatives.iter().map(describe).collect())
 }
 
-/// Returns the fix of a design and the evidence for it.
-pub(crate) fn details(review: &Review) -> Vec<Paragraph> {
-    let rejected = group(review.rejected.iter().map(|it| (shortfall(it), flags(&it.changes))));
+/// Names the single changes that a team might expect to help, and with which the data is still corrupted.
+pub(crate) fn insufficient(review: &Review) -> Paragraph {
+    let failing = review.rejected.iter().filter(|it| it.assessment.exit() == Exit::Safety);
+    let single = failing.filter_map(|it| it.changes.first().filter(|_| it.changes.len() == 1));
+    let is_part_of_fix = |change| review.fix.as_ref().is_some_and(|fix| fix.changes.contains(change));
+    let actions = single.filter(|it| !is_part_of_fix(*it)).take(INSUFFICIENT_MAX).map(changes::action);
+    let actions = Vec::from_iter(actions).join(", or ");
+    (
+        "Not enough",
+        Vec::from_iter((!actions.is_empty()).then(|| format!("It still fails if you only {actions}."))),
+    )
+}
+
+/// Returns everything that was injected, found and tried.
+pub(crate) fn evidence(review: &Review) -> Vec<Paragraph> {
+    let rejected = group(review.rejected.iter().map(|it| (shortfall(it), changes::flags(&it.changes))));
     let rejected =
-        rejected.into_iter().map(|(shortfall, changes)| format!("{} {shortfall}.", changes.join(", or ")));
-    let mut all = vec![
-        ("Fix", Vec::from_iter(fix(review))),
-        ("Not enough", rejected.collect()),
+        rejected.into_iter().map(|(why, changes)| format!("With {}, {why}.", changes.join(" or ")));
+    let accepted = review.fix.iter().chain(&review.alternatives).map(|it| changes::flags(&it.changes));
+    let excluded = review.best().hunt.iter().map(|it| it.settings.excluded.join("; ") + ".");
+    vec![
+        ("Injected", injected(&review.original)),
+        ("Breaks", breaks(&review.original)),
+        ("Accepted", accepted.collect()),
+        ("Rejected", rejected.collect()),
         ("Tested", vec![extent(review)]),
-    ];
-    all.retain(|(_, sentences)| !sentences.is_empty());
-    all
+        ("Left out", excluded.collect()),
+    ]
 }
 
 /// Describes the faults as they were scaled to a design.
-pub(crate) fn injected(assessment: &Assessment) -> Paragraph {
+fn injected(assessment: &Assessment) -> Vec<String> {
     let line = |it: &FaultTest| {
         let lock = it.result.row.lock;
         // The scenario's own sentence may mention a lease.
         let text = it.scenario.injects(lock).filter(|_| assessment.lease_ns > 0);
         let text = text
             .unwrap_or_else(|| Vec::from_iter(it.scenario.faults_of(lock).iter().map(in_full)).join("; "));
-        (!it.result.lacks_fault()).then(|| format!("{}: {text}.", it.scenario.name))
+        (!it.result.lacks_fault()).then(|| format!("In {} ({}), {text}.", table::noun(it), it.scenario.name))
     };
-    ("Injected", assessment.faults.iter().filter_map(line).collect())
+    assessment.faults.iter().filter_map(line).collect()
 }
 
-/// Lists what the hunt leaves out. The flags are those of `hunt`.
-pub(crate) fn excluded(review: &Review) -> Paragraph {
-    ("Hunt excludes", review.best().hunt.iter().map(|it| it.settings.excluded.join("; ") + ".").collect())
-}
-
-pub(crate) fn breaks(assessment: &Assessment) -> Paragraph {
-    let scripted = assessment.faults_with(Outcome::Corrupted).map(|test| {
-        let ((anomaly, runs), result) = (table::anomaly(test), &test.result);
-        let form = if test.lacks_replica() { " (a restart)" } else { "" };
-        let cause = test.cause.as_ref().map(|it| format!("; {it}")).unwrap_or_default();
-        format!("{}{form}: {anomaly} in {runs} of {} runs{cause}.", test.scenario.name, result.seeds)
+fn breaks(assessment: &Assessment) -> Vec<String> {
+    let scripted = [&assessment.baseline].into_iter().chain(&assessment.faults).filter_map(|test| {
+        let (runs, cause) = (test.corrupted_runs(), test.cause.as_ref()?);
+        let (noun, seeds) = (table::noun(test), test.result.seeds);
+        (runs > 0).then(|| format!("In {noun}, {runs} of {seeds} runs corrupted the data ({cause})."))
     });
-    let found = assessment.hunt.iter().filter_map(|report| {
-        let is_known = |cause| assessment.faults.iter().any(|it| it.cause.as_ref() == Some(cause));
-        let example = report
-            .findings
-            .iter()
-            .min_by_key(|it| (it.counterexample.error.is_none(), is_known(&it.cause)))?;
-        let count = match report.findings.len() {
-            1 => String::new(),
-            many => format!("{many} findings, such as "),
-        };
-        Some(format!("hunt: {count}{}.", heading(example)))
+    let searched = assessment.witnesses.iter().map(|it| {
+        let source =
+            it.known_from.map(|name| format!(", adapted from the scenario {name},")).unwrap_or_default();
+        let effect = if it.is_loss { "corrupted the data" } else { "broke the tokens" };
+        format!("A search{source} {effect} ({}) with: {}.", it.cause, it.counterexample.faults.join("; "))
     });
-    ("Breaks", scripted.chain(found).collect())
+    let hunted = assessment.hunt.iter().flat_map(|it| &it.findings);
+    scripted.chain(searched).chain(hunted.map(|it| format!("The hunt found: {}.", heading(it)))).collect()
 }
 
-pub(crate) fn fix(review: &Review) -> Option<String> {
-    let Some(Candidate { changes, .. }) = &review.fix else {
-        return review.original.needs_fix().then(|| no_fix(review));
-    };
-    let meaning = changes.iter().find_map(|change| match change {
-        Change::Fence(mode) => Some(format!(", so that the storage {}", fence::info(*mode).summary)),
-        _ => None,
-    });
-    let old =
-        Some(review.original.design.row().fence).filter(|it| *it != FenceMode::Off && meaning.is_some());
-    let old = old.map(|it| format!(" (tested in place of {})", fence::info(it).name));
-    Some(format!("{}{}{}.", flags(changes), old.unwrap_or_default(), meaning.unwrap_or_default()))
-}
-
-fn no_fix(review: &Review) -> String {
-    let failures = |it: &&Candidate| it.assessment.faults_with(Outcome::Corrupted).count();
-    let closest = review.rejected.iter().filter(|it| it.assessment.needs_fix()).min_by_key(failures);
-    let closest = closest.map(|it| format!(" The closest, {}, {}.", flags(&it.changes), shortfall(it)));
-    format!(
-        "None found in {}.{}",
-        counted(review.rejected.len() as u64, "tested change"),
-        closest.unwrap_or_default()
-    )
-}
-
-fn shortfall(candidate: &Candidate) -> String {
-    match candidate.assessment.exit() {
-        Exit::Safety => format!("still fails {}", failed_tests(&candidate.assessment)),
-        Exit::OurFault => "hit an internal error".to_owned(),
-        _ => weakness(&candidate.assessment).unwrap_or("could not be fully tested").to_owned(),
+fn shortfall(Candidate { assessment, .. }: &Candidate) -> String {
+    let failed = assessment.faults_with(Outcome::Corrupted).map(table::noun);
+    let searched = (assessment.other_faults() == Outcome::Corrupted).then_some("the search");
+    match assessment.defects().first() {
+        Some(Defect::FailsWithoutFault | Defect::StallsWithoutFault) => "it fails with no fault",
+        Some(Defect::CorruptsData) => return format!("it fails {}", listed(failed.chain(searched))),
+        Some(Defect::LongOutage) => "an outage exceeds the limit",
+        Some(Defect::BadTokens) => "it relies on tokens that failed to increase",
+        Some(Defect::BlindRetries) => "it repeats writes that may have been applied",
+        Some(Defect::Unfenced) => "nothing rules out harm from two holders",
+        Some(Defect::InternalError) => "the search hit an internal error",
+        _ => "it could not be fully tested",
     }
-}
-
-/// States why clean runs do not make a design safe, if they do not.
-pub(super) fn weakness(assessment: &Assessment) -> Option<&'static str> {
-    let tokens = assessment.has_bad_tokens().then_some("relies on tokens that failed to increase");
-    let retries =
-        (!assessment.design.retry_fixes().is_empty()).then_some("repeats writes that may have been applied");
-    tokens
-        .or(retries)
-        .or(assessment.is_unguarded().then_some("has no fence that rules out harm from two holders"))
-}
-
-pub(super) fn failed_tests(assessment: &Assessment) -> String {
-    let faults =
-        Vec::from_iter(assessment.faults_with(Outcome::Corrupted).map(|it| it.scenario.name.as_str()));
-    let faults = if faults.len() == assessment.faults.len() { vec!["all four faults"] } else { faults };
-    listed(
-        faults
-            .into_iter()
-            .chain(assessment.hunt.iter().filter(|it| !it.findings.is_empty()).map(|_| "the hunt")),
-    )
+    .to_owned()
 }
 
 fn extent(review: &Review) -> String {
-    let (best, subject) = (review.best(), if review.fix.is_some() { "With the fix: " } else { "" });
+    let (best, subject) = (review.best(), if review.fix.is_some() { "The fix" } else { "The design" });
+    let (seeds, searched) = (best.baseline.result.seeds, grouped(best.searched_runs));
     let hunt = best.hunt.as_ref().map(|report| {
         let it = &report.coverage;
-        let [runs, judged, all] = [it.runs_judged, it.placements_judged, it.placements].map(grouped);
-        format!(", and a hunt that judged {runs} runs and {judged} of {all} single faults")
+        let [runs, tried, all] = [it.runs, it.placements_tried, it.placements].map(grouped);
+        format!(" A hunt added {runs} runs, which cover {tried} of the {all} ways to inject one fault.")
     });
-    format!("{subject}{} runs of each fault{}.", best.faults[0].result.seeds, hunt.unwrap_or_default())
+    format!(
+        "{subject} faced {seeds} runs of each test, and {searched} runs with other forms of those faults or with \
+         faults that are known to break this kind of lock.{}",
+        hunt.unwrap_or_default()
+    )
 }
 
-/// Returns a command that shows the first failure, and one that runs the full hunt on a design that has none left.
+/// Returns the purpose and the text of a command that shows the first failure.
+pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'static str, String)> {
+    let it = &review.original;
+    let failure = it.failures().next();
+    Some(match failure {
+        Some(it) if it.scenario.is_builtin() => (
+            "Step through a failure",
+            command_line::short_replay(program, &it.scenario, it.row, it.example.seed),
+        ),
+        _ if it.counterexamples().next().is_some() => (
+            "Save the failures as scenario files, which `replay` narrates",
+            format!("{program} review {} --save failures", it.design.flags()),
+        ),
+        _ if it.hunt_broke_tokens => (
+            "Find the bad token again",
+            format!("{program} hunt {} --property contract --seeds {}", it.design.hunt_flags(), it.trials),
+        ),
+        _ => return None,
+    })
+}
+
+/// Returns the command that runs the full hunt on a design that has no failure left.
+pub(crate) fn hunt_command(review: &Review, program: &Program) -> Option<(&'static str, String)> {
+    let command = format!("{program} hunt {}", review.best().design.hunt_flags());
+    let purpose =
+        if review.fix.is_some() { "Test the fix with a longer search" } else { "Search for longer" };
+    (!review.best().needs_fix()).then_some((purpose, command))
+}
+
 pub(crate) fn commands(review: &Review, program: &Program) -> Vec<(&'static str, String)> {
-    let hunt = |it: &Assessment| format!("{program} hunt {}", it.design.hunt_flags());
-    let replay = review.original.faults.iter().find_map(|it| {
-        let seed = it.result.first_harmed_seed()?;
-        Some(command_line::short_replay(program, &it.scenario, it.result.row, seed))
-    });
-    let found = review.original.hunt.as_ref().filter(|it| !it.findings.is_empty());
-    let found = found.map(|it| format!("{} --seeds {}", hunt(&review.original), it.coverage.trials));
-    let tokens = Some(&review.original).filter(|it| it.hunt_broke_tokens);
-    let tokens = tokens.map(|it| format!("{} --property contract --seeds {}", hunt(it), it.trials));
-    let full = (!review.best().needs_fix()).then(|| ("Confirm with the full hunt", hunt(review.best())));
-    replay.or(found).or(tokens).map(|it| ("See a failure", it)).into_iter().chain(full).collect()
+    failure_command(review, program).into_iter().chain(hunt_command(review, program)).collect()
 }

@@ -1,94 +1,159 @@
 //! The table of a review: each design and its fix, against each test.
 
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::hunt::Report;
+use fencepost_checker::history::FenceMode;
+use fencepost_models::resources::fence;
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outcome, Review};
+use fencepost_scenarios::review::{Assessment, Defect, FaultTest, HEADLINES, Outage, Outcome, Review};
+use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
 use crate::numbers::long_time;
 use crate::signal::{Label, Signal};
 
-const MEANINGS: [(&str, &str); 5] = [
-    ("FAILS", "lost or double debits"),
-    ("2 holders", "an overlap, data intact"),
-    ("bad token", "one did not increase, so the fence can fail"),
-    ("none seen", "not ruled out; short jobs only make a failure rare"),
-    ("holds", "withstood by design"),
+/// The columns of a table with one design in each row.
+pub(crate) const HEADER: [&str; 7] =
+    ["no fault", "pause", "clock jump", "failover", "power loss", "other faults", "outage"];
+
+/// The rows of a table with one design in each column.
+pub(crate) const TESTS: [&str; 7] = [
+    "No fault",
+    "The holder pauses",
+    "A clock jumps",
+    "A lock server fails over",
+    "A lock server loses power",
+    "A search of other faults",
+    "Outage if a holder dies",
 ];
 
-pub(crate) fn header() -> Vec<&'static str> {
-    [&HEADLINES[..], &["hunt", "outage"]].concat()
+/// The result of one test.
+pub(crate) struct Cell {
+    /// A word or two, which [`Summary::legend`] explains.
+    pub short: Label,
+    /// A phrase that needs no legend.
+    pub long: &'static str,
+    pub meaning: &'static str,
+}
+
+fn index(test: &FaultTest) -> usize {
+    HEADLINES.iter().position(|it| *it == test.scenario.name).map_or(0, |index| index + 1)
+}
+
+/// Returns the fault of a test as a clause that can follow "if".
+pub(super) fn event(test: &FaultTest) -> &'static str {
+    const ALL: [&str; 5] = [
+        "there is no fault",
+        "the holder pauses",
+        "a clock jumps",
+        "a server fails over",
+        "a server loses power",
+    ];
+    if test.lacks_replica() { "the server restarts" } else { ALL[index(test)] }
+}
+
+pub(crate) fn noun(test: &FaultTest) -> &'static str {
+    [
+        "the test without a fault",
+        "the pause test",
+        "the clock test",
+        "the failover test",
+        "the power loss test",
+    ][index(test)]
 }
 
 /// Returns the label and the results of the design, and of its fix if it has one.
 pub(crate) fn rows(review: &Review) -> Vec<(&'static str, &Assessment)> {
-    let fixed = review.fix.iter().map(|it| ("with fix", &it.assessment));
+    let fixed = review.fix.iter().map(|it| ("with the fix", &it.assessment));
     [("as given", &review.original)].into_iter().chain(fixed).collect()
 }
 
-/// Returns the cells of the headline faults and the hunt.
-pub(crate) fn cells(assessment: &Assessment) -> Vec<Label> {
-    let fault = |test: &FaultTest| match test.outcome {
-        Outcome::Corrupted => ("FAILS", Some(Signal::Fail)),
-        Outcome::Overlapped => ("2 holders", Some(Signal::Warn)),
-        Outcome::BadToken => ("bad token", Some(Signal::Warn)),
-        Outcome::NoneSeen => ("none seen", None),
-        Outcome::Held => ("holds", Some(Signal::Pass)),
-        _ => ("not tested", None),
+fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
+    let (short, signal, long, meaning) = match outcome {
+        Outcome::Corrupted => {
+            ("FAILS", Some(Signal::Fail), "CORRUPTS DATA", "an update was lost or repeated")
+        }
+        Outcome::Stalled => ("STALLS", Some(Signal::Fail), "WORK STALLS", "the work did not finish"),
+        Outcome::Overlapped if claim == Some(Claim::Withstands) => (
+            "protected",
+            Some(Signal::Pass),
+            "two holders, data safe",
+            "two clients held the lock at once, and the storage protected the data",
+        ),
+        Outcome::Overlapped => (
+            "2 holders",
+            Some(Signal::Warn),
+            "two holders, at risk",
+            "two clients held the lock at once, and the data survived by chance",
+        ),
+        Outcome::BadToken => {
+            ("bad token", Some(Signal::Warn), "a token did not increase", "a fencing token did not increase")
+        }
+        Outcome::NoneSeen => {
+            ("none seen", None, "no failure seen", "no run failed, which does not rule it out")
+        }
+        Outcome::Held => (
+            "withstands",
+            Some(Signal::Pass),
+            "one holder, by design",
+            "the lock keeps one holder, by design",
+        ),
+        _ => ("not tested", Some(Signal::Unknown), "not tested", "the runs could not have shown a failure"),
     };
-    let hunt = match assessment.hunt.as_ref().map(Report::exit) {
-        Some(Exit::Safety) => ("FAILS", Some(Signal::Fail)),
-        _ if assessment.hunt_broke_tokens => ("bad token", Some(Signal::Warn)),
-        Some(Exit::AsExpected) => ("none found", None),
-        Some(Exit::OurFault) => ("error", None),
-        _ => ("not tested", None),
+    Cell { short: Label::new(short, signal), long, meaning }
+}
+
+/// Returns the cells of all tests, without the outage.
+pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
+    let is_hidden =
+        it.defects().contains(&Defect::FailsWithoutFault) && it.baseline.outcome != Outcome::Corrupted;
+    let baseline = if is_hidden {
+        let meaning = "two clients held the lock at once, although there was no fault";
+        Cell { short: Label::new("2 HOLDERS", Signal::Fail), long: "TWO HOLDERS", meaning }
+    } else {
+        cell(&it.baseline.outcome, Some(it.baseline.claim()))
     };
-    assessment.faults.iter().map(fault).chain([hunt]).map(|(text, signal)| Label::new(text, signal)).collect()
+    let faults = it.faults.iter().map(|it| cell(&it.outcome, Some(it.claim())));
+    [baseline].into_iter().chain(faults).chain([cell(&it.other_faults(), None)]).collect()
 }
 
 pub(crate) fn outage(outage: Option<Outage>) -> String {
-    let text = outage.map(|it| format!("{}{}", if it.is_open { "> " } else { "" }, long_time(it.ns)));
-    unbroken(text.as_deref().unwrap_or("unknown"))
+    match outage {
+        None => "unknown".to_owned(),
+        Some(it) if it.is_open => "unbounded".to_owned(),
+        Some(it) => unbroken(&long_time(it.ns)),
+    }
 }
 
-/// Describes the lease, the client's behaviour and the team's other settings.
+/// Returns the outage after a holder dies. That of a lock which does not exclude anyone would flatter it.
+pub(crate) fn outage_of(it: &Assessment) -> String {
+    let excludes = it.design.has_lock() && !it.defects().contains(&Defect::FailsWithoutFault);
+    if excludes { outage(it.outage) } else { "not applicable".to_owned() }
+}
+
+/// Describes the lease, the client's behaviour, the team's other settings and the fence.
 pub(crate) fn description(assessment: &Assessment) -> String {
     let (design, granted_ns) = (&assessment.design, assessment.lease_ns as i64);
-    let (lease, [renewal, check, token]) = (design.parameters().lease(), design.behaviour());
+    let (lease, [_, check, token]) = (design.parameters().lease(), design.behaviour());
     let requested = unbroken(&lease.in_prose(Kind::Duration));
-    // The interval is omitted, because some libraries schedule their own heartbeats.
-    let renewal = if renewal.starts_with("renews") { "renews" } else { &renewal };
+    let renewal = if design.renews() { "renewed" } else { "not renewed" };
     let lease = match granted_ns {
-        0 => "no lease".to_owned(),
-        _ if granted_ns == lease.high => format!("lease {requested}, {renewal}"),
-        _ => format!("lease {requested} (granted as {}), {renewal}", exact(granted_ns)),
+        0 => "No lease".to_owned(),
+        _ if granted_ns == lease.high => format!("Lease of {requested}, {renewal}"),
+        _ => format!("Lease of {requested} (granted as {}), {renewal}", exact(granted_ns)),
     };
     let settings = design.settings().into_iter().filter(|it| !it.starts_with("lease="));
-    Vec::from_iter([lease, check, token].into_iter().chain(settings)).join(", ")
-}
-
-/// Returns the most frequent data anomaly of a test, and the number of runs with it.
-pub(super) fn anomaly(test: &FaultTest) -> (&'static str, u64) {
-    let kinds = [
-        ("phantom debits", Count::PhantomDebits),
-        ("double debits", Count::DoubleDebits),
-        ("lost debits", Count::LostDebits),
-    ];
-    kinds
-        .map(|(name, count)| (name, test.result.tally(count).seeds))
-        .into_iter()
-        .max_by_key(|it| it.1)
-        .unwrap_or_default()
+    let client = Vec::from_iter([lease, check, token].into_iter().chain(settings)).join("; ");
+    match design.row().fence {
+        FenceMode::Off => format!("{client}."),
+        fence => format!("{client}. The storage {}.", fence::info(fence).summary),
+    }
 }
 
 impl Summary<'_> {
-    /// Explains the cells that the table has.
+    /// Explains the short cells that the table has.
     pub(crate) fn legend(&self) -> String {
-        let shown = Vec::from_iter(self.reviews.iter().flat_map(rows).flat_map(|(_, it)| cells(it)));
-        let used = MEANINGS.iter().filter(|(text, _)| shown.iter().any(|it| it.text == *text));
-        String::from_iter(used.map(|(text, meaning)| format!("{}: {meaning}. ", unbroken(text))))
-            + "outage: longest wait after the holder's host dies."
+        let shown = self.reviews.iter().flat_map(rows).flat_map(|(_, it)| cells(it));
+        let used = crate::grouping::group(shown.map(|it| ((it.short.text, it.meaning), ())));
+        String::from_iter(used.iter().map(|((text, meaning), _)| format!("{}: {meaning}. ", unbroken(text))))
+            + "outage: the longest wait after the holder's host dies."
     }
 }

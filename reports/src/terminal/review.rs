@@ -1,13 +1,13 @@
-//! The output of `fencepost review`. A comparison or a lease table takes the place of the details, to fit a screen.
+//! The output of `fencepost review`. A ranking or a lease table takes the place of the details, to fit a screen.
 
-use fencepost_scenarios::review::Review;
+use fencepost_scenarios::review::{self, Review};
 use textwrap::core::display_width;
 
 use super::columns::in_columns;
 use super::matrix::painted;
 use super::paint::Paint;
 use crate::numbers::wrapped;
-use crate::review::{Paragraph, Sizing, Summary, findings, name, sizing, table};
+use crate::review::{Paragraph, Sizing, Summary, answer, caveats, findings, sizing, table, title};
 use crate::signal::Label;
 
 /// The height of a screen, in lines.
@@ -17,41 +17,38 @@ const INDENT: usize = 12;
 /// The length of the bar for the highest rate.
 const BAR: f64 = 16.0;
 
-/// Renders a review.
+/// Renders the conclusions of a review.
 pub fn text(summary: &Summary<'_>, width: usize, colour: bool) -> String {
-    let (view, verdict) = (View { width, paint: Paint::new(colour) }, summary.verdict());
-    let mut lines = vec![
-        view.paint.strong(&view.wrap(&format!("Review: {}", summary.title()))),
-        painted(&Label { text: view.wrap(&verdict.text), ..verdict }, view.paint),
-        view.wrap(&summary.recommendation()),
-        String::new(),
-    ];
-    lines.extend(view.results(summary));
-    lines.extend([view.paint.faint(&view.wrap(&summary.legend())), String::new()]);
-    if let ([review], None) = (summary.reviews, summary.sizing) {
-        let rest = view.details(summary, review);
-        // The table already shows every failure, so their causes give way first.
-        let breaks = view.paragraphs(vec![findings::breaks(&review.original)]);
-        let fits = |count: &usize| fits_screen([&lines, &breaks[..*count], &rest]);
-        let count = (1..=breaks.len()).rfind(fits).unwrap_or(1);
-        lines.extend(breaks.into_iter().take(count).chain(rest));
-    } else {
-        let fixes = Vec::from_iter((summary.reviews.len() > 1).then(|| summary.fixes()));
-        let mut paragraphs = [fixes, vec![summary.extent()], summary.caveats()].concat();
-        let mut ending = summary.sizing.map(|it| view.leases(it)).unwrap_or_default();
-        let chosen = summary.ranked().first().map(|it| it.best().design.hunt_flags());
-        ending.extend(chosen.map(|flags| format!("To confirm: {} hunt {flags}", summary.program)));
-        if !fits_screen([&lines, &view.paragraphs(paragraphs.clone()), &ending]) {
-            paragraphs.iter_mut().filter(|it| it.1.len() > 1).for_each(|it| it.1 = vec![it.1.join(" ")]);
-        }
-        lines.extend(view.paragraphs(paragraphs).into_iter().chain(ending));
-    }
-    lines.join("\n").replace('\u{a0}', " ") + "\n"
+    let view = View { width, paint: Paint::new(colour) };
+    let mut lines = match summary.reviews {
+        [review] if summary.sizing.is_some() => view.answer(review),
+        [review] => view.screen(summary, review),
+        _ => view.ranking(summary),
+    };
+    lines.extend(summary.sizing.map(|it| view.leases(it)).unwrap_or_default());
+    joined(&lines)
 }
 
-/// Leaves a line for a hint or the prompt.
-fn fits_screen(parts: [&[String]; 3]) -> bool {
-    parts.concat().join("\n").lines().count() < SCREEN
+/// Renders the conclusions of a review, followed by all evidence for each design.
+pub fn verbose(summary: &Summary<'_>, width: usize, colour: bool) -> String {
+    let view = View { width, paint: Paint::new(colour) };
+    let mut blocks = Vec::from_iter((summary.reviews.len() > 1).then(|| view.ranking(summary)));
+    for review in review::ranked(summary.reviews) {
+        let paragraphs =
+            [vec![findings::alternatives(review)], caveats::all(review), findings::evidence(review)];
+        let details = [
+            view.paragraphs(paragraphs.concat()),
+            view.commands(findings::commands(review, summary.program)),
+        ];
+        blocks.extend([view.answer(review), view.results(review), details.concat()]);
+    }
+    let mut lines = blocks.join(&String::new());
+    lines.extend(summary.sizing.map(|it| view.leases(it)).unwrap_or_default());
+    joined(&lines)
+}
+
+fn joined(lines: &[String]) -> String {
+    lines.join("\n").replace('\u{a0}', " ") + "\n"
 }
 
 struct View {
@@ -75,41 +72,81 @@ impl View {
             .collect()
     }
 
-    fn results(&self, summary: &Summary<'_>) -> Vec<String> {
-        let rows = summary.reviews.iter().flat_map(table::rows).map(|(label, it)| {
-            let cells = table::cells(it).into_iter().map(|cell| painted(&cell, self.paint));
-            [format!("  {label}")].into_iter().chain(cells).chain([table::outage(it.outage)]).collect()
-        });
-        let mut grid = self.columns(&[vec![""], table::header()].concat(), rows).into_iter();
-        let mut lines = Vec::from_iter(grid.next());
-        for review in summary.reviews {
-            let lock = self.paint.strong(name(&review.original));
-            lines.push(self.wrap(&format!("{lock}: {}", table::description(&review.original))));
-            lines.extend(grid.by_ref().take(table::rows(review).len()));
+    fn verdict(&self, review: &Review) -> String {
+        let it = &review.original;
+        format!("{}. {}", painted(&answer::status(it), self.paint), answer::problem(it))
+    }
+
+    fn fix(&self, review: &Review) -> Option<String> {
+        answer::fix(review).map(|it| format!("{} {it}", self.paint.strong("Fix:")))
+    }
+
+    fn answer(&self, review: &Review) -> Vec<String> {
+        let mut lines = vec![
+            self.paint.strong(&self.wrap(&format!("Review of {}", title(review)))),
+            self.paint.faint(&self.wrap(&table::description(&review.original))),
+            String::new(),
+            self.wrap(&self.verdict(review)),
+        ];
+        lines.extend(self.fix(review).into_iter().flat_map(|it| [String::new(), self.wrap(&it)]));
+        lines
+    }
+
+    fn results(&self, review: &Review) -> Vec<String> {
+        let (labels, designs): (Vec<_>, Vec<_>) = table::rows(review).into_iter().unzip();
+        let column = |it| {
+            let cells = table::cells(it).into_iter();
+            let cells = cells.map(|it| painted(&Label::new(it.long, it.short.signal), self.paint));
+            Vec::from_iter(cells.chain([table::outage_of(it)]))
+        };
+        let columns = Vec::from_iter(designs.into_iter().map(column));
+        let row = |(index, test): (usize, &&str)| {
+            [(*test).to_owned()].into_iter().chain(columns.iter().map(|it| it[index].clone())).collect()
+        };
+        self.columns(&[vec![""], labels].concat(), table::TESTS.iter().enumerate().map(row))
+    }
+
+    /// Renders one design. The optional paragraphs give way, from the last, until it fits.
+    fn screen(&self, summary: &Summary<'_>, review: &Review) -> Vec<String> {
+        let optional = [findings::insufficient(review), findings::alternatives(review)];
+        let command = findings::commands(review, summary.program).into_iter().take(1);
+        let render = |count: usize| {
+            let paragraphs = [&optional[..count], &caveats::essential(review)].concat();
+            let ending = [self.paragraphs(paragraphs), self.commands(command.clone())].concat();
+            [self.answer(review), self.results(review), ending].join(&String::new())
+        };
+        // One line is left for a hint or the prompt.
+        let fits = |lines: &Vec<String>| lines.join("\n").lines().count() < SCREEN;
+        (1..=optional.len()).rev().map(render).find(fits).unwrap_or_else(|| render(0))
+    }
+
+    fn ranking(&self, summary: &Summary<'_>) -> Vec<String> {
+        let (choice, reason) = summary.choice();
+        let mut lines = vec![self.wrap(format!("{} {reason}", self.paint.strong(&choice)).trim_end())];
+        for (place, review) in (1..).zip(review::ranked(summary.reviews)) {
+            let outage = caveats::dead_holder(review.best()).filter(|_| review.best().outage.is_some());
+            let sentences = [Some(self.verdict(review)), self.fix(review), outage].into_iter().flatten();
+            lines.extend([
+                String::new(),
+                self.paint.strong(&self.wrap(&format!("{place}. {}", title(review)))),
+            ]);
+            lines.extend(sentences.map(|it| wrapped(&it, self.width, "   ", "   ")));
         }
         lines
     }
 
-    fn details(&self, summary: &Summary<'_>, review: &Review) -> Vec<String> {
-        let mut lines = self
-            .paragraphs([findings::details(review), summary.caveats(), vec![summary.omissions()]].concat());
-        let commands = findings::commands(review, summary.program);
-        let purposes = Vec::from_iter(commands.iter().map(|(purpose, _)| purpose.to_lowercase()));
-        lines.extend(
-            (!purposes.is_empty()).then(|| self.paint.faint(&format!("To {}:", purposes.join(", and ")))),
-        );
-        lines.extend(commands.iter().map(|(_, command)| format!("  {command}")));
-        lines
+    fn commands(&self, commands: impl IntoIterator<Item = (&'static str, String)>) -> Vec<String> {
+        let lines = |(purpose, command)| [self.paint.faint(&format!("{purpose}:")), format!("  {command}")];
+        commands.into_iter().flat_map(lines).collect()
     }
 
     fn paragraphs(&self, paragraphs: Vec<Paragraph>) -> Vec<String> {
         let (mut lines, indent) = (Vec::new(), " ".repeat(INDENT));
         for (label, sentences) in paragraphs {
             let label = self.paint.strong(&format!("{label:INDENT$}"));
-            let rest = if sentences.len() > 1 { format!("{indent}  ") } else { indent.clone() };
             let margins = [&label].into_iter().chain(std::iter::repeat(&indent));
             lines.extend(
-                sentences.iter().zip(margins).map(|(text, first)| wrapped(text, self.width, first, &rest)),
+                sentences.iter().zip(margins).map(|(text, first)| wrapped(text, self.width, first, &indent)),
             );
         }
         lines
@@ -122,7 +159,7 @@ impl View {
         let highest = rates.fold(0.0, f64::max);
         for (design, risks) in &sizing.curves {
             let lock = if sizing.curves.len() > 1 {
-                format!("\n{}: ", self.paint.strong(design.row().lock.name))
+                format!("\n{}: ", self.paint.strong(design.name()))
             } else {
                 String::new()
             };

@@ -1,21 +1,32 @@
 //! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::suite::{Merged, Outcome, Report, Status, Verdict};
+use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
 use fencepost_scenarios::{Example, Row, escape, fence_name};
 
 use crate::numbers::{grouped, wrapped};
+use crate::review::answer;
 use crate::terminal::paint::Paint;
 
-/// Renders the status line of one scenario, followed by its problems.
-pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) -> String {
-    let paint = Paint::new(colour);
-    let word = match outcome.status() {
+fn status_word(status: Status, paint: Paint) -> String {
+    match status {
         Status::Passed => paint.good("pass"),
         Status::Failed => paint.harm("FAIL"),
         Status::Inconclusive | Status::NotJudged | Status::Unfinished => "----".to_owned(),
         Status::Error => paint.harm("ERROR"),
-    };
+    }
+}
+
+/// Renders the status line of one design, followed by its verdict and its fix.
+pub fn design_line(outcome: &DesignOutcome, width: usize, colour: bool) -> String {
+    let (word, file) = (status_word(outcome.status(), Paint::new(colour)), escape::name(&outcome.file));
+    let Ok(review) = &outcome.review else { return format!("{word} {file}\n") };
+    format!("{word}  {file}\n{}\n", wrapped(&answer::in_short(review), width, "      ", "      "))
+}
+
+/// Renders the status line of one scenario, followed by its problems.
+pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) -> String {
+    let word = status_word(outcome.status(), Paint::new(colour));
     let Ok(verdict) = &outcome.verdict else { return format!("{word} {}\n", escape::name(&outcome.file)) };
     let mut text = format!(
         "{word}{:<space$}{:20} {:>7} runs, digest {}\n",
@@ -92,6 +103,11 @@ pub fn allowed_losses(report: &Report) -> String {
 
 /// Renders the number of scenarios with each status.
 pub fn totals(report: &Report) -> String {
+    whole_totals(report.with(&[]))
+}
+
+/// Renders the number of scenarios and designs with each status.
+pub fn whole_totals(report: Whole<'_>) -> String {
     let mut text =
         format!("\n{} passed, {} failed", report.count(Status::Passed), report.count(Status::Failed));
     match report.count(Status::Error) {

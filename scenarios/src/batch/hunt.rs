@@ -31,6 +31,7 @@ mod shrink;
 mod space;
 mod swarm;
 mod systematic;
+mod targeted;
 mod topology;
 pub(super) mod trial;
 

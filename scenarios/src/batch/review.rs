@@ -1,12 +1,15 @@
-//! Reviews one design: runs the headline faults and a short hunt, and searches for the smallest change that passes
-//! them all. Every budget is a count, so a review does not depend on the machine or the number of threads.
+//! Reviews one design: runs it without a fault and under the headline faults, searches for failures that those
+//! missed, and then for the smallest change that passes all of it. Every budget is a count, so a review does not
+//! depend on the machine or the number of threads.
 
 mod assessment;
 mod design;
+mod document;
+mod file;
 mod fitting;
 mod fix;
-mod headline;
 mod probe;
+mod search;
 mod sizing;
 
 use thiserror::Error;
@@ -15,17 +18,17 @@ use crate::batch::hunt::HuntError;
 use crate::execution::exit::Exit;
 use crate::execution::runner::{Options, RunError};
 use crate::file::overrides::SetError;
+use crate::verdict::design::ranking::Rank;
 
+pub use crate::definition::design::Design;
+pub use crate::verdict::design::outcome::{FaultTest, HEADLINES, Outcome};
+pub use crate::verdict::design::ranking::Advantage;
+pub use crate::verdict::design::{Condition, Defect, Outage};
 pub use assessment::{Assessment, Failure};
-pub use design::Design;
+pub use file::FORMAT;
 pub use fix::{Advisor, Candidate};
-pub use headline::{FaultTest, HEADLINES, Outcome};
-pub use probe::Outage;
+pub use search::Witness;
 pub use sizing::{Exposure, LeaseRisk, leases_for};
-
-const GC_PAUSE: &str = "gc-pause";
-const CLOCK_STEP: &str = "clock-step";
-const FAILOVER: &str = "failover";
 
 /// The test results of a design and of the changes to it.
 #[derive(Clone, Debug)]
@@ -37,6 +40,8 @@ pub struct Review {
     pub fix: Option<Candidate>,
     /// The changes that did not pass, in the order tried.
     pub rejected: Vec<Candidate>,
+    /// The other approaches that passed, such as a row lock. They are tested only if the design needs a fix.
+    pub alternatives: Vec<Candidate>,
 }
 
 /// An error that ends a review.
@@ -78,7 +83,8 @@ impl Review {
         progress(design);
         let mut original = Assessment::of_headlines(design, options)?;
         original.run_hunt(options)?;
-        let mut review = Review { original, fix: None, rejected: Vec::new() };
+        original.challenge(true, options)?;
+        let mut review = Review { original, fix: None, rejected: Vec::new(), alternatives: Vec::new() };
         if review.original.needs_fix() {
             review.search(advisor, options, progress)?;
         }
@@ -89,6 +95,28 @@ impl Review {
     pub fn best(&self) -> &Assessment {
         self.fix.as_ref().map_or(&self.original, |fix| &fix.assessment)
     }
+
+    /// Returns why this design ranks above `other`, or `None` if it does not.
+    pub fn advantage_over(&self, other: &Review) -> Option<Advantage> {
+        self.rank().advantage(other.rank())
+    }
+
+    fn rank(&self) -> Rank {
+        let changes = self.fix.as_ref().map_or(0, |it| it.changes.len());
+        Rank::new(self.original.evidence(), self.best().evidence(), changes)
+    }
+}
+
+/// Returns all reviews, the best design first.
+pub fn ranked(reviews: &[Review]) -> Vec<&Review> {
+    let mut ranked = Vec::from_iter(reviews);
+    ranked.sort_by_key(|it| it.rank());
+    ranked
+}
+
+/// Returns the best design that passes, with its fix if it needs one.
+pub fn recommended(reviews: &[Review]) -> Option<&Review> {
+    ranked(reviews).into_iter().find(|it| it.best().exit() == Exit::AsExpected)
 }
 
 /// Returns the exit status of several reviews, which judges the designs without their fixes.

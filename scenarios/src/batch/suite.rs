@@ -1,5 +1,6 @@
 //! Runs a set of scenarios for CI, checking their expectations and their determinism.
 
+mod designs;
 mod document;
 mod merge;
 
@@ -20,6 +21,7 @@ use crate::file::builtin::{self, LoadError};
 use crate::file::folder::{Unreadable, files_below, is_path};
 use crate::output::command_line::{Program, STDIN};
 
+pub use designs::{DesignEntry, DesignOutcome, Whole, take_designs};
 pub use document::{Document, SCHEMA};
 pub use merge::{MergeError, Merged, merge};
 
@@ -41,6 +43,9 @@ pub struct Part {
     shard: Shard,
     /// The positions of the shard's entries in the whole suite.
     positions: Vec<u64>,
+    /// The number of scenarios in the whole suite.
+    scenarios: u64,
+    design_positions: Vec<u64>,
     /// The digest of the whole suite's files.
     inputs: Digest,
 }
@@ -51,10 +56,11 @@ impl Part {
         let sources: Vec<_> =
             entries.iter().map(|it| (&it.file, it.scenario.as_ref().ok().map(|it| &it.source))).collect();
         let inputs = Digest::of(&serde_json::to_vec(&sources).expect("plain data"));
+        let scenarios = entries.len() as u64;
         let (positions, own) =
             (0..).zip(entries.drain(..)).filter(|(position, _)| shard.contains(*position)).unzip();
         *entries = own;
-        Part { shard, positions, inputs }
+        Part { shard, positions, scenarios, design_positions: Vec::new(), inputs }
     }
 }
 

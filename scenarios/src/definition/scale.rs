@@ -1,7 +1,7 @@
 //! Derives a scenario with another time scale.
 
 use fencepost_models::client::lock::LockInfo;
-use fencepost_sim::fault::Trigger;
+use fencepost_sim::fault::{Fault, Trigger};
 
 use crate::definition::fault::{Number, Template, kinds};
 use crate::definition::keys::Value;
@@ -54,7 +54,8 @@ impl Scenario {
     }
 }
 
-fn scaled(fault: &Template, parameters: &Parameters, scale: impl Fn(Span) -> Span) -> Template {
+/// Yields, for each number of a fault in the order of [`Fault::map`], whether it is a duration.
+fn durations<N>(fault: &Fault<N>) -> impl Iterator<Item = bool> + use<N> {
     let of_kind = kinds::of(&fault.what).numbers().into_iter();
     let of_kind =
         of_kind.map(|key| matches!(key.value, Value::Number(bound) if bound.kind == Kind::Duration));
@@ -63,8 +64,17 @@ fn scaled(fault: &Template, parameters: &Parameters, scale: impl Fn(Span) -> Spa
         Trigger::Point { .. } => &[false],
         Trigger::Event { .. } => &[false, true],
     };
-    // In the order of `Fault::map`: kind, trigger, duration.
-    let mut is_duration = of_kind.chain(of_trigger.iter().copied()).chain([true]);
+    of_kind.chain(of_trigger.iter().copied()).chain([true])
+}
+
+/// Returns a fault whose durations have passed through `scale`.
+pub(crate) fn with_durations(fault: &Fault, scale: impl Fn(i64) -> i64) -> Fault {
+    let mut is_duration = durations(fault);
+    fault.map(|&number| if is_duration.next() == Some(true) { scale(number) } else { number })
+}
+
+fn scaled(fault: &Template, parameters: &Parameters, scale: impl Fn(Span) -> Span) -> Template {
+    let mut is_duration = durations(fault);
     fault.map(|number| {
         let parameter = number.parameter.as_ref().and_then(|name| parameters.get(name));
         let spans = match (is_duration.next(), parameter) {

@@ -39,6 +39,11 @@ impl Storage {
         ["PostgreSQL", "MySQL", "Redis", "DynamoDB", "S3", "an HTTP API"][self as usize]
     }
 
+    /// Returns the workload to assume, or `None` for the usual one. An API is called, not read and rewritten.
+    pub fn default_workload(self) -> Option<&'static str> {
+        (self == Storage::Http).then_some("invoice")
+    }
+
     /// Returns the sound fences that an application can add without changing the storage system.
     pub fn fences(self) -> &'static [FenceMode] {
         match self {

@@ -233,6 +233,14 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
     }
 }
 
+/// Returns the label and the text of a file, or of stdin for `-`.
+pub(crate) fn read_argument(path: &str) -> Result<(&str, String), LoadError> {
+    match path {
+        STDIN => Ok(("stdin", read_text("stdin", io::stdin().lock())?)),
+        _ => Ok((path, read_file(path)?.0)),
+    }
+}
+
 /// Returns the text of a file, and whether it can be read again.
 fn read_file(path: &str) -> Result<(String, bool), LoadError> {
     let unreadable = |error: io::Error| match error.kind() {

@@ -72,6 +72,11 @@ impl ScenarioError {
         &self.problems
     }
 
+    /// Returns the text of the file.
+    pub(crate) fn source_text(&self) -> &str {
+        &self.source
+    }
+
     /// Returns the 1-based line of the first problem.
     pub fn line(&self) -> usize {
         line_of(&self.source, self.problems[0].at.start)

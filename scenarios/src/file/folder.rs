@@ -103,6 +103,7 @@ fn summary(path: &Path) -> Option<String> {
     let text = if is_toml && is_small { fs::read_to_string(path).ok()? } else { return None };
     match Scenario::parse("", "", &text) {
         Ok(scenario) => Some(scenario.title()),
+        Err(_) if super::read::is_design(&text) => Some("(a design file)".to_owned()),
         Err(error) => {
             // Other TOML files, such as manifests, have no `format` key.
             let is_ours = DeTable::parse(&text).map_or(true, |table| table.get_ref().contains_key("format"));

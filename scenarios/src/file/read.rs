@@ -11,6 +11,7 @@ mod per_lock;
 pub(crate) mod section;
 
 use fencepost_models::catalogue::{self, WORKLOADS};
+use toml::Spanned;
 use toml::de::DeTable;
 
 use crate::definition::fault::scene::Scene;
@@ -31,19 +32,29 @@ impl Scenario {
     /// effect is an error.
     pub fn parse(name: &str, label: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let text = &*super::migrate::rename_collisions(text);
-        let table = DeTable::parse(text).map_err(|error| {
-            let at = error.span().unwrap_or(0..0);
-            ScenarioError::new(
-                label,
-                text,
-                vec![Problem::new(at, "this is not valid TOML").label(error.message())],
-            )
-        })?;
+        let table = table(label, text)?;
         let mut reader = Reader::new(text);
         match document(&mut reader, table.get_ref(), name, label) {
             Some(scenario) if reader.problems.is_empty() => Ok(scenario),
             _ => Err(ScenarioError::new(label, text, reader.problems)),
         }
+    }
+}
+
+pub(crate) fn table<'t>(label: &str, text: &'t str) -> Result<Spanned<DeTable<'t>>, ScenarioError> {
+    DeTable::parse(text).map_err(|error| {
+        let problem = Problem::new(error.span().unwrap_or(0..0), "this is not valid TOML");
+        ScenarioError::new(label, text, vec![problem.label(error.message())])
+    })
+}
+
+/// Returns `true` if a text is meant as a design file, even one with errors.
+pub(crate) fn is_design(text: &str) -> bool {
+    let (table, _) = DeTable::parse_recoverable(text);
+    let table = table.get_ref();
+    match table.get(keys::FORMAT_KEY.name).and_then(|it| it.get_ref().as_str()) {
+        Some(format) if format.starts_with("fencepost.design") => true,
+        _ => table.contains_key("library") && !table.contains_key(keys::LOCKS.name),
     }
 }
 
@@ -53,6 +64,11 @@ fn document<'t>(
     name: &str,
     label: &str,
 ) -> Option<Scenario> {
+    if !table.contains_key(keys::LOCKS.name) && is_design(reader.text) {
+        let problem = Problem::new(0..0, "this is a design file, not a scenario");
+        reader.report(problem.help("run it with `fencepost review` or `fencepost suite`"));
+        return None;
+    }
     let is_ours =
         table.is_empty() || HEAD.iter().flat_map(keys::Key::spellings).any(|key| table.contains_key(key));
     if !is_ours {

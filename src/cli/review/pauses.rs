@@ -100,7 +100,7 @@ impl PauseArguments {
 }
 
 /// Parses a positive duration into nanoseconds. Logs cover days, which scenario files spell only as `P7D`.
-fn duration(text: &str) -> Result<i64, &'static str> {
+pub(super) fn duration(text: &str) -> Result<i64, &'static str> {
     let text = text.strip_suffix('d').map_or(text.to_owned(), |days| format!("P{days}D"));
     let span = quantity::parse(Kind::Duration, &text).ok().filter(|it| it.is_single() && it.low > 0);
     span.map(|it| it.low).ok_or("expected a positive duration with a unit, such as 90min, 12h or 7d")

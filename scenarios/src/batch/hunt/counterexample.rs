@@ -106,7 +106,7 @@ impl Hunt {
     }
 
     /// Formats the parameters and faults.
-    fn body(&self, trial: &Trial) -> String {
+    pub(super) fn body(&self, trial: &Trial) -> String {
         let mut text = "\n[parameters]\n".to_owned();
         for knob in Knob::ALL {
             // The default of `give_up_after` depends on the load.

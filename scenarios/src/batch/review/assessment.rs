@@ -1,19 +1,26 @@
-//! Tests one variant of a design, and decides whether it passes.
+//! Tests one variant of a design. `verdict` decides what the results mean.
 
 use fencepost_checker::analysis::Promise;
-use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::FaultKind;
 
+use super::fitting::{outlasting, scaled};
 use super::probe::Probe;
-use super::{Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError};
+use super::{Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, Witness};
 use crate::batch::hunt::oracle::breach;
-use crate::batch::hunt::{Budget, Hunt, Property, Report};
+use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
 use crate::definition::scenario::{Row, Scenario};
+use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
-use crate::execution::row::{Example, Verdict};
-use crate::execution::runner::Options;
+use crate::execution::row::Example;
+use crate::execution::runner::{Options, judge, run_scenario};
+use crate::execution::trial::{Baseline, Change};
+use crate::verdict::design::outcome::CALM;
+use crate::verdict::design::{Evidence, Searched};
+use crate::verdict::{self, Claim};
 
+const SEEDS: u64 = 20;
 const TRIALS_MIN: u64 = 64;
 const TRIALS_MAX: u64 = 1_000;
 /// A hunt that has found nothing continues to three times its length, up to this many trials.
@@ -31,8 +38,14 @@ pub struct Assessment {
     pub lease_ns: u64,
     /// Whether the lease is not renewed, and a job can outlast it.
     pub is_outlasted: bool,
+    /// The results without a fault.
+    pub baseline: FaultTest,
     /// The results of the [`HEADLINES`], in order.
     pub faults: Vec<FaultTest>,
+    /// The failures that the search for other forms of those faults, and for known ones, has found.
+    pub witnesses: Vec<Witness>,
+    /// The number of runs in that search.
+    pub searched_runs: u64,
     /// The short hunt for data anomalies. `None` for a change that was rejected without one.
     pub hunt: Option<Report>,
     /// Whether a second hunt, for a design that relies on tokens, found one that failed to increase.
@@ -41,14 +54,15 @@ pub struct Assessment {
     pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
     pub outage: Option<Outage>,
-    prepared: Hunt,
+    pub(super) search_overlapped: bool,
+    pub(super) prepared: Hunt,
 }
 
-/// A run with a data anomaly.
+/// A run with a data anomaly, or one that goes wrong without a fault.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Failure {
-    /// A headline scenario, or a counterexample from the hunt.
+    /// A built-in scenario, or a counterexample from a search.
     pub scenario: Scenario,
     /// The lock, fence and workload.
     pub row: Row,
@@ -56,18 +70,43 @@ pub struct Failure {
     pub example: Example,
 }
 
+impl Failure {
+    /// Returns the changes that address the cause of this failure and fix this run, smallest first.
+    pub fn fixes(&self) -> Vec<Change> {
+        let config = self.scenario.run_config(self.row, self.example.seed);
+        let output = run_compact(&config);
+        let Ok(result) = judge(&config, &output) else { return Vec::new() };
+        verdict::fixes(Baseline::new(&self.scenario, &config, &result), &output, self.example.finding)
+    }
+}
+
 impl Assessment {
+    /// Runs the design without a fault, and then under each of the [`HEADLINES`].
     pub(super) fn of_headlines(design: &Design, options: &Options) -> Result<Assessment, ReviewError> {
         // This comes first because it rejects durations that are too long to scale.
         let prepared = design.hunt(Property::Data)?;
         let probe = Probe::new(design, options.stop)?;
-        let faults = HEADLINES.iter().map(|name| FaultTest::run(name, design, &probe, &prepared, options));
+        let run = |scenario| run_test(design, scenario, &prepared, options);
+        let baseline = run(scaled(CALM, design, &probe)?)?;
+        let mut faults = Vec::new();
+        for name in HEADLINES {
+            let mut test = run(scaled(name, design, &probe)?)?;
+            // Blocked writes are an outage. The data is tested by work that outlasts it.
+            if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
+                test = FaultTest { blocks_writes: true, ..run(outlasting(test.scenario, design)?)? };
+            }
+            faults.push(test);
+        }
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
         Ok(Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
-            faults: faults.collect::<Result<_, _>>()?,
+            baseline,
+            faults,
             is_outlasted: probe.is_outlasted(),
+            witnesses: Vec::new(),
+            searched_runs: 0,
+            search_overlapped: false,
             hunt: None,
             hunt_broke_tokens: false,
             outage: probe.outage(&FaultKind::PowerOff)?,
@@ -94,63 +133,117 @@ impl Assessment {
         Ok(())
     }
 
+    pub(super) fn evidence(&self) -> Evidence<'_> {
+        let has_error = self.witnesses.iter().any(|it| it.counterexample.error.is_some());
+        let hunt = if has_error { Some(Exit::OurFault) } else { self.hunt.as_ref().map(Report::exit) };
+        let searched = Searched {
+            hunt,
+            has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|it| it.is_loss),
+            has_overlap: self.search_overlapped,
+            has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|it| !it.is_loss),
+        };
+        let Assessment { design, baseline, faults, outage, .. } = self;
+        Evidence { design, baseline, faults, searched, outage: *outage }
+    }
+
+    /// Returns the outcome of the hunt, and of the known faults that belong to none of the [`HEADLINES`].
+    pub fn other_faults(&self) -> Outcome {
+        let witnesses = || self.witnesses.iter().filter(|it| it.test.is_none());
+        let searched = Searched {
+            has_loss: witnesses().any(|it| it.is_loss),
+            has_bad_tokens: self.hunt_broke_tokens || witnesses().next().is_some(),
+            ..self.evidence().searched
+        };
+        searched.outcome()
+    }
+
     /// Returns the tests with this outcome.
     pub fn faults_with(&self, outcome: Outcome) -> impl Iterator<Item = &FaultTest> {
         self.faults.iter().filter(move |it| it.outcome == outcome)
     }
 
-    /// Returns `true` if the fence compares tokens, and the lock issued one that did not increase.
-    pub fn has_bad_tokens(&self) -> bool {
-        self.hunt_broke_tokens || self.faults_with(Outcome::BadToken).next().is_some()
+    /// Returns the reasons why the design does not pass, most severe first.
+    pub fn defects(&self) -> Vec<Defect> {
+        self.evidence().defects()
     }
 
-    /// Returns `true` if a headline fault led to two holders.
+    /// Returns the weakest claim of any test.
+    pub fn claim(&self) -> Claim {
+        self.evidence().claim()
+    }
+
+    /// Returns the premises on which the results rest.
+    pub fn conditions(&self) -> Vec<Condition> {
+        self.evidence().conditions()
+    }
+
+    /// Returns the outages that a limit applies to, each with its test, or with `None` for a dead holder.
+    pub fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
+        self.evidence().outages().collect()
+    }
+
+    /// Returns `true` if the fence compares tokens, and the lock issued one that did not increase.
+    pub fn has_bad_tokens(&self) -> bool {
+        self.evidence().has_bad_tokens()
+    }
+
+    /// Returns `true` if a test led to two holders.
     pub fn has_overlaps(&self) -> bool {
-        self.faults.iter().any(|it| it.result.exclusion() == Verdict::Fail)
+        self.evidence().has_overlaps()
     }
 
     /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
     pub fn is_unguarded(&self) -> bool {
-        let Row { lock, fence, .. } = self.design.row();
-        let is_fenced = lock.data == DataPlacement::WithLock || self.design.sound_fences().contains(&fence);
-        self.has_overlaps() && !is_fenced || self.has_bad_tokens() || !self.design.retry_fixes().is_empty()
+        self.defects().iter().any(|it| it.needs_fix() && it.exit() == Exit::Inconclusive)
     }
 
-    /// Returns `true` if the data was corrupted, or survived only by chance.
+    /// Returns `true` if the design has a defect of its own, as opposed to a gap in its tests.
     pub fn needs_fix(&self) -> bool {
-        self.is_unguarded() || self.failures().next().is_some()
+        self.defects().iter().any(|it| it.needs_fix())
     }
 
-    /// Returns a failing run of each headline fault that has one, then the counterexamples of the hunt.
+    /// Returns the counterexamples of all searches, each with the name under which it is saved.
+    pub fn counterexamples(&self) -> impl Iterator<Item = (String, &Counterexample)> {
+        let hunted = self.hunt.iter().flat_map(|report| {
+            report.findings.iter().map(|finding| (report.file_name(finding), &finding.counterexample))
+        });
+        self.witnesses.iter().map(|it| (it.file.clone(), &it.counterexample)).chain(hunted)
+    }
+
+    /// Returns a failing run without a fault if there is one, then one of each headline fault that has one, then
+    /// the counterexamples in which the data is corrupted.
     pub fn failures(&self) -> impl Iterator<Item = Failure> {
-        let scripted = self
-            .faults
-            .iter()
-            .filter_map(|it| Some((Example::of(it.result.first_harmed_seed()?), it.scenario.clone())));
-        let found = self.hunt.iter().flat_map(|report| {
-            report.findings.iter().filter_map(|finding| {
-                let it = Some(&finding.counterexample).filter(|it| it.error.is_none())?;
-                Some((
-                    Example { seed: it.seed, finding: it.finding },
-                    it.parse(&report.file_name(finding)).ok()?,
-                ))
-            })
+        let at_rest =
+            self.baseline.result.first_example_seed().filter(|_| self.evidence().is_broken_at_rest());
+        let scripted = self.faults.iter().map(|it| (it.result.first_harmed_seed(), it));
+        let scripted = [(at_rest, &self.baseline)].into_iter().chain(scripted);
+        let scripted = scripted.filter_map(|(seed, it)| Some((Example::of(seed?), it.scenario.clone())));
+        let is_loss = |file: &str| self.witnesses.iter().all(|it| it.is_loss || it.file != file);
+        let found = self.counterexamples().filter(move |(file, it)| it.error.is_none() && is_loss(file));
+        let found = found.filter_map(|(file, it)| {
+            Some((Example { seed: it.seed, finding: it.finding }, it.parse(&file).ok()?))
         });
         scripted.chain(found).map(|(example, scenario)| Failure { scenario, row: self.design.row(), example })
     }
 
     /// Returns the exit status, which is [`Exit::AsExpected`] only if the design passes.
     pub fn exit(&self) -> Exit {
-        let faults = self.faults.iter().map(|it| match it.outcome {
-            Outcome::Corrupted => Exit::Safety,
-            Outcome::Inconclusive(_) | Outcome::BadToken => Exit::Inconclusive,
-            _ if self.is_unguarded() => Exit::Inconclusive,
-            Outcome::Overlapped | Outcome::NoneSeen | Outcome::Held | Outcome::Inapplicable(_) => {
-                Exit::AsExpected
-            }
-        });
-        faults.fold(self.hunt.as_ref().map_or(Exit::Inconclusive, Report::exit), Exit::and)
+        self.evidence().exit()
     }
+}
+
+fn run_test(
+    design: &Design,
+    scenario: Scenario,
+    hunt: &Hunt,
+    options: &Options,
+) -> Result<FaultTest, ReviewError> {
+    let selection = Selection { rows: vec![(design.row(), SEEDS)], first_seed: 0 };
+    let mut results = run_scenario(&scenario, &selection, options, &|| {})?;
+    let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
+    let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
+    let cause = failing.and_then(|it| hunt.violations(&it).into_iter().next()).map(|(_, cause)| cause);
+    Ok(FaultTest { cause, ..FaultTest::new(design, scenario, result) })
 }
 
 fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {

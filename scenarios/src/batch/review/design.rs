@@ -1,15 +1,17 @@
-//! The subject of a review: a lock, a fence, a workload and the settings that apply to them.
+//! Creates and changes designs, and prepares the scenarios and hunts that test them.
 
-use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
+use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::workload::{Harm, WORKLOADS};
+use fencepost_models::workload::WORKLOADS;
 
-use super::ReviewError;
+use super::{Design, ReviewError};
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
-use crate::definition::parameters::{Origin, Parameter, Parameters};
+use crate::definition::design::{overrides, refusal, server_of};
+use crate::definition::parameters::Parameters;
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
+use crate::definition::storage::Storage;
 use crate::execution::trial::Change;
 use crate::file::builtin;
 use crate::output::command_line::lock_flag;
@@ -19,14 +21,6 @@ use crate::syntax::shell::quoted;
 
 /// The renewals of a shorter lease take minutes to simulate.
 const LEASE_MIN_NS: i64 = 100_000_000;
-
-/// A lock as a team uses it. Parameters that are not set have the defaults of the lock or library.
-#[derive(Clone, Debug)]
-pub struct Design {
-    row: Row,
-    /// A scenario without faults, whose overrides are the team's settings.
-    scenario: Scenario,
-}
 
 impl Design {
     /// Returns the scenario to which the settings of a review are applied.
@@ -41,7 +35,7 @@ impl Design {
     pub fn select(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ReviewError> {
         let mut rows = Selection::of(scenario, filter).map_err(HuntError::from)?.rows;
         rows.dedup_by_key(|(row, _)| row.lock);
-        check_testable(&scenario.parameters)?;
+        check_testable(&scenario.parameters).map_err(|(_, why)| ReviewError::Invalid(why))?;
         for setting in overrides(scenario) {
             let refusal = |(row, _): &(Row, u64)| {
                 Some(format!("{} ({})", row.lock.name, refusal(scenario, *row, setting)?))
@@ -57,56 +51,100 @@ impl Design {
         rows.into_iter().map(|(row, _)| Design::new(scenario, row)).collect()
     }
 
-    fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
+    /// Creates a design with those overrides of `given` that apply to the row's lock.
+    pub(super) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
         let mut scenario = Design::defaults();
         for setting in overrides(given).filter(|it| refusal(given, row, it).is_none()) {
             scenario.set(&given.parameters.flag(&setting.name))?;
         }
-        Ok(Design { row, scenario })
+        Ok(Design { row, scenario, storage: None, max_outage_ns: None, file: None })
+    }
+
+    /// Names the system that holds the data, which limits the advice to what that system can do.
+    ///
+    /// # Errors
+    /// Fails if the lock keeps the data elsewhere, or the storage cannot implement the design's fence.
+    pub fn with_storage(self, storage: Storage) -> Result<Design, ReviewError> {
+        let Row { lock, fence, .. } = self.row;
+        let (name, title) = (lock.name, storage.title());
+        // The owner of an API can add any check, although a review cannot advise that.
+        let checks_tokens = storage == Storage::Http || storage.fences().contains(&FenceMode::ReadWrite);
+        let why = if lock.data != DataPlacement::Elsewhere && server_of(lock) != Some(storage) {
+            format!(
+                "{name} keeps the data in the lock's own store, not in {title}\nselect a lock for external data"
+            )
+        } else if fence.promise().has_bar() && !checks_tokens {
+            let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_name(*it))).join(" or ");
+            format!(
+                "{title} cannot compare fencing tokens, as fence {} does\nuse fence {offered}",
+                fence_name(fence)
+            )
+        } else {
+            return Ok(Design { storage: Some(storage), ..self });
+        };
+        Err(ReviewError::Invalid(why))
+    }
+
+    /// Requires that no outage lasts longer than `ns`.
+    #[must_use]
+    pub fn with_max_outage(self, ns: u64) -> Design {
+        Design { max_outage_ns: Some(ns), ..self }
+    }
+
+    /// Returns the design with another fence, workload or `key=value` settings. Everything else is kept.
+    ///
+    /// # Errors
+    /// Fails like [`Design::select`] and [`Design::with_storage`].
+    pub fn amended(
+        &self,
+        fence: Option<&str>,
+        workload: Option<&str>,
+        settings: &[String],
+    ) -> Result<Design, ReviewError> {
+        let mut scenario = self.scenario.clone();
+        settings.iter().try_for_each(|it| scenario.set(it))?;
+        let filter = RowFilter {
+            locks: vec![self.row.lock.name.to_owned()],
+            fences: vec![fence.unwrap_or(fence_name(self.row.fence)).to_owned()],
+            workloads: vec![workload.unwrap_or(self.row.workload.name).to_owned()],
+            ..RowFilter::default()
+        };
+        let Design { row, scenario, .. } = Design::select(&scenario, &filter)?.remove(0);
+        let design = Design { row, scenario, ..self.clone() };
+        self.storage.into_iter().try_fold(design, Design::with_storage)
+    }
+
+    /// Returns the design with another lock and fence, without the settings that no longer apply.
+    pub(super) fn replaced(&self, changes: &[Change]) -> Option<Design> {
+        let row = changes.iter().fold(self.row, |row, change| match *change {
+            Change::Lock(lock) => Row { lock, ..row },
+            Change::Fence(fence) => Row { fence, ..row },
+            Change::Set(..) => row,
+        });
+        let Design { scenario, .. } = Design::new(&self.scenario, row).ok()?;
+        let mut settings = changes.iter().filter(|it| matches!(it, Change::Set(..)));
+        settings.try_fold(Design { row, scenario, ..self.clone() }, |design, it| design.with(it))
     }
 
     /// Returns the changed design, or `None` if the change is invalid or already in effect.
     pub(super) fn with(&self, change: &Change) -> Option<Design> {
         let (scenario, row) = change.apply(&self.scenario, self.row)?;
         let is_valid = overrides(&scenario).all(|it| refusal(&scenario, row, it).is_none());
-        is_valid.then_some(Design { row, scenario })
+        is_valid.then(|| Design { row, scenario, ..self.clone() })
     }
 
     pub(super) fn with_lease(&self, ns: i64) -> Result<Design, ReviewError> {
         let mut design = self.clone();
         design.scenario.set(&format!("lease={}", written_duration(ns)))?;
-        check_testable(design.parameters())?;
+        check_testable(design.parameters()).map_err(|(_, why)| ReviewError::Invalid(why))?;
         Ok(design)
-    }
-
-    /// Returns the lock, fence and workload.
-    pub fn row(&self) -> Row {
-        self.row
-    }
-
-    /// Returns the effective parameters.
-    pub fn parameters(&self) -> &Parameters {
-        self.scenario.parameters_of(self.row.lock)
-    }
-
-    /// Describes the client's renewal, deadline check and token.
-    pub fn behaviour(&self) -> [String; 3] {
-        self.scenario.client_behaviour(self.row.lock)
-    }
-
-    /// Returns `true` if the team has set a parameter.
-    pub fn sets(&self, name: &str) -> bool {
-        overrides(&self.scenario).any(|it| it.name == name)
-    }
-
-    /// Returns the team's settings as `key=value`.
-    pub fn settings(&self) -> Vec<String> {
-        overrides(&self.scenario).map(|it| self.parameters().flag(&it.name)).collect()
     }
 
     /// Returns the flags that select this design in `review`.
     pub fn flags(&self) -> String {
-        self.flags_with(&self.settings())
+        let storage = self.storage.map(|it| format!(" --storage {}", it.name()));
+        let outage = self.max_outage_ns.map(|ns| format!(" --max-outage {}", written_duration(ns as i64)));
+        self.flags_with(&self.settings()) + &storage.unwrap_or_default() + &outage.unwrap_or_default()
     }
 
     /// Returns the flags that select this design in `hunt`.
@@ -118,7 +156,9 @@ impl Design {
         let Row { lock, fence, workload } = self.row;
         let mut flags = vec![lock_flag(lock.name)];
         flags.extend((fence != FenceMode::Off).then(|| format!("--fence {}", fence_name(fence))));
-        flags.extend((*workload != WORKLOADS[0]).then(|| format!("--workload {}", workload.name)));
+        let is_default =
+            *workload == WORKLOADS[0] && self.storage.and_then(Storage::default_workload).is_none();
+        flags.extend((!is_default).then(|| format!("--workload {}", workload.name)));
         flags.extend(settings.iter().map(|it| format!("--set {}", quoted(it))));
         flags.join(" ")
     }
@@ -151,11 +191,6 @@ impl Design {
         }
     }
 
-    /// Returns `true` if the safety of the data rests on tokens that increase.
-    pub fn relies_on_tokens(&self) -> bool {
-        self.row.fence.promise().has_bar() && self.row.lock.data != DataPlacement::WithLock
-    }
-
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
         self.hunt_settings().iter().try_for_each(|it| scenario.set(it))?;
@@ -167,34 +202,14 @@ impl Design {
         };
         Ok(Hunt::new(&scenario, &request)?)
     }
-
-    /// Returns a correction for each retry policy that can apply a write twice under this fence. That takes two
-    /// faults at once, which a short hunt rarely finds.
-    pub fn retry_fixes(&self) -> Vec<Change> {
-        let (config, fence) = (self.scenario.run_config(self.row, 0), self.row.fence);
-        let recomputes = config.retry_writes == RetryPolicy::Recompute && fence != FenceMode::ReadWrite;
-        let policies = [
-            (config.restart == RestartPolicy::Redo, "restart", "ask"),
-            (recomputes, "retry_writes", "never"),
-        ];
-        let flawed = policies.into_iter().filter(|(is_set, ..)| *is_set && fence != FenceMode::Idempotency);
-        flawed.map(|(_, name, value)| Change::Set(name, value.to_owned())).collect()
-    }
-
-    /// Returns the fences that are meant to prevent the workload's anomaly when two holders overlap.
-    pub(super) fn sound_fences(&self) -> &'static [FenceMode] {
-        match self.row.workload.harm {
-            Harm::LostDebits => &[FenceMode::ReadWrite, FenceMode::Cas],
-            Harm::DoubleDebits => &[FenceMode::Idempotency],
-        }
-    }
 }
 
 pub(super) fn built_in(name: &str) -> Scenario {
     builtin::find(name).and_then(|it| it.scenario().ok()).expect("the headline scenarios are built in")
 }
 
-fn check_testable(parameters: &Parameters) -> Result<(), ReviewError> {
+/// Fails with the name of a parameter that rules out a meaningful review, and the reason.
+pub(super) fn check_testable(parameters: &Parameters) -> Result<(), (&'static str, String)> {
     let (name, why) = if parameters.clients().low < 2 {
         ("clients", "a review needs at least 2 clients, or the lock is never contended")
     } else if parameters.lease().low < LEASE_MIN_NS {
@@ -202,21 +217,5 @@ fn check_testable(parameters: &Parameters) -> Result<(), ReviewError> {
     } else {
         return Ok(());
     };
-    Err(ReviewError::Invalid(format!("{}: {why}", parameters.flag(name))))
-}
-
-fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter> {
-    scenario.parameters.iter().filter(|it| it.origin == Origin::Override)
-}
-
-/// Returns why a setting has no effect on a lock, or `None` if it applies.
-fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Option<String> {
-    if setting.name == "lease" && !has_lease(row.lock) {
-        return Some("the lock has no lease".to_owned());
-    }
-    if row.lock.family.settings.iter().any(|it| it.name == setting.name) {
-        return None;
-    }
-    let unsupported = scenario.run_config(row, 0).unsupported().into_iter().find(|it| it.0 == setting.name);
-    setting.known()?.belongs_to().or(unsupported.map(|(_, why)| why.to_owned()))
+    Err((name, format!("{}: {why}", parameters.flag(name))))
 }

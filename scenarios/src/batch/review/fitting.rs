@@ -4,15 +4,17 @@ use fencepost_models::workload::Pace;
 
 use super::design::built_in;
 use super::probe::{PAUSE, Probe};
-use super::{CLOCK_STEP, Design, FAILOVER, GC_PAUSE, ReviewError};
+use super::{Design, ReviewError};
 use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::Span;
+use crate::verdict::design::candidates::FAILOVER_TIMERS;
+use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE};
 
-/// The settings that determine how long a failover takes.
-const FAILOVER_TIMERS: [&str; 2] = ["sentinel_down_after", "patroni_ttl"];
 /// The most jobs per client with which short jobs are made to last until a fault.
 const JOBS_MAX: i64 = 200;
+/// The factor by which the work grows to outlast a fault that blocks writes.
+const MORE_JOBS: i64 = 4;
 
 /// Returns a scenario whose fault and load are large enough to reach the design's timers.
 pub(super) fn scaled(name: &str, design: &Design, probe: &Probe) -> Result<Scenario, ReviewError> {
@@ -24,17 +26,44 @@ pub(super) fn scaled(name: &str, design: &Design, probe: &Probe) -> Result<Scena
     }
     if name == GC_PAUSE {
         let takeover_ns = probe.outage(&PAUSE)?.filter(|it| !it.is_open).map_or(0, |it| it.ns as i64);
-        let seconds = (takeover_ns.max(nanos(probe.lease)) / SECOND).max(10);
+        let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
+        // No client tries the lock between two ticks.
+        let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(&scenario, design) } else { 0 };
+        let seconds = ((takeover_ns.max(nanos(probe.lease)) + tick_ns) / SECOND).max(10);
         let pause = Span { low: seconds * 4 / 5 * SECOND, high: seconds * 2 * SECOND };
         design.adjust(&mut scenario, "pause", pause)?;
-        if design.row().workload.pace == Pace::AtEachTick {
+        if is_scheduled {
             design.adjust(&mut scenario, "tick_every", Span::exactly((seconds / 2).max(10) * SECOND))?;
         }
         if pause.high > nanos(scenario.run_config(design.row(), 0).give_up_after) {
             design.adjust(&mut scenario, "give_up_after", Span::exactly(pause.high))?;
         }
     }
+    if design.row().workload.pace == Pace::AtEachTick {
+        add_ticks(&mut scenario, design)?;
+    }
     Ok(scenario)
+}
+
+/// Returns a scenario with so many more jobs that some start after its fault has healed.
+pub(super) fn outlasting(mut scenario: Scenario, design: &Design) -> Result<Scenario, ReviewError> {
+    let jobs = scenario.parameters_of(design.row().lock).jobs().high;
+    design.adjust(&mut scenario, "jobs", Span::exactly(jobs * MORE_JOBS))?;
+    Ok(scenario)
+}
+
+fn tick_ns(scenario: &Scenario, design: &Design) -> i64 {
+    scenario.parameters_of(design.row().lock).get("tick_every").map_or(0, |it| it.span.high)
+}
+
+/// Makes up for the ticks that pass while the lock is held, and lets the schedule outlast a pause.
+fn add_ticks(scenario: &mut Scenario, design: &Design) -> Result<(), ReviewError> {
+    let parameters = scenario.parameters_of(design.row().lock);
+    let longest = |name| parameters.get(name).map_or(0, |it| it.span.high);
+    let ticks = |ns: i64| ns / tick_ns(scenario, design).max(1);
+    let per_grant = 1 + ticks(longest("work").max(longest("lock_at_least")));
+    let jobs = parameters.jobs().low.saturating_mul(per_grant) + ticks(longest("pause"));
+    design.adjust(scenario, "jobs", Span::exactly(jobs.min(JOBS_MAX)))
 }
 
 /// Returns job lengths with which the scenario's fault can do harm, and which do none by themselves.

@@ -1,24 +1,15 @@
 //! Searches for the smallest set of changes with which a design passes.
 //!
 //! A change that rescues one seed is only a candidate. The faults are scaled to the changed design and run again,
-//! followed by a new hunt. The failures of a rejected candidate suggest what to add to it.
+//! followed by new searches. The failures of a rejected candidate suggest what to add to it.
 
-use std::mem::discriminant;
-
-use fencepost_checker::history::CheckDepth;
-use fencepost_models::catalogue::Library;
-
-use super::{Assessment, Design, Failure, GC_PAUSE, Outcome, Review, ReviewError};
+use super::{Assessment, Design, Failure, Review, ReviewError};
 use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
 use crate::execution::trial::Change;
-use crate::syntax::quantity::written_duration;
 
-const CHANGES_MAX: usize = 3;
 const CANDIDATES_MAX: usize = 12;
 const HUNTS_MAX: usize = 5;
-/// The longest lease that is worth the time to simulate at twice its length.
-const DOUBLED_LEASE_MAX_NS: u64 = 60_000_000_000;
 
 /// A source of changes that fix one failing run.
 pub type Advisor = fn(&Failure) -> Vec<Change>;
@@ -33,6 +24,13 @@ pub struct Candidate {
     pub assessment: Assessment,
 }
 
+impl Candidate {
+    fn is_accepted(&self) -> bool {
+        let it = &self.assessment;
+        !it.needs_fix() && it.evidence().searched.hunt == Some(Exit::AsExpected)
+    }
+}
+
 impl Review {
     pub(super) fn search(
         &mut self,
@@ -40,26 +38,47 @@ impl Review {
         options: &Options,
         progress: &dyn Fn(&Design),
     ) -> Result<(), ReviewError> {
-        let reflexes = reflexes(&self.original);
+        let reflexes = self.original.evidence().reflexes();
         let mut queue = [reflexes.clone(), extensions(&[], &self.original, advisor)].concat();
         while let Some((changes, design)) = self.next_candidate(&queue) {
             progress(&design);
-            let mut assessment = Assessment::of_headlines(&design, options)?;
-            if !assessment.needs_fix() && !self.is_evaded_by(&assessment) {
-                assessment.run_hunt(options)?;
-            }
-            if !assessment.needs_fix()
-                && assessment.hunt.as_ref().is_some_and(|it| it.exit() == Exit::AsExpected)
-            {
-                self.fix = Some(Candidate { changes, assessment });
+            let candidate = self.test(changes, &design, options)?;
+            if candidate.is_accepted() {
+                self.fix = Some(candidate);
                 break;
             }
-            if !reflexes.contains(&changes) {
-                queue.extend(extensions(&changes, &assessment, advisor));
+            if !reflexes.contains(&candidate.changes) {
+                queue.extend(extensions(&candidate.changes, &candidate.assessment, advisor));
             }
-            self.rejected.push(Candidate { changes, assessment });
+            self.rejected.push(candidate);
+        }
+        for changes in self.original.design.other_approaches() {
+            let Some(design) = self.original.design.replaced(&changes) else { continue };
+            progress(&design);
+            match self.test(changes, &design, options)? {
+                candidate if !candidate.is_accepted() => self.rejected.push(candidate),
+                candidate if self.fix.is_none() => self.fix = Some(candidate),
+                candidate => self.alternatives.push(candidate),
+            }
         }
         Ok(())
+    }
+
+    /// Tests a changed design, cheapest tests first, until it has a defect.
+    fn test(
+        &self,
+        changes: Vec<Change>,
+        design: &Design,
+        options: &Options,
+    ) -> Result<Candidate, ReviewError> {
+        let mut assessment = Assessment::of_headlines(design, options)?;
+        if !assessment.needs_fix() && !self.original.evidence().is_evaded_by(assessment.evidence()) {
+            assessment.challenge(false, options)?;
+            if !assessment.needs_fix() {
+                assessment.run_hunt(options)?;
+            }
+        }
+        Ok(Candidate { changes, assessment })
     }
 
     /// Returns the smallest valid candidate that is untested, or `None` if there is none or the budget is used up.
@@ -70,56 +89,18 @@ impl Review {
         }
         let mut untested =
             Vec::from_iter(queue.iter().filter(|it| self.rejected.iter().all(|old| old.changes != **it)));
-        untested.sort_by_key(|changes| (changes.len(), changes.iter().map(Change::size).max()));
+        untested.sort_by_key(|changes| self.original.evidence().effort(changes));
         untested.into_iter().find_map(|changes| {
             let design =
                 changes.iter().try_fold(self.original.design.clone(), |design, it| design.with(it))?;
             Some((changes.clone(), design))
         })
     }
-
-    /// Returns `true` if a change keeps a fault from being tested, for example because no work gets done.
-    fn is_evaded_by(&self, changed: &Assessment) -> bool {
-        let is_open = |outcome: &Outcome| matches!(outcome, Outcome::Inconclusive(_));
-        let mut pairs = self.original.faults.iter().zip(&changed.faults);
-        pairs.any(|(before, after)| is_open(&after.outcome) && !is_open(&before.outcome))
-    }
 }
 
-/// Returns the changes that teams try first against a pause, so that the review can say whether they are enough.
-fn reflexes(failed: &Assessment) -> Vec<Vec<Change>> {
-    let pause = failed.faults_with(Outcome::Corrupted).find(|it| it.scenario.name == GC_PAUSE);
-    let Some(pause) = pause.filter(|_| failed.lease_ns > 0) else { return Vec::new() };
-    let is_unchecked = pause.scenario.run_config(failed.design.row(), 0).check() == CheckDepth::None;
-    let check = is_unchecked.then(|| Change::Set("deadline_check", "before-write".to_owned()));
-    let longer = (failed.lease_ns <= DOUBLED_LEASE_MAX_NS)
-        .then(|| Change::Set("lease", written_duration(2 * failed.lease_ns as i64)));
-    check.into_iter().chain(longer).map(|it| vec![it]).collect()
-}
-
-/// Returns `changes` with each further change that addresses a remaining failure, and with each sound fence.
 fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<Vec<Change>> {
-    let is_library = Library::of(failed.design.row().lock).is_some();
-    let advised = failed.failures().map(|it| advisor(&it)).find(|it| !it.is_empty());
-    let advised = advised.into_iter().flatten().filter(|it| match it {
-        Change::Set(..) => true,
-        Change::Fence(_) => false,
-        // Replacing a library would also replace its lease and behaviour.
-        Change::Lock(_) => !is_library,
-    });
-    let fences = failed.design.sound_fences().iter().map(|it| Change::Fence(*it));
-    let extended = advised.chain(failed.design.retry_fixes()).chain(fences).map(|new| {
-        let mut all = Vec::from_iter(changes.iter().filter(|old| !replaces(&new, old)).cloned());
-        all.push(new);
-        all.sort_by_key(Change::to_string);
-        all
-    });
-    extended.filter(|it| it.len() <= CHANGES_MAX).collect()
-}
-
-fn replaces(new: &Change, old: &Change) -> bool {
-    match (new, old) {
-        (Change::Set(new, _), Change::Set(old, _)) => new == old,
-        _ => discriminant(new) == discriminant(old),
-    }
+    // A failure without a fault is fixed first, so the advice for any other would only distract.
+    let relevant = if failed.evidence().is_broken_at_rest() { 1 } else { usize::MAX };
+    let advised = failed.failures().take(relevant).map(|it| advisor(&it)).find(|it| !it.is_empty());
+    failed.evidence().extensions(changes, advised.unwrap_or_default())
 }

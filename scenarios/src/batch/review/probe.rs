@@ -12,12 +12,13 @@ use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::WORKLOADS;
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 
-use super::{Design, GC_PAUSE, ReviewError};
+use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::oracle::Stop;
 use crate::batch::hunt::trial::nanos;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Liveness, SeedResult};
 use crate::execution::runner::{self, RunError};
+use crate::verdict::design::outcome::GC_PAUSE;
 
 /// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
 pub(super) const INSTANTS: u32 = 47;
@@ -32,16 +33,6 @@ const GRACE: Duration = Duration::from_secs(20 * 60);
 const SESSION_FAMILIES: [&str; 5] = ["etcd", "etcd-jepsen", "zookeeper", "consul", "chubby"];
 
 pub(super) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
-
-/// The longest wait for a lock whose holder has stopped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub struct Outage {
-    /// Whether the waiter never obtained the lock, so that the duration is a lower bound.
-    pub is_open: bool,
-    /// The duration, in nanoseconds.
-    pub ns: u64,
-}
 
 pub(super) struct Probe {
     scenario: Scenario,

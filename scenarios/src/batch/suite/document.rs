@@ -3,8 +3,9 @@
 
 use fencepost_sim::EngineKind;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{Outcome, Part, Report, Status};
+use super::{DesignOutcome, Outcome, Part, Report, Status, Whole};
 use crate::batch::shard::Shard;
 use crate::output::json;
 use crate::output::saved::MODEL_REVISION;
@@ -14,11 +15,12 @@ pub const SCHEMA: &str = "fencepost.suite/1";
 
 /// The results of all scenarios.
 #[derive(Debug, Serialize)]
-pub struct Document<'a>(Fields<json::Document<'a>>);
+pub struct Document<'a>(Fields<json::Document<'a>, Value>);
 
-/// The fields of a document whose scenarios have the representation `S`.
+/// The fields of a document whose scenarios and designs have the representations `S` and `D`.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Fields<S> {
+#[serde(bound(deserialize = "S: Deserialize<'de>, D: Deserialize<'de>"))]
+pub(super) struct Fields<S, D = S> {
     pub schema: String,
     pub version: String,
     pub engine: String,
@@ -27,6 +29,8 @@ pub(super) struct Fields<S> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<ShardDocument>,
     pub scenarios: Vec<S>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub designs: Vec<D>,
     pub errors: Vec<ErrorDocument>,
     pub passed: usize,
     pub failed: usize,
@@ -51,13 +55,16 @@ pub(super) struct ShardDocument {
     pub inputs: String,
     /// The position in the suite of each item of `scenarios`.
     pub scenarios: Vec<u64>,
+    /// The position in the suite of each item of `designs`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub designs: Vec<u64>,
     /// The position in the suite of each item of `errors`.
     pub errors: Vec<u64>,
     /// The files that did not pass.
     pub not_passed: Vec<String>,
 }
 
-impl<S: Serialize> Fields<S> {
+impl<S: Serialize, D: Serialize> Fields<S, D> {
     pub fn text(&self) -> String {
         serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
     }
@@ -66,6 +73,17 @@ impl<S: Serialize> Fields<S> {
 impl<'a> Document<'a> {
     /// Builds the document for a suite.
     pub fn of(report: &'a Report) -> Document<'a> {
+        Document::of_whole(report.with(&[]), None)
+    }
+
+    /// Builds the document for one shard of a suite.
+    pub fn of_part(report: &'a Report, part: &Part) -> Document<'a> {
+        Document::of_whole(report.with(&[]), Some(part))
+    }
+
+    /// Builds the document for a suite with designs, or for one shard of it.
+    pub fn of_whole(whole: Whole<'a>, part: Option<&Part>) -> Document<'a> {
+        let Whole { report, designs } = whole;
         let scenario = |outcome: &'a Outcome| {
             let verdict = outcome.verdict.as_ref().ok()?;
             let judged = verdict.not_judged.is_none();
@@ -75,45 +93,61 @@ impl<'a> Document<'a> {
         let errors = |outcome: &'a Outcome| {
             outcome.errors().into_iter().map(|message| ErrorDocument { file: outcome.file.clone(), message })
         };
+        let design = |it: &DesignOutcome| {
+            let mut document = serde_json::to_value(it.review.as_ref().ok()?).expect("plain data");
+            document["exit_code"] = it.exit.code().into();
+            Some(document)
+        };
+        let design_error = |it: &DesignOutcome| {
+            Some(ErrorDocument { file: it.file.clone(), message: it.review.as_ref().err()?.clone() })
+        };
         // `failed` has always included inconclusive scenarios, and a field never changes its meaning.
-        let inconclusive = report.count(Status::Inconclusive);
+        let inconclusive = whole.count(Status::Inconclusive);
         Document(Fields {
             schema: SCHEMA.to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             engine: EngineKind::default().name().to_owned(),
             seeds: report.seeds,
-            shard: None,
+            shard: part.map(|part| shard_document(whole, part)),
             scenarios: report.outcomes.iter().filter_map(scenario).collect(),
-            errors: report.outcomes.iter().flat_map(errors).collect(),
-            passed: report.count(Status::Passed),
-            failed: report.count(Status::Failed) + inconclusive,
-            inconclusive,
-            not_judged: report.count(Status::NotJudged),
-            interrupted: report.count(Status::Unfinished) > 0,
-            exit_code: report.exit().code(),
-        })
-    }
-
-    /// Builds the document for one shard of a suite.
-    pub fn of_part(report: &'a Report, part: &Part) -> Document<'a> {
-        let positioned = || part.positions.iter().copied().zip(&report.outcomes);
-        let not_passed = report.outcomes.iter().filter(|it| it.status() != Status::Passed);
-        let shard = ShardDocument {
-            part: part.shard,
-            model_revision: MODEL_REVISION,
-            inputs: part.inputs.to_string(),
-            scenarios: positioned()
-                .filter(|(_, it)| it.verdict.is_ok())
-                .map(|(position, _)| position)
+            designs: designs.iter().filter_map(design).collect(),
+            errors: report
+                .outcomes
+                .iter()
+                .flat_map(errors)
+                .chain(designs.iter().filter_map(design_error))
                 .collect(),
-            errors: positioned().flat_map(|(position, it)| vec![position; it.errors().len()]).collect(),
-            not_passed: not_passed.map(|it| it.file.clone()).collect(),
-        };
-        Document(Fields { shard: Some(shard), ..Document::of(report).0 })
+            passed: whole.count(Status::Passed),
+            failed: whole.count(Status::Failed) + inconclusive,
+            inconclusive,
+            not_judged: whole.count(Status::NotJudged),
+            interrupted: whole.count(Status::Unfinished) > 0,
+            exit_code: whole.exit().code(),
+        })
     }
 
     /// Serializes the document, with a trailing newline.
     pub fn text(&self) -> String {
         self.0.text()
+    }
+}
+
+fn shard_document(Whole { report, designs }: Whole<'_>, part: &Part) -> ShardDocument {
+    let scenarios = || part.positions.iter().copied().zip(&report.outcomes);
+    let reviewed = |is_ok: bool| {
+        let all = part.design_positions.iter().copied().zip(designs);
+        all.filter(move |(_, it)| it.review.is_ok() == is_ok).map(|(position, _)| position)
+    };
+    let errors = scenarios().flat_map(|(position, it)| vec![position; it.errors().len()]);
+    let statuses = report.outcomes.iter().map(|it| (&it.file, it.status()));
+    let statuses = statuses.chain(designs.iter().map(|it| (&it.file, it.status())));
+    ShardDocument {
+        part: part.shard,
+        model_revision: MODEL_REVISION,
+        inputs: part.inputs.to_string(),
+        scenarios: scenarios().filter(|(_, it)| it.verdict.is_ok()).map(|(position, _)| position).collect(),
+        designs: reviewed(true).collect(),
+        errors: errors.chain(reviewed(false)).collect(),
+        not_passed: statuses.filter(|(_, it)| *it != Status::Passed).map(|(file, _)| file.clone()).collect(),
     }
 }

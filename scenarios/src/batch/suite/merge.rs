@@ -55,8 +55,10 @@ impl<'a> Stored<'a> {
         let shard = fields.shard.take().filter(|_| fields.schema == SCHEMA);
         let shard = shard.ok_or_else(|| invalid("this is not a shard of a suite"))?;
         let exit = Exit::from_code(fields.exit_code).ok_or_else(|| invalid("unknown `exit_code`"))?;
-        if (shard.scenarios.len(), shard.errors.len()) != (fields.scenarios.len(), fields.errors.len()) {
-            return Err(invalid("`shard` does not match `scenarios` and `errors`"));
+        if [&shard.scenarios, &shard.designs, &shard.errors].map(Vec::len)
+            != [fields.scenarios.len(), fields.designs.len(), fields.errors.len()]
+        {
+            return Err(invalid("`shard` does not match `scenarios`, `designs` and `errors`"));
         }
         Ok(Stored { name, shard, fields, exit })
     }
@@ -97,6 +99,8 @@ pub fn merge(files: &[(String, String)]) -> Result<Merged, MergeError> {
     let scenarios = in_order(
         all.iter_mut().flat_map(|it| it.shard.scenarios.drain(..).zip(it.fields.scenarios.drain(..))),
     );
+    let designs =
+        in_order(all.iter_mut().flat_map(|it| it.shard.designs.drain(..).zip(it.fields.designs.drain(..))));
     let errors =
         in_order(all.iter_mut().flat_map(|it| it.shard.errors.drain(..).zip(it.fields.errors.drain(..))));
     let total = |count: fn(&Fields<&RawValue>) -> usize| {
@@ -104,6 +108,7 @@ pub fn merge(files: &[(String, String)]) -> Result<Merged, MergeError> {
     };
     let fields = Fields {
         scenarios,
+        designs,
         errors,
         passed: total(|it| it.passed),
         failed: total(|it| it.failed),

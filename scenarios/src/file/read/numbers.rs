@@ -231,7 +231,7 @@ fn allowed(
 }
 
 /// Parses a quantity into its source text, its value and its byte range.
-fn quantity<'t>(
+pub(crate) fn quantity<'t>(
     reader: &mut Reader<'t>,
     entry: &Entry<'t>,
     kind: Kind,

@@ -1,0 +1,244 @@
+//! The first lines of a review: what goes wrong, what to change, and which design to choose.
+
+use fencepost_models::catalogue::Library;
+use fencepost_models::workload::Harm;
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::review::{
+    self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
+};
+use fencepost_scenarios::storage::Storage;
+
+use super::{Summary, changes, exact, listed, names, table};
+use crate::grouping::group;
+use crate::numbers::counted;
+use crate::signal::{Label, Signal};
+
+/// Returns the verdict on a design in a word.
+pub(crate) fn status(it: &Assessment) -> Label {
+    match it.exit() {
+        Exit::AsExpected => Label::new("PASSES", Signal::Pass),
+        Exit::Safety | Exit::Liveness => Label::new("FAILS", Signal::Fail),
+        _ if it.needs_fix() => Label::new("NOT SHOWN TO BE SAFE", Signal::Warn),
+        _ => Label::new("INCONCLUSIVE", Signal::Unknown),
+    }
+}
+
+/// States what goes wrong with a design, or that nothing did.
+pub(crate) fn problem(it: &Assessment) -> String {
+    let defects = it.defects();
+    let Some(&worst) = defects.first() else {
+        return format!("The data stayed correct in every test, which is not a proof.{}", conditions(it));
+    };
+    // A limit that the team has set is reported even beside a worse defect.
+    let outage = defects[1..].iter().copied().filter(|it| *it == Defect::LongOutage);
+    Vec::from_iter([worst].into_iter().chain(outage).map(|defect| describe(it, defect))).join(" ")
+}
+
+fn describe(it: &Assessment, defect: Defect) -> String {
+    const INTACT: &str = "No run corrupted the data, but";
+    match defect {
+        Defect::FailsWithoutFault => without_fault(it),
+        Defect::CorruptsData => corruption(it),
+        Defect::StallsWithoutFault => {
+            let cause = it.baseline.result.obstacles.keys().next().map(|it| format!(": {it}"));
+            format!("Even with no fault, the work does not finish{}.", cause.unwrap_or_default())
+        }
+        Defect::LongOutage => {
+            let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
+            let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
+            let what = longest.map(|(test, outage)| unavailable(test, outage)).unwrap_or_default();
+            format!("{what} Your limit for an outage is {limit}.")
+        }
+        Defect::BadTokens => format!(
+            "{INTACT} the lock issued a fencing token that did not increase, so the storage can accept a stale write."
+        ),
+        Defect::BlindRetries => format!(
+            "{INTACT} the client repeats a write whose outcome it does not know, so it can be applied twice."
+        ),
+        Defect::Unfenced => format!(
+            "{INTACT} two clients held the lock at once, and no check in the storage rules out that {}.",
+            harm(it, None)
+        ),
+        Defect::InternalError => {
+            "The search hit an internal error, which --save writes to a file.".to_owned()
+        }
+        _ => format!("The design could not be fully tested. {}", gaps(it).join(" ")),
+    }
+}
+
+/// States an outage, given the test that measured it or `None` for a dead holder.
+pub(super) fn unavailable(test: Option<&FaultTest>, outage: Outage) -> String {
+    let event = test.map_or("the holder's host dies", table::event);
+    match test {
+        Some(it) if it.blocks_writes => {
+            format!("If {event}, writes are blocked until the fault is repaired.")
+        }
+        _ if outage.is_open => format!("If {event}, the lock can stay unavailable for good."),
+        _ => format!("If {event}, the lock is unavailable for up to {}.", table::outage(Some(outage))),
+    }
+}
+
+/// Names the data anomaly of a test, or the one that is typical of the workload.
+fn harm(it: &Assessment, test: Option<&FaultTest>) -> &'static str {
+    let count = |count| test.map_or(0, |it| it.result.tally(count).seeds);
+    let can_double = it.design.row().workload.harm == Harm::DoubleDebits;
+    match [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits].map(count) {
+        [0, 0, phantom] if phantom > 0 => "a rejected update appears in the data",
+        [lost, doubled, _] if doubled > lost || doubled == lost && can_double => "a charge is made twice",
+        _ => "an update is lost",
+    }
+}
+
+fn without_fault(it: &Assessment) -> String {
+    let (test, is_corrupted) = (&it.baseline, it.baseline.outcome == Outcome::Corrupted);
+    let harm = harm(it, Some(test));
+    let effect = match (test.result.tally(Count::DoubleHolders).total > 0, is_corrupted) {
+        _ if !it.design.has_lock() => return format!("Even with no fault, clients overlap and {harm}."),
+        (true, true) => format!("two clients hold the lock at once and {harm}"),
+        (false, true) => harm.to_owned(),
+        (_, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
+    };
+    let lock = it.design.row().lock;
+    let cause = if it.is_outlasted {
+        " A job can take longer than the lease, which is not renewed.".to_owned()
+    } else if Library::of(lock).is_none() && lock.name != lock.family.name {
+        format!(" The flaw is in this use of the lock: {}.", lock.summary)
+    } else {
+        String::new()
+    };
+    format!("Even with no fault, {effect}.{cause}")
+}
+
+fn corruption(it: &Assessment) -> String {
+    let mut failed = it.faults_with(Outcome::Corrupted);
+    let Some(first) = failed.next() else {
+        let found = it.counterexamples().find(|(_, example)| example.error.is_none());
+        let what = match found.map(|(_, example)| example) {
+            Some(example) if example.faults.is_empty() => {
+                let work = example.parameters.iter().find_map(|it| it.strip_prefix("work="));
+                format!(" if a job takes {}, with no fault", work.unwrap_or("longer"))
+            }
+            Some(example) => format!(
+                " after {}: {}",
+                counted(example.faults.len() as u64, "fault"),
+                example.faults.join("; ")
+            ),
+            None => String::new(),
+        };
+        return format!("A search found that the data is corrupted{what}.");
+    };
+    let overlap = first.result.tally(Count::DoubleHolders).total > 0;
+    let overlap = if overlap { "a second client takes the lock and " } else { "" };
+    let others = failed.map(|it| format!("if {}", table::event(it)));
+    let others = Some(listed(others)).filter(|it| !it.is_empty());
+    let others = others.map(|it| format!(" The data is also corrupted {it}.")).unwrap_or_default();
+    let is_pause = first.scenario.name == review::HEADLINES[0] && it.lease_ns > 0;
+    let example = if is_pause { " for longer than its lease, as in a long garbage collection" } else { "" };
+    format!("If {}{example}, {overlap}{}.{others}", table::event(first), harm(it, Some(first)))
+}
+
+/// Returns a sentence for each test that could not have shown a failure.
+fn gaps(it: &Assessment) -> Vec<String> {
+    let tests = [&it.baseline].into_iter().chain(&it.faults).map(|it| (it.outcome.clone(), table::noun(it)));
+    let reasons =
+        tests.chain([(it.other_faults(), "the search")]).filter_map(|(outcome, noun)| match outcome {
+            Outcome::Inconclusive(reason) => Some((reason, noun)),
+            _ => None,
+        });
+    group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests))).collect()
+}
+
+/// Returns a sentence with a leading space that states what a design's results depend on, or nothing.
+fn conditions(it: &Assessment) -> String {
+    let storage = it.design.storage().map_or("the storage", Storage::title);
+    let clause = |condition| match condition {
+        Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
+        Condition::NoPromotion => "no replica is ever promoted".to_owned(),
+        Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
+        _ if it.outage.is_some_and(|it| it.is_open) => {
+            "you accept that a dead holder blocks the others for good".to_owned()
+        }
+        _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
+    };
+    let clauses = listed(it.conditions().into_iter().map(clause));
+    if clauses.is_empty() { clauses } else { format!(" This assumes that {clauses}.") }
+}
+
+/// States a tested change, and how far the tests support it.
+pub(crate) fn change(candidate: &Candidate) -> String {
+    let it = &candidate.assessment;
+    let evidence = match it.exit() {
+        Exit::AsExpected => format!("With that, the design passed every test.{}", conditions(it)),
+        _ => format!("With that, no test failed, but not all could be run. {}", gaps(it).join(" ")),
+    };
+    format!("{} {evidence}", changes::instructions(candidate))
+}
+
+/// States what to change, or `None` if the design needs no change.
+pub(crate) fn fix(review: &Review) -> Option<String> {
+    let (design, tried) = (&review.original.design, review.rejected.len() as u64);
+    match (&review.fix, design.storage()) {
+        (Some(fix), _) => Some(change(fix)),
+        _ if !review.original.needs_fix() => None,
+        (None, Some(storage)) if design.available_fences().is_empty() => Some(format!(
+            "None was found, because {} offers no check that protects a read followed by a write. If yours accepts \
+             If-Match with a version, add --fence cas.",
+            storage.title()
+        )),
+        (None, _) => {
+            Some(format!("None was found in {}. --verbose lists them.", counted(tried, "tested change")))
+        }
+    }
+}
+
+/// States the problem and the fix in one paragraph, for a CI log.
+pub(crate) fn in_short(review: &Review) -> String {
+    let fix = fix(review).map(|it| format!(" Fix: {it}")).unwrap_or_default();
+    (problem(&review.original) + &fix).replace('\u{a0}', " ")
+}
+
+impl Summary<'_> {
+    /// Returns the signal of the worst design as it was given.
+    pub(crate) fn signal(&self) -> Signal {
+        self.reviews.iter().filter_map(|it| status(&it.original).signal).min().unwrap_or_default()
+    }
+
+    /// Says which of several designs to choose, and why.
+    pub(crate) fn choice(&self) -> (String, String) {
+        let Some(best) = review::recommended(self.reviews) else {
+            return ("No design passed every test, so none is recommended.".to_owned(), String::new());
+        };
+        let (name, fix) =
+            (best.original.design.name(), if best.fix.is_some() { ", with its fix" } else { "" });
+        let others = review::ranked(self.reviews).into_iter().filter(|it| !std::ptr::eq(*it, best));
+        let reason = |(advantage, others): (Option<Advantage>, Vec<&Review>)| {
+            let others = names(others);
+            match advantage {
+                Some(Advantage::WorksWithoutFaults) => {
+                    format!("Unlike {others}, it works when there is no fault.")
+                }
+                Some(Advantage::FewerChanges) if best.fix.is_none() => {
+                    format!("Unlike {others}, it needs no change.")
+                }
+                Some(Advantage::FewerChanges) => format!("It needs fewer changes than {others}."),
+                Some(Advantage::Recovers) => format!("Unlike {others}, it recovers from a dead holder."),
+                Some(Advantage::MoreTested) => format!("It was tested against more faults than {others}."),
+                Some(Advantage::MoreWithstood) => {
+                    format!("It keeps one holder under more faults than {others}.")
+                }
+                Some(Advantage::ShorterOutage) => format!("Its outage is shorter than that of {others}."),
+                _ => format!("It did as well as {others}."),
+            }
+        };
+        let (passing, failing): (Vec<_>, Vec<_>) =
+            others.partition(|it| it.best().exit() == Exit::AsExpected);
+        let mut reasons = Vec::from_iter(
+            group(passing.into_iter().map(|it| (best.advantage_over(it), it))).into_iter().map(reason),
+        );
+        reasons.extend(
+            (!failing.is_empty()).then(|| format!("No variant of {} passed every test.", names(failing))),
+        );
+        (format!("Use {name}{fix}."), reasons.join(" ") + &conditions(best.best()))
+    }
+}

@@ -1,0 +1,115 @@
+//! Turns a change to a simulated design into an instruction, and a recipe, for the real one.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_scenarios::parameters::known;
+use fencepost_scenarios::quantity::{self, Kind};
+use fencepost_scenarios::review::{Candidate, Review};
+use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::trial::Change;
+
+use super::{exact, unbroken};
+use crate::recipe::Recipe;
+
+/// Returns the changes as flags.
+pub(crate) fn flags(changes: &[Change]) -> String {
+    Vec::from_iter(changes.iter().map(|it| unbroken(&it.to_string()))).join(" ")
+}
+
+/// Returns an imperative sentence for each change of a candidate.
+pub(crate) fn instructions(candidate: &Candidate) -> String {
+    let storage = candidate.assessment.design.storage();
+    // Another lock makes the old fence unnecessary, not harmful.
+    let mut changes =
+        Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
+    changes.sort_by_key(|it| matches!(it, Change::Fence(_)));
+    let sentence = |change: &Change| match recipe(change, storage) {
+        Some(recipe) => recipe.change.to_owned(),
+        None => {
+            let action = action(change);
+            format!("{}{}.", action[..1].to_uppercase(), &action[1..])
+        }
+    };
+    Vec::from_iter(changes.into_iter().map(sentence)).join(" ")
+}
+
+/// Returns a change as a verb phrase that suits any storage.
+pub(super) fn action(change: &Change) -> String {
+    let text = match change {
+        Change::Set(name, value) => return setting(name, value),
+        Change::Fence(FenceMode::Cas) => {
+            "have the storage reject a write unless the data still has the version that was read (compare-and-set)"
+        }
+        Change::Fence(FenceMode::ReadWrite) => {
+            "send the lock's fencing token with every read and write, and have the storage reject an older one"
+        }
+        Change::Fence(FenceMode::Idempotency) => {
+            "give each job a unique key, which the storage records with its effect and never accepts twice"
+        }
+        Change::Lock(lock) if lock.family.aims.nodes.is_empty() => {
+            "remove the lock, and retry each job that is rejected"
+        }
+        Change::Lock(lock) => return format!("change the client to match {} ({})", lock.name, lock.summary),
+        other => return format!("apply {other}"),
+    };
+    text.to_owned()
+}
+
+fn setting(name: &str, value: &str) -> String {
+    let time = quantity::parse(Kind::Duration, value).map_or(value.to_owned(), |it| exact(it.high));
+    match (name, value) {
+        ("renew", "on") => "renew the lease while the job runs".to_owned(),
+        ("lease", _) => format!("set the lease to {time}"),
+        ("lock_at_least", _) => format!("hold the lock for at least {time}, even if the job ends sooner"),
+        ("deadline_check", "before-write") => "check the lease just before each write".to_owned(),
+        ("deadline_check", "timer") => "stop the job with a timer when the lease ends".to_owned(),
+        ("restart", "ask") => "check after a restart whether the job is already done".to_owned(),
+        ("retry_writes", "never") => "stop repeating a write whose outcome is unknown".to_owned(),
+        ("redis_persistence", "always") => {
+            "have Redis sync each write to disk (appendonly yes, appendfsync always)".to_owned()
+        }
+        ("redis_maxmemory", "enough") => "keep the lock on a Redis that evicts no keys".to_owned(),
+        ("postgres_synchronous_commit", _) => format!("set synchronous_commit to {value} in PostgreSQL"),
+        ("patroni_synchronous_mode", "strict") => "turn on synchronous_mode_strict in Patroni".to_owned(),
+        ("patroni_synchronous_mode", "on") => "turn on synchronous_mode in Patroni".to_owned(),
+        ("postgres_idle_timeout", "0s") => "turn off the idle timeouts of PostgreSQL".to_owned(),
+        ("postgres_idle_timeout", _) => format!("have PostgreSQL end an idle session after {time}"),
+        ("pgbouncer_pool_mode", _) => format!("set pool_mode to {value} in PgBouncer"),
+        _ => {
+            let meaning = known(name).map(|it| format!(" ({})", it.meaning)).unwrap_or_default();
+            format!("set {name} to {time}{meaning}")
+        }
+    }
+}
+
+fn recipe(change: &Change, storage: Option<Storage>) -> Option<Recipe> {
+    match change {
+        Change::Fence(fence) => Recipe::fence(storage?, *fence),
+        Change::Lock(lock) if lock.name.ends_with("-for-update") => Some(Recipe::row_lock()),
+        Change::Lock(lock) if lock.name.starts_with("postgres-advisory-xact") => {
+            Some(Recipe::transaction_lock())
+        }
+        _ => None,
+    }
+}
+
+/// Returns the recipes for a design's fix, and for the fence on which it already relies. Without a storage they
+/// are for PostgreSQL.
+pub(crate) fn recipes(review: &Review) -> Vec<Recipe> {
+    let design = &review.best().design;
+    let locks = review.fix.iter().flat_map(|it| &it.changes).filter(|it| matches!(it, Change::Lock(_)));
+    let (fence, storage) = (Change::Fence(design.row().fence), design.storage().unwrap_or(Storage::Postgres));
+    locks.chain([&fence]).filter_map(|it| recipe(it, Some(storage))).collect()
+}
+
+/// Returns the recipes for the alternatives that need another one than the fix.
+pub(crate) fn other_recipes(review: &Review) -> Vec<Recipe> {
+    let (own, storage) = (recipes(review), review.original.design.storage().unwrap_or(Storage::Postgres));
+    let changes = review.alternatives.iter().flat_map(|it| &it.changes);
+    changes.filter_map(|it| recipe(it, Some(storage))).filter(|it| !own.contains(it)).collect()
+}
+
+/// Returns a note if the recipes of a design assume a storage that the team has not named.
+pub(crate) fn storage_note(review: &Review) -> Option<&'static str> {
+    let note = "This recipe is for PostgreSQL. For another system, pass --storage mysql, redis, dynamodb, s3 or http.";
+    (review.best().design.storage().is_none() && !recipes(review).is_empty()).then_some(note)
+}

@@ -1,0 +1,50 @@
+//! Trials for a search that is aimed at particular faults.
+
+use fencepost_models::harness::config::RunConfig;
+use fencepost_sim::fault::{Fault, Trigger};
+
+use super::Hunt;
+use super::space::head;
+use super::trial::{Knob, Trial};
+use crate::definition::scale::with_durations;
+use crate::definition::scenario::Scenario;
+use crate::syntax::quantity::{DURATION_MAX, Span};
+
+/// The load that a scripted schedule keeps. A larger one only repeats the same situations.
+const CLIENTS_MAX: i64 = 5;
+const JOBS_MAX: i64 = 6;
+
+impl Hunt {
+    /// Returns the trials of the systematic pass that are wanted, the most damaging first: a long fault at the grant
+    /// of a long job.
+    pub(crate) fn single_faults(&self, is_wanted: impl Fn(&[Fault]) -> bool) -> Vec<Trial> {
+        let all = (0..self.placements.len()).map(|index| self.placements.trial(index, self));
+        let mut wanted = Vec::from_iter(all.filter(|it| is_wanted(&it.faults)));
+        let is_at_grant = |it: &Trial| matches!(it.faults[0].when, Trigger::Event { .. });
+        wanted.sort_by_key(|it| (!is_at_grant(it), it[Knob::Jobs].low > 1));
+        wanted
+    }
+
+    /// Returns the faults and the load of another experiment as a trial of this hunt, which keeps its own client
+    /// and settings. All times are multiplied by `stretch`. Returns `None` if a fault is outside the hunt's fault
+    /// model or cannot fire.
+    pub(crate) fn adapted(&self, config: &RunConfig, stretch: i64) -> Option<Trial> {
+        let (space, known) = (&self.space, Trial::of(config));
+        if known.faults.is_empty() || !known.faults.iter().all(|it| self.model.allows(it, self.row())) {
+            return None;
+        }
+        let longer = |ns: i64| ns.saturating_mul(stretch).clamp(-DURATION_MAX, DURATION_MAX);
+        let faults = known.faults.iter().map(|it| with_durations(it, longer));
+        let mut trial = Trial { faults: faults.collect(), ..space.baseline(config.seed) };
+        let Span { low, high } = known[Knob::Work];
+        space.set(&mut trial, Knob::Work, Span { low: longer(low), high: longer(high) });
+        let clients = known[Knob::Clients].low.clamp(2, CLIENTS_MAX).max(known.clients_needed());
+        space.set(&mut trial, Knob::Clients, Span::exactly(clients));
+        space.set(&mut trial, Knob::Jobs, Span::exactly(known[Knob::Jobs].low.min(JOBS_MAX)));
+        space.set(&mut trial, Knob::GiveUpAfter, Span::exactly(longer(known[Knob::GiveUpAfter].low)));
+        space.pace_retries(&mut trial);
+        // The reader rejects a fault on a node that these settings do not have.
+        let text = head(self.row(), "Known", "Known") + &self.body(&trial);
+        Scenario::parse("known", "known", &text).ok().map(|_| trial)
+    }
+}

@@ -1,0 +1,96 @@
+//! A review as JSON. `docs/review.schema.json` describes the fields, which are added, never renamed or reused.
+
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
+
+use super::{Assessment, Candidate, FaultTest, Outage, Outcome, Review, Witness};
+use crate::definition::expectation::Count;
+use crate::definition::scenario::fence_name;
+use crate::execution::exit::Exit;
+
+impl Serialize for Review {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let document = json!({
+            "file": self.original.design.file(),
+            "original": assessment(&self.original),
+            "fix": self.fix.as_ref().map(candidate),
+            "alternatives": Value::from_iter(self.alternatives.iter().map(candidate)),
+            "rejected": Value::from_iter(self.rejected.iter().map(candidate)),
+        });
+        document.serialize(serializer)
+    }
+}
+
+impl Serialize for Outage {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        json!({ "ns": self.ns, "lower_bound": self.is_open }).serialize(serializer)
+    }
+}
+
+fn candidate(candidate: &Candidate) -> Value {
+    let mut value = assessment(&candidate.assessment);
+    value["changes"] = candidate.changes.iter().map(ToString::to_string).collect();
+    value
+}
+
+fn assessment(it: &Assessment) -> Value {
+    let (design, row) = (&it.design, it.design.row());
+    json!({
+        "lock": row.lock.name,
+        "fence": fence_name(row.fence),
+        "workload": row.workload.name,
+        "storage": design.storage().map(|it| it.name()),
+        "flags": design.flags(),
+        "design_file": design.text(),
+        "passed": it.exit() == Exit::AsExpected,
+        "claim": it.claim(),
+        "defects": it.defects(),
+        "conditions": it.conditions(),
+        "lease_ns": it.lease_ns,
+        "outage": it.outage,
+        "max_outage_ns": design.max_outage_ns(),
+        "baseline": fault(it, &it.baseline),
+        "faults": Value::from_iter(it.faults.iter().map(|test| fault(it, test))),
+        "bad_tokens": it.has_bad_tokens(),
+        "witnesses": Value::from_iter(it.witnesses.iter().map(witness)),
+        "hunt": it.hunt,
+    })
+}
+
+fn fault(of: &Assessment, test: &FaultTest) -> Value {
+    let (outcome, reason) = match &test.outcome {
+        Outcome::Corrupted => ("fails", test.cause.as_ref()),
+        Outcome::Overlapped => ("two-holders", None),
+        Outcome::BadToken => ("bad-token", None),
+        Outcome::NoneSeen => ("none-seen", None),
+        Outcome::Held => ("holds", None),
+        Outcome::Stalled => ("stalls", None),
+        Outcome::Inconclusive(reason) | Outcome::Inapplicable(reason) => ("not-tested", Some(reason)),
+    };
+    let name = &test.scenario.name;
+    let outage = of.outages().into_iter().find(|(it, _)| it.is_some_and(|it| it.scenario.name == *name));
+    let mut value = json!({
+        "name": name,
+        "outcome": outcome,
+        "claim": test.claim(),
+        "reason": reason,
+        "runs": test.result.seeds,
+        "outage": outage.map(|(_, it)| it),
+    });
+    let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
+    for count in counts.into_iter().chain([Count::DoubleHolders, Count::DuplicateRuns]) {
+        value[count.name()] = test.result.tally(count).total.into();
+    }
+    value
+}
+
+fn witness(it: &Witness) -> Value {
+    json!({
+        "test": it.test,
+        "known_from": it.known_from,
+        "outcome": if it.is_loss { "fails" } else { "bad-token" },
+        "cause": it.cause,
+        "file": it.file,
+        "counterexample": it.counterexample,
+    })
+}

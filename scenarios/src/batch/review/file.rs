@@ -1,0 +1,280 @@
+//! Reads and writes design files. `docs/review.md` describes the format.
+
+use std::ops::Range;
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::{self, FENCES, Library, WORKLOADS};
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::resources::fence;
+use toml::de::{DeTable, DeValue};
+
+use super::Design;
+use super::design::check_testable;
+use crate::definition::client::library_named;
+use crate::definition::design::{overrides, refusal};
+use crate::definition::keys::{self, Absent, Key, Names, Value, key};
+use crate::definition::parameters::{Parameter, all_known, known};
+use crate::definition::scenario::{Scenario, fence_name};
+use crate::definition::selection::{RowFilter, Selection};
+use crate::definition::storage::Storage;
+use crate::file::builtin::{self, LoadError};
+use crate::file::diagnostic::{Problem, ScenarioError};
+use crate::file::read::numbers;
+use crate::file::read::section::{Entry, Piece, Reader, Section, entries};
+use crate::syntax::escape;
+use crate::syntax::nearest::did_you_mean;
+use crate::syntax::quantity::{Kind, written_duration};
+
+/// Name and version of the format of a design file.
+pub const FORMAT: &str = "fencepost.design/1";
+
+const fn optional(name: &'static str, value: Value, example: &'static str) -> Key {
+    key(name, value, Absent::Means(""), "", example)
+}
+
+const FORMAT_KEY: Key = optional("format", Value::Line, "\"fencepost.design/1\"");
+const LOCK: Key = optional("lock", Value::Name(Names::Locks), "\"redis\"");
+const LIBRARY: Key = optional("library", Value::Name(Names::Locks), "\"redisson\"");
+const STORAGE: Key = optional("storage", Value::Line, "\"postgres\"");
+const WORKLOAD: Key = optional("workload", Value::Name(Names::Workloads), "\"ledger\"");
+const FENCE: Key = optional("fence", Value::Name(Names::Fences), "\"cas\"");
+const REQUIREMENTS: Key = optional("requirements", Value::Parameters, "{ max_outage = \"1min\" }");
+const MAX_OUTAGE: Key = optional("max_outage", Value::Line, "\"1min\"");
+const KEYS: [Key; 8] = [FORMAT_KEY, LOCK, LIBRARY, STORAGE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS];
+
+const TEMPLATE_HINT: &str = "`fencepost review --library redisson --print` prints one to start from";
+
+impl Design {
+    /// Reads a design file, or stdin for `-`.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, or is not a valid design.
+    pub fn load(path: &str) -> Result<Design, LoadError> {
+        let (label, text) = builtin::read_argument(path)?;
+        Ok(Design::parse(label, &text)?)
+    }
+
+    /// Parses a design file. `label` names the text in messages, and is usually its path.
+    ///
+    /// # Errors
+    /// Anything that is unknown or would have no effect is an error, because it would weaken the gate silently.
+    pub fn parse(label: &str, text: &str) -> Result<Design, ScenarioError> {
+        let table = crate::file::read::table(label, text)?;
+        let mut reader = Reader::new(text);
+        match document(&mut reader, table.get_ref()) {
+            Some(design) if reader.problems.is_empty() => {
+                Ok(Design { file: Some(escape::name(label)), ..design })
+            }
+            _ => Err(ScenarioError::new(label, text, reader.problems)),
+        }
+    }
+
+    /// Returns the design as a file that [`Design::parse`] reads.
+    pub fn text(&self) -> String {
+        let (row, quoted) = (self.row, |text: &str| toml::Value::String(text.to_owned()));
+        let subject = if Library::of(row.lock).is_some() { LIBRARY } else { LOCK };
+        let mut lines = vec![
+            "# Check this design with `fencepost review FILE`, which exits with 0 only if it passes."
+                .to_owned(),
+            FORMAT_KEY.line(),
+            format!("{} = {}", subject.name, quoted(row.lock.name)),
+            match self.storage {
+                Some(it) => format!("storage = {}", quoted(it.name())),
+                None => format!("# {}", STORAGE.line()),
+            },
+            format!("workload = {}", quoted(row.workload.name)),
+            format!("# The storage {}.", fence::info(row.fence).summary),
+            format!("fence = {}", quoted(fence_name(row.fence))),
+            "\n[parameters]".to_owned(),
+        ];
+        let line = |it: &Parameter| format!("{} = {}", it.name, it.literal());
+        lines.extend(overrides(&self.scenario).map(line));
+        let lease = self.parameters().get("lease").filter(|_| catalogue::behaviour::has_lease(row.lock));
+        let defaults =
+            lease.into_iter().chain(self.parameters().get("work")).filter(|it| !self.sets(&it.name));
+        lines.extend(defaults.map(|it| format!("# {}", line(it))));
+        lines.push("\n[requirements]".to_owned());
+        lines.push(match self.max_outage_ns {
+            Some(ns) => format!("max_outage = {}", quoted(&written_duration(ns as i64))),
+            None => format!("# {}", MAX_OUTAGE.line()),
+        });
+        lines.join("\n") + "\n"
+    }
+}
+
+fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Design> {
+    let mut file = Section::new("a design file", keys::names(&KEYS), table, 0..0);
+    format(reader, &mut file, table)?;
+    let [lock, library, storage, workload, fence, parameters, requirements] =
+        [LOCK, LIBRARY, STORAGE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS].map(|key| file.take(&key));
+    // A key at the top level that belongs in a table is not a misspelling.
+    for name in all_known().iter().map(|it| it.name).chain([MAX_OUTAGE.name]) {
+        if let Some((key, _)) = table.get_key_value(name) {
+            reader.report(misplaced(name, key.span())?);
+            return None;
+        }
+    }
+    file.finish(reader);
+
+    let lock = subject(reader, lock, library);
+    let storage = storage.and_then(|entry| {
+        let piece = reader.string(&entry, "the name of a storage system")?;
+        let storage = piece.text.parse::<Storage>().ok();
+        if storage.is_none() {
+            reader.unknown(&piece, "storage", &Vec::from_iter(Storage::ALL.iter().map(|it| it.name())));
+        }
+        Some((storage?, piece.at))
+    });
+    let workload = one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)));
+    let fence = one_of(reader, fence, &Vec::from_iter(FENCES.iter().map(|it| it.name)));
+    let settings = settings(reader, parameters.as_ref());
+    let max_outage_ns = requirements.and_then(|entry| max_outage_ns(reader, &entry));
+    let (lock, (scenario, spans)) = lock.zip(settings).filter(|_| reader.problems.is_empty())?;
+
+    let name = |piece: &Piece<'_>| piece.text.to_owned();
+    let default_workload = storage.as_ref().and_then(|(it, _)| it.default_workload()).map(str::to_owned);
+    let filter = RowFilter {
+        locks: vec![lock.name.to_owned()],
+        fences: vec![fence.as_ref().map_or(fence_name(FenceMode::Off).to_owned(), name)],
+        workloads: Vec::from_iter(workload.as_ref().map(name).or(default_workload)),
+        ..RowFilter::default()
+    };
+    let at_fence = fence.or(workload).map_or(0..0, |it| it.at);
+    let (row, _) = or_report(reader, at_fence, Selection::of(&scenario, &filter))?.rows[0];
+    let span_of = |name: &str| spans.iter().find(|(it, _)| *it == name).map_or(0..0, |(_, at)| at.clone());
+    for setting in overrides(&scenario) {
+        if let Some(why) = refusal(&scenario, row, setting) {
+            let message = format!("`{}` does not apply to {}", setting.name, lock.name);
+            reader.report(Problem::new(span_of(&setting.name), message).label(why).help("remove it"));
+        }
+    }
+    if let Err((name, why)) = check_testable(&scenario.parameters) {
+        reader.report(Problem::new(span_of(name), why));
+    }
+    let design = Design { max_outage_ns, ..or_report(reader, 0..0, Design::new(&scenario, row))? };
+    match storage {
+        Some((storage, at)) => or_report(reader, at, design.with_storage(storage)),
+        None => Some(design),
+    }
+}
+
+/// Checks the format first, because another kind of file has different keys.
+fn format(reader: &mut Reader<'_>, file: &mut Section<'_>, table: &DeTable<'_>) -> Option<()> {
+    let problem = match file.take(&FORMAT_KEY) {
+        Some(entry) if entry.value.as_str() == Some(FORMAT) => return Some(()),
+        entry if table.contains_key(keys::LOCKS.name) && table.contains_key(keys::TITLE.name) => {
+            Problem::new(entry.map_or(0..0, |it| it.at), "this is a scenario file, not a design")
+                .help(format!("run it with `fencepost scenario` or `fencepost suite`\n{TEMPLATE_HINT}"))
+        }
+        Some(entry) => Problem::new(entry.at, "unsupported format")
+            .label(format!("this version reads `{}` only", FORMAT_KEY.line())),
+        None => Problem::new(0..0, "a design file needs the key `format`")
+            .help(format!("begin the file with `{}`\n{TEMPLATE_HINT}", FORMAT_KEY.line())),
+    };
+    reader.report(problem);
+    None
+}
+
+fn subject<'t>(
+    reader: &mut Reader<'t>,
+    lock: Option<Entry<'t>>,
+    library: Option<Entry<'t>>,
+) -> Option<&'static LockInfo> {
+    let problem = match (lock, library) {
+        (Some(entry), None) | (None, Some(entry)) => {
+            let piece =
+                reader.string(&entry, "one name in quotes; to compare locks, write a file for each")?;
+            let lock = catalogue::lock(piece.text);
+            if lock.is_none() && entry.key == LIBRARY.name {
+                let unknown = |why| format!("unknown library `{}`: {why}", piece.text);
+                or_report(reader, piece.at.clone(), library_named(piece.text).map_err(unknown));
+            } else if lock.is_none() {
+                reader.unknown_lock(&piece);
+            }
+            return lock;
+        }
+        (Some(_), Some(entry)) => {
+            Problem::new(entry.key_at, "a design has a `lock` or a `library`, not both")
+                .help("a library brings its own lock, so remove `lock`")
+        }
+        (None, None) if !reader.problems.is_empty() => return None,
+        (None, None) => Problem::new(0..0, "a design file needs the key `library` or `lock`")
+            .help(format!("for example: {}", LIBRARY.line())),
+    };
+    reader.report(problem);
+    None
+}
+
+fn one_of<'t>(reader: &mut Reader<'t>, entry: Option<Entry<'t>>, names: &[&str]) -> Option<Piece<'t>> {
+    let entry = entry?;
+    let piece = reader.string(&entry, "one name in quotes")?;
+    if !names.contains(&piece.text) {
+        reader.unknown(&piece, entry.key, names);
+    }
+    Some(piece)
+}
+
+/// The name of each parameter in the file, with its span.
+type Spans<'t> = Vec<(&'t str, Range<usize>)>;
+
+/// Applies `[parameters]` as if each were given with `--set`.
+fn settings<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>) -> Option<(Scenario, Spans<'t>)> {
+    let written = entry.and_then(|it| it.value.as_table()).map(entries).unwrap_or_default();
+    let names = Vec::from_iter(all_known().iter().map(|it| it.name));
+    let before = reader.problems.len();
+    for unknown in written.iter().filter(|it| !names.contains(&it.key)) {
+        reader.report(misplaced(unknown.key, unknown.key_at.clone()).unwrap_or_else(|| {
+            Problem::new(unknown.key_at.clone(), format!("there is no parameter `{}`", unknown.key))
+                .label("`fencepost list parameters` shows all")
+                .maybe_help(did_you_mean(unknown.key, names.iter().copied()))
+        }));
+    }
+    (reader.problems.len() == before).then_some(())?;
+    let mut scenario = Design::defaults();
+    for (parameter, entry) in numbers::parameters(reader, entry)?.entries.iter().zip(&written) {
+        or_report(
+            reader,
+            entry.at.clone(),
+            scenario.set(&format!("{}={}", parameter.name, parameter.written)),
+        )?;
+    }
+    Some((scenario, written.into_iter().map(|it| (it.key, it.key_at)).collect()))
+}
+
+/// Says where a key belongs, or returns `None` if it belongs nowhere.
+fn misplaced(name: &str, at: Range<usize>) -> Option<Problem> {
+    let place = match name {
+        _ if name == MAX_OUTAGE.name => "below `[requirements]`",
+        _ if KEYS.iter().any(|it| it.name == name) => "above `[parameters]`",
+        _ => known(name).map(|_| "below `[parameters]`")?,
+    };
+    Some(Problem::new(at, format!("`{name}` is in the wrong table")).help(format!("move it {place}")))
+}
+
+fn max_outage_ns<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
+    let DeValue::Table(table) = entry.value else {
+        reader.wrong_type(entry, "a table, headed `[requirements]`");
+        return None;
+    };
+    let mut section = Section::new("`[requirements]`", [MAX_OUTAGE.name], table, entry.at.clone());
+    let limit = section.take(&MAX_OUTAGE);
+    let stray = entries(table).into_iter().filter(|it| it.key != MAX_OUTAGE.name);
+    match stray.filter_map(|it| misplaced(it.key, it.key_at)).next() {
+        Some(problem) => reader.report(problem),
+        None => section.finish(reader),
+    }
+    let (_, span, at) = numbers::quantity(reader, &limit?, Kind::Duration)?;
+    if !span.is_single() || span.low <= 0 {
+        reader.report(Problem::new(at, "expected one positive duration").help(MAX_OUTAGE.line()));
+    }
+    u64::try_from(span.low).ok()
+}
+
+/// Reports an error whose first line is the cause, and whose other lines are a suggestion.
+fn or_report<T>(reader: &mut Reader<'_>, at: Range<usize>, result: Result<T, impl ToString>) -> Option<T> {
+    let report = |message: String| match message.split_once('\n') {
+        Some((cause, help)) => reader.report(Problem::new(at, cause).help(help)),
+        None => reader.report(Problem::new(at, message)),
+    };
+    result.map_err(|error| error.to_string()).map_err(report).ok()
+}

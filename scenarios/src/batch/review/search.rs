@@ -1,0 +1,255 @@
+//! Tries to refute the clean results of the scripted faults, with other forms of each fault and with every
+//! built-in scenario that is known to break a lock of the same family.
+//!
+//! All runs keep the design's client and settings. Only faults and load come from elsewhere, so a failure that is
+//! found here belongs to the design.
+
+use fencepost_checker::analysis::Promise;
+use fencepost_checker::history::FenceMode;
+use fencepost_models::base::aims::CLIENTS;
+use fencepost_models::base::setting::SettingKind;
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
+
+use super::{Assessment, Design, HEADLINES, Outcome, ReviewError};
+use crate::batch::hunt::oracle::{Observation, Violation, breach, overlaps};
+use crate::batch::hunt::search::in_order;
+use crate::batch::hunt::trial::{SECOND, Trial};
+use crate::batch::hunt::{Counterexample, Hunt, Property};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::runner::{Options, RunError};
+use crate::file::builtin;
+use crate::syntax::distinct::distinct;
+use crate::verdict::design::candidates::FAILOVER_TIMERS;
+use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE, LOST_FSYNC};
+
+/// The number of seeds of each built-in scenario.
+const KNOWN_SEEDS: u64 = 3;
+/// The share of a hunt's budget that goes to other forms of each scripted fault.
+const TRIALS_PER_FORM: u64 = 10;
+const FORMS_MIN: u64 = 32;
+/// The time after which a consensus cluster replaces a silent leader.
+const ELECTION_NS: i64 = 2 * SECOND;
+/// The trials that run between two checks for a finding. It does not depend on the number of threads.
+const BATCH: usize = 16;
+
+/// A failing run that the scripted faults missed.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Witness {
+    /// The one of the [`HEADLINES`] whose fault it has, or `None` for other faults.
+    pub test: Option<&'static str>,
+    /// The built-in scenario from which the faults come, if any.
+    pub known_from: Option<&'static str>,
+    /// Whether the data was corrupted. Otherwise a token failed to increase.
+    pub is_loss: bool,
+    /// The blamed party and its error, or the broken guarantee.
+    pub cause: String,
+    /// The name under which the counterexample is saved.
+    pub file: String,
+    /// A scenario that reproduces the failure.
+    pub counterexample: Counterexample,
+}
+
+/// A trial, and the built-in scenario from which it comes.
+type Lead = (Trial, Option<&'static str>);
+
+impl Assessment {
+    /// Searches each test that has not failed, then the other known faults. `shrinks` reduces what is found.
+    pub(super) fn challenge(&mut self, shrinks: bool, options: &Options) -> Result<(), ReviewError> {
+        let known = known(&self.design, &self.prepared);
+        for test in HEADLINES.map(Some).into_iter().chain([None]) {
+            if self.has_failed(test) {
+                continue;
+            }
+            let forms =
+                test.map(|_| self.prepared.single_faults(|it| self.test_of(it) == test)).unwrap_or_default();
+            let forms = forms.into_iter().take((self.trials / TRIALS_PER_FORM).max(FORMS_MIN) as usize);
+            let scripted = known.iter().filter(|(it, _)| self.test_of(&it.faults) == test).cloned();
+            let leads = Vec::from_iter(forms.map(|it| (it, None)).chain(scripted));
+            let is_searched = self.follow(&leads, test, shrinks, options)?;
+            if let Some(it) =
+                self.faults.iter_mut().find(|it| is_searched && Some(&*it.scenario.name) == test)
+            {
+                it.record_clean_search(&self.design);
+            }
+        }
+        Ok(())
+    }
+
+    fn test_of(&self, faults: &[Fault]) -> Option<&'static str> {
+        let settings = self.design.row().lock.family.settings.iter();
+        let timer = settings
+            .filter(|it| FAILOVER_TIMERS.contains(&it.name))
+            .find_map(|it| self.design.parameters().get(it.name));
+        let has_replicas = !self.faults.iter().any(|it| it.lacks_replica());
+        test_of(faults, has_replicas.then(|| timer.map_or(ELECTION_NS, |it| it.span.high)))
+    }
+
+    fn has_failed(&self, test: Option<&str>) -> bool {
+        match test {
+            Some(name) => self.faults_with(Outcome::Corrupted).any(|it| it.scenario.name == name),
+            None => self.other_faults() == Outcome::Corrupted,
+        }
+    }
+
+    /// Runs the leads of one test until one corrupts the data. Returns `true` if any could have shown a failure.
+    fn follow(
+        &mut self,
+        leads: &[Lead],
+        test: Option<&'static str>,
+        shrinks: bool,
+        options: &Options,
+    ) -> Result<bool, ReviewError> {
+        let (pool, mut is_searched) = (options.pool(BATCH as u64).map_err(RunError::from)?, false);
+        for batch in leads.chunks(BATCH) {
+            let observations =
+                in_order(&pool, batch, |(trial, _)| self.prepared.observe(trial, options.stop));
+            if observations.len() < batch.len() {
+                return Err(ReviewError::Interrupted);
+            }
+            for (lead, observation) in batch.iter().zip(observations) {
+                is_searched |= observation.is_judged;
+                self.searched_runs += 1;
+                self.weigh(lead, &observation, test, shrinks, options).ok_or(ReviewError::Interrupted)?;
+                if self.has_failed(test) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(is_searched)
+    }
+
+    /// Records what a run shows, if that is worse than what is known. Returns `None` if it was interrupted.
+    fn weigh(
+        &mut self,
+        (trial, known_from): &Lead,
+        observation: &Observation,
+        test: Option<&'static str>,
+        shrinks: bool,
+        options: &Options,
+    ) -> Option<()> {
+        let Some((outcome, violation)) = self.effect(observation) else { return Some(()) };
+        self.search_overlapped |= observation.result.as_ref().is_some_and(|it| !overlaps(it).is_empty());
+        let is_news = |test| match self.faults.iter().find(|it| Some(&*it.scenario.name) == test) {
+            Some(it) => it.yields_to(&outcome),
+            None => outcome != Outcome::Overlapped && self.other_faults() != outcome,
+        };
+        if !is_news(test) {
+            return Some(());
+        }
+        // A long job can outlast a lease by itself, and that is not the doing of the fault.
+        let control = self.prepared.observe(&Trial { faults: Vec::new(), ..trial.clone() }, options.stop)?;
+        if test.is_some() && self.effect(&control).is_some() {
+            return Some(());
+        }
+        let is_loss = outcome == Outcome::Corrupted;
+        if let Some(it) = self.faults.iter_mut().find(|it| Some(&*it.scenario.name) == test) {
+            (it.outcome, it.cause) = (outcome.clone(), is_loss.then(|| violation.cause.clone()));
+        }
+        if outcome != Outcome::Overlapped {
+            let property = if is_loss { Property::Data } else { Property::Contract };
+            let hunt = self.design.hunt(property).expect("the hunt for data anomalies was prepared");
+            let shrunk = if shrinks {
+                Some(hunt.shrink(trial.clone(), violation.group(), options.stop)?)
+            } else {
+                None
+            };
+            // A failover that has shrunk to a restart would no longer show what the test claims.
+            let shrunk = shrunk.filter(|it| test.is_none() || self.test_of(&it.faults) == test);
+            let kind = if is_loss { "" } else { "-token" };
+            self.witnesses.push(Witness {
+                test,
+                known_from: *known_from,
+                is_loss,
+                file: format!("{}-{}{kind}.toml", self.design.row().lock.name, test.unwrap_or("other-fault")),
+                counterexample: hunt.counterexample(
+                    shrunk.as_ref().unwrap_or(trial),
+                    violation.group(),
+                    shrunk.is_some(),
+                ),
+                cause: violation.cause,
+            });
+        }
+        Some(())
+    }
+
+    /// Returns the worst anomaly of a run. An internal error counts as a loss, so that it is reported.
+    fn effect(&self, observation: &Observation) -> Option<(Outcome, Violation)> {
+        if let Some(loss) = observation.violations.first() {
+            Some((Outcome::Corrupted, loss.clone()))
+        } else if self.design.relies_on_tokens() && self.prepared.has_bad_tokens(observation) {
+            Some((Outcome::BadToken, breach(Promise::Tokens)))
+        } else {
+            Some((Outcome::Overlapped, overlaps(observation.result.as_ref()?).pop()?))
+        }
+    }
+}
+
+/// Returns the scripted test of which these faults are a form. `replaced_after_ns` is the time after which a
+/// replica takes over, or `None` if there is no replica.
+fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<&'static str> {
+    use FaultKind as K;
+    let is_client = |target: &Target| match target {
+        Target::Node(name) => name.starts_with("client-"),
+        Target::Role(role) | Target::Some { role, .. } => {
+            CLIENTS.roles.iter().chain(&CLIENTS.all).any(|it| it.name == role)
+        }
+    };
+    let is_one_server = |it: &Fault| {
+        !is_client(&it.target)
+            && !matches!(it.target, Target::Some { share: Share::Majority | Share::All, .. })
+    };
+    let is_crash = |it: &&Fault| matches!(it.what, K::Kill | K::PowerOff | K::Terminate);
+    let is_between_servers = |it: &Fault| match &it.what {
+        K::Cut { to, .. } => is_one_server(it) && !is_client(to),
+        K::Isolate => is_one_server(it),
+        _ => false,
+    };
+    let crashes = Vec::from_iter(faults.iter().filter(is_crash));
+    let is_replaced =
+        |it: &Fault| replaced_after_ns.is_some_and(|ns| it.lasts_ns.is_none_or(|down| down > ns));
+    match crashes[..] {
+        [] if faults.iter().all(|it| matches!(it.what, K::Pause { .. }) && is_client(&it.target)) => {
+            Some(GC_PAUSE)
+        }
+        [] if faults.iter().all(|it| matches!(it.what, K::ClockStep { .. })) => Some(CLOCK_STEP),
+        [crash] if !is_one_server(crash) => None,
+        [crash] if is_replaced(crash) && faults.iter().all(|it| it == crash || is_between_servers(it)) => {
+            Some(FAILOVER)
+        }
+        [crash] if faults.len() == 1 && crash.what == K::PowerOff => Some(LOST_FSYNC),
+        _ => None,
+    }
+}
+
+/// Returns the faults of each built-in scenario for the design's lock family: as written, and stretched to the
+/// design's timers.
+fn known(design: &Design, hunt: &Hunt) -> Vec<Lead> {
+    let mut leads = Vec::new();
+    for builtin in builtin::all().iter().filter(|it| !HEADLINES.contains(&it.name)) {
+        let scenario = super::design::built_in(builtin.name);
+        let family = design.row().lock.family;
+        let mut locks = Vec::from_iter(scenario.locks.iter().copied().filter(|it| it.family == family));
+        locks.dedup_by(|a, b| scenario.faults_of(a) == scenario.faults_of(b));
+        for lock in locks {
+            let row = Row { lock, fence: FenceMode::Off, workload: scenario.workloads[0] };
+            for stretch in stretches(design, &scenario, row) {
+                let trials =
+                    (0..KNOWN_SEEDS).map(|seed| hunt.adapted(&scenario.run_config(row, seed), stretch));
+                leads.extend(trials.flatten().map(|trial| (trial, Some(builtin.name))));
+            }
+        }
+    }
+    leads
+}
+
+/// Returns the factors by which the design's lease and its slowest timer exceed those of a scenario, and 1.
+fn stretches(design: &Design, scenario: &Scenario, row: Row) -> Vec<i64> {
+    let ratio = |name: &str| {
+        let [ours, theirs] = [design.parameters(), scenario.parameters_of(row.lock)]
+            .map(|it| it.get(name).map_or(0, |it| it.span.high));
+        if theirs > 0 { (ours.saturating_add(theirs - 1) / theirs).max(1) } else { 1 }
+    };
+    let timers = row.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
+    distinct([1, ratio("lease"), timers.map(|it| ratio(it.name)).max().unwrap_or(1)])
+}

@@ -1,0 +1,107 @@
+//! The subject of a review: a lock, the storage that it protects, a fence, a workload and their settings.
+
+use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
+
+use crate::definition::parameters::{Origin, Parameter, Parameters};
+use crate::definition::scenario::{Row, Scenario};
+use crate::definition::storage::Storage;
+
+/// A lock as a team uses it. Parameters that are not set have the defaults of the lock or library.
+#[derive(Clone, Debug)]
+pub struct Design {
+    pub(crate) row: Row,
+    /// A scenario without faults, whose overrides are the team's settings.
+    pub(crate) scenario: Scenario,
+    /// The storage, if the team has named it.
+    pub(crate) storage: Option<Storage>,
+    pub(crate) max_outage_ns: Option<u64>,
+    pub(crate) file: Option<String>,
+}
+
+impl Design {
+    /// Returns the path of the design's file, or else the name of its lock.
+    pub fn name(&self) -> &str {
+        self.file().unwrap_or(self.row.lock.name)
+    }
+
+    /// Returns the path of the file from which the design was read.
+    pub fn file(&self) -> Option<&str> {
+        self.file.as_deref()
+    }
+
+    /// Returns the lock, fence and workload.
+    pub fn row(&self) -> Row {
+        self.row
+    }
+
+    /// Returns the system that holds the data, if the team has named it or the lock implies it.
+    pub fn storage(&self) -> Option<Storage> {
+        let lock = self.row.lock;
+        self.storage.or(server_of(lock).filter(|_| lock.data != DataPlacement::Elsewhere))
+    }
+
+    /// Returns the longest acceptable outage in nanoseconds, or `None` if the team accepts any.
+    pub fn max_outage_ns(&self) -> Option<u64> {
+        self.max_outage_ns
+    }
+
+    /// Returns the effective parameters.
+    pub fn parameters(&self) -> &Parameters {
+        self.scenario.parameters_of(self.row.lock)
+    }
+
+    /// Describes the client's renewal, deadline check and token.
+    pub fn behaviour(&self) -> [String; 3] {
+        self.scenario.client_behaviour(self.row.lock)
+    }
+
+    /// Returns `true` if the team has set a parameter.
+    pub fn sets(&self, name: &str) -> bool {
+        overrides(&self.scenario).any(|it| it.name == name)
+    }
+
+    /// Returns the team's settings as `key=value`.
+    pub fn settings(&self) -> Vec<String> {
+        overrides(&self.scenario).map(|it| self.parameters().flag(&it.name)).collect()
+    }
+
+    /// Returns `true` if the safety of the data rests on tokens that increase.
+    pub fn relies_on_tokens(&self) -> bool {
+        self.row.fence.promise().has_bar() && self.row.lock.data != DataPlacement::WithLock
+    }
+
+    /// Returns `false` if the clients take no lock, so that overlaps are intended.
+    pub fn has_lock(&self) -> bool {
+        !self.row.lock.family.aims.nodes.is_empty()
+    }
+
+    /// Returns `true` if the client renews its lease.
+    pub fn renews(&self) -> bool {
+        self.scenario.run_config(self.row, 0).renew_every().is_some()
+    }
+}
+
+pub(crate) fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter> {
+    scenario.parameters.iter().filter(|it| it.origin == Origin::Override)
+}
+
+/// Returns the storage system on which a lock runs, if it is one.
+pub(crate) fn server_of(lock: &LockInfo) -> Option<Storage> {
+    let has_setting = |it: &Storage| {
+        lock.family.settings.iter().any(|setting| setting.name.split('_').next() == Some(it.name()))
+    };
+    Storage::ALL.iter().copied().find(has_setting)
+}
+
+/// Returns why a setting has no effect on a lock, or `None` if it applies.
+pub(crate) fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Option<String> {
+    if setting.name == "lease" && !has_lease(row.lock) {
+        return Some("the lock has no lease".to_owned());
+    }
+    if row.lock.family.settings.iter().any(|it| it.name == setting.name) {
+        return None;
+    }
+    let unsupported = scenario.run_config(row, 0).unsupported().into_iter().find(|it| it.0 == setting.name);
+    setting.known()?.belongs_to().or(unsupported.map(|(_, why)| why.to_owned()))
+}

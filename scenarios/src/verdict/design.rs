@@ -1,0 +1,224 @@
+//! Decides whether a reviewed design passes, on which conditions, and how it ranks among others.
+
+pub(crate) mod candidates;
+pub(crate) mod outcome;
+pub(crate) mod ranking;
+
+use fencepost_models::client::lock::DataPlacement;
+
+use super::{Claim, sound_fences};
+use crate::definition::design::{Design, server_of};
+use crate::definition::expectation::Measure;
+use crate::definition::scenario::Row;
+use crate::execution::exit::Exit;
+use crate::execution::row::Verdict;
+use outcome::{FAILOVER, FaultTest, Outcome};
+
+/// An outage that is long enough to decide against a lock, unless the team states its own limit.
+const LONG_OUTAGE_NS: u64 = 300_000_000_000;
+
+/// The longest wait for a lock whose holder or server has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Outage {
+    /// Whether the outage is unbounded: it had not ended when the run did, so the duration is a lower bound.
+    pub is_open: bool,
+    /// The duration, in nanoseconds.
+    pub ns: u64,
+}
+
+/// A reason why a design does not pass, ordered from most to least severe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Defect {
+    /// The lock admits two holders, or the data is corrupted, without any fault.
+    FailsWithoutFault,
+    /// A fault leads to a lost, doubled or invented debit.
+    CorruptsData,
+    /// The work does not finish, without any fault.
+    StallsWithoutFault,
+    /// An outage exceeds the team's limit.
+    LongOutage,
+    /// The fence compares tokens, and one failed to increase.
+    BadTokens,
+    /// The client repeats writes that may have been applied.
+    BlindRetries,
+    /// Holders overlap, and no sound fence protects the data.
+    Unfenced,
+    /// A test could not have shown a failure.
+    Untested,
+    /// The model panicked, or recorded an impossible history.
+    InternalError,
+}
+
+impl Defect {
+    /// Returns the exit status of a design with this defect.
+    pub fn exit(self) -> Exit {
+        match self {
+            Defect::FailsWithoutFault | Defect::CorruptsData => Exit::Safety,
+            Defect::StallsWithoutFault | Defect::LongOutage => Exit::Liveness,
+            Defect::BadTokens | Defect::BlindRetries | Defect::Unfenced | Defect::Untested => {
+                Exit::Inconclusive
+            }
+            Defect::InternalError => Exit::OurFault,
+        }
+    }
+
+    /// Returns `true` if the defect lies in the design, rather than in its tests.
+    pub fn needs_fix(self) -> bool {
+        self < Defect::Untested
+    }
+}
+
+/// A premise of a design's results, which the team must confirm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Condition {
+    /// The data is in the store that holds the lock.
+    DataWithLock,
+    /// The data or its tokens are on a server that was tested without replicas.
+    NoPromotion,
+    /// The storage is the same kind of system as the lock, but was tested as a separate one that loses nothing.
+    DurableStorage,
+    /// The outage after a holder dies is long or unbounded.
+    OutageAccepted,
+}
+
+/// Returns `true` if the storage rejects a stale holder: by a sound fence, or because it also holds the lock.
+fn is_fenced(Row { lock, fence, workload }: Row) -> bool {
+    lock.data == DataPlacement::WithLock || sound_fences(workload).contains(&fence)
+}
+
+/// The results of the searches beyond the scripted faults.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Searched {
+    /// The exit status of the hunt, or `None` if there was none.
+    pub hunt: Option<Exit>,
+    pub has_loss: bool,
+    pub has_overlap: bool,
+    pub has_bad_tokens: bool,
+}
+
+impl Searched {
+    pub fn outcome(self) -> Outcome {
+        let untested = |why: &str| Outcome::Inconclusive(why.to_owned());
+        match self.hunt {
+            Some(Exit::OurFault) => untested("the search hit an internal error"),
+            _ if self.has_loss || self.hunt == Some(Exit::Safety) => Outcome::Corrupted,
+            _ if self.has_bad_tokens => Outcome::BadToken,
+            Some(Exit::AsExpected) => Outcome::NoneSeen,
+            _ => untested("no run of the search had both a fault and enough work"),
+        }
+    }
+}
+
+/// Everything that was measured about one design.
+#[derive(Clone, Copy)]
+pub(crate) struct Evidence<'a> {
+    pub design: &'a Design,
+    /// The runs without a fault.
+    pub baseline: &'a FaultTest,
+    pub faults: &'a [FaultTest],
+    pub searched: Searched,
+    /// The outage after the holder's host dies.
+    pub outage: Option<Outage>,
+}
+
+impl<'a> Evidence<'a> {
+    fn any(&self, is_one: impl Fn(&Outcome) -> bool) -> bool {
+        self.faults.iter().chain([self.baseline]).any(|it| is_one(&it.outcome))
+    }
+
+    /// Returns the defects, most severe first. The design passes if there is none.
+    pub fn defects(&self) -> Vec<Defect> {
+        let Evidence { design, baseline, searched, .. } = *self;
+        let is_corrupted = searched.has_loss || self.any(|it| *it == Outcome::Corrupted);
+        let exceeds_limit = |it: Outage| design.max_outage_ns().is_some_and(|max| it.is_open || it.ns > max);
+        let is_untested = self.any(|it| matches!(it, Outcome::Inconclusive(_)))
+            || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
+            || design.max_outage_ns().is_some() && design.has_lock() && self.outage.is_none();
+        let all = [
+            (Defect::FailsWithoutFault, self.fails_without_fault()),
+            (Defect::CorruptsData, is_corrupted),
+            (Defect::StallsWithoutFault, baseline.outcome == Outcome::Stalled),
+            (Defect::LongOutage, self.outages().any(|(_, it)| exceeds_limit(it))),
+            (Defect::BadTokens, self.has_bad_tokens()),
+            (Defect::BlindRetries, !design.retry_fixes().is_empty()),
+            (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
+            (Defect::Untested, is_untested),
+            (Defect::InternalError, searched.hunt == Some(Exit::OurFault)),
+        ];
+        all.into_iter().filter_map(|(defect, applies)| applies.then_some(defect)).collect()
+    }
+
+    pub fn exit(&self) -> Exit {
+        self.defects().into_iter().map(Defect::exit).fold(Exit::AsExpected, Exit::and)
+    }
+
+    /// Returns the weakest claim of any test. A search can only have seen no failure.
+    pub fn claim(&self) -> Claim {
+        let defects = self.defects();
+        let applicable = self.faults.iter().filter(|it| !matches!(it.outcome, Outcome::Inapplicable(_)));
+        match applicable.map(FaultTest::claim).min() {
+            _ if defects.iter().any(|it| it.exit() == Exit::Safety) => Claim::Fails,
+            _ if defects.iter().any(|it| !it.needs_fix()) => Claim::NotTested,
+            _ if defects.iter().any(|it| it.exit() == Exit::Inconclusive) => Claim::NoneSeen,
+            weakest => weakest.unwrap_or(Claim::NotTested),
+        }
+    }
+
+    /// A fence can hide that a lock excludes no one, so an overlap counts even if the data is intact.
+    fn fails_without_fault(&self) -> bool {
+        self.baseline.outcome == Outcome::Corrupted
+            || self.design.has_lock() && self.baseline.result.exclusion() == Verdict::Fail
+    }
+
+    /// Returns `true` if the design does not work even when nothing goes wrong.
+    pub fn is_broken_at_rest(&self) -> bool {
+        self.fails_without_fault() || self.baseline.outcome == Outcome::Stalled
+    }
+
+    pub fn has_bad_tokens(&self) -> bool {
+        self.searched.has_bad_tokens || self.any(|it| *it == Outcome::BadToken)
+    }
+
+    pub fn has_overlaps(&self) -> bool {
+        self.searched.has_overlap
+            || self.faults.iter().chain([self.baseline]).any(|it| it.result.exclusion() == Verdict::Fail)
+    }
+
+    /// Returns each outage with the test that measured it, or with `None` if the holder's host died. Other tests
+    /// count only if the lock stayed stuck, because their outages last as long as the fault that was chosen.
+    pub fn outages(self) -> impl Iterator<Item = (Option<&'a FaultTest>, Outage)> {
+        let of_test = |test: &FaultTest| {
+            let longest = test.result.measure(Measure::OutageMaxMs)?;
+            let is_open = test.blocks_writes || test.is_stuck();
+            let is_failover = test.scenario.name == FAILOVER && !test.lacks_replica();
+            (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 })
+        };
+        let tests = self.faults.iter().filter_map(move |it| Some((Some(it), of_test(it)?)));
+        self.outage.map(|it| (None, it)).into_iter().chain(tests)
+    }
+
+    pub fn conditions(&self) -> Vec<Condition> {
+        let (design, lock) = (self.design, self.design.row().lock);
+        let is_colocated = lock.data != DataPlacement::Elsewhere;
+        let is_long = |it: Outage| it.is_open || it.ns > LONG_OUTAGE_NS;
+        let all = [
+            (Condition::DataWithLock, is_colocated),
+            (
+                Condition::NoPromotion,
+                (is_colocated || design.relies_on_tokens())
+                    && self.faults.iter().any(FaultTest::lacks_replica),
+            ),
+            (
+                Condition::DurableStorage,
+                !is_colocated && design.storage().is_some() && design.storage() == server_of(lock),
+            ),
+            (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
+        ];
+        all.into_iter().filter_map(|(condition, applies)| applies.then_some(condition)).collect()
+    }
+}

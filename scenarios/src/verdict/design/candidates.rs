@@ -1,0 +1,165 @@
+//! Proposes the changes that could make a design pass, and the order in which to test them.
+
+use std::mem::discriminant;
+
+use fencepost_checker::history::{CheckDepth, FenceMode, RestartPolicy, RetryPolicy};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::workload::Harm;
+
+use super::outcome::{FAILOVER, GC_PAUSE, Outcome};
+use super::{Defect, Evidence};
+use crate::definition::design::{Design, server_of};
+use crate::definition::storage::Storage;
+use crate::execution::trial::Change;
+use crate::syntax::quantity::written_duration;
+use crate::verdict::sound_fences;
+
+const CHANGES_MAX: usize = 3;
+const SECOND: u64 = 1_000_000_000;
+/// The longest lease that is worth the time to simulate at twice its length.
+const DOUBLED_LEASE_MAX_NS: u64 = 60 * SECOND;
+const IDLE_TIMEOUT: &str = "postgres_idle_timeout";
+/// The idle timeout of a row lock, as in its recipe.
+const IDLE_NS: u64 = 30 * SECOND;
+
+/// The settings that determine how long a failover takes.
+pub(crate) const FAILOVER_TIMERS: [&str; 2] = ["sentinel_down_after", "patroni_ttl"];
+
+impl Design {
+    /// Returns a correction for each retry policy that can apply a write twice under this fence. That takes two
+    /// faults at once, which a short hunt rarely finds.
+    pub fn retry_fixes(&self) -> Vec<Change> {
+        let (config, fence) = (self.scenario.run_config(self.row, 0), self.row.fence);
+        let recomputes = config.retry_writes == RetryPolicy::Recompute && fence != FenceMode::ReadWrite;
+        let policies = [
+            (config.restart == RestartPolicy::Redo, "restart", "ask"),
+            (recomputes, "retry_writes", "never"),
+        ];
+        let flawed = policies.into_iter().filter(|(is_set, ..)| *is_set && fence != FenceMode::Idempotency);
+        flawed.map(|(_, name, value)| Change::Set(name, value.to_owned())).collect()
+    }
+
+    /// Returns the sound fences for the workload that the storage can implement.
+    pub fn available_fences(&self) -> Vec<FenceMode> {
+        let is_offered = |fence: &FenceMode| self.storage().is_none_or(|it| it.fences().contains(fence));
+        sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
+    }
+
+    /// Returns the ways to do without this kind of lock: a row lock in the database that holds the data, and
+    /// conditional writes alone.
+    pub(crate) fn other_approaches(&self) -> Vec<Vec<Change>> {
+        let lock = self.row.lock;
+        let is_postgres = self.storage().or(server_of(lock)) == Some(Storage::Postgres);
+        // A team that fails over its database would fail over a row lock too.
+        let row_lock =
+            [&format!("{}-for-update", lock.family.name), "postgres-for-update"].map(catalogue::lock);
+        let row_lock = row_lock.into_iter().flatten().next();
+        let row_lock = row_lock.filter(|_| is_postgres && lock.data != DataPlacement::WithLock);
+        // Without a lock, every client would repeat the external call of every job.
+        let can_retry =
+            self.row.workload.harm == Harm::LostDebits && self.available_fences().contains(&FenceMode::Cas);
+        let no_lock = catalogue::lock("none").filter(|_| can_retry && self.has_lock());
+        // Without this timeout, the lock of a dead host lasts until TCP keepalives give up, after hours.
+        let work_ns = self.parameters().work().high.unsigned_abs().next_multiple_of(SECOND);
+        let idle_ns = self.max_outage_ns().map_or(IDLE_NS, |max| IDLE_NS.min(max / 5 * 4)).max(2 * work_ns);
+        let timeout = (!self.sets(IDLE_TIMEOUT)).then(|| duration(IDLE_TIMEOUT, idle_ns));
+        let changes = |(lock, fence, setting): (Option<_>, FenceMode, Option<Change>)| {
+            let fence = (fence != self.row.fence).then_some(Change::Fence(fence));
+            Some([Change::Lock(lock?)].into_iter().chain(fence).chain(setting).collect())
+        };
+        let all = [(row_lock, FenceMode::Off, timeout), (no_lock, FenceMode::Cas, None)];
+        all.into_iter().filter_map(changes).collect()
+    }
+}
+
+impl Evidence<'_> {
+    fn lease_ns(&self) -> u64 {
+        self.design.parameters().lease().high.unsigned_abs()
+    }
+
+    /// Returns the changes that teams try first against a pause, so that the review can say whether they are enough.
+    pub fn reflexes(&self) -> Vec<Vec<Change>> {
+        let row = self.design.row();
+        let is_exposed = catalogue::behaviour::has_lease(row.lock) && !self.is_broken_at_rest();
+        let pause =
+            self.faults.iter().find(|it| it.scenario.name == GC_PAUSE && it.outcome == Outcome::Corrupted);
+        let Some(pause) = pause.filter(|_| is_exposed) else { return Vec::new() };
+        let is_unchecked = pause.scenario.run_config(row, 0).check() == CheckDepth::None;
+        let check = is_unchecked.then(|| Change::Set("deadline_check", "before-write".to_owned()));
+        let longer =
+            (self.lease_ns() <= DOUBLED_LEASE_MAX_NS).then(|| duration("lease", 2 * self.lease_ns()));
+        check.into_iter().chain(longer).map(|it| vec![it]).collect()
+    }
+
+    /// Returns `changes`, with which this evidence was gathered, extended by each change that addresses a remaining
+    /// defect. `advised` holds the changes that fixed one of its failing runs.
+    pub fn extensions(&self, changes: &[Change], advised: Vec<Change>) -> Vec<Vec<Change>> {
+        let (design, defects) = (self.design, self.defects());
+        // The fence is chosen below, by what the storage can do.
+        let mut next = Vec::from_iter(advised.into_iter().filter(|it| !matches!(it, Change::Fence(_))));
+        if self.is_broken_at_rest() && design.has_lock() {
+            // A fence would only hide that the lock does not work.
+            let is_outlasted = design.parameters().work().high.unsigned_abs() >= self.lease_ns();
+            next.splice(..0, is_outlasted.then(|| Change::Set("renew", "on".to_owned())));
+        } else if defects.iter().any(|it| it.needs_fix() && *it != Defect::LongOutage) {
+            next.extend(design.retry_fixes());
+            next.extend(design.available_fences().into_iter().map(Change::Fence));
+        } else {
+            next = self.shorter_outages();
+        }
+        let extended = next.into_iter().map(|new| {
+            let mut all = Vec::from_iter(changes.iter().filter(|old| !replaces(&new, old)).cloned());
+            all.push(new);
+            all.sort_by_key(Change::to_string);
+            all
+        });
+        extended.filter(|it| it.len() <= CHANGES_MAX).collect()
+    }
+
+    /// Shortens the timer behind the longest outage in proportion to the excess, with a margin of a fifth.
+    fn shorter_outages(&self) -> Vec<Change> {
+        let (design, longest) = (self.design, self.outages().max_by_key(|(_, outage)| *outage));
+        let Some((max_ns, (test, outage))) = design.max_outage_ns().zip(longest) else { return Vec::new() };
+        let shortened = |name: &'static str| {
+            let old_ns = design.parameters().get(name)?.span.high.unsigned_abs();
+            let ns = match old_ns {
+                0 => max_ns,
+                _ if outage.is_open => return None,
+                _ => (u128::from(old_ns) * u128::from(max_ns) / u128::from(outage.ns.max(1))) as u64,
+            };
+            Some(ns / 5 * 4 / SECOND * SECOND).filter(|ns| *ns > 0).map(|ns| duration(name, ns))
+        };
+        let failover = test.filter(|it| it.scenario.name == FAILOVER).map_or(&[][..], |_| &FAILOVER_TIMERS);
+        let has_lease = catalogue::behaviour::has_lease(design.row().lock);
+        let expiry = if has_lease { "lease" } else { IDLE_TIMEOUT };
+        failover.iter().copied().chain([expiry]).filter_map(shortened).collect()
+    }
+
+    /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If the
+    /// design fails without a fault, the cause is in the client, so a correct client comes first.
+    pub fn effort(&self, changes: &[Change]) -> impl Ord + use<> {
+        let corrects_client =
+            self.is_broken_at_rest() && changes.iter().any(|it| matches!(it, Change::Lock(_)));
+        (changes.len(), !corrects_client, changes.iter().map(Change::size).max())
+    }
+
+    /// Returns `true` if a change keeps a fault from being tested, for example because no work gets done.
+    pub fn is_evaded_by(&self, changed: Evidence<'_>) -> bool {
+        let is_open = |outcome: &Outcome| matches!(outcome, Outcome::Inconclusive(_));
+        let mut pairs =
+            self.faults.iter().chain([self.baseline]).zip(changed.faults.iter().chain([changed.baseline]));
+        pairs.any(|(before, after)| is_open(&after.outcome) && !is_open(&before.outcome))
+    }
+}
+
+fn duration(name: &'static str, ns: u64) -> Change {
+    Change::Set(name, written_duration(ns as i64))
+}
+
+fn replaces(new: &Change, old: &Change) -> bool {
+    match (new, old) {
+        (Change::Set(new, _), Change::Set(old, _)) => new == old,
+        _ => discriminant(new) == discriminant(old),
+    }
+}

@@ -1,0 +1,181 @@
+//! Judges the runs of one test of a design.
+
+use fencepost_models::catalogue::base_lock;
+use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::client::lock::LockInfo;
+
+use super::is_fenced;
+use crate::definition::design::Design;
+use crate::definition::expectation::{Count, Measure};
+use crate::definition::explanation::Explanation;
+use crate::definition::scenario::Scenario;
+use crate::execution::obstacle::Obstacle;
+use crate::execution::row::{RowResult, Verdict};
+use crate::verdict::{Basis, Claim};
+
+pub(crate) const CALM: &str = "calm";
+pub(crate) const GC_PAUSE: &str = "gc-pause";
+pub(crate) const CLOCK_STEP: &str = "clock-step";
+pub(crate) const FAILOVER: &str = "failover";
+pub(crate) const LOST_FSYNC: &str = "lost-fsync";
+
+/// The built-in scenarios with a fault that a review runs.
+pub const HEADLINES: [&str; 4] = [GC_PAUSE, CLOCK_STEP, FAILOVER, LOST_FSYNC];
+
+/// The effect of a fault on a design.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome {
+    /// A debit was lost, doubled or invented.
+    Corrupted,
+    /// The data stayed correct, but the lock had two holders.
+    Overlapped,
+    /// The data stayed correct, but the fence relies on tokens and one failed to increase.
+    BadToken,
+    /// There was no anomaly, but another form of the fault may cause one.
+    NoneSeen,
+    /// There was no anomaly, the scenario explains why the lock withstands the fault, and a search with this
+    /// client found no exception.
+    Held,
+    /// The runs prove nothing, for this reason.
+    Inconclusive(String),
+    /// The lock's model does not have this fault, for this reason.
+    Inapplicable(String),
+    /// Work did not finish, although there was no fault.
+    Stalled,
+}
+
+/// The runs of one scenario on a design.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FaultTest {
+    /// The scenario, with the overrides that fit it to the design.
+    pub scenario: Scenario,
+    /// The sum of its runs.
+    pub result: RowResult,
+    /// The verdict on them, and on the search for other forms of the fault.
+    pub outcome: Outcome,
+    /// The blamed party and its error in the first run with a data anomaly, if there is one.
+    pub cause: Option<String>,
+    /// Whether the storage accepted no write for as long as the fault lasted.
+    pub blocks_writes: bool,
+}
+
+impl FaultTest {
+    pub(crate) fn new(design: &Design, scenario: Scenario, result: RowResult) -> FaultTest {
+        let outcome = outcome(design, &scenario, &result);
+        FaultTest { scenario, result, outcome, cause: None, blocks_writes: false }
+    }
+
+    /// Returns the claim about data safety under this fault.
+    pub fn claim(&self) -> Claim {
+        match self.outcome {
+            Outcome::Corrupted => Claim::Fails,
+            Outcome::Inconclusive(_) | Outcome::Inapplicable(_) | Outcome::Stalled => Claim::NotTested,
+            Outcome::BadToken | Outcome::NoneSeen => Claim::NoneSeen,
+            Outcome::Held => Claim::Withstands,
+            Outcome::Overlapped => match Basis::of(&self.result) {
+                // Only the search made holders overlap, and the data survived that.
+                Basis::NoAnomaly if is_fenced(self.result.row) => Claim::Withstands,
+                basis => basis.claim().max(Claim::NoneSeen),
+            },
+        }
+    }
+
+    /// Returns a known weakness that these runs missed, and the scenario that shows it.
+    pub fn weak_spot(&self) -> Option<(&str, &str)> {
+        let (_, why) = explanation(&self.scenario, self.result.row.lock)
+            .filter(|_| self.outcome == Outcome::NoneSeen)?;
+        Some((&why.reason, why.counterexample.as_ref()?.scenario.as_ref()?))
+    }
+
+    /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
+    pub fn lacks_replica(&self) -> bool {
+        lacks_replica(&self.scenario, &self.result)
+    }
+
+    /// Returns `true` if no client obtained the lock again in some run, after the fault had healed.
+    pub fn is_stuck(&self) -> bool {
+        self.result.measure(Measure::StuckRuns).is_some_and(|it| it.value > 0)
+    }
+
+    /// Returns the number of runs with the most frequent data anomaly.
+    pub fn corrupted_runs(&self) -> u64 {
+        let anomalies = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
+        anomalies.into_iter().map(|it| self.result.tally(it).seeds).max().unwrap_or(0)
+    }
+
+    /// Returns the number of runs in which a job, and so any external call in it, was started more than once.
+    pub fn runs_with_repeats(&self) -> u64 {
+        self.result.tally(Count::DuplicateRuns).seeds
+    }
+
+    /// Returns `true` if a search that finds `outcome` would change the verdict. A clean test is no better than
+    /// the worst form of its fault.
+    pub(crate) fn yields_to(&self, outcome: &Outcome) -> bool {
+        match outcome {
+            Outcome::Corrupted => self.outcome != Outcome::Corrupted,
+            Outcome::BadToken => matches!(self.outcome, Outcome::NoneSeen | Outcome::Overlapped),
+            _ => self.outcome == Outcome::NoneSeen,
+        }
+    }
+
+    /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers a lock and
+    /// its libraries, but not its buggy variants or other server settings.
+    pub(crate) fn record_clean_search(&mut self, design: &Design) {
+        let lock = design.row().lock;
+        let is_explained = explanation(&self.scenario, lock)
+            .is_some_and(|(it, why)| why.withstands && (*it == lock || base_lock(lock) != lock));
+        let has_defaults = !lock.family.settings.iter().any(|it| design.sets(it.name));
+        if self.outcome == Outcome::NoneSeen && is_explained && has_defaults {
+            self.outcome = Outcome::Held;
+        }
+    }
+}
+
+fn lacks_replica(scenario: &Scenario, result: &RowResult) -> bool {
+    scenario.name == FAILOVER && scenario.faults_of(result.row.lock) == scenario.faults
+}
+
+/// Finds the scenario's explanation for a lock, or else for the lock of which it is a variant.
+fn explanation<'s>(scenario: &'s Scenario, lock: &LockInfo) -> Option<&'s (&'static LockInfo, Explanation)> {
+    let related = scenario
+        .explanations
+        .iter()
+        .filter(|(it, _)| it.family == lock.family && base_lock(lock).name.starts_with(it.name));
+    related.max_by_key(|(it, _)| it.name.len())
+}
+
+fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome {
+    let reason = || result.inconclusive_reason(scenario).unwrap_or("the lock stayed stuck".to_owned());
+    let lacks_handovers =
+        scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1]);
+    // A short time limit also leaves work unfinished, but says nothing about the design.
+    let stalls = scenario.name == CALM
+        && (result.is_unexpectedly_stuck()
+            || result.obstacles.keys().any(|it| matches!(it, Obstacle::WorkOutlivesLease { .. })));
+    match (Basis::of(result), result.exclusion()) {
+        (Basis::Corrupted, _) => Outcome::Corrupted,
+        _ if result.jobs == 0 => {
+            Outcome::Inconclusive("no client obtained the lock with these settings".to_owned())
+        }
+        _ if stalls => Outcome::Stalled,
+        _ if result.faults.iter().any(|it| !it.applies) => {
+            Outcome::Inapplicable("the lock has no such server".to_owned())
+        }
+        _ if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 => Outcome::BadToken,
+        _ if lacks_replica(scenario, result) => Outcome::Inapplicable("no replica is modelled".to_owned()),
+        (_, Verdict::Fail) if lacks_handovers => Outcome::Overlapped,
+        _ if lacks_handovers => {
+            Outcome::Inapplicable("except on the server: the holder's step needs five grants".to_owned())
+        }
+        (Basis::Untested, _) => Outcome::Inconclusive(reason()),
+        (_, Verdict::Fail) => Outcome::Overlapped,
+        // A long enough pause breaks every lease.
+        _ if scenario.name == GC_PAUSE && has_lease(result.row.lock) => {
+            Outcome::Inconclusive("no other client took the lock during the pause".to_owned())
+        }
+        (_, Verdict::Pass) => Outcome::NoneSeen,
+        _ => Outcome::Inconclusive(reason()),
+    }
+}

@@ -1,0 +1,57 @@
+//! Orders reviewed designs, as an experienced reviewer would.
+
+use super::Evidence;
+use super::outcome::Outcome;
+use crate::execution::exit::Exit;
+
+/// The reason why one design ranks above another. Earlier reasons outweigh later ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Advantage {
+    /// The other design fails without any fault.
+    WorksWithoutFaults,
+    /// No variant of the other design passed.
+    Passes,
+    /// The other design needs a change, or more changes.
+    FewerChanges,
+    /// The other design never recovers from a dead holder.
+    Recovers,
+    /// More faults could be tested.
+    MoreTested,
+    /// More faults lead to no overlap, by design.
+    MoreWithstood,
+    /// The outage after a holder dies is shorter.
+    ShorterOutage,
+}
+
+/// The position of a design. A lower rank is better.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank([u64; 7]);
+
+impl Rank {
+    /// Ranks a design, given its results with the `changes` that fix it.
+    pub fn new(given: Evidence<'_>, best: Evidence<'_>, changes: usize) -> Rank {
+        let count =
+            |is_one: fn(&Outcome) -> bool| best.faults.iter().filter(|it| is_one(&it.outcome)).count();
+        // Outages that differ by a round trip are equal.
+        let seconds = best.outage.map_or(u64::MAX, |it| (it.ns + 500_000_000) / 1_000_000_000);
+        Rank([
+            given.is_broken_at_rest().into(),
+            (best.exit() != Exit::AsExpected).into(),
+            changes as u64,
+            best.outage.is_some_and(|it| it.is_open).into(),
+            count(|it| matches!(it, Outcome::Inapplicable(_))) as u64,
+            count(|it| *it != Outcome::Held) as u64,
+            seconds,
+        ])
+    }
+
+    /// Returns the reason for ranking above `other`, or `None` if this rank is not better.
+    pub fn advantage(self, other: Rank) -> Option<Advantage> {
+        use Advantage::*;
+        let all =
+            [WorksWithoutFaults, Passes, FewerChanges, Recovers, MoreTested, MoreWithstood, ShorterOutage];
+        let index = self.0.iter().zip(other.0).position(|(ours, theirs)| *ours != theirs)?;
+        (self < other).then_some(all[index])
+    }
+}

@@ -1,0 +1,128 @@
+//! The conclusions that an experienced reviewer would draw.
+
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::review::{
+    Advantage, Condition, Defect, Failure, Outcome, Review, ranked, recommended,
+};
+use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::verdict::Claim;
+use serde_json::json;
+
+use super::{design, review, run, text, words};
+
+fn changes(review: &Review) -> String {
+    Vec::from_iter(review.fix.as_ref().unwrap().changes.iter().map(ToString::to_string)).join(" ")
+}
+
+#[test]
+fn a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
+    let flags = "--lock postgres-advisory-pgbouncer --lock postgres-advisory-xact-pgbouncer --fence cas";
+    let (ran, json) = run("review-at-rest", &words(flags));
+    let broken = &json["reviews"][0];
+    assert_eq!((ran.code, &json["ranking"]), (1, &json!([1, 0])));
+    assert_eq!(broken["original"]["defects"], json!(["fails-without-fault"]));
+    assert_eq!(broken["fix"]["changes"], json!(["--lock postgres-advisory-xact-pgbouncer"]));
+    assert!(text(&ran).starts_with("Use postgres-advisory-xact-pgbouncer."), "{}", ran.stdout);
+    assert!(text(&ran).contains("Even with no fault") && !text(&ran).contains(" 0.0 s"), "{}", ran.stdout);
+}
+
+#[test]
+fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
+    let flags = "--library shedlock-jdbc --workload tick --set lease=1min --set lock_at_least=45s \
+                 --set tick_every=1min --set work=5min..10min";
+    let (ran, json) = run("review-outlasted", &words(flags));
+    assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency", "--set renew=on"]));
+    assert_eq!((ran.code, &json["recommended"]), (1, &json["reviews"][0]["fix"]["flags"]));
+    assert!(text(&ran).contains("Fix: Renew the lease"), "{}", ran.stdout);
+}
+
+#[test]
+fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
+    let flags =
+        "--library shedlock-jdbc --workload tick --fence idempotency --set lease=10min --set tick_every=1h";
+    let (ran, json) = run("review-hourly", &words(flags));
+    let faults = &json["reviews"][0]["original"]["faults"];
+    assert_eq!(
+        (ran.code, &faults[0]["outcome"]),
+        (0, &json!("two-holders")),
+        "the pause reaches the next tick"
+    );
+    assert!(faults[1]["duplicate_runs"].as_u64() > Some(0) && faults[1]["double_debits"] == 0);
+    assert!(text(&ran).contains("a job was repeated in"), "{}", ran.stdout);
+}
+
+#[test]
+fn blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
+    let design = design(
+        "postgres-patroni-for-update",
+        "off",
+        "patroni_synchronous_mode=strict postgres_idle_timeout=90s",
+    );
+    let [free, limited] = [design.clone(), design.with_max_outage(3_600_000_000_000)]
+        .map(|it| Review::run(&it, Failure::fixes, &Options::default(), &|_| {}).unwrap().original);
+    assert_eq!((free.exit(), free.faults[2].blocks_writes), (Exit::AsExpected, true));
+    assert!(free.faults[2].result.writes_applied > 0, "the data is tested after the outage");
+    assert_eq!((limited.exit(), limited.defects()), (Exit::Liveness, vec![Defect::LongOutage]));
+}
+
+#[test]
+fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
+    let (ran, json) = run("review-outage", &words("--library redisson --fence cas --max-outage 20s"));
+    let fix = &json["reviews"][0]["fix"];
+    assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
+    assert!(fix["changes"][0].as_str().unwrap().starts_with("--set lease="), "{fix}");
+    assert!(fix["outage"]["ns"].as_u64().unwrap() <= 20_000_000_000);
+}
+
+#[test]
+fn a_lock_that_never_recovers_has_an_unbounded_outage() {
+    let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|it| review(it, "cas", ""));
+    assert!(stuck.original.outage.unwrap().is_open);
+    assert_eq!(stuck.original.conditions(), [Condition::OutageAccepted]);
+    assert_eq!(expiring.advantage_over(&stuck), Some(Advantage::Recovers));
+}
+
+#[test]
+fn the_advice_is_limited_to_what_the_storage_can_do() {
+    let fixed = |storage| {
+        let design = design("postgres-lease", "off", "").with_storage(storage).unwrap();
+        Review::run(&design, Failure::fixes, &Options::default(), &|_| {}).unwrap()
+    };
+    let s3 = fixed(Storage::S3);
+    let tried = s3.rejected.iter().chain(&s3.alternatives).map(|it| it.assessment.design.flags());
+    assert!(tried.into_iter().all(|it| !it.contains("read-write") && !it.contains("for-update")));
+    assert_eq!(changes(&s3), "--fence cas");
+    assert!(fixed(Storage::Http).fix.is_none(), "an API cannot protect a read followed by a write");
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
+    let reviews = ["redisson-sentinel", "postgres-for-update"].map(|it| review(it, "off", ""));
+    assert_eq!(ranked(&reviews)[0].original.design.name(), "postgres-for-update");
+    assert_eq!(reviews[1].advantage_over(&reviews[0]), Some(Advantage::FewerChanges));
+    assert!(recommended(&reviews).unwrap().best().conditions().contains(&Condition::NoPromotion));
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
+    let [go, java] = ["etcd-concurrency", "jetcd"].map(|it| review(it, "off", "lease=10s").original);
+    assert_eq!((&go.faults[1].outcome, go.faults[1].claim()), (&Outcome::Held, Claim::Withstands));
+    // jetcd times its keepalives by the wall clock, which the scripted step does not expose.
+    assert_eq!((java.faults[1].corrupted_runs(), java.faults[1].claim()), (0, Claim::Fails));
+    assert_eq!(java.witnesses[0].test, Some("clock-step"));
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
+    // The lease outlasts any failover, so only the promotion of a replica without the grant can break it.
+    let original = review("redisson-sentinel", "off", "lease=10min sentinel_down_after=2s").original;
+    let witness = original.witnesses.iter().find(|it| it.test == Some("failover")).unwrap();
+    assert_eq!((original.faults[2].claim(), witness.known_from), (Claim::Fails, Some("wait-loses-election")));
+    let scenario = witness.counterexample.parse("known.toml").unwrap();
+    assert_eq!(scenario.locks[0].name, "redisson-sentinel");
+    assert_eq!(scenario.parameters.lease(), original.design.parameters().lease());
+}

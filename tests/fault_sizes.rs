@@ -90,6 +90,12 @@ fn a_result_that_does_not_depend_on_the_size_stays() {
 }
 
 #[test]
+fn a_fault_that_matters_only_just_beyond_the_lease_gets_that_size() {
+    let (code, row) = first_row("redlock-pause-literal --lock redlock-node --fence off --set lease=12s");
+    assert!(code == 5 && row["inconclusive"].as_str().unwrap().contains("add --set pause=12s..14s"), "{row}");
+}
+
+#[test]
 fn a_literal_size_gets_an_edit_instead_of_a_flag() {
     let ran =
         gate("curator-ignores-suspended --lock zookeeper-ignores-suspended --fence off --set lease=1min");

@@ -22,8 +22,6 @@ use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::{Kind, Span};
 
 const SECOND_NS: i64 = 1_000_000_000;
-/// The least margin of a resized fault over the lease, and the unit to which it is rounded up.
-const STEP_NS: i64 = 10 * SECOND_NS;
 /// The number of runs for each size that is tried.
 const SEEDS: u64 = 10;
 /// The parameters that can end a job or a run before a longer fault has its effect.
@@ -84,6 +82,15 @@ fn timers(lock: &LockInfo) -> Vec<&'static str> {
     lease.into_iter().chain(settings).collect()
 }
 
+/// Returns the sizes to try against a lock that expires after `expiry_ns`: a round one that is well beyond it, twice that
+/// for a service that waits for two leases, and a tight one in case the other clients finish all their jobs meanwhile.
+fn sizes(expiry_ns: i64) -> [Span; 3] {
+    let round_up = |ns: i64, unit_ns: i64| (ns + unit_ns - 1) / unit_ns * unit_ns;
+    let ample_ns = round_up(expiry_ns + (expiry_ns / 3).max(10 * SECOND_NS), 10 * SECOND_NS);
+    let low = round_up(expiry_ns, SECOND_NS);
+    [Span::exactly(ample_ns), Span::exactly(2 * ample_ns), Span { low, high: low + 2 * SECOND_NS }]
+}
+
 fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
     parameters.get(name).map_or(0, |it| it.span.high)
 }
@@ -136,7 +143,7 @@ impl Probe<'_> {
         // A timeout of zero is off.
         let Some(lease) = timers.first().filter(|_| expiry_ns(now) > 0) else { return Ok(None) };
         let written_lease_ns = longest_ns(original, lease);
-        let enough_ns = expiry_ns(now) + (expiry_ns(now) / 3).max(STEP_NS);
+        let sizes = sizes(expiry_ns(now));
 
         let is_builtin = builtin::all().iter().any(|it| it.source == scenario.source);
         let is_users = |it: &Candidate| {
@@ -144,7 +151,7 @@ impl Probe<'_> {
             !is_builtin || parameter.is_some_and(|it| it.origin == Origin::Override)
         };
         let (users, mut built_in): (Vec<_>, Vec<_>) =
-            self.candidates(enough_ns).into_iter().partition(is_users);
+            self.candidates(sizes[0].low).into_iter().partition(is_users);
         // A built-in fault that was always far shorter than the lease tests something else.
         built_in.retain(|it| it.size.most() >= written_lease_ns / 2);
         let has_grown = written_lease_ns > 0 && expiry_ns(now) > expiry_ns(original);
@@ -152,7 +159,7 @@ impl Probe<'_> {
         let is_named = |name: &&&str| *name == lease || longest_ns(now, name) > longest_ns(original, name);
         let named = Vec::from_iter(timers.iter().filter(is_named).map(|name| now.flag(name))).join(" and ");
         for (candidates, is_judged) in [(built_in, !has_grown), (users, true)] {
-            if let Some(resize) = self.resize(&candidates, enough_ns, written_lease_ns)? {
+            if let Some(resize) = self.resize(&candidates, sizes, written_lease_ns)? {
                 return Ok(Some(Undersized { is_judged, reason: describe(&candidates, &named, &resize) }));
             }
         }
@@ -172,26 +179,21 @@ impl Probe<'_> {
         faults.filter_map(candidate).collect()
     }
 
-    /// Returns the smallest change found that makes the candidates cause an anomaly.
+    /// Returns the first change found that makes the candidates cause an anomaly.
     fn resize(
         &mut self,
         candidates: &[Candidate],
-        enough_ns: i64,
+        sizes: [Span; 3],
         lease_ns: i64,
     ) -> Result<Option<Resize>, RunError> {
-        if candidates.is_empty() {
-            return Ok(None);
-        }
         let parameters = self.scenario.parameters_of(self.row.lock);
-        // Some services, such as Consul, wait for twice the lease.
-        for size_ns in [enough_ns, 2 * enough_ns] {
-            let size = Span::exactly((size_ns + STEP_NS - 1) / STEP_NS * STEP_NS);
+        for size in sizes.into_iter().filter(|size| candidates.iter().any(|it| it.size.most() < size.high)) {
             let alone = Resize { size, bounds: Vec::new() };
             if self.matters(candidates, &alone)? {
                 return Ok(Some(alone));
             }
             // The file may have sized these against its lease too. The user's own values stay.
-            let factor = size_ns / lease_ns.max(SECOND_NS) + 1;
+            let factor = size.high / lease_ns.max(SECOND_NS) + 1;
             let grown = |name| {
                 let span = parameters
                     .get(name)

@@ -10,6 +10,7 @@ use fencepost_scenarios::review::{
 use fencepost_scenarios::storage::Storage;
 
 use super::{Summary, changes, exact, listed, names, table};
+use crate::conclusion::either;
 use crate::grouping::group;
 use crate::numbers::counted;
 use crate::signal::{Label, Signal};
@@ -130,9 +131,9 @@ fn corruption(it: &Assessment) -> String {
     };
     let overlap = first.result.tally(Count::DoubleHolders).total > 0;
     let overlap = if overlap { "a second client takes the lock and " } else { "" };
-    let others = failed.map(|it| format!("if {}", table::event(it)));
-    let others = Some(listed(others)).filter(|it| !it.is_empty());
-    let others = others.map(|it| format!(" The data is also corrupted {it}.")).unwrap_or_default();
+    let others = Vec::from_iter(failed.map(table::event));
+    let others = Some(either(&others)).filter(|it| !it.is_empty());
+    let others = others.map(|it| format!(" The data is also corrupted if {it}.")).unwrap_or_default();
     let is_pause = first.scenario.name == review::HEADLINES[0] && it.lease_ns > 0;
     let example = if is_pause { " for longer than its lease, as in a long garbage collection" } else { "" };
     format!("If {}{example}, {overlap}{}.{others}", table::event(first), harm(it, Some(first)))

@@ -18,7 +18,7 @@ pub(crate) fn alternatives(review: &Review) -> Paragraph {
     let describe = |it: &Candidate| {
         let (design, fixed) = (&it.assessment.design, &review.best().design);
         if !design.has_lock() && design.row().fence == fixed.row().fence {
-            "The same check also passed without any lock, at the price of a retry after each conflict."
+            "Keep the version check and remove the lock. That passed too, at the price of a retry after each conflict."
                 .to_owned()
         } else {
             answer::change(it)

@@ -44,10 +44,10 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
         "there is no fault",
         "the holder pauses",
         "a clock jumps",
-        "a server fails over",
-        "a server loses power",
+        "a lock server fails over",
+        "a lock server loses power",
     ];
-    if test.lacks_replica() { "the server restarts" } else { ALL[index(test)] }
+    if test.lacks_replica() { "the lock server restarts" } else { ALL[index(test)] }
 }
 
 pub(crate) fn noun(test: &FaultTest) -> &'static str {

@@ -6,7 +6,7 @@ pub(crate) mod ranking;
 
 use fencepost_models::client::lock::DataPlacement;
 
-use super::{Claim, sound_fences};
+use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::{Design, server_of};
 use crate::definition::expectation::Measure;
 use crate::definition::scenario::Row;
@@ -172,7 +172,7 @@ impl<'a> Evidence<'a> {
     /// A fence can hide that a lock excludes no one, so an overlap counts even if the data is intact.
     fn fails_without_fault(&self) -> bool {
         self.baseline.outcome == Outcome::Corrupted
-            || self.design.has_lock() && self.baseline.result.exclusion() == Verdict::Fail
+            || self.design.has_lock() && has_failed(&self.baseline.result)
     }
 
     /// Returns `true` if the design does not work even when nothing goes wrong.
@@ -194,7 +194,7 @@ impl<'a> Evidence<'a> {
     pub fn outages(self) -> impl Iterator<Item = (Option<&'a FaultTest>, Outage)> {
         let of_test = |test: &FaultTest| {
             let longest = test.result.measure(Measure::OutageMaxMs)?;
-            let is_open = test.blocks_writes || test.is_stuck();
+            let is_open = test.blocks_writes || stuck_runs(&test.result) > 0;
             let is_failover = test.scenario.name == FAILOVER && !test.lacks_replica();
             (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 })
         };

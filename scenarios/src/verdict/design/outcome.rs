@@ -6,12 +6,12 @@ use fencepost_models::client::lock::LockInfo;
 
 use super::is_fenced;
 use crate::definition::design::Design;
-use crate::definition::expectation::{Count, Measure};
+use crate::definition::expectation::Count;
 use crate::definition::explanation::Explanation;
 use crate::definition::scenario::Scenario;
 use crate::execution::obstacle::Obstacle;
 use crate::execution::row::{RowResult, Verdict};
-use crate::verdict::{Basis, Claim};
+use crate::verdict::{Basis, Claim, Phase};
 
 pub(crate) const CALM: &str = "calm";
 pub(crate) const GC_PAUSE: &str = "gc-pause";
@@ -94,15 +94,12 @@ impl FaultTest {
         lacks_replica(&self.scenario, &self.result)
     }
 
-    /// Returns `true` if no client obtained the lock again in some run, after the fault had healed.
-    pub fn is_stuck(&self) -> bool {
-        self.result.measure(Measure::StuckRuns).is_some_and(|it| it.value > 0)
-    }
-
     /// Returns the number of runs with the most frequent data anomaly.
     pub fn corrupted_runs(&self) -> u64 {
-        let anomalies = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
-        anomalies.into_iter().map(|it| self.result.tally(it).seeds).max().unwrap_or(0)
+        match Phase::of(&self.result) {
+            (Phase::DataLoss, runs) => runs,
+            _ => 0,
+        }
     }
 
     /// Returns the number of runs in which a job, and so any external call in it, was started more than once.

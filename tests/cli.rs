@@ -226,7 +226,7 @@ fn a_run_without_writes_is_inconclusive() {
     fs::write(&file, calm.split("[[expect]]").next().unwrap()).unwrap();
     let ran = fencepost(&["scenario", file.to_str().unwrap(), "--seeds", "3"]);
     assert_eq!(ran.code, 5, "{}", ran.stdout);
-    assert!(ran.stdout.contains("unknown"));
+    assert!(ran.stdout.contains("? was not tested"));
 }
 
 /// No job can finish if the lease is shorter than the work.
@@ -238,9 +238,9 @@ fn a_lock_that_finishes_no_job_does_not_pass() {
     let ran = fencepost(&arguments);
     assert_eq!(ran.code, 5, "{}", ran.stdout);
     let words = ran.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(!words.contains("held here"), "{}", ran.stdout);
+    assert!(!words.contains("held here") && !words.contains("withstands"), "{}", ran.stdout);
     for expected in [
-        "[1] unknown: no write was accepted",
+        "[1] The runs could not have shown a failure",
         "INCONCLUSIVE: the fault never fired",
         "the work takes 3 s, the lease is 1 s, and nothing renews it",
         "none of the 20 jobs was finished",

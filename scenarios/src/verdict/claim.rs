@@ -125,12 +125,12 @@ pub(crate) struct Facts {
 
 impl Facts {
     pub(super) fn of(result: &RowResult) -> Facts {
-        let (data, total) = (result.data(), |count| result.tally(count).total);
+        let total = |count| result.tally(count).total;
         let is_guarded = result.row.lock.data == DataPlacement::WithLock;
         let is_protected = is_guarded || sound_fences(result.row.workload).contains(&result.row.fence);
         Facts {
             row: result.row,
-            data: if data == Verdict::Pass && result.is_inconclusive() { Verdict::Unknown } else { data },
+            data: result.data(),
             is_overwritten: total(Count::DestroyedConfirmed) > 0,
             has_bad_tokens: total(Count::TokenFaults) > 0,
             // A protection that only ever accepted stale requests has not been put to the test.

@@ -94,6 +94,7 @@ fn exclusion_line(rows: &[&RowResult], paint: Paint) -> String {
             0 => "no client acquired the lock",
             _ if worst.is_cut_short() => "the runs hit the time limit",
             _ if worst.lacks_fault() => "a fault never fired",
+            _ if worst.has_outgrown_fault() => "the fault is too small for the lease",
             _ => "every waiter gave up",
         };
         return format!("{}: unknown, since {why}", paint.doubt("double holders"));

@@ -1,5 +1,6 @@
 //! `fencepost review`: verdicts, fixes and the commands that it prints.
 
+mod agreement;
 mod files;
 mod page;
 mod reasoning;
@@ -132,7 +133,8 @@ fn a_lock_that_is_never_granted_is_not_a_pass() {
         json["reviews"][0]["original"]["faults"][0]["reason"],
         "no client obtained the lock with these settings"
     );
-    assert!(ran.code == 5 && ran.stdout.contains("no pause was replayed"), "{}", ran.stdout);
+    assert!(ran.code == 3 && ran.stdout.contains("no pause was replayed"), "{}", ran.stdout);
+    assert!(text(&ran).contains("Even with no fault, no client obtains the lock."), "{}", ran.stdout);
 }
 
 #[test]

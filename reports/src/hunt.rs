@@ -5,6 +5,7 @@ use std::path::Path;
 use fencepost_scenarios::hunt::{Counterexample, Finding, Report};
 use fencepost_scenarios::saved::MODEL_REVISION;
 use fencepost_scenarios::shard::Shard;
+use fencepost_scenarios::verdict::Claim;
 
 use crate::numbers::{counted, grouped};
 use crate::signal::{Label, Signal};
@@ -20,32 +21,31 @@ pub(crate) fn verdict(report: &Report) -> Label {
     let (property, coverage) = (report.settings.property.phrase(), &report.coverage);
     let errors = report.findings.iter().filter(|it| it.counterexample.error.is_some()).count() as u64;
     let runs = counted(coverage.runs, "run");
-    let (text, signal) = match (report.findings.len() as u64 - errors, errors, coverage.runs_judged) {
-        (0, 0, 0) => (
+    let (text, signal) = match report.claim() {
+        Claim::Fails => {
+            let found = counted(report.findings.len() as u64 - errors, "distinct violation");
+            (format!("FAILED: {found} of {property} in {runs}."), Signal::Fail)
+        }
+        Claim::NotTested if errors > 0 => {
+            (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Signal::Unknown)
+        }
+        Claim::NotTested => (
             format!("INCONCLUSIVE: none of {runs} had both a fault and enough work to test {property}."),
             Signal::Unknown,
         ),
-        (0, 0, judged) => {
-            let judged = counted(judged, "run");
-            let is_partial = report.coverage.placements_tried < report.coverage.placements;
-            let signal = if report.complete && !is_partial { Signal::Pass } else { Signal::Unknown };
-            let scope = if is_partial {
-                " The search was too short to try each fault at every step, as one of the default length does."
-            } else {
+        _ => {
+            let signal = if report.complete && report.is_thorough() { Signal::Pass } else { Signal::Unknown };
+            let scope = if report.is_thorough() {
                 ""
+            } else {
+                " The search was too short to try each fault at every step, as one of the default length does."
             };
+            let judged = counted(coverage.runs_judged, "run");
             (
                 format!("No violation of {property} in {judged} with faults. This is not a proof.{scope}"),
                 signal,
             )
         }
-        (0, _, _) => {
-            (format!("INCONCLUSIVE: {} in the model.", counted(errors, "internal error")), Signal::Unknown)
-        }
-        (found, _, _) => (
-            format!("FAILED: {} of {property} in {runs}.", counted(found, "distinct violation")),
-            Signal::Fail,
-        ),
     };
     Label::new(if report.complete { text } else { format!("Interrupted. {text}") }, signal)
 }

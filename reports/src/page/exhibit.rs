@@ -5,6 +5,7 @@ use fencepost_checker::analysis::Availability;
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_models::harness::run::RunOutput;
+use fencepost_scenarios::verdict::Phase;
 use fencepost_scenarios::{Row, fence_name};
 
 use super::decided::Moment;
@@ -12,8 +13,8 @@ use super::parts::Badge;
 use super::picture;
 use super::steps::{Step, steps};
 use crate::numbers::counted;
+use crate::phase;
 use crate::scene::{Scene, Span, with_margin};
-use crate::signal::Signal;
 use crate::story::wording::harm;
 use crate::story::{Emphasis, Story, blame};
 
@@ -134,11 +135,7 @@ pub(super) fn outcome(analysis: &Analysis) -> Badge {
         let other = analysis.findings.iter().find(|it| it.kind != FindingKind::Overlap);
         parts.extend(other.map(|it| harm(it.kind).to_owned()));
     }
-    let signal = match analysis.findings_total {
-        _ if !parts.is_empty() => Signal::Fail,
-        0 if analysis.contract.broken().is_empty() => Signal::Unknown,
-        _ => Signal::Warn,
-    };
+    let signal = phase::signal(Phase::of_run(analysis)).unwrap_or_default();
     if parts.is_empty() {
         let is_known = analysis.data_known && counts.writes_applied > 0;
         parts.push(if is_known { "data correct" } else { "data untested" }.to_owned());

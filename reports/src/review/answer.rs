@@ -41,6 +41,9 @@ fn describe(it: &Assessment, defect: Defect) -> String {
     match defect {
         Defect::FailsWithoutFault => without_fault(it),
         Defect::CorruptsData => corruption(it),
+        Defect::StallsWithoutFault if it.baseline.result.jobs == 0 => {
+            "Even with no fault, no client obtains the lock.".to_owned()
+        }
         Defect::StallsWithoutFault => {
             let cause = it.baseline.result.obstacles.keys().next().map(|it| format!(": {it}"));
             format!("Even with no fault, the work does not finish{}.", cause.unwrap_or_default())
@@ -98,7 +101,11 @@ fn without_fault(it: &Assessment) -> String {
         _ if !it.design.has_lock() => return format!("Even with no fault, clients overlap and {harm}."),
         (true, true) => format!("two clients hold the lock at once and {harm}"),
         (false, true) => harm.to_owned(),
-        (_, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
+        (false, false) => {
+            "the lock does not keep clients apart, and only the check in the storage saves the data"
+                .to_owned()
+        }
+        (true, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
     };
     let lock = it.design.row().lock;
     let cause = if it.is_outlasted {

@@ -106,8 +106,8 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
     let is_hidden =
         it.defects().contains(&Defect::FailsWithoutFault) && it.baseline.outcome != Outcome::Corrupted;
     let baseline = if is_hidden {
-        let meaning = "two clients held the lock at once, although there was no fault";
-        Cell { short: Label::new("2 HOLDERS", Signal::Fail), long: "TWO HOLDERS", meaning }
+        let meaning = "the lock did not keep clients apart, although there was no fault";
+        Cell { short: Label::new("LOCK FAILS", Signal::Fail), long: "LOCK FAILS", meaning }
     } else {
         cell(&it.baseline.outcome, Some(it.baseline.claim()))
     };

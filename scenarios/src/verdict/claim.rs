@@ -26,6 +26,15 @@ pub enum Claim {
 }
 
 impl Claim {
+    /// Returns the claim of a search with this many violations. `is_tested` says whether it could have found one.
+    pub(crate) fn of_search(violations: usize, is_tested: bool) -> Claim {
+        match violations {
+            0 if is_tested => Claim::NoneSeen,
+            0 => Claim::NotTested,
+            _ => Claim::Fails,
+        }
+    }
+
     /// Returns the serialized name.
     pub const fn name(self) -> &'static str {
         match self {

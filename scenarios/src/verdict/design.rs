@@ -8,7 +8,7 @@ use fencepost_models::client::lock::DataPlacement;
 
 use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::{Design, server_of};
-use crate::definition::expectation::Measure;
+use crate::definition::expectation::{Count, Measure};
 use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
 use crate::execution::row::Verdict;
@@ -157,7 +157,7 @@ impl<'a> Evidence<'a> {
         self.defects().into_iter().map(Defect::exit).fold(Exit::AsExpected, Exit::and)
     }
 
-    /// Returns the weakest claim of any test. A search can only have seen no failure.
+    /// Returns the weakest claim of the tests that apply. The conditions cover those that do not.
     pub fn claim(&self) -> Claim {
         let defects = self.defects();
         let applicable = self.faults.iter().filter(|it| !matches!(it.outcome, Outcome::Inapplicable(_)));
@@ -169,10 +169,13 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    /// A fence can hide that a lock excludes no one, so an overlap counts even if the data is intact.
+    /// A fence can hide that a lock excludes no one, so a failure of the lock counts even if the data is intact.
+    /// Under a working lock, no version changes between a read and its write.
     fn fails_without_fault(&self) -> bool {
+        let result = &self.baseline.result;
+        let has_conflicts = result.row.fence.promise().versions && result.tally(Count::Conflicts).total > 0;
         self.baseline.outcome == Outcome::Corrupted
-            || self.design.has_lock() && has_failed(&self.baseline.result)
+            || self.design.has_lock() && (has_failed(result) || has_conflicts)
     }
 
     /// Returns `true` if the design does not work even when nothing goes wrong.

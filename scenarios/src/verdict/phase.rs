@@ -1,5 +1,8 @@
 //! Reduces a row to its worst outcome, for one cell of a sweep.
 
+use fencepost_checker::Analysis;
+use fencepost_checker::finding::FindingKind;
+
 use super::{Basis, stuck_runs};
 use crate::definition::expectation::Count;
 use crate::execution::row::RowResult;
@@ -21,6 +24,18 @@ pub enum Phase {
 }
 
 impl Phase {
+    /// Returns the phase of one checked history. An overwritten update counts as a loss, even if it was restored.
+    pub fn of_run(analysis: &Analysis) -> Phase {
+        let it = &analysis.counts;
+        let is_damaged = it.lost_debits + it.double_debits + it.phantom_debits > 0
+            || analysis.findings.iter().any(|it| it.kind != FindingKind::Overlap);
+        match analysis.findings_total {
+            _ if is_damaged => Phase::DataLoss,
+            0 if analysis.contract.broken().is_empty() => Phase::NoAnomaly,
+            _ => Phase::LockFailed,
+        }
+    }
+
     /// Returns the phase of a row, and the number of runs with its most frequent anomaly of that phase.
     pub fn of(row: &RowResult) -> (Phase, u64) {
         use Count::*;

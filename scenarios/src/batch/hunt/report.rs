@@ -9,6 +9,7 @@ use super::{Counterexample, HuntError, Property};
 use crate::batch::shard::Shard;
 use crate::execution::exit::Exit;
 use crate::output::saved::MODEL_REVISION;
+use crate::verdict::Claim;
 
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.hunt/1";
@@ -169,6 +170,17 @@ impl Report {
         } else {
             Exit::AsExpected
         }
+    }
+
+    /// Returns `true` if the search has tried each kind of fault alone at every step of a run.
+    pub fn is_thorough(&self) -> bool {
+        self.coverage.placements_tried >= self.coverage.placements
+    }
+
+    /// Returns the claim that the search supports. A search alone never shows that a design withstands a fault.
+    pub fn claim(&self) -> Claim {
+        let errors = self.findings.iter().filter(|it| it.counterexample.error.is_some()).count();
+        Claim::of_search(self.findings.len() - errors, errors == 0 && self.coverage.runs_judged > 0)
     }
 
     /// Returns the name under which a finding is saved. It stays the same in a longer search.

@@ -167,7 +167,7 @@ impl Assessment {
         self.evidence().defects()
     }
 
-    /// Returns the weakest claim of any test.
+    /// Returns the weakest claim of the tests that apply.
     pub fn claim(&self) -> Claim {
         self.evidence().claim()
     }
@@ -213,8 +213,10 @@ impl Assessment {
     /// Returns a failing run without a fault if there is one, then one of each headline fault that has one, then
     /// the counterexamples in which the data is corrupted.
     pub fn failures(&self) -> impl Iterator<Item = Failure> {
-        let at_rest =
-            self.baseline.result.first_example_seed().filter(|_| self.evidence().is_broken_at_rest());
+        let at_rest = self
+            .evidence()
+            .is_broken_at_rest()
+            .then(|| self.baseline.result.first_example_seed().unwrap_or(0));
         let scripted = self.faults.iter().map(|it| (it.result.first_harmed_seed(), it));
         let scripted = [(at_rest, &self.baseline)].into_iter().chain(scripted);
         let scripted = scripted.filter_map(|(seed, it)| Some((Example::of(seed?), it.scenario.clone())));

@@ -150,13 +150,14 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
     // A short time limit also leaves work unfinished, but says nothing about the design.
     let stalls = scenario.name == CALM
         && (result.is_unexpectedly_stuck()
+            || result.jobs == 0 && !design.sets("limit")
             || result.obstacles.keys().any(|it| matches!(it, Obstacle::WorkOutlivesLease { .. })));
     match (Basis::of(result), result.exclusion()) {
         (Basis::Corrupted, _) => Outcome::Corrupted,
+        _ if stalls => Outcome::Stalled,
         _ if result.jobs == 0 => {
             Outcome::Inconclusive("no client obtained the lock with these settings".to_owned())
         }
-        _ if stalls => Outcome::Stalled,
         _ if result.faults.iter().any(|it| !it.applies) => {
             Outcome::Inapplicable("the lock has no such server".to_owned())
         }

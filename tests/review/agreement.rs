@@ -1,0 +1,70 @@
+//! Every format of a review, and every other command, draws the same conclusion about a design.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::words;
+use crate::support::{fencepost, scratch};
+
+fn json(command: &str) -> Value {
+    let ran = fencepost(&words(&format!("{command} --json -")));
+    serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{command}: {}", ran.stderr))
+}
+
+/// Checks one design, and returns its claim.
+fn agreed(lock: &str, fence: &str) -> String {
+    let (dir, flags) = (scratch(&format!("agree-{lock}-{fence}")), format!("--lock {lock} --fence {fence}"));
+    let paths = ["json", "report", "markdown", "junit"].map(|it| (format!("--{it}"), dir.join(it)));
+    let outputs = paths.iter().flat_map(|(flag, path)| [flag, path.to_str().unwrap()]);
+    let ran = fencepost(&Vec::from_iter(["review"].into_iter().chain(words(&flags)).chain(outputs)));
+    let [document, html, markdown, xml] = paths.map(|(_, path)| fs::read_to_string(path).expect(&ran.stderr));
+    let review = &serde_json::from_str::<Value>(&document).unwrap()["reviews"][0];
+    let (original, claim) = (&review["original"], review["original"]["claim"].as_str().unwrap());
+
+    let word = match ran.code {
+        0 => "PASSES.",
+        1 | 3 => "FAILS.",
+        _ => "NOT SHOWN TO BE SAFE.",
+    };
+    assert!([&ran.stdout, &html, &markdown].iter().all(|it| it.contains(word)), "{flags}: {}", ran.stdout);
+    assert_eq!(original["passed"], ran.code == 0, "{flags}");
+    assert_eq!(claim == "fails", ran.code == 1, "{flags}");
+    assert_eq!(xml.contains("<failure"), ran.code != 0, "{flags}");
+
+    // A review may find more than the scenario that it starts from, but never less.
+    let row = &json(&format!("scenario gc-pause {flags} --workload ledger --seeds 20"))["rows"][0];
+    assert!(row["claim"] != "fails" || original["faults"][0]["claim"] == "fails", "{flags}");
+    let is_weak = ["weak-fence", "unfenced", "restored"].iter().any(|it| row["basis"] == *it);
+    assert!(!is_weak || ran.code != 0, "{flags}");
+    let at_rest = &json(&format!("matrix --lock {lock} --seeds 1"))["locks"][0]["fails_without_fault"];
+    let defect = original["defects"][0].as_str().unwrap_or_default();
+    assert_eq!(*at_rest, defect.ends_with("-without-fault"), "{flags}");
+    if let Some(fix) = review["fix"]["flags"].as_str() {
+        assert_eq!(fencepost(&words(&format!("review {fix}"))).code, 0, "{fix}");
+    }
+    claim.to_owned()
+}
+
+#[test]
+fn a_flawed_client_fails_in_every_format_even_behind_a_fence() {
+    assert_eq!(agreed("redis-other-name", "cas"), "fails");
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn sound_and_flawed_designs_get_one_verdict() {
+    for (lock, fence, claim) in [
+        ("redis", "off", "fails"),
+        ("redis", "cas", "withstands"),
+        ("postgres-lease", "write", "fails"),
+        ("postgres-lease", "read-write-lazy", "none-seen"),
+        ("postgres-lease-reads-first", "cas", "fails"),
+        ("postgres-for-update", "off", "withstands"),
+        ("postgres-advisory-pgbouncer", "cas", "fails"),
+        ("redis-py-no-timeout", "cas", "none-seen"),
+        ("redlock", "off", "fails"),
+    ] {
+        assert_eq!(agreed(lock, fence), claim, "{lock} with {fence}");
+    }
+}

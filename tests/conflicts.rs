@@ -50,7 +50,9 @@ fn a_file_runs_its_other_rows_and_says_what_it_left_out() {
 
     fs::write(&file, head + "fences = ['read-write']\n[[expect]]\nlost_debits = 0\n").unwrap();
     refused(&["scenario", path], &["reads before it has a token"]);
-    assert_eq!(fencepost(&["suite", path]).code, 5, "a file without a row must not pass");
+    let suite = fencepost(&["suite", path]);
+    assert_eq!(suite.code, 5, "a file without a row must not pass");
+    assert!(suite.stdout.contains("Some rows are left out"), "{}", suite.stdout);
 }
 
 #[test]

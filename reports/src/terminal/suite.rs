@@ -1,6 +1,7 @@
 //! The output of `fencepost suite`.
 
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
 use fencepost_scenarios::{Example, Row, escape, fence_name};
 
@@ -36,7 +37,8 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
         verdict.results.digest().short(),
         space = if outcome.status() == Status::Error { 1 } else { 2 },
     );
-    for (message, replay) in problems(verdict, program) {
+    let omissions = Selection::omissions(&verdict.scenario, &RowFilter::default());
+    for (message, replay) in omissions.into_iter().map(|it| (it, None)).chain(problems(verdict, program)) {
         text += &wrapped(&message, width, "      ", "        ");
         text.push('\n');
         // Commands are not wrapped, so that they can be pasted.

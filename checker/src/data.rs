@@ -235,6 +235,7 @@ impl Data {
         if apply.f != F::Read {
             ledger.denied.clear();
         }
+        act.is_guarded_by_lock = ledger.fence.checks_owner();
         act.broke_fence = ledger.fence.accept(apply, ledger.version, act.is_stale);
         match &apply.value {
             Some(Value::Write(write)) => {

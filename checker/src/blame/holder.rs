@@ -150,7 +150,8 @@ fn bug_in_act(act: &Act, grant: &Grant) -> Option<ClientBug> {
     if act.is_stale && holding.first_bug == Some(ClientBug::OverstatedLease) {
         return holding.first_bug;
     }
-    let released = holding.released?;
+    // A store that holds both can apply the write and the release together, as a COMMIT does.
+    let released = holding.released.filter(|_| !act.is_guarded_by_lock)?;
     let was_in_flight = act.applied.is_some_and(|applied| released < applied);
     (was_in_flight && !act.was_completed).then_some(ClientBug::ReleasedWithOpenWrite)
 }

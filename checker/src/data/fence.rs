@@ -62,6 +62,11 @@ impl Fence {
         self.is_broken |= request.is_gone && has_bar && self.highest_accepted < request.token;
     }
 
+    /// Returns `true` if the resource accepts changes only from the lock's holder.
+    pub(crate) fn checks_owner(&self) -> bool {
+        self.promise.owner
+    }
+
     /// Records an accepted request. Returns `true` if the fence should have rejected it.
     ///
     /// `is_stale` means that another worker had been granted the lock by then.

@@ -35,6 +35,8 @@ pub(crate) struct Act {
     pub(crate) is_stale: bool,
     /// Whether the resource accepted the request in violation of its fence.
     pub(crate) broke_fence: bool,
+    /// Whether the resource shares a store with the lock, and so rejects the request once another worker holds it.
+    pub(crate) is_guarded_by_lock: bool,
 }
 
 /// A worker's right to send a request, at the time of invocation.
@@ -84,6 +86,7 @@ impl Act {
             was_completed: false,
             confirmed: None,
             is_stale: false,
+            is_guarded_by_lock: false,
             broke_fence: false,
         };
         if let Some((slot, grant)) = under {

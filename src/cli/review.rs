@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args};
+use fencepost_reports::numbers::counted;
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
 use fencepost_scenarios::Exit;
@@ -38,6 +39,9 @@ pub(super) struct Arguments {
     /// Where the protected data is: postgres, mysql, redis, dynamodb, s3 or http. The advice is limited to what it can do
     #[arg(long)]
     storage: Option<Storage>,
+    /// The data is on other servers than the lock, although both are in Redis or both in PostgreSQL
+    #[arg(long)]
+    separate_storage: bool,
     /// The check that your storage already makes (see `fencepost list fences`) [default: off]
     #[arg(long)]
     fence: Option<String>,
@@ -142,12 +146,21 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     if let Some(dir) = outputs.save_dir() {
         let files = summary.files();
         files.iter().for_each(|(name, text)| outputs.save_file(name, text));
-        let others = if files.len() > 1 { format!(" and {} more", files.len() - 1) } else { String::new() };
-        outputs.note(format!("saved {}{others}", dir.join(&files[0].0).display()));
+        let saved = dir.join(&files[0].0);
+        outputs.note(match (reviews.len(), files.len() as u64 - 1) {
+            (1, 0) => format!("saved {}, the design file for CI", saved.display()),
+            (1, others) => {
+                format!(
+                    "saved {}, the design file for CI, and {} to replay",
+                    saved.display(),
+                    counted(others, "failure")
+                )
+            }
+            _ => format!("saved a design file for each design, and its failures, in {}", dir.display()),
+        });
     } else if outputs.is_empty() && !arguments.verbose && !arguments.github {
-        outputs.note(
-            "For code to paste, add --storage and --report FILE. For evidence, add --verbose.".to_owned(),
-        );
+        let storage = if designs.iter().all(|it| it.storage().is_some()) { "" } else { "--storage and " };
+        outputs.note(format!("For code to paste, add {storage}--report FILE. For evidence, add --verbose."));
     }
     let text = if arguments.verbose { terminal::review::verbose } else { terminal::review::text };
     Ok(outputs.finish(exit, screen, |it| text(&summary, it.width, it.colour)).code())
@@ -174,6 +187,7 @@ fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>
     scenario::print_notes(&settings.setting_notes(&locks), screen);
     let complete = |design: Design| {
         let design = arguments.max_outage.iter().fold(design, |it, ns| it.with_max_outage(ns.unsigned_abs()));
+        let design = if arguments.separate_storage { design.with_separate_storage()? } else { design };
         storage.iter().try_fold(design, |it, storage| it.with_storage(*storage))
     };
     Ok(designs.into_iter().map(complete).collect::<Result<_, _>>()?)

@@ -53,6 +53,7 @@ fn one_command_gives_the_sql_and_a_file_that_fails_without_the_fix() {
 fn a_printed_design_reads_back_as_the_same_design() {
     for flags in [
         "--lock none",
+        "--lock redis --storage redis --separate-storage",
         "--library redisson-sentinel --fence cas --set lease=45s --set clients=4 --storage mysql --max-outage 90s",
         "--library shedlock-jdbc --fence idempotency --workload tick --set renew=on --set work=1s..2s",
         "--lock redis --workload ledger --storage http",

@@ -76,6 +76,65 @@ fn an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
 }
 
 #[test]
+fn a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
+    let flags = "--lock postgres-for-update --max-outage 2min --set postgres_keepalives_idle=10s \
+                 --set postgres_user_timeout=20s";
+    let (ran, json) = run("review-frozen", &words(flags));
+    let review = &json["reviews"][0];
+    assert!(
+        review["original"]["outage"]["ns"].as_u64() < Some(120_000_000_000),
+        "a dead host is noticed in time"
+    );
+    assert_eq!((ran.code, &review["fix"]["changes"]), (3, &json!(["--set postgres_idle_timeout=96s"])));
+    assert!(text(&ran).contains("wait for as long as the pause lasts"), "{}", ran.stdout);
+}
+
+#[test]
+fn data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
+    let flags = "--library redisson --fence cas --storage redis";
+    let (ran, json) = run("review-shared", &words(flags));
+    assert_eq!(
+        (ran.code, &json["reviews"][0]["fix"]["changes"]),
+        (5, &json!(["--set redis_persistence=always"]))
+    );
+    assert_eq!(run("review-shared", &words(&format!("{flags} --separate-storage"))).0.code, 0);
+    let fixes = |lock, settings, storage| {
+        design(lock, "cas", settings).with_storage(storage).unwrap().durability_fixes()
+    };
+    assert!(fixes("postgres-lease", "postgres_synchronous_commit=off", Storage::Postgres).is_some());
+    assert!(fixes("postgres-lease", "postgres_synchronous_commit=local", Storage::Postgres).is_none());
+    assert!(fixes("redis", "redis_persistence=always redis_maxmemory=allkeys-lru", Storage::Redis).is_some());
+    let shared = |lock, storage| fixes(lock, "", storage);
+    assert_eq!(shared("redisson-sentinel", Storage::Redis), Some(Vec::new()), "no setting makes it durable");
+    assert_eq!(shared("postgres-patroni-lease", Storage::Postgres).unwrap().len(), 1);
+    assert_eq!(
+        [shared("postgres-lease", Storage::Postgres), shared("redis", Storage::Postgres)],
+        [None, None]
+    );
+}
+
+#[test]
+fn clock_skew_is_named_as_the_cause_and_its_whole_range_is_covered() {
+    let flags = |lock| format!("--lock {lock} --workload tick --set clock_offset=-3s..3s --set work=1s");
+    let (ran, json) = run("review-skew", &words(&flags("postgres-advisory-xact")));
+    assert!(text(&ran).contains("A client whose clock is behind"), "{}", ran.stdout);
+    assert_eq!(json["reviews"][0]["fix"]["changes"], json!(["--fence idempotency"]));
+    let (_, json) = run("review-skew", &words(&flags("redis")));
+    assert_eq!(json["reviews"][0]["fix"]["changes"][1], "--set lock_at_least=6700ms");
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_failover_close_to_the_limit_is_not_a_pass() {
+    // Seed 173 of this failover takes 61.3 s, and none of the first 20 takes 60 s.
+    let design = design("redisson-sentinel", "cas", "sentinel_down_after=55s lease=50s")
+        .with_max_outage(60_000_000_000);
+    let review = Review::run(&design, Failure::fixes, &Options::default(), &|_| {}).unwrap();
+    assert_eq!(review.original.defects(), [Defect::MarginalOutage]);
+    assert!(changes(&review).starts_with("--set sentinel_down_after="));
+}
+
+#[test]
 fn a_lock_that_never_recovers_has_an_unbounded_outage() {
     let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|it| review(it, "cas", ""));
     assert!(stuck.original.outage.unwrap().is_open);
@@ -101,7 +160,7 @@ fn the_advice_is_limited_to_what_the_storage_can_do() {
 fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
     let reviews = ["redisson-sentinel", "postgres-for-update"].map(|it| review(it, "off", ""));
     assert_eq!(ranked(&reviews)[0].original.design.name(), "postgres-for-update");
-    assert_eq!(reviews[1].advantage_over(&reviews[0]), Some(Advantage::FewerChanges));
+    assert_eq!(reviews[1].advantage_over(&reviews[0]), Some(Advantage::NeedsNoChange));
     assert!(recommended(&reviews).unwrap().best().conditions().contains(&Condition::NoPromotion));
 }
 

@@ -34,19 +34,19 @@ fn cases(review: &Review, program: &Program) -> Vec<(&'static str, TestCaseStatu
     let failure = |kind: &str, message: &str| {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
         status.set_type(kind).set_message(message);
-        if let Some((purpose, command)) = findings::failure_command(review, program) {
-            status.set_description(format!("{message}\n{purpose}:\n  {command}"));
-        }
         status
     };
     // A server that reads only this file must not show a design as green unless it passes.
-    let verdict = match review.original.exit() {
+    let mut verdict = match review.original.exit() {
         Exit::AsExpected => TestCaseStatus::success(),
         Exit::Safety => failure("safety", &message),
         Exit::Liveness => failure("liveness", &message),
         Exit::Inconclusive => failure("inconclusive", &message),
         _ => error("internal error", &message),
     };
+    if let Some((purpose, command)) = findings::failure_command(review, program) {
+        verdict.set_description(format!("{message}\n{purpose}:\n  {command}"));
+    }
     let status = |cell: table::Cell| match cell.short.signal {
         Some(Signal::Fail) => failure("safety", cell.meaning),
         Some(Signal::Warn | Signal::Unknown) => skipped(cell.meaning),

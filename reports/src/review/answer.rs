@@ -1,6 +1,6 @@
 //! The first lines of a review: what goes wrong, what to change, and which design to choose.
 
-use fencepost_models::catalogue::Library;
+use fencepost_checker::finding::Blame;
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::expectation::Count;
@@ -8,6 +8,7 @@ use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
 };
 use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::verdict::Cause;
 
 use super::{Summary, changes, exact, listed, names, table};
 use crate::conclusion::either;
@@ -48,11 +49,12 @@ fn describe(it: &Assessment, defect: Defect) -> String {
             let cause = it.baseline.result.obstacles.keys().next().map(|it| format!(": {it}"));
             format!("Even with no fault, the work does not finish{}.", cause.unwrap_or_default())
         }
-        Defect::LongOutage => {
+        Defect::LongOutage | Defect::MarginalOutage => {
             let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
             let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
             let what = longest.map(|(test, outage)| unavailable(test, outage)).unwrap_or_default();
-            format!("{what} Your limit for an outage is {limit}.")
+            let doubt = if defect == Defect::LongOutage { "" } else { ", which other runs may exceed" };
+            format!("{what} Your limit for an outage is {limit}{doubt}.")
         }
         Defect::BadTokens => format!(
             "{INTACT} the lock issued a fencing token that did not increase, so the storage can accept a stale write."
@@ -64,6 +66,7 @@ fn describe(it: &Assessment, defect: Defect) -> String {
             "{INTACT} two clients held the lock at once, and no check in the storage rules out that {}.",
             harm(it, None)
         ),
+        Defect::LossyStorage => lossy_storage(it),
         Defect::InternalError => {
             "The search hit an internal error, which --save writes to a file.".to_owned()
         }
@@ -78,9 +81,20 @@ pub(super) fn unavailable(test: Option<&FaultTest>, outage: Outage) -> String {
         Some(it) if it.blocks_writes => {
             format!("If {event}, writes are blocked until the fault is repaired.")
         }
-        _ if outage.is_open => format!("If {event}, the lock can stay unavailable for good."),
-        _ => format!("If {event}, the lock is unavailable for up to {}.", table::outage(Some(outage))),
+        Some(it) if outage.is_open && it.scenario.name == review::HEADLINES[0] => {
+            format!("If {event}, the other clients wait for as long as the pause lasts.")
+        }
+        _ if outage.is_open => format!("If {event}, the lock does not recover within the time simulated."),
+        _ => format!("If {event}, the longest outage seen is {}.", table::outage(Some(outage))),
     }
+}
+
+fn lossy_storage(it: &Assessment) -> String {
+    let storage = it.design.storage().map_or("server", Storage::title);
+    format!(
+        "The {storage} that holds the lock can lose acknowledged writes, and no check protects data that is on the \
+         same servers. If the data is on others, add --separate-storage."
+    )
 }
 
 /// Names the data anomaly of a test, or the one that is typical of the workload.
@@ -107,15 +121,24 @@ fn without_fault(it: &Assessment) -> String {
         }
         (true, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
     };
-    let lock = it.design.row().lock;
-    let cause = if it.is_outlasted {
-        " A job can take longer than the lease, which is not renewed.".to_owned()
-    } else if Library::of(lock).is_none() && lock.name != lock.family.name {
-        format!(" The flaw is in this use of the lock: {}.", lock.summary)
-    } else {
-        String::new()
+    let cause = match it.cause_at_rest {
+        _ if it.is_outlasted => "A job can take longer than the lease, which is not renewed.".to_owned(),
+        Some(Cause::NotRenewed { .. }) => "The lease expires during a job, and is not renewed.".to_owned(),
+        Some(Cause::PooledSession) => {
+            "The pooler passes the session that holds the lock to other clients.".to_owned()
+        }
+        Some(Cause::SessionEnded) => "The session that holds the lock ends during a job.".to_owned(),
+        Some(Cause::Takeover) => "A client takes over a lock that has not expired.".to_owned(),
+        Some(Cause::RepeatedTick { .. }) => {
+            "A client whose clock is behind finds the lock free, and runs the same scheduled job again."
+                .to_owned()
+        }
+        Some(Cause::Blamed(blame @ Blame::ClientBug { .. })) => {
+            format!("The client is to blame: {}.", blame.phrase())
+        }
+        _ => return format!("Even with no fault, {effect}."),
     };
-    format!("Even with no fault, {effect}.{cause}")
+    format!("Even with no fault, {effect}. {cause}")
 }
 
 fn corruption(it: &Assessment) -> String {
@@ -154,7 +177,9 @@ fn gaps(it: &Assessment) -> Vec<String> {
             Outcome::Inconclusive(reason) => Some((reason, noun)),
             _ => None,
         });
-    group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests))).collect()
+    let untested =
+        group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
+    untested.chain(it.design.durability_fixes().map(|_| lossy_storage(it))).collect()
 }
 
 /// Returns a sentence with a leading space that states what a design's results depend on, or nothing.
@@ -177,8 +202,8 @@ fn conditions(it: &Assessment) -> String {
 pub(crate) fn change(candidate: &Candidate) -> String {
     let it = &candidate.assessment;
     let evidence = match it.exit() {
-        Exit::AsExpected => format!("With that, the design passed every test.{}", conditions(it)),
-        _ => format!("With that, no test failed, but not all could be run. {}", gaps(it).join(" ")),
+        Exit::AsExpected => format!("With that, the design passed.{}", conditions(it)),
+        _ => format!("With that, no test failed, but the result is inconclusive. {}", gaps(it).join(" ")),
     };
     format!("{} {evidence}", changes::instructions(candidate))
 }
@@ -194,6 +219,7 @@ pub(crate) fn fix(review: &Review) -> Option<String> {
              If-Match with a version, add --fence cas.",
             storage.title()
         )),
+        _ if tried == 0 => Some("No change is known that addresses this.".to_owned()),
         (None, _) => {
             Some(format!("None was found in {}. --verbose lists them.", counted(tried, "tested change")))
         }
@@ -217,8 +243,15 @@ impl Summary<'_> {
         let Some(best) = review::recommended(self.reviews) else {
             return ("No design passed every test, so none is recommended.".to_owned(), String::new());
         };
-        let (name, fix) =
-            (best.original.design.name(), if best.fix.is_some() { ", with its fix" } else { "" });
+        let (name, fixed) = (best.original.design.name(), &best.best().design);
+        let choice = match &best.fix {
+            None => format!("Use {name}."),
+            Some(_) if fixed.row().lock == best.original.design.row().lock => {
+                format!("Use {name}, with its fix.")
+            }
+            Some(_) if fixed.has_lock() => format!("Use {} in place of {name}.", fixed.row().lock.name),
+            Some(_) => format!("Use a check in the storage in place of {name}."),
+        };
         let others = review::ranked(self.reviews).into_iter().filter(|it| !std::ptr::eq(*it, best));
         let reason = |(advantage, others): (Option<Advantage>, Vec<&Review>)| {
             let others = names(others);
@@ -226,7 +259,8 @@ impl Summary<'_> {
                 Some(Advantage::WorksWithoutFaults) => {
                     format!("Unlike {others}, it works when there is no fault.")
                 }
-                Some(Advantage::FewerChanges) if best.fix.is_none() => {
+                Some(Advantage::KeepsData) => format!("Unlike {others}, it already keeps the data correct."),
+                Some(Advantage::NeedsNoChange) => {
                     format!("Unlike {others}, it needs no change.")
                 }
                 Some(Advantage::FewerChanges) => format!("It needs fewer changes than {others}."),
@@ -247,6 +281,6 @@ impl Summary<'_> {
         reasons.extend(
             (!failing.is_empty()).then(|| format!("No variant of {} passed every test.", names(failing))),
         );
-        (format!("Use {name}{fix}."), reasons.join(" ") + &conditions(best.best()))
+        (choice, reasons.join(" ") + &conditions(best.best()))
     }
 }

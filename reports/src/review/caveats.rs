@@ -5,6 +5,7 @@ use fencepost_models::catalogue::Library;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
+use fencepost_scenarios::verdict::Claim;
 
 use super::{Paragraph, answer, listed, table};
 use crate::grouping::group;
@@ -30,13 +31,23 @@ pub(crate) fn essential(review: &Review) -> Vec<Paragraph> {
         ("Remains", remaining(review)),
         ("Assumed", Vec::from_iter(assumed(review))),
         ("Not tested", [untested(review), vec![NEVER_TESTED.to_owned()]].concat()),
+        // A model that accuses a library of failing with no fault must show what it lacks.
+        ("Model omits", Vec::from_iter(omissions(review).filter(|_| fails_at_rest(review)))),
     ]
 }
 
 /// Returns the [`essential`] caveats, and the parts of a library that its model lacks.
 pub(crate) fn all(review: &Review) -> Vec<Paragraph> {
-    let omits = Library::of(review.original.design.row().lock).map(|it| format!("{}.", it.omits));
+    let omits = omissions(review).filter(|_| !fails_at_rest(review));
     [essential(review), vec![("Model omits", Vec::from_iter(omits))]].concat()
+}
+
+fn omissions(review: &Review) -> Option<String> {
+    Library::of(review.original.design.row().lock).map(|it| format!("{}.", it.omits))
+}
+
+fn fails_at_rest(review: &Review) -> bool {
+    review.original.defects().contains(&Defect::FailsWithoutFault)
 }
 
 /// States the outage after a holder dies, unless the conditions of the design already do.
@@ -65,8 +76,11 @@ fn repeats(best: &Assessment) -> Option<String> {
         FenceMode::Idempotency => "An email or API call that does not take the job's key",
         _ => "An email or API call in a job",
     };
-    let worst =
-        [&best.baseline].into_iter().chain(&best.faults).rev().max_by_key(|it| it.runs_with_repeats())?;
+    let worst = [&best.baseline]
+        .into_iter()
+        .chain(best.faults.iter().filter(|it| it.claim() != Claim::NotTested))
+        .rev()
+        .max_by_key(|it| it.runs_with_repeats())?;
     match (worst.runs_with_repeats(), worst.result.seeds) {
         (0, _) => {
             best.has_overlaps().then(|| format!("{exposed} can happen twice, because holders can overlap."))
@@ -85,8 +99,13 @@ fn remaining(review: &Review) -> Vec<String> {
     if defects.contains(&Defect::FailsWithoutFault) {
         return Vec::new();
     }
-    let outages = best.outages().into_iter().filter(|_| !defects.contains(&Defect::LongOutage));
-    let outages = outages.filter(|(test, it)| test.is_some() && (it.is_open || Some(*it) > best.outage));
+    let outages = best
+        .outages()
+        .into_iter()
+        .filter(|_| !defects.contains(&Defect::LongOutage) && !defects.contains(&Defect::MarginalOutage));
+    let outages = outages.filter(|(test, it)| {
+        test.is_some() && (it.is_open || best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10))
+    });
     let outages = outages.map(|(test, it)| answer::unavailable(test, it));
     let outlasted =
         best.is_outlasted.then(|| "A job can outlast the lease, which is not renewed.".to_owned());

@@ -93,6 +93,8 @@ fn shortfall(Candidate { assessment, .. }: &Candidate) -> String {
         Some(Defect::FailsWithoutFault | Defect::StallsWithoutFault) => "it fails with no fault",
         Some(Defect::CorruptsData) => return format!("it fails {}", listed(failed.chain(searched))),
         Some(Defect::LongOutage) => "an outage exceeds the limit",
+        Some(Defect::MarginalOutage) => "an outage comes close to the limit",
+        Some(Defect::LossyStorage) => "the servers that may hold the data can lose writes",
         Some(Defect::BadTokens) => "it relies on tokens that failed to increase",
         Some(Defect::BlindRetries) => "it repeats writes that may have been applied",
         Some(Defect::Unfenced) => "nothing rules out harm from two holders",

@@ -125,7 +125,9 @@ pub(crate) fn outage(outage: Option<Outage>) -> String {
 
 /// Returns the outage after a holder dies. That of a lock which does not exclude anyone would flatter it.
 pub(crate) fn outage_of(it: &Assessment) -> String {
-    let excludes = it.design.has_lock() && !it.defects().contains(&Defect::FailsWithoutFault);
+    let excludes = it.design.has_lock()
+        && !(it.defects().contains(&Defect::FailsWithoutFault)
+            && it.outage.is_some_and(|it| it.ns < 1_000_000_000));
     if excludes { outage(it.outage) } else { "not applicable".to_owned() }
 }
 
@@ -140,6 +142,7 @@ pub(crate) fn description(assessment: &Assessment) -> String {
         _ if granted_ns == lease.high => format!("Lease of {requested}, {renewal}"),
         _ => format!("Lease of {requested} (granted as {}), {renewal}", exact(granted_ns)),
     };
+    let check = check.replace("no deadline check", "no check that the lock is still held");
     let settings = design.settings().into_iter().filter(|it| !it.starts_with("lease="));
     let client = Vec::from_iter([lease, check, token].into_iter().chain(settings)).join("; ");
     match design.row().fence {

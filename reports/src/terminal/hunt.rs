@@ -5,7 +5,6 @@ use std::path::Path;
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::hunt::Report;
 
-use super::matrix::painted;
 use super::paint::Paint;
 use crate::hunt::{coverage, details, heading, other_models, path, title, verdict};
 use crate::numbers::wrapped;
@@ -22,7 +21,7 @@ pub fn text(
     let (paint, verdict) = (Paint::new(colour), verdict(report));
     let mut lines = vec![
         paint.strong(&wrapped(&title(report), width, "", "  ")),
-        painted(&Label { text: wrapped(&verdict.text, width, "", ""), ..verdict }, paint),
+        paint.label(&Label { text: wrapped(&verdict.text, width, "", ""), ..verdict }),
     ];
     for (finding, number) in report.findings.iter().zip(1..) {
         lines.push(String::new());

@@ -7,7 +7,6 @@ use fencepost_scenarios::matrix::{Cost, FAMILIES, Family, Fit, Matrix};
 
 use crate::fitness::{self, CELL_LEGEND, FITNESS, FaultLine, columns, fitness};
 use crate::numbers::wrapped;
-use crate::signal::Label;
 use crate::terminal::columns::in_columns;
 use crate::terminal::paint::Paint;
 
@@ -53,14 +52,10 @@ fn faults(matrix: &Matrix, paint: Paint) -> String {
     let header: Vec<&str> =
         std::iter::once("lock").chain(FAMILIES.iter().map(|family| family.name)).collect();
     let row = |(heading, cells): FaultLine<'_>| {
-        let labels = cells.iter().map(|(label, _)| painted(label, paint));
+        let labels = cells.iter().map(|(label, _)| paint.label(label));
         std::iter::once(heading.replace('\u{a0}', " ")).chain(labels).collect::<Vec<_>>()
     };
     in_columns(&header, fitness::fault_lines(matrix).into_iter().map(row), 1, paint).concat()
-}
-
-pub(super) fn painted(label: &Label, paint: Paint) -> String {
-    paint.label(label)
 }
 
 fn assumptions(width: usize) -> String {
@@ -75,7 +70,7 @@ fn assumptions(width: usize) -> String {
 
 /// Renders the ratings and the costs as separate tables, so that their headers fit 80 columns.
 fn ratings_and_costs(fits: &[Fit], costs: &[Cost], duplicates_max: u64, paint: Paint) -> String {
-    let row = |(fit, cost)| fitness(fit, cost, duplicates_max).map(|label| painted(&label, paint));
+    let row = |(fit, cost)| fitness(fit, cost, duplicates_max).map(|label| paint.label(&label));
     let rows: Vec<_> = fits.iter().zip(costs).map(row).collect();
     let table = |indices: &[usize]| {
         let header: Vec<&str> = indices.iter().map(|&index| FITNESS[index]).collect();
@@ -88,7 +83,7 @@ fn ratings_and_costs(fits: &[Fit], costs: &[Cost], duplicates_max: u64, paint: P
 fn advice(matrix: &Matrix, view: View<'_>, paint: Paint) -> String {
     let mut text = paint.strong("Recommendations") + "\n";
     for (line, evidence) in fitness::advice(matrix, view.duplicates_max) {
-        let line = line + &painted(&evidence, paint);
+        let line = line + &paint.label(&evidence);
         let _ = writeln!(text, "{}", wrapped(&line, view.width, "  ", "    "));
     }
     let program = view.program;

@@ -4,7 +4,6 @@ use fencepost_scenarios::review::{self, Review};
 use textwrap::core::display_width;
 
 use super::columns::in_columns;
-use super::matrix::painted;
 use super::paint::Paint;
 use crate::numbers::wrapped;
 use crate::review::{Paragraph, Sizing, Summary, answer, caveats, findings, sizing, table, title};
@@ -74,7 +73,7 @@ impl View {
 
     fn verdict(&self, review: &Review) -> String {
         let it = &review.original;
-        format!("{}. {}", painted(&answer::status(it), self.paint), answer::problem(it))
+        format!("{}. {}", self.paint.label(&answer::status(it)), answer::problem(it))
     }
 
     fn fix(&self, review: &Review) -> Option<String> {
@@ -96,7 +95,7 @@ impl View {
         let (labels, designs): (Vec<_>, Vec<_>) = table::rows(review).into_iter().unzip();
         let column = |it| {
             let cells = table::cells(it).into_iter();
-            let cells = cells.map(|it| painted(&Label::new(it.long, it.short.signal), self.paint));
+            let cells = cells.map(|it| self.paint.label(&Label::new(it.long, it.short.signal)));
             Vec::from_iter(cells.chain([table::outage_of(it)]))
         };
         let columns = Vec::from_iter(designs.into_iter().map(column));

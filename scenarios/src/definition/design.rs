@@ -15,6 +15,8 @@ pub struct Design {
     pub(crate) scenario: Scenario,
     /// The storage, if the team has named it.
     pub(crate) storage: Option<Storage>,
+    /// Whether the team has stated that the data is not on the lock's servers.
+    pub(crate) is_separate: bool,
     pub(crate) max_outage_ns: Option<u64>,
     pub(crate) file: Option<String>,
 }
@@ -39,6 +41,14 @@ impl Design {
     pub fn storage(&self) -> Option<Storage> {
         let lock = self.row.lock;
         self.storage.or(server_of(lock).filter(|_| lock.data != DataPlacement::Elsewhere))
+    }
+
+    /// Returns `true` if the data is in the same kind of system as the lock, and may be on the same servers.
+    pub fn may_share_servers(&self) -> bool {
+        let lock = self.row.lock;
+        !self.is_separate
+            && lock.data == DataPlacement::Elsewhere
+            && self.storage.is_some_and(|it| Some(it) == server_of(lock))
     }
 
     /// Returns the longest acceptable outage in nanoseconds, or `None` if the team accepts any.

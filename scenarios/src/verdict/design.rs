@@ -7,12 +7,12 @@ pub(crate) mod ranking;
 use fencepost_models::client::lock::DataPlacement;
 
 use super::{Claim, has_failed, sound_fences, stuck_runs};
-use crate::definition::design::{Design, server_of};
+use crate::definition::design::Design;
 use crate::definition::expectation::{Count, Measure};
 use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
 use crate::execution::row::Verdict;
-use outcome::{FAILOVER, FaultTest, Outcome};
+use outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
 
 /// An outage that is long enough to decide against a lock, unless the team states its own limit.
 const LONG_OUTAGE_NS: u64 = 300_000_000_000;
@@ -46,6 +46,10 @@ pub enum Defect {
     BlindRetries,
     /// Holders overlap, and no sound fence protects the data.
     Unfenced,
+    /// The data may be on the lock's servers, whose settings let them lose acknowledged writes.
+    LossyStorage,
+    /// An outage that varies from run to run came so close to the team's limit that other runs may exceed it.
+    MarginalOutage,
     /// A test could not have shown a failure.
     Untested,
     /// The model panicked, or recorded an impossible history.
@@ -58,16 +62,23 @@ impl Defect {
         match self {
             Defect::FailsWithoutFault | Defect::CorruptsData => Exit::Safety,
             Defect::StallsWithoutFault | Defect::LongOutage => Exit::Liveness,
-            Defect::BadTokens | Defect::BlindRetries | Defect::Unfenced | Defect::Untested => {
-                Exit::Inconclusive
-            }
             Defect::InternalError => Exit::OurFault,
+            _ => Exit::Inconclusive,
         }
     }
 
     /// Returns `true` if the defect lies in the design, rather than in its tests.
     pub fn needs_fix(self) -> bool {
         self < Defect::Untested
+    }
+
+    /// Returns `true` if the data survived every run, but nothing guarantees that.
+    pub(crate) fn is_unguarded(self) -> bool {
+        (Defect::BadTokens..=Defect::LossyStorage).contains(&self)
+    }
+
+    pub(crate) fn is_outage(self) -> bool {
+        matches!(self, Defect::LongOutage | Defect::MarginalOutage)
     }
 }
 
@@ -124,6 +135,8 @@ pub(crate) struct Evidence<'a> {
     pub searched: Searched,
     /// The outage after the holder's host dies.
     pub outage: Option<Outage>,
+    /// The outage after the holder pauses and never resumes.
+    pub takeover: Option<Outage>,
 }
 
 impl<'a> Evidence<'a> {
@@ -134,19 +147,27 @@ impl<'a> Evidence<'a> {
     /// Returns the defects, most severe first. The design passes if there is none.
     pub fn defects(&self) -> Vec<Defect> {
         let Evidence { design, baseline, searched, .. } = *self;
-        let is_corrupted = searched.has_loss || self.any(|it| *it == Outcome::Corrupted);
         let exceeds_limit = |it: Outage| design.max_outage_ns().is_some_and(|max| it.is_open || it.ns > max);
-        let is_untested = self.any(|it| matches!(it, Outcome::Inconclusive(_)))
+        // The longest of a few runs is no bound. In 200 runs of a failover it was 3 % longer than in 20.
+        let is_marginal = |(test, it): (Option<&FaultTest>, Outage)| {
+            test.is_some_and(|it| it.scenario.name == FAILOVER)
+                && design.max_outage_ns().is_some_and(|max| (max - max / 10..=max).contains(&it.ns))
+        };
+        let durability = design.durability_fixes();
+        let is_untested = durability.as_ref().is_some_and(Vec::is_empty)
+            || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
             || design.max_outage_ns().is_some() && design.has_lock() && self.outage.is_none();
         let all = [
             (Defect::FailsWithoutFault, self.fails_without_fault()),
-            (Defect::CorruptsData, is_corrupted),
+            (Defect::CorruptsData, self.corrupts_data()),
             (Defect::StallsWithoutFault, baseline.outcome == Outcome::Stalled),
             (Defect::LongOutage, self.outages().any(|(_, it)| exceeds_limit(it))),
             (Defect::BadTokens, self.has_bad_tokens()),
             (Defect::BlindRetries, !design.retry_fixes().is_empty()),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row())),
+            (Defect::LossyStorage, durability.is_some_and(|it| !it.is_empty())),
+            (Defect::MarginalOutage, self.outages().any(is_marginal)),
             (Defect::Untested, is_untested),
             (Defect::InternalError, searched.hunt == Some(Exit::OurFault)),
         ];
@@ -164,7 +185,7 @@ impl<'a> Evidence<'a> {
         match applicable.map(FaultTest::claim).min() {
             _ if defects.iter().any(|it| it.exit() == Exit::Safety) => Claim::Fails,
             _ if defects.iter().any(|it| !it.needs_fix()) => Claim::NotTested,
-            _ if defects.iter().any(|it| it.exit() == Exit::Inconclusive) => Claim::NoneSeen,
+            _ if defects.iter().any(|it| it.is_unguarded()) => Claim::NoneSeen,
             weakest => weakest.unwrap_or(Claim::NotTested),
         }
     }
@@ -176,6 +197,11 @@ impl<'a> Evidence<'a> {
         let has_conflicts = result.row.fence.promise().versions && result.tally(Count::Conflicts).total > 0;
         self.baseline.outcome == Outcome::Corrupted
             || self.design.has_lock() && (has_failed(result) || has_conflicts)
+    }
+
+    /// Returns `true` if a run corrupted the data.
+    pub fn corrupts_data(&self) -> bool {
+        self.searched.has_loss || self.any(|it| *it == Outcome::Corrupted)
     }
 
     /// Returns `true` if the design does not work even when nothing goes wrong.
@@ -192,14 +218,16 @@ impl<'a> Evidence<'a> {
             || self.faults.iter().chain([self.baseline]).any(|it| it.result.exclusion() == Verdict::Fail)
     }
 
-    /// Returns each outage with the test that measured it, or with `None` if the holder's host died. Other tests
-    /// count only if the lock stayed stuck, because their outages last as long as the fault that was chosen.
+    /// Returns each outage with the test that measured it, or with `None` if the holder's host died. A pause counts
+    /// until another client takes over, however long it lasts. A clock step and a power loss count only if the lock
+    /// stayed stuck, because their outages last as long as the fault that was chosen.
     pub fn outages(self) -> impl Iterator<Item = (Option<&'a FaultTest>, Outage)> {
-        let of_test = |test: &FaultTest| {
+        let of_test = move |test: &FaultTest| {
             let longest = test.result.measure(Measure::OutageMaxMs)?;
             let is_open = test.blocks_writes || stuck_runs(&test.result) > 0;
             let is_failover = test.scenario.name == FAILOVER && !test.lacks_replica();
-            (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 })
+            let own = (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 });
+            own.max(self.takeover.filter(|_| test.scenario.name == GC_PAUSE))
         };
         let tests = self.faults.iter().filter_map(move |it| Some((Some(it), of_test(it)?)));
         self.outage.map(|it| (None, it)).into_iter().chain(tests)
@@ -216,10 +244,7 @@ impl<'a> Evidence<'a> {
                 (is_colocated || design.relies_on_tokens())
                     && self.faults.iter().any(FaultTest::lacks_replica),
             ),
-            (
-                Condition::DurableStorage,
-                !is_colocated && design.storage().is_some() && design.storage() == server_of(lock),
-            ),
+            (Condition::DurableStorage, design.may_share_servers() && design.durability_fixes().is_none()),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
         ];
         all.into_iter().filter_map(|(condition, applies)| applies.then_some(condition)).collect()

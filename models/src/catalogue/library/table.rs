@@ -148,7 +148,10 @@ fn sql() -> Vec<Library> {
     vec![
         on("postgres-lease-client-clock", SHEDLOCK)
             .named("shedlock-jdbc", "ShedLock on JDBC, timed on the clients' clocks (Java)")
-            .omits("databases other than PostgreSQL, and skipping a locked task, except in workload tick"),
+            .omits(
+                "the release time that ShedLock writes, which keeps a client with a slower clock from repeating a \
+                 finished task; databases other than PostgreSQL; and skipping a locked task, except in workload tick",
+            ),
         on("postgres-lease-now", SHEDLOCK)
             .named("shedlock-jdbc-db-time", "ShedLock on JDBC with usingDbTime() (Java)")
             .omits("databases other than PostgreSQL, and skipping a locked task, except in workload tick"),

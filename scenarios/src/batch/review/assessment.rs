@@ -5,7 +5,7 @@ use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::FaultKind;
 
 use super::fitting::{outlasting, scaled};
-use super::probe::Probe;
+use super::probe::{PAUSE, Probe};
 use super::{Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, Witness};
 use crate::batch::hunt::oracle::breach;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
@@ -18,7 +18,7 @@ use crate::execution::runner::{Options, judge, run_scenario};
 use crate::execution::trial::{Baseline, Change};
 use crate::verdict::design::outcome::CALM;
 use crate::verdict::design::{Evidence, Searched};
-use crate::verdict::{self, Claim};
+use crate::verdict::{Case, Cause, Claim, Remedy};
 
 const SEEDS: u64 = 20;
 const TRIALS_MIN: u64 = 64;
@@ -54,6 +54,9 @@ pub struct Assessment {
     pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
     pub outage: Option<Outage>,
+    /// The diagnosis of the failure without a fault, if there is one and its cause is known.
+    pub cause_at_rest: Option<Cause>,
+    takeover: Option<Outage>,
     pub(super) search_overlapped: bool,
     pub(super) prepared: Hunt,
 }
@@ -73,10 +76,15 @@ pub struct Failure {
 impl Failure {
     /// Returns the changes that address the cause of this failure and fix this run, smallest first.
     pub fn fixes(&self) -> Vec<Change> {
+        self.remedy().map(|it| it.fixes).unwrap_or_default()
+    }
+
+    fn remedy(&self) -> Option<Remedy> {
         let config = self.scenario.run_config(self.row, self.example.seed);
         let output = run_compact(&config);
-        let Ok(result) = judge(&config, &output) else { return Vec::new() };
-        verdict::fixes(Baseline::new(&self.scenario, &config, &result), &output, self.example.finding)
+        let result = judge(&config, &output).ok()?;
+        let case = Case::simulated(Baseline::new(&self.scenario, &config, &result), &output);
+        Remedy::of(&case, case.finding(self.example.finding).map(|(_, it)| it))
     }
 }
 
@@ -86,11 +94,12 @@ impl Assessment {
         // This comes first because it rejects durations that are too long to scale.
         let prepared = design.hunt(Property::Data)?;
         let probe = Probe::new(design, options.stop)?;
+        let takeover = probe.outage(&PAUSE)?;
         let run = |scenario| run_test(design, scenario, &prepared, options);
-        let baseline = run(scaled(CALM, design, &probe)?)?;
+        let baseline = run(scaled(CALM, design, &probe, takeover)?)?;
         let mut faults = Vec::new();
         for name in HEADLINES {
-            let mut test = run(scaled(name, design, &probe)?)?;
+            let mut test = run(scaled(name, design, &probe, takeover)?)?;
             // Blocked writes are an outage. The data is tested by work that outlasts it.
             if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
                 test = FaultTest { blocks_writes: true, ..run(outlasting(test.scenario, design)?)? };
@@ -98,7 +107,7 @@ impl Assessment {
             faults.push(test);
         }
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
-        Ok(Assessment {
+        let mut assessment = Assessment {
             design: design.clone(),
             lease_ns: probe.lease.as_nanos() as u64,
             baseline,
@@ -112,7 +121,14 @@ impl Assessment {
             outage: probe.outage(&FaultKind::PowerOff)?,
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
-        })
+            cause_at_rest: None,
+            takeover,
+        };
+        if assessment.evidence().is_broken_at_rest() {
+            let failure = assessment.failures().next();
+            assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
+        }
+        Ok(assessment)
     }
 
     pub(super) fn run_hunt(&mut self, options: &Options) -> Result<(), ReviewError> {
@@ -143,7 +159,7 @@ impl Assessment {
             has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|it| !it.is_loss),
         };
         let Assessment { design, baseline, faults, outage, .. } = self;
-        Evidence { design, baseline, faults, searched, outage: *outage }
+        Evidence { design, baseline, faults, searched, outage: *outage, takeover: self.takeover }
     }
 
     /// Returns the outcome of the hunt, and of the known faults that belong to none of the [`HEADLINES`].
@@ -194,7 +210,7 @@ impl Assessment {
 
     /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
     pub fn is_unguarded(&self) -> bool {
-        self.defects().iter().any(|it| it.needs_fix() && it.exit() == Exit::Inconclusive)
+        self.defects().iter().any(|it| it.is_unguarded())
     }
 
     /// Returns `true` if the design has a defect of its own, as opposed to a gap in its tests.

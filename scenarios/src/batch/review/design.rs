@@ -57,7 +57,7 @@ impl Design {
         for setting in overrides(given).filter(|it| refusal(given, row, it).is_none()) {
             scenario.set(&given.parameters.flag(&setting.name))?;
         }
-        Ok(Design { row, scenario, storage: None, max_outage_ns: None, file: None })
+        Ok(Design { row, scenario, storage: None, is_separate: false, max_outage_ns: None, file: None })
     }
 
     /// Names the system that holds the data, which limits the advice to what that system can do.
@@ -83,6 +83,20 @@ impl Design {
             return Ok(Design { storage: Some(storage), ..self });
         };
         Err(ReviewError::Invalid(why))
+    }
+
+    /// States that the data is on other servers than the lock, so that the lock's settings do not affect it.
+    ///
+    /// # Errors
+    /// Fails if the lock keeps the data in its own store.
+    pub fn with_separate_storage(self) -> Result<Design, ReviewError> {
+        match self.row.lock {
+            lock if lock.data == DataPlacement::Elsewhere => Ok(Design { is_separate: true, ..self }),
+            lock => Err(ReviewError::Invalid(format!(
+                "{} keeps the data in the lock's own store, so the storage is not separate\nselect a lock for external data",
+                lock.name
+            ))),
+        }
     }
 
     /// Requires that no outage lasts longer than `ns`.
@@ -122,8 +136,9 @@ impl Design {
             Change::Set(..) => row,
         });
         let Design { scenario, .. } = Design::new(&self.scenario, row).ok()?;
+        let is_separate = self.is_separate && row.lock.data == DataPlacement::Elsewhere;
         let mut settings = changes.iter().filter(|it| matches!(it, Change::Set(..)));
-        settings.try_fold(Design { row, scenario, ..self.clone() }, |design, it| design.with(it))
+        settings.try_fold(Design { row, scenario, is_separate, ..self.clone() }, |design, it| design.with(it))
     }
 
     /// Returns the changed design, or `None` if the change is invalid or already in effect.
@@ -142,7 +157,8 @@ impl Design {
 
     /// Returns the flags that select this design in `review`.
     pub fn flags(&self) -> String {
-        let storage = self.storage.map(|it| format!(" --storage {}", it.name()));
+        let separate = if self.is_separate { " --separate-storage" } else { "" };
+        let storage = self.storage.map(|it| format!(" --storage {}{separate}", it.name()));
         let outage = self.max_outage_ns.map(|ns| format!(" --max-outage {}", written_duration(ns as i64)));
         self.flags_with(&self.settings()) + &storage.unwrap_or_default() + &outage.unwrap_or_default()
     }

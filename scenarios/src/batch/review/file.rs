@@ -36,11 +36,13 @@ const FORMAT_KEY: Key = optional("format", Value::Line, "\"fencepost.design/1\""
 const LOCK: Key = optional("lock", Value::Name(Names::Locks), "\"redis\"");
 const LIBRARY: Key = optional("library", Value::Name(Names::Locks), "\"redisson\"");
 const STORAGE: Key = optional("storage", Value::Line, "\"postgres\"");
+const SEPARATE: Key = optional("separate_storage", Value::Flag, "true");
 const WORKLOAD: Key = optional("workload", Value::Name(Names::Workloads), "\"ledger\"");
 const FENCE: Key = optional("fence", Value::Name(Names::Fences), "\"cas\"");
 const REQUIREMENTS: Key = optional("requirements", Value::Parameters, "{ max_outage = \"1min\" }");
 const MAX_OUTAGE: Key = optional("max_outage", Value::Line, "\"1min\"");
-const KEYS: [Key; 8] = [FORMAT_KEY, LOCK, LIBRARY, STORAGE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS];
+const KEYS: [Key; 9] =
+    [FORMAT_KEY, LOCK, LIBRARY, STORAGE, SEPARATE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS];
 
 const TEMPLATE_HINT: &str = "`fencepost review --library redisson --print` prints one to start from";
 
@@ -79,6 +81,9 @@ impl Design {
             FORMAT_KEY.line(),
             format!("{} = {}", subject.name, quoted(row.lock.name)),
             match self.storage {
+                Some(it) if self.is_separate => {
+                    format!("storage = {}\n{}", quoted(it.name()), SEPARATE.line())
+                }
                 Some(it) => format!("storage = {}", quoted(it.name())),
                 None => format!("# {}", STORAGE.line()),
             },
@@ -105,8 +110,9 @@ impl Design {
 fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Design> {
     let mut file = Section::new("a design file", keys::names(&KEYS), table, 0..0);
     format(reader, &mut file, table)?;
-    let [lock, library, storage, workload, fence, parameters, requirements] =
-        [LOCK, LIBRARY, STORAGE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS].map(|key| file.take(&key));
+    let [lock, library, storage, separate, workload, fence, parameters, requirements] =
+        [LOCK, LIBRARY, STORAGE, SEPARATE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS]
+            .map(|key| file.take(&key));
     // A key at the top level that belongs in a table is not a misspelling.
     for name in all_known().iter().map(|it| it.name).chain([MAX_OUTAGE.name]) {
         if let Some((key, _)) = table.get_key_value(name) {
@@ -125,6 +131,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         }
         Some((storage?, piece.at))
     });
+    let separate = separate.filter(|entry| reader.boolean(entry) == Some(true));
     let workload = one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)));
     let fence = one_of(reader, fence, &Vec::from_iter(FENCES.iter().map(|it| it.name)));
     let settings = settings(reader, parameters.as_ref());
@@ -152,6 +159,10 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         reader.report(Problem::new(span_of(name), why));
     }
     let design = Design { max_outage_ns, ..or_report(reader, 0..0, Design::new(&scenario, row))? };
+    let design = match separate {
+        Some(entry) => or_report(reader, entry.at, design.with_separate_storage())?,
+        None => design,
+    };
     match storage {
         Some((storage, at)) => or_report(reader, at, design.with_storage(storage)),
         None => Some(design),

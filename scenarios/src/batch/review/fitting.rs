@@ -3,8 +3,8 @@
 use fencepost_models::workload::Pace;
 
 use super::design::built_in;
-use super::probe::{PAUSE, Probe};
-use super::{Design, ReviewError};
+use super::probe::Probe;
+use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::Span;
@@ -16,8 +16,14 @@ const JOBS_MAX: i64 = 200;
 /// The factor by which the work grows to outlast a fault that blocks writes.
 const MORE_JOBS: i64 = 4;
 
-/// Returns a scenario whose fault and load are large enough to reach the design's timers.
-pub(super) fn scaled(name: &str, design: &Design, probe: &Probe) -> Result<Scenario, ReviewError> {
+/// Returns a scenario whose fault and load are large enough to reach the design's timers. `takeover` is the
+/// wait for the lock of a paused holder.
+pub(super) fn scaled(
+    name: &str,
+    design: &Design,
+    probe: &Probe,
+    takeover: Option<Outage>,
+) -> Result<Scenario, ReviewError> {
     let mut scenario = design.configure(name)?;
     scale_load(&mut scenario, design, probe)?;
     if name == CLOCK_STEP {
@@ -25,7 +31,7 @@ pub(super) fn scaled(name: &str, design: &Design, probe: &Probe) -> Result<Scena
         design.adjust(&mut scenario, "step", Span::exactly(step_ns))?;
     }
     if name == GC_PAUSE {
-        let takeover_ns = probe.outage(&PAUSE)?.filter(|it| !it.is_open).map_or(0, |it| it.ns as i64);
+        let takeover_ns = takeover.filter(|it| !it.is_open).map_or(0, |it| it.ns as i64);
         let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
         // No client tries the lock between two ticks.
         let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(&scenario, design) } else { 0 };

@@ -11,6 +11,7 @@ use super::outcome::{FAILOVER, GC_PAUSE, Outcome};
 use super::{Defect, Evidence};
 use crate::definition::design::{Design, server_of};
 use crate::definition::storage::Storage;
+use crate::execution::row::Verdict;
 use crate::execution::trial::Change;
 use crate::syntax::quantity::written_duration;
 use crate::verdict::sound_fences;
@@ -38,6 +39,35 @@ impl Design {
         ];
         let flawed = policies.into_iter().filter(|(is_set, ..)| *is_set && fence != FenceMode::Idempotency);
         flawed.map(|(_, name, value)| Change::Set(name, value.to_owned())).collect()
+    }
+
+    /// Returns `None` unless the data may be on servers that can lose acknowledged writes. Otherwise returns the
+    /// settings that stop them, which are none for Sentinel: its replication is always asynchronous.
+    pub fn durability_fixes(&self) -> Option<Vec<Change>> {
+        let value = |name: &str| {
+            let is_own =
+                self.may_share_servers() && self.row.lock.family.settings.iter().any(|it| it.name == name);
+            self.parameters().get(name).filter(|_| is_own).map(|it| it.span.written(it.kind))
+        };
+        // Without a standby, every mode but `off` flushes the commit to disk.
+        let commits: &[&str] = match value("patroni_synchronous_mode") {
+            Some(_) => &["on", "remote_apply"],
+            None => &["on", "remote_apply", "remote_write", "local"],
+        };
+        let settings: [(_, &[&str], _); 4] = [
+            ("redis_maxmemory", &["enough", "noeviction"], "noeviction"),
+            ("redis_persistence", &["always"], "always"),
+            ("postgres_synchronous_commit", commits, "on"),
+            ("patroni_synchronous_mode", &["on", "strict"], "on"),
+        ];
+        let unsafe_ones = settings
+            .into_iter()
+            .filter(|(name, safe, _)| value(name).is_some_and(|it| !safe.contains(&&*it)));
+        let fixes = Vec::from_iter(unsafe_ones.map(|(name, _, safe)| Change::Set(name, safe.to_owned())));
+        match value("sentinel_down_after") {
+            Some(_) => Some(Vec::new()),
+            None => Some(fixes).filter(|it| !it.is_empty()),
+        }
     }
 
     /// Returns the sound fences for the workload that the storage can implement.
@@ -102,11 +132,18 @@ impl Evidence<'_> {
             // A fence would only hide that the lock does not work.
             let is_outlasted = design.parameters().work().high.unsigned_abs() >= self.lease_ns();
             next.splice(..0, is_outlasted.then(|| Change::Set("renew", "on".to_owned())));
-        } else if defects.iter().any(|it| it.needs_fix() && *it != Defect::LongOutage) {
+            // A lock can also work and not suffice, as when a late client repeats a finished job.
+            if next.is_empty() && self.baseline.result.exclusion() != Verdict::Fail {
+                next.extend(design.available_fences().into_iter().map(Change::Fence));
+            }
+        } else if defects.iter().any(|it| it.needs_fix() && !it.is_outage() && *it != Defect::LossyStorage) {
             next.extend(design.retry_fixes());
             next.extend(design.available_fences().into_iter().map(Change::Fence));
         } else {
-            next = self.shorter_outages();
+            next = design
+                .durability_fixes()
+                .filter(|it| !it.is_empty())
+                .unwrap_or_else(|| self.shorter_outages());
         }
         let extended = next.into_iter().map(|new| {
             let mut all = Vec::from_iter(changes.iter().filter(|old| !replaces(&new, old)).cloned());

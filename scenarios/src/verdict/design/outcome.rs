@@ -164,9 +164,9 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
         _ if design.relies_on_tokens() && result.tally(Count::TokenFaults).total > 0 => Outcome::BadToken,
         _ if lacks_replica(scenario, result) => Outcome::Inapplicable("no replica is modelled".to_owned()),
         (_, Verdict::Fail) if lacks_handovers => Outcome::Overlapped,
-        _ if lacks_handovers => {
-            Outcome::Inapplicable("except on the server: the holder's step needs five grants".to_owned())
-        }
+        _ if lacks_handovers => Outcome::Inapplicable(
+            "only the server's clock jumped, because the leader never changed".to_owned(),
+        ),
         (Basis::Untested, _) => Outcome::Inconclusive(reason()),
         (_, Verdict::Fail) => Outcome::Overlapped,
         // A long enough pause breaks every lease.

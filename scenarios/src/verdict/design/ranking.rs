@@ -12,7 +12,11 @@ pub enum Advantage {
     WorksWithoutFaults,
     /// No variant of the other design passed.
     Passes,
-    /// The other design needs a change, or more changes.
+    /// The other design needs a change.
+    NeedsNoChange,
+    /// The other design corrupts the data as it was given.
+    KeepsData,
+    /// The other design needs more changes.
     FewerChanges,
     /// The other design never recovers from a dead holder.
     Recovers,
@@ -26,7 +30,7 @@ pub enum Advantage {
 
 /// The position of a design. A lower rank is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rank([u64; 7]);
+pub(crate) struct Rank([u64; 9]);
 
 impl Rank {
     /// Ranks a design, given its results with the `changes` that fix it.
@@ -38,6 +42,8 @@ impl Rank {
         Rank([
             given.is_broken_at_rest().into(),
             (best.exit() != Exit::AsExpected).into(),
+            (changes > 0).into(),
+            given.corrupts_data().into(),
             changes as u64,
             best.outage.is_some_and(|it| it.is_open).into(),
             count(|it| matches!(it, Outcome::Inapplicable(_))) as u64,
@@ -49,8 +55,17 @@ impl Rank {
     /// Returns the reason for ranking above `other`, or `None` if this rank is not better.
     pub fn advantage(self, other: Rank) -> Option<Advantage> {
         use Advantage::*;
-        let all =
-            [WorksWithoutFaults, Passes, FewerChanges, Recovers, MoreTested, MoreWithstood, ShorterOutage];
+        let all = [
+            WorksWithoutFaults,
+            Passes,
+            NeedsNoChange,
+            KeepsData,
+            FewerChanges,
+            Recovers,
+            MoreTested,
+            MoreWithstood,
+            ShorterOutage,
+        ];
         let index = self.0.iter().zip(other.0).position(|(ours, theirs)| *ours != theirs)?;
         (self < other).then_some(all[index])
     }

@@ -86,8 +86,10 @@ fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     });
     let spreads = requests.map(|(job, at_ns)| at_ns.saturating_sub(*first_ns.entry(job).or_insert(at_ns)));
     let spread_ns = spreads.max().unwrap_or_default();
-    // Add 10 % to the observed spread and round up.
-    let at_least_ms = (spread_ns / 1_000_000 * 11 / 10 + 1).next_multiple_of(100);
+    // Other runs draw clocks that are further apart, up to the declared range. Add 10 % and round up.
+    let declared_ns =
+        case.run.map_or(0, |it| it.config.clock_offset_ns.start().abs_diff(*it.config.clock_offset_ns.end()));
+    let at_least_ms = (spread_ns.max(declared_ns) / 1_000_000 * 11 / 10 + 1).next_multiple_of(100);
     let lease_ms = case.lock(finding.lock).map_or(0, |lock| lock.ttl_ns / 1_000_000);
     let hold = (at_least_ms < lease_ms).then(|| Change::Set("lock_at_least", format!("{at_least_ms}ms")));
     Diagnosis::new(Cause::RepeatedTick { spread_ns }).with(hold).with(fences(case, finding, &[]))

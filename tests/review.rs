@@ -239,7 +239,7 @@ fn flags_without_effect_are_refused() {
 fn a_comparison_is_the_same_on_any_number_of_threads() {
     let flags = words("--lock postgres-for-update --lock consul --lock etcd");
     let [one, two] = ["1", "2"].map(|it| run("review-threads", &[&flags[..], &["--threads", it]].concat()));
-    assert_eq!(one.1["recommended"], "--lock etcd --fence read-write");
+    assert_eq!(one.1["recommended"], "--lock postgres-for-update", "it alone passes unchanged");
     assert_eq!((one.0.stdout, one.1), (two.0.stdout, two.1));
 }
 

@@ -18,5 +18,5 @@ pub(crate) use claim::Facts;
 pub use claim::{Basis, Claim, has_failed, sound_fences};
 pub use phase::Phase;
 pub use progress::{efficiency, is_broken, is_stalled, never_recovers, stuck_runs, unfinished_runs};
-pub use remedy::{Cause, Remedy, fixes, goal};
+pub use remedy::{Cause, Remedy, goal};
 pub use standing::{LockVerdict, Standing, Verdicts};

@@ -37,7 +37,7 @@ struct Part<'a> {
 pub fn page<'a>(report: &'a Report, saved_in: Option<&Path>, program: &Program) -> String {
     let part = |(finding, number): (&'a Finding, usize)| {
         let (example, path) = (&finding.counterexample, path(saved_in, &report.file_name(finding)));
-        // A timeline is simulated anew, and must not contradict the finding above it.
+        // A timeline is simulated again, and must not contradict the finding above it.
         let is_outdated = report.other_revision().is_some() && !example.reproduces();
         let case = case(example, &path).filter(|_| !is_outdated);
         let pair = case.and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));

@@ -11,12 +11,11 @@ mod variant;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::{FenceMode, TokenOrigin};
-use fencepost_models::harness::run::RunOutput;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
 use super::Case;
-use crate::execution::trial::{Baseline, Change, Goal, Outcome};
+use crate::execution::trial::{Change, Goal, Outcome};
 use crate::syntax::distinct::distinct;
 
 pub use cause::Cause;
@@ -36,13 +35,6 @@ pub struct Remedy {
     pub fixes: Vec<Change>,
     /// The number of candidates that were run without success.
     pub failures: usize,
-}
-
-/// Returns the changes that address the cause of a failing run and fixed its seed, smallest first. `finding` is a
-/// 1-based number; without one, the most severe finding is addressed, or else the stall.
-pub fn fixes(run: Baseline<'_>, output: &RunOutput, finding: Option<usize>) -> Vec<Change> {
-    let case = Case::simulated(run, output);
-    Remedy::of(&case, case.finding(finding).map(|(_, it)| it)).map(|it| it.fixes).unwrap_or_default()
 }
 
 /// Returns the property that a fix for `finding` must restore, or a fix for a stall if there is no finding.

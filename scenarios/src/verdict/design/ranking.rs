@@ -5,7 +5,7 @@ use super::outcome::Outcome;
 use crate::execution::exit::Exit;
 
 /// The reason why one design ranks above another. Earlier reasons outweigh later ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Advantage {
     /// The other design fails without any fault.
@@ -28,45 +28,34 @@ pub enum Advantage {
     ShorterOutage,
 }
 
-/// The position of a design. A lower rank is better.
+/// The position of a design: a score for each reason, in their order. A lower rank is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rank([u64; 9]);
+pub(crate) struct Rank([(u64, Advantage); 9]);
 
 impl Rank {
     /// Ranks a design, given its results with the `changes` that fix it.
     pub fn new(given: Evidence<'_>, best: Evidence<'_>, changes: usize) -> Rank {
+        use Advantage::*;
         let count =
             |is_one: fn(&Outcome) -> bool| best.faults.iter().filter(|it| is_one(&it.outcome)).count();
         // Outages that differ by a round trip are equal.
         let seconds = best.outage.map_or(u64::MAX, |it| (it.ns + 500_000_000) / 1_000_000_000);
         Rank([
-            given.is_broken_at_rest().into(),
-            (best.exit() != Exit::AsExpected).into(),
-            (changes > 0).into(),
-            given.corrupts_data().into(),
-            changes as u64,
-            best.outage.is_some_and(|it| it.is_open).into(),
-            count(|it| matches!(it, Outcome::Inapplicable(_))) as u64,
-            count(|it| *it != Outcome::Held) as u64,
-            seconds,
+            (given.is_broken_at_rest().into(), WorksWithoutFaults),
+            ((best.exit() != Exit::AsExpected).into(), Passes),
+            ((changes > 0).into(), NeedsNoChange),
+            (given.corrupts_data().into(), KeepsData),
+            (changes as u64, FewerChanges),
+            (best.outage.is_some_and(|it| it.is_open).into(), Recovers),
+            (count(|it| matches!(it, Outcome::Inapplicable(_))) as u64, MoreTested),
+            (count(|it| *it != Outcome::Held) as u64, MoreWithstood),
+            (seconds, ShorterOutage),
         ])
     }
 
     /// Returns the reason for ranking above `other`, or `None` if this rank is not better.
     pub fn advantage(self, other: Rank) -> Option<Advantage> {
-        use Advantage::*;
-        let all = [
-            WorksWithoutFaults,
-            Passes,
-            NeedsNoChange,
-            KeepsData,
-            FewerChanges,
-            Recovers,
-            MoreTested,
-            MoreWithstood,
-            ShorterOutage,
-        ];
-        let index = self.0.iter().zip(other.0).position(|(ours, theirs)| *ours != theirs)?;
-        (self < other).then_some(all[index])
+        let ((_, reason), _) = self.0.into_iter().zip(other.0).find(|(ours, theirs)| ours != theirs)?;
+        (self < other).then_some(reason)
     }
 }

@@ -149,7 +149,15 @@ impl Report {
 
     /// Returns the JSON form, with a trailing newline.
     pub fn text(&self) -> String {
-        serde_json::to_string_pretty(self).expect("plain data with string keys") + "\n"
+        // The claim follows from the other fields, so reading a report ignores it.
+        #[derive(Serialize)]
+        struct Document<'a> {
+            #[serde(flatten)]
+            report: &'a Report,
+            claim: &'static str,
+        }
+        let document = Document { report: self, claim: self.claim().name() };
+        serde_json::to_string_pretty(&document).expect("plain data with string keys") + "\n"
     }
 
     /// Returns the revision of the models that ran the hunt, or `None` if it is the current one.

@@ -1,6 +1,7 @@
 //! The HTML page for lessons, one per screen: a timeline to play, a question, and a slider that varies one setting.
 
 use askama::Template;
+use fencepost_scenarios::verdict::Phase;
 
 use super::Frame;
 use super::exhibit::outcome;
@@ -83,7 +84,7 @@ impl Stage {
     fn of(change: Change, take: &Take, id: &str) -> Stage {
         let scene = take.scene();
         let mut outcome = outcome(&take.analysis);
-        if outcome.signal == Signal::Warn && take.analysis.counts.writes_refused > 0 {
+        if Phase::is_contained(&take.analysis) {
             outcome.signal = Signal::Pass;
         }
         Stage {

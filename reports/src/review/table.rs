@@ -3,7 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, Defect, FaultTest, HEADLINES, Outage, Outcome, Review};
+use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
@@ -103,9 +103,7 @@ fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
 
 /// Returns the cells of all tests, without the outage.
 pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
-    let is_hidden =
-        it.defects().contains(&Defect::FailsWithoutFault) && it.baseline.outcome != Outcome::Corrupted;
-    let baseline = if is_hidden {
+    let baseline = if it.hides_failure() {
         let meaning = "the lock did not keep clients apart, although there was no fault";
         Cell { short: Label::new("LOCK FAILS", Signal::Fail), long: "LOCK FAILS", meaning }
     } else {
@@ -123,12 +121,9 @@ pub(crate) fn outage(outage: Option<Outage>) -> String {
     }
 }
 
-/// Returns the outage after a holder dies. That of a lock which does not exclude anyone would flatter it.
+/// Returns the outage after a holder dies.
 pub(crate) fn outage_of(it: &Assessment) -> String {
-    let excludes = it.design.has_lock()
-        && !(it.defects().contains(&Defect::FailsWithoutFault)
-            && it.outage.is_some_and(|it| it.ns < 1_000_000_000));
-    if excludes { outage(it.outage) } else { "not applicable".to_owned() }
+    if it.makes_others_wait() { outage(it.outage) } else { "not applicable".to_owned() }
 }
 
 /// Describes the lease, the client's behaviour, the team's other settings and the fence.

@@ -17,6 +17,9 @@ use outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
 /// An outage that is long enough to decide against a lock, unless the team states its own limit.
 const LONG_OUTAGE_NS: u64 = 300_000_000_000;
 
+/// A takeover that is too quick to have waited for any lease.
+const IMMEDIATE_NS: u64 = 1_000_000_000;
+
 /// The longest wait for a lock whose holder or server has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -197,6 +200,17 @@ impl<'a> Evidence<'a> {
         let has_conflicts = result.row.fence.promise().versions && result.tally(Count::Conflicts).total > 0;
         self.baseline.outcome == Outcome::Corrupted
             || self.design.has_lock() && (has_failed(result) || has_conflicts)
+    }
+
+    /// Returns `true` if the lock fails without a fault, although the data stayed correct.
+    pub fn hides_failure(&self) -> bool {
+        self.fails_without_fault() && self.baseline.outcome != Outcome::Corrupted
+    }
+
+    /// Returns `false` if a client need not wait for the holder, in which case a short outage is no merit.
+    pub fn makes_others_wait(&self) -> bool {
+        let is_immediate = self.outage.is_some_and(|it| it.ns < IMMEDIATE_NS);
+        self.design.has_lock() && !(self.fails_without_fault() && is_immediate)
     }
 
     /// Returns `true` if a run corrupted the data.

@@ -36,6 +36,12 @@ impl Phase {
         }
     }
 
+    /// Returns `true` if the lock failed in one checked history, and the storage kept the data correct by rejecting a
+    /// write.
+    pub fn is_contained(analysis: &Analysis) -> bool {
+        Phase::of_run(analysis) == Phase::LockFailed && analysis.counts.writes_refused > 0
+    }
+
     /// Returns the phase of a row, and the number of runs with its most frequent anomaly of that phase.
     pub fn of(row: &RowResult) -> (Phase, u64) {
         use Count::*;

@@ -208,6 +208,16 @@ impl Assessment {
         self.evidence().has_overlaps()
     }
 
+    /// Returns `true` if the lock fails without a fault, although the data stayed correct.
+    pub fn hides_failure(&self) -> bool {
+        self.evidence().hides_failure()
+    }
+
+    /// Returns `false` if a client need not wait for the holder, in which case a short outage is no merit.
+    pub fn makes_others_wait(&self) -> bool {
+        self.evidence().makes_others_wait()
+    }
+
     /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
     pub fn is_unguarded(&self) -> bool {
         self.defects().iter().any(|it| it.is_unguarded())

@@ -43,6 +43,15 @@ fn a_longer_lease_is_inconclusive_and_the_named_flags_expose_the_design() {
 }
 
 #[test]
+fn a_longer_lease_is_inconclusive_even_if_no_size_restores_the_experiment() {
+    let flags = "etcd-jepsen-343 --lock etcd-jepsen-3.4.3 --fence off";
+    let (code, row) = first_row(&format!("{flags} --set lease=30s"));
+    assert_eq!(code, 5);
+    assert!(row["inconclusive"].as_str().unwrap().ends_with("return to --set lease=2s)"), "{row}");
+    assert_eq!(gate(&format!("{flags} --set lease=2s")).code, 1);
+}
+
+#[test]
 fn a_fenced_design_passes_only_once_the_fault_is_resized() {
     for (scenario, size) in
         [("gc-pause", "pause=40s"), ("delayed-packet", "delay=40s"), ("fence-conditions", "pause=40s")]

@@ -158,10 +158,22 @@ impl Probe<'_> {
 
         let is_named = |name: &&&str| *name == lease || longest_ns(now, name) > longest_ns(original, name);
         let named = Vec::from_iter(timers.iter().filter(is_named).map(|name| now.flag(name))).join(" and ");
-        for (candidates, is_judged) in [(built_in, !has_grown), (users, true)] {
-            if let Some(resize) = self.resize(&candidates, sizes, written_lease_ns)? {
-                return Ok(Some(Undersized { is_judged, reason: describe(&candidates, &named, &resize) }));
+        for (candidates, is_judged) in [(&built_in, !has_grown), (&users, true)] {
+            if let Some(resize) = self.resize(candidates, sizes, written_lease_ns)? {
+                return Ok(Some(Undersized { is_judged, reason: describe(candidates, &named, &resize) }));
             }
+        }
+        // Faults that repeat on a schedule merge when they grow, so no size may restore the experiment.
+        let before = Vec::from_iter(timers.iter().filter_map(|name| Some((*name, original.get(name)?.span))));
+        if has_grown && !built_in.is_empty() && self.has_anomaly(&before, scenario.faults_of(lock))? {
+            let flags = timers.iter().filter(is_named).map(|name| format!("--set {}", original.flag(name)));
+            let reason = format!(
+                "the fault ({}) is too small to matter with {named} (a larger one alone has no effect either; to \
+                 test the design, use `review` or return to {})",
+                written_sizes(&built_in),
+                Vec::from_iter(flags).join(" ")
+            );
+            return Ok(Some(Undersized { is_judged: false, reason }));
         }
         Ok(None)
     }
@@ -230,9 +242,14 @@ impl Probe<'_> {
                 size.spans = vec![resize.size];
             }
         }
-        let larger = self.scenario.rescaled(self.row.lock, &values, &faults, |span| span);
+        self.has_anomaly(&values, &faults)
+    }
+
+    /// Returns `true` if the row shows an anomaly with other parameters and faults.
+    fn has_anomaly(&mut self, values: &[(&str, Span)], faults: &[Template]) -> Result<bool, RunError> {
+        let changed = self.scenario.rescaled(self.row.lock, values, faults, |span| span);
         let selection = Selection { rows: vec![(self.row, SEEDS)], first_seed: 0 };
-        let results = run_scenario(&larger, &selection, self.options, &|| {})?;
+        let results = run_scenario(&changed, &selection, self.options, &|| {})?;
         self.interrupted |= results.interrupted;
         Ok(results
             .rows
@@ -241,13 +258,20 @@ impl Probe<'_> {
     }
 }
 
-/// States what is too small for the `timers`, and how to resize it.
-fn describe(candidates: &[Candidate], timers: &str, resize: &Resize) -> String {
-    let written = |span: Span| span.written(Kind::Duration);
+fn written(span: Span) -> String {
+    span.written(Kind::Duration)
+}
+
+fn written_sizes(candidates: &[Candidate]) -> String {
     let sizes = candidates.iter().map(|it| {
         let spans = Vec::from_iter(it.size.spans.iter().map(|span| written(*span))).join(" or ");
         format!("{}={spans}", it.size.parameter.as_deref().unwrap_or(it.key))
     });
+    distinct(sizes).join(", ")
+}
+
+/// States what is too small for the `timers`, and how to resize it.
+fn describe(candidates: &[Candidate], timers: &str, resize: &Resize) -> String {
     let parameters = candidates.iter().filter_map(|it| Some((it.size.parameter.as_deref()?, resize.size)));
     let values = parameters.chain(resize.bounds.iter().copied());
     let flags = distinct(values.map(|(name, span)| format!("--set {name}={}", written(span))));
@@ -265,6 +289,6 @@ fn describe(candidates: &[Candidate], timers: &str, resize: &Resize) -> String {
     let remedy = Vec::from_iter(edit.into_iter().chain(add)).join(", then ");
     format!(
         "the fault ({}) is too small to matter with {timers} (to test the design, {remedy})",
-        distinct(sizes).join(", ")
+        written_sizes(candidates)
     )
 }

@@ -140,17 +140,10 @@ impl Worker {
             // Wait before the first attempt too, so that other clients get a turn between jobs.
             let delay = self.node.draw_duration(self.config.retry.clone());
             self.node.sleep(budget.backoff(delay)).await;
-            let early = self.read_first(job).await;
-            let held = self.session.acquire(job).await.map_err(|not_granted| match not_granted {
-                NotGranted::NoReply(_) => GiveUpReason::NoAnswer,
-                NotGranted::Refused(_) => GiveUpReason::Refused,
-            })?;
-            let outcome = self.perform(&held, job, early).await;
-            // Advance the journal first, so that a crash during the release does not repeat the job.
-            if matches!(outcome, Ok(()) | Err(JobError::Unknown)) {
-                self.journal.advance();
-            }
-            self.leave(&held, outcome).await;
+            let outcome = match self.read_first(job).await {
+                Ok(early) => self.attempt(job, early).await?,
+                Err(error) => Err(error),
+            };
             match outcome {
                 Ok(()) | Err(JobError::Unknown) => return Ok(()),
                 Err(JobError::Retryable) => budget.record_response(),
@@ -161,6 +154,21 @@ impl Worker {
             }
         }
         Err(GiveUpReason::Attempts)
+    }
+
+    /// Acquires the lock, performs the job and leaves the lock.
+    async fn attempt(&self, job: JobId, early: Option<Value>) -> Result<Result<(), JobError>, GiveUpReason> {
+        let held = self.session.acquire(job).await.map_err(|not_granted| match not_granted {
+            NotGranted::NoReply(_) => GiveUpReason::NoAnswer,
+            NotGranted::Refused(_) => GiveUpReason::Refused,
+        })?;
+        let outcome = self.perform(&held, job, early).await;
+        // Advance the journal first, so that a crash during the release does not repeat the job.
+        if matches!(outcome, Ok(()) | Err(JobError::Unknown)) {
+            self.journal.advance();
+        }
+        self.leave(&held, outcome).await;
+        Ok(outcome)
     }
 
     /// Releases or abandons the lock, unless the worker has already stopped acting on it.
@@ -174,12 +182,16 @@ impl Worker {
         }
     }
 
-    /// Performs the premature read of [`ClientMisuse::ReadsFirst`]. Returns `None` for other clients, or if the read
-    /// fails, in which case this attempt reads under the lock. See [`RunConfig::conflict`] for where every read would.
-    async fn read_first(&self, job: JobId) -> Option<Value> {
-        let query = self.config.workload.steps.query(false);
-        let query = query.filter(|_| self.config.lock.slip == Some(ClientMisuse::ReadsFirst))?;
-        self.ledger.read_unlocked(job, query).await.ok()
+    /// Performs the premature read of [`ClientMisuse::ReadsFirst`]. Returns `None` for other clients.
+    async fn read_first(&self, job: JobId) -> Result<Option<Value>, JobError> {
+        let reads_first = self.config.lock.slip == Some(ClientMisuse::ReadsFirst);
+        let Some(query) = self.config.workload.steps.query(false).filter(|_| reads_first) else {
+            return Ok(None);
+        };
+        self.ledger.read_unlocked(job, query).await.map(Some).map_err(|refusal| match refusal {
+            Refusal::Unknown(no_reply) if no_reply.is_silence() => JobError::NoResponse,
+            _ => JobError::Retryable,
+        })
     }
 
     /// Runs the critical section. `early` is the result of a read before the acquire. On failure, the worker

@@ -2,6 +2,7 @@
 
 pub mod behaviour;
 mod custom;
+mod defaults;
 mod library;
 
 use std::sync::LazyLock;
@@ -9,6 +10,7 @@ use std::sync::LazyLock;
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 
 use crate::client::lock::{self, Family};
+use crate::client::profile::{self, Profile};
 use crate::systems::{chubby, consul, etcd, kubernetes, none, postgres, redis, zookeeper};
 use crate::workload;
 
@@ -18,22 +20,31 @@ pub use crate::workload::WORKLOADS;
 pub use custom::{Catalogue, CatalogueError};
 pub use library::{Library, base_lock, libraries, library};
 
+/// The locks of a built-in family, and the function that declares the profile of each.
+type Entry = (&'static [lock::LockInfo], fn(&lock::LockInfo) -> Profile);
+
+const BUILT_IN: &[Entry] = &[
+    (redis::LOCKS, redis::profile::single),
+    (redis::SENTINEL_LOCKS, redis::profile::sentinel),
+    (redis::redlock::LOCKS, redis::profile::redlock),
+    (etcd::LOCKS, etcd::profile),
+    (etcd::jepsen::LOCKS, etcd::jepsen::profile),
+    (zookeeper::LOCKS, zookeeper::profile),
+    (consul::LOCKS, consul::profile),
+    (chubby::LOCKS, chubby::profile),
+    (kubernetes::LOCKS, kubernetes::profile),
+    (postgres::LOCKS, postgres::profile),
+    (none::LOCKS, none::profile),
+];
+
 /// The built-in locks, grouped by family, in display order. [`locks`] also returns the installed ones.
 pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
-    [
-        redis::LOCKS,
-        redis::SENTINEL_LOCKS,
-        redis::redlock::LOCKS,
-        etcd::LOCKS,
-        etcd::jepsen::LOCKS,
-        zookeeper::LOCKS,
-        consul::LOCKS,
-        chubby::LOCKS,
-        kubernetes::LOCKS,
-        postgres::LOCKS,
-        none::LOCKS,
-    ]
-    .concat()
+    let mut all = Vec::new();
+    for (locks, profile_of) in BUILT_IN {
+        locks.iter().for_each(|lock| profile::declare(*lock, profile_of(lock)));
+        all.extend_from_slice(locks);
+    }
+    all
 });
 
 /// Returns the built-in locks, followed by the installed ones in order of installation.

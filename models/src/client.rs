@@ -7,5 +7,6 @@ pub(crate) mod endpoints;
 pub(crate) mod journal;
 pub mod ledger;
 pub mod lock;
+pub mod profile;
 pub mod retry;
 pub mod session;

@@ -11,6 +11,7 @@ pub use crate::client::lock::{
     ClientMisuse, DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
     lease_declaration,
 };
+pub use crate::client::profile::{Lifetime, Profile};
 pub use crate::client::retry::{Attempts, RetryBudget};
 pub use crate::harness::config::{Reseed, RunConfig};
 pub use crate::harness::run::run_with;

@@ -16,6 +16,7 @@ mod fences;
 mod kv;
 mod ledger;
 mod postgres;
+mod profiles;
 mod raft;
 mod redis;
 mod redis_clients;

@@ -1,279 +1,37 @@
-//! Client behaviour that composes with any lock: renewal, the deadline check and tokens.
-//!
-//! A lock's [`LockInfo`] is the preset, and the [`SETTINGS`] override it. The methods of [`RunConfig`] return the result.
+//! The settings that compose with any lock, and the behaviour that a lock declares.
 
-use std::time::Duration;
+use std::sync::LazyLock;
 
-use fencepost_checker::history::{CheckDepth, RestartPolicy};
+use super::LOCKS;
+use crate::client::lock::LockInfo;
+use crate::client::profile::{self, Profile};
 
-use super::{LOCKS, Library, base_lock};
-use crate::base::setting::Setting;
-use crate::client::lock::{ClientMisuse, LockInfo};
-use crate::harness::config::RunConfig;
-use crate::workload::Pace;
+pub use crate::harness::behaviour::{
+    DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_DEADLINE, RENEW_EVERY, SETTINGS, TOKENS,
+};
 
-const SWITCH: &[&str] = &["default", "on", "off"];
-
-/// Whether the holder renews its lease.
-pub const RENEW: Setting = Setting::choice("renew", SWITCH, "whether the holder renews its lease")
-    .with_detail("`default`: as the lock or library does.");
-
-/// The renewal interval. Zero leaves it to [`RunConfig::renewals`].
-pub const RENEW_EVERY: Setting =
-    Setting::duration("renew_every", Duration::ZERO, "interval between renewals")
-        .with_detail("Turns renewal on and replaces `renewals`. 0s: not set.");
-
-/// The holder's deadline check.
-pub const DEADLINE_CHECK: Setting = Setting::choice(
-    "deadline_check",
-    &["default", "off", "before-write", "timer"],
-    "how the holder notices that its lease has expired",
-)
-.with_detail(
-    "`before-write` reads the clock before each write, and `timer` cancels the job at the deadline. Both also obey \
-     loss notifications. `default`: as the lock or library does.",
-);
-
-/// Whether the holder uses its fencing token.
-pub const TOKENS: Setting =
-    Setting::choice("tokens", SWITCH, "whether the holder passes its fencing token to the resource")
-        .with_detail("`off` removes the fences that check tokens. `on` needs a lock that issues them.");
-
-/// client-go's `RenewDeadline`, for any lock that renews. Zero leaves it to the lock.
-pub const RENEW_DEADLINE: Setting = Setting::duration(
-    "renew_deadline",
-    Duration::ZERO,
-    "time for which a holder retries a renewal before it steps down",
-)
-.with_detail("Implies `deadline_check=timer`. 0s: two thirds of the lease for Kubernetes, otherwise none.");
-
-/// The holder's reaction to SIGTERM.
-pub const ON_SIGTERM: Setting =
-    Setting::choice("on_sigterm", &["exit", "release"], "a holder's reaction to the `terminate` fault")
-        .with_detail(
-            "`release` cancels the job and releases the lock before exiting, unless a write is in flight.",
-        );
-
-/// The settings that all lock families share.
-pub const SETTINGS: &[Setting] = &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS];
-
-/// The freedom that a lock leaves its client in keeping a grant alive.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Lifetime {
-    /// A lease that the client may renew.
-    Renewable,
-    /// A lease that the client always renews, at an interval of its choice.
-    Election,
-    /// A session that the library keeps alive on its own schedule.
-    Heartbeats,
-    /// A lease without a renewal operation.
-    Fixed,
-    /// A database session or transaction.
-    Connection,
-    /// A grant that never expires.
-    Unlimited,
-}
-
-impl Lifetime {
-    fn of(lock: &LockInfo) -> Lifetime {
-        let lock = base_lock(lock);
-        match (lock.family.name, lock.name) {
-            (_, "none" | "redis-no-ttl" | "postgres-flag") => Lifetime::Unlimited,
-            (_, "redis-getset" | "redis-getset-mine") => Lifetime::Fixed,
-            ("zookeeper" | "chubby" | "etcd-jepsen", _) => Lifetime::Heartbeats,
-            ("kubernetes", _) => Lifetime::Election,
-            ("postgres" | "postgres-patroni", _) if !lock.tokens => Lifetime::Connection,
-            _ if lock.renews || LOCKS.contains(lock) => Lifetime::Renewable,
-            // A custom lock that does not renew need not implement renewal.
-            _ => Lifetime::Fixed,
-        }
-    }
-
-    /// Returns why the client cannot turn renewal on or off, or `None` if it can.
-    fn fixes_renewal(self) -> Option<&'static str> {
-        match self {
-            Lifetime::Renewable => None,
-            Lifetime::Election => Some("a leader always renews"),
-            Lifetime::Heartbeats => Some("the client library schedules its own heartbeats"),
-            Lifetime::Fixed => Some("the lock has no renewal operation"),
-            Lifetime::Connection | Lifetime::Unlimited => Some(NO_LEASE),
-        }
+impl LockInfo {
+    /// Returns the properties that the lock declares. A custom lock declares them with
+    /// [`Catalogue::with_profile`](super::Catalogue::with_profile).
+    pub fn profile(&self) -> Profile {
+        // Listing the built-in locks declares their profiles.
+        LazyLock::force(&LOCKS);
+        profile::of(self)
     }
 }
-
-const NO_LEASE: &str = "the lock has no lease";
 
 /// Returns `true` if a grant expires unless it is renewed.
 pub fn has_lease(lock: &LockInfo) -> bool {
-    !matches!(Lifetime::of(lock), Lifetime::Connection | Lifetime::Unlimited)
+    lock.profile().lifetime.has_lease()
 }
 
 /// Returns the client's own renewal interval as a fraction of the lease, or `None` for the usual third.
 pub fn own_renewal_interval(lock: &LockInfo) -> Option<(u32, u32)> {
-    match lock.family.name {
-        // `RenewPeriodic` in `api/session.go`.
-        "consul" => Some((1, 2)),
-        // `RetryPeriod` is 2 s, and `LeaseDuration` 15 s.
-        "kubernetes" => Some((2, 15)),
-        _ => Library::of(lock)?.renewal_interval,
-    }
+    lock.profile().renewal_interval
 }
 
-/// Returns `true` if the client ignores [`RunConfig::retry`] while it waits for the lock.
+/// Returns `true` if the client ignores [`RunConfig::retry`](crate::harness::config::RunConfig::retry) while it waits
+/// for the lock.
 pub fn has_own_retry_delay(lock: &LockInfo) -> bool {
-    let lock = base_lock(lock);
-    matches!(lock.family.name, "consul" | "kubernetes")
-        || (lock.family.name == "redlock" && lock.name != "redlock")
-}
-
-impl RunConfig {
-    /// Returns the renewal interval, or `None` if the client does not renew.
-    pub fn renew_every(&self) -> Option<Duration> {
-        let is_free = Lifetime::of(self.lock) == Lifetime::Renewable;
-        let renews = match self.switch(&RENEW) {
-            Some(renews) if is_free => renews,
-            _ => self.lock.renews || self.chosen_renewal_interval().is_some(),
-        };
-        let (numerator, denominator) = match self.renewals {
-            0 => own_renewal_interval(self.lock).unwrap_or((1, 3)),
-            renewals => (1, renewals),
-        };
-        renews.then(|| self.chosen_renewal_interval().unwrap_or(self.lease * numerator / denominator))
-    }
-
-    /// Returns the holder's deadline check.
-    pub fn check(&self) -> CheckDepth {
-        let preset = if self.chosen_renew_deadline().is_some() { CheckDepth::Timer } else { self.lock.check };
-        self.chosen_check().unwrap_or(preset)
-    }
-
-    /// Returns [`RENEW_DEADLINE`], if the lock can follow it and client-go's `NewLeaderElector` would accept it.
-    pub(crate) fn chosen_renew_deadline(&self) -> Option<Duration> {
-        let deadline = self.settings.duration(&RENEW_DEADLINE);
-        let is_valid = self.renew_every()? * 6 / 5 < deadline && deadline < self.lease;
-        (is_valid && self.chosen_check().is_none_or(|check| check == CheckDepth::Timer)).then_some(deadline)
-    }
-
-    pub(crate) fn releases_on_sigterm(&self) -> bool {
-        self.settings.choice(&ON_SIGTERM) == "release"
-    }
-
-    /// Returns the application's bug. A chosen deadline check replaces the bugs that consist in lacking one.
-    pub fn misuse(&self) -> Option<ClientMisuse> {
-        use ClientMisuse::{FinishesFirst, OnlyListens, WaitsForRenewal};
-        match self.lock.slip {
-            Some(OnlyListens | FinishesFirst | WaitsForRenewal) if self.chosen_check().is_some() => None,
-            misuse => misuse,
-        }
-    }
-
-    /// Returns why the client's flaw cannot be modelled with this fence, workload or setting, or `None` if it can.
-    ///
-    /// Such a configuration runs as a client without the flaw, so its results say nothing about the client it names.
-    pub fn conflict(&self) -> Option<&'static str> {
-        use ClientMisuse::{AnotherName, ErrorEndsAllRenewals, ErrorEndsRenewal, ReadsFirst, WallClock};
-        let (pace, is_leader) = (self.workload.pace, self.workload.elects_leader());
-        let is_batch = pace == Pace::FromAList;
-        Some(match self.misuse() {
-            Some(ReadsFirst) if is_leader || pace != Pace::OneAfterTheOther => {
-                "only the workloads ledger and invoice can read before they acquire the lock"
-            }
-            Some(ReadsFirst) if self.fence.promise().compares_tokens(true) => {
-                "this client reads before it has a token, so the fence would reject every read and no job would finish"
-            }
-            Some(AnotherName) if is_batch => {
-                "a batch has a lock for each account, and the model misnames only a single lock"
-            }
-            Some(ErrorEndsAllRenewals) if is_batch => {
-                "a batch takes a new lock for each account, so a failed renewal would not affect later grants"
-            }
-            Some(ErrorEndsRenewal | ErrorEndsAllRenewals) if self.chosen_renew_deadline().is_some() => {
-                "renew_deadline retries a failed renewal, which this client never does"
-            }
-            Some(WallClock) if self.check() == CheckDepth::Timer => {
-                "the deadline timer runs on the monotonic clock, which this client does not use"
-            }
-            _ if self.restart == RestartPolicy::Redo && (is_batch || is_leader) => {
-                "a worker checks each job of a shared queue before it starts, so restart=redo would never redo one"
-            }
-            _ => return None,
-        })
-    }
-
-    /// Returns `true` if the holder passes a fencing token to the resource.
-    pub fn has_tokens(&self) -> bool {
-        self.lock.tokens && self.switch(&TOKENS) != Some(false)
-    }
-
-    /// Returns the name of each of the [`SETTINGS`] that the lock cannot follow, with the reason.
-    pub fn unsupported(&self) -> Vec<(&'static str, &'static str)> {
-        let renewal = Lifetime::of(self.lock).fixes_renewal().unwrap_or("renew=off takes precedence");
-        let (every, wanted) = (self.renew_every(), self.settings.duration(&RENEW_EVERY));
-        let has_check = self.settings.choice(&DEADLINE_CHECK) == "default" || self.chosen_check().is_some();
-        let verdicts = [
-            (
-                RENEW_DEADLINE.name,
-                self.settings.duration(&RENEW_DEADLINE) == self.chosen_renew_deadline().unwrap_or_default(),
-                "it needs renewal, the timer check, and a value between 1.2 renewal intervals and the lease",
-            ),
-            (RENEW.name, self.switch(&RENEW).is_none_or(|on| on == every.is_some()), renewal),
-            (RENEW_EVERY.name, wanted.is_zero() || every == Some(wanted), renewal),
-            (DEADLINE_CHECK.name, has_check, NO_LEASE),
-            (
-                TOKENS.name,
-                self.switch(&TOKENS).is_none_or(|on| on == self.has_tokens()),
-                "a grant has no token",
-            ),
-        ];
-        verdicts
-            .into_iter()
-            .filter(|(_, is_followed, _)| !is_followed)
-            .map(|(name, _, why)| (name, why))
-            .collect()
-    }
-
-    /// Returns the configuration that a model sees. Models select their client by name, so a library becomes its base
-    /// lock, with settings for the differences.
-    pub(crate) fn for_model(&self) -> RunConfig {
-        let mut config = RunConfig { lock: base_lock(self.lock), ..self.clone() };
-        if config.renew_every() != self.renew_every() {
-            let every_ns = self.renew_every().map_or(0, |every| every.as_nanos() as i64);
-            config.settings.choose(&RENEW, if every_ns == 0 { "off" } else { "on" });
-            config.settings.set(&RENEW_EVERY, every_ns, every_ns);
-        }
-        // A library has either the check of its base lock, or none.
-        if config.check() != self.check() {
-            config.settings.choose(&DEADLINE_CHECK, "off");
-        }
-        if config.has_tokens() != self.has_tokens() {
-            config.settings.choose(&TOKENS, "off");
-        }
-        config
-    }
-
-    /// Returns `true` if the lock issues tokens, but the holder does not use them.
-    pub(crate) fn discards_tokens(&self) -> bool {
-        self.lock.tokens && !self.has_tokens()
-    }
-
-    /// Returns [`RENEW_EVERY`], if it is set and the lock can follow it.
-    pub(crate) fn chosen_renewal_interval(&self) -> Option<Duration> {
-        let every = self.settings.duration(&RENEW_EVERY);
-        (!every.is_zero() && matches!(Lifetime::of(self.lock), Lifetime::Renewable | Lifetime::Election))
-            .then_some(every)
-    }
-
-    fn chosen_check(&self) -> Option<CheckDepth> {
-        match (self.settings.choice(&DEADLINE_CHECK), Lifetime::of(self.lock)) {
-            ("off", _) => Some(CheckDepth::None),
-            ("default", _) | (_, Lifetime::Unlimited) | ("timer", Lifetime::Connection) => None,
-            ("timer", _) => Some(CheckDepth::Timer),
-            _ => Some(CheckDepth::BeforeWrite),
-        }
-    }
-
-    fn switch(&self, setting: &Setting) -> Option<bool> {
-        let word = self.settings.choice(setting);
-        (word != "default").then_some(word == "on")
-    }
+    lock.profile().has_own_retry_delay
 }

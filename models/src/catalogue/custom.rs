@@ -6,6 +6,7 @@ use std::{error, fmt, ptr};
 use super::{LOCKS, behaviour};
 use crate::base::setting::{Setting, SettingKind};
 use crate::client::lock::{Family, LockInfo};
+use crate::client::profile::{self, Profile};
 
 /// `raft` is an alias on the command line, and `default` is a key of the `seeds` table.
 const RESERVED_NAMES: &[&str] = &["raft", "default"];
@@ -24,7 +25,7 @@ pub(super) fn installed() -> MutexGuard<'static, Vec<&'static LockInfo>> {
 #[derive(Clone, Debug)]
 #[must_use = "call `install` to make the locks available"]
 pub struct Catalogue {
-    custom: Vec<LockInfo>,
+    custom: Vec<(LockInfo, Profile)>,
 }
 
 impl Catalogue {
@@ -38,13 +39,27 @@ impl Catalogue {
     /// # Errors
     /// Fails if the name of the lock, its family or a setting is malformed, reserved or already used in this
     /// catalogue, or if a setting has an invalid range.
-    pub fn with(mut self, lock: LockInfo) -> Result<Self, CatalogueError> {
+    pub fn with(self, lock: LockInfo) -> Result<Self, CatalogueError> {
+        self.with_profile(lock, Profile::assumed(&lock))
+    }
+
+    /// Adds a lock like [`with`](Self::with), and declares its properties. Without a profile, a lock is taken to be a
+    /// lease on one server, which has a renewal operation only if its client renews.
+    ///
+    /// # Errors
+    /// Fails where `with` does, or if the renewal interval is not a fraction between 0 and 1.
+    pub fn with_profile(mut self, lock: LockInfo, profile: Profile) -> Result<Self, CatalogueError> {
         validate(&lock)?;
-        LOCKS.iter().chain(&self.custom).try_for_each(|other| check_conflicts(&lock, other))?;
+        let is_fraction = profile.renewal_interval.is_none_or(|(part, whole)| 0 < part && part < whole);
+        ensure(is_fraction, "lock", lock.name, "the renewal interval must be a fraction between 0 and 1")?;
+        LOCKS
+            .iter()
+            .chain(self.custom.iter().map(|(it, _)| it))
+            .try_for_each(|other| check_conflicts(&lock, other))?;
         // Built-in services select their client by the name of the lock, so they cannot run other locks.
         let is_custom = LOCKS.iter().all(|other| other.family != lock.family);
         ensure(is_custom, "family", lock.family.name, "the name belongs to a built-in family")?;
-        self.custom.push(lock);
+        self.custom.push((lock, profile));
         Ok(self)
     }
 
@@ -58,12 +73,17 @@ impl Catalogue {
     /// Fails, and installs nothing, if a lock conflicts with a different one that was installed earlier.
     pub fn install(mut self) -> Result<(), CatalogueError> {
         let mut installed = installed();
-        self.custom
-            .retain(|lock| !installed.iter().any(|&it| it == lock && is_identical(it.family, lock.family)));
-        for lock in &self.custom {
+        self.custom.retain(|(lock, profile)| {
+            let is_same = |it: &LockInfo| it == lock && is_identical(it.family, lock.family);
+            !installed.iter().any(|it| is_same(it) && it.profile() == *profile)
+        });
+        for (lock, _) in &self.custom {
             installed.iter().try_for_each(|other| check_conflicts(lock, other))?;
         }
-        installed.extend(self.custom.into_iter().map(|lock| &*Box::leak(Box::new(lock))));
+        for (lock, profile) in self.custom {
+            profile::declare(lock, profile);
+            installed.push(Box::leak(Box::new(lock)));
+        }
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use crate::client::lock::LockInfo;
+use crate::client::profile::{self, Profile};
 use crate::harness::config::RunConfig;
 
 /// A lock library, as it behaves out of the box.
@@ -25,13 +26,16 @@ pub struct Library {
     pub version: &'static str,
     /// The parts of the library that are not modelled, as a noun phrase.
     pub omits: &'static str,
-    /// The renewal interval as a fraction of the lease, if it differs from the base lock's.
-    pub(super) renewal_interval: Option<(u32, u32)>,
+    profile: Profile,
 }
 
 /// Returns the libraries, grouped by system.
 pub fn libraries() -> &'static [Library] {
-    static LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(table::all);
+    static LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(|| {
+        let all = table::all();
+        all.iter().for_each(|it| profile::declare(it.lock, it.profile));
+        all
+    });
     &LIBRARIES
 }
 

@@ -8,9 +8,8 @@ use fencepost_sim::EngineKind;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::base::setting::Settings;
-use crate::catalogue::{Library, behaviour};
 use crate::client::lock::LockInfo;
-use crate::resources::fence::{self, Fence};
+use crate::resources::fence::Fence;
 use crate::workload::WorkloadInfo;
 
 /// A point at which a run is reseeded. The run is unchanged before it, and no new fault begins after it.
@@ -82,58 +81,13 @@ pub struct RunConfig {
     pub turn: Option<Reseed>,
     /// The faults to inject. Results list them in this order.
     pub faults: Vec<Fault>,
-    /// The settings of the lock's family, and those of the client's [`behaviour`].
+    /// The settings of the lock's family, and those of the client's [`behaviour`](crate::catalogue::behaviour).
     pub settings: Settings,
-    /// The constructor of the ledger's fence: [`fence::fence`], except in tests that inject a broken one.
+    /// The constructor of the ledger's fence: [`fence`](crate::resources::fence::fence), except in tests that inject a broken one.
     pub make_fence: fn(FenceMode) -> Box<dyn Fence>,
 }
 
 impl RunConfig {
-    /// Creates the default configuration, with three clients and no faults. A library has its own defaults.
-    pub fn new(
-        seed: u64,
-        lock: &'static LockInfo,
-        workload: &'static WorkloadInfo,
-        fence: FenceMode,
-    ) -> Self {
-        let (ms, us) = (Duration::from_millis, Duration::from_micros);
-        let mut config = RunConfig {
-            engine: EngineKind::Native,
-            seed,
-            lock,
-            fence,
-            workload,
-            clients: 3,
-            jobs: 4,
-            lease: Duration::from_secs(10),
-            renewals: if behaviour::own_renewal_interval(lock).is_some() { 0 } else { 3 },
-            work: ms(500)..=ms(4000),
-            retry: ms(50)..=ms(150),
-            latency: us(100)..=us(300),
-            timeout: Duration::from_secs(1),
-            tick_every: Duration::from_secs(10),
-            lock_at_least: Duration::ZERO,
-            attempts: 100,
-            give_up_after: Duration::from_secs(90),
-            retry_writes: RetryPolicy::Never,
-            restart: RestartPolicy::Forget,
-            fsync: us(200)..=ms(1),
-            drift_ppm: 0..=0,
-            clock_offset_ns: 0..=0,
-            amount: 120,
-            balance: 100_000,
-            limit: Duration::from_secs(600),
-            turn: None,
-            faults: Vec::new(),
-            settings: Settings::default(),
-            make_fence: fence::fence,
-        };
-        if let Some(library) = Library::of(lock) {
-            library.apply_defaults(&mut config);
-        }
-        config
-    }
-
     /// Returns `true` if the schedule has no lying fsync, failing fsync or backup restore.
     pub fn trusts_disks(&self) -> bool {
         let breaks_trust = |what: &FaultKind| {

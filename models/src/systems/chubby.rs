@@ -23,6 +23,7 @@ pub use client::ChubbyLock;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -81,6 +82,11 @@ pub const LOCKS: &[LockInfo] = &[
         data: DataPlacement::Elsewhere,
     },
 ];
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    Profile::session(Lifetime::Heartbeats).corrected_by("chubby", lock)
+}
 
 /// Fault targets.
 const AIMS: FaultTargets = aims(&[NodeInfo {

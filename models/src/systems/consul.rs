@@ -21,6 +21,7 @@ pub use client::ConsulLock;
 use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -95,6 +96,16 @@ pub const LOCKS: &[LockInfo] = &[
         ClientMisuse::FinishesFirst,
     ),
 ];
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    Profile {
+        // `RenewPeriodic` in `api/session.go`.
+        renewal_interval: Some((1, 2)),
+        has_own_retry_delay: true,
+        ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)
+    }
+}
 
 const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     let (family, check) = (&FAMILY, CheckDepth::BeforeWrite);

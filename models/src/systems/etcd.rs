@@ -23,6 +23,7 @@ pub use client::EtcdLock;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
+use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::Flaw;
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
@@ -80,6 +81,16 @@ const FAMILY: Family =
 
 /// The etcd lock variants.
 pub const LOCKS: &[LockInfo] = &client::infos();
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    let corrected = match lock.name {
+        "etcd-3.4.3" | "etcd-waits-for-one" | "etcd-counts-old-terms" | "etcd-unlock-retry" => Some("etcd"),
+        "etcd-jetcd" => Some("etcd-unchecked"),
+        _ => None,
+    };
+    Profile { corrected, ..Profile::session(Lifetime::Renewable) }
+}
 
 /// Fault targets.
 const AIMS: FaultTargets = aims(&[NodeInfo {

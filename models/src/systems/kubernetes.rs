@@ -19,6 +19,7 @@ pub use client::LeaseLock;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
+use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -53,6 +54,16 @@ pub const LOCKS: &[LockInfo] = &[
         Some(ClientMisuse::FinishesFirst),
     ),
 ];
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    Profile {
+        // `RetryPeriod` is 2 s, and `LeaseDuration` 15 s.
+        renewal_interval: Some((2, 15)),
+        has_own_retry_delay: true,
+        ..Profile::new(Lifetime::Election).corrected_by("kubernetes", lock)
+    }
+}
 
 /// Builds a variant. The check is a timer, because `OnStoppedLeading` is called asynchronously during the
 /// work.

@@ -10,6 +10,7 @@ use crate::base::rpc::NoReply;
 use crate::client::lock::{
     DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
 };
+use crate::client::profile::{Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -30,6 +31,11 @@ pub const LOCKS: &[LockInfo] = &[LockInfo {
     slip: None,
     data: DataPlacement::Elsewhere,
 }];
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(_: &LockInfo) -> Profile {
+    Profile::new(Lifetime::Unlimited)
+}
 
 /// A lock service without servers.
 #[derive(Debug)]

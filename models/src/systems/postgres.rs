@@ -35,6 +35,7 @@ use std::time::Duration;
 use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Message, Node, NodeId, World};
 
+pub(crate) use client::profile;
 pub use client::{KeptLock, LeaseLock, PostgresLock, PostgresWay};
 pub use error::SqlError;
 pub use value::Value;

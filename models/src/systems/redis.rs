@@ -17,6 +17,7 @@ mod memory;
 mod names;
 mod persistence;
 mod primary;
+pub(crate) mod profile;
 mod records;
 pub mod redlock;
 mod reentrance;

@@ -24,9 +24,16 @@ use fencepost_sim::{FaultEvent, Node, World};
 pub use client::ZooKeeperLock;
 pub use variants::LOCKS;
 
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    Profile { is_reentrant: true, ..Profile::session(Lifetime::Heartbeats).corrected_by("zookeeper", lock) }
+}
+
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
+use crate::client::lock::LockInfo;
 use crate::client::lock::{Family, Service, lease_declaration};
+use crate::client::profile::{Lifetime, Profile};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;

@@ -2,8 +2,6 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
-use fencepost_models::catalogue::behaviour::has_lease;
-use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
@@ -115,7 +113,7 @@ fn remaining(review: &Review) -> Vec<String> {
 }
 
 fn untested(review: &Review) -> Vec<String> {
-    let reason = |test: &FaultTest| match (&test.outcome, replicated(test.result.row.lock)) {
+    let reason = |test: &FaultTest| match (&test.outcome, test.result.row.lock.profile().replicated) {
         (_, Some(lock)) if test.lacks_replica() => {
             Some(format!("the server only restarts; for replicas, review {lock}"))
         }
@@ -127,16 +125,4 @@ fn untested(review: &Review) -> Vec<String> {
     };
     let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
     group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests))).collect()
-}
-
-/// Returns the nearest lock that has replicas.
-fn replicated(lock: &LockInfo) -> Option<&'static str> {
-    match (lock.family.name, lock.data) {
-        ("redis", _) if lock.name == "redisson" => Some("redisson-sentinel"),
-        ("redis", _) => Some("redis-sentinel"),
-        ("postgres", _) if has_lease(lock) => Some("postgres-patroni-lease"),
-        ("postgres", DataPlacement::Elsewhere) => Some("postgres-patroni-advisory"),
-        ("postgres", _) => Some("postgres-patroni-for-update"),
-        _ => None,
-    }
 }

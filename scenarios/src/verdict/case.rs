@@ -130,7 +130,7 @@ impl<'a> Case<'a> {
 
     /// Returns `true` if a grant counts only once a replica has it.
     pub(super) fn waits_for_replica(&self) -> bool {
-        self.model().is_some_and(|lock| lock.name.starts_with("redis-sentinel-wait"))
+        self.run.is_some_and(|run| run.config.lock.profile().waits_for_replica)
             || self.parameter("patroni_synchronous_mode").is_some_and(|mode| mode != "off")
     }
 }

@@ -6,11 +6,11 @@ mod cause;
 mod client;
 mod service;
 mod stall;
-mod variant;
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::{FenceMode, TokenOrigin};
+use fencepost_models::catalogue;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
@@ -19,7 +19,6 @@ use crate::execution::trial::{Change, Goal, Outcome};
 use crate::syntax::distinct::distinct;
 
 pub use cause::Cause;
-use variant::corrected;
 
 /// The cause of a failure, and the changes that address it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,6 +99,11 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Resource(fault) => service::resource(case, finding, fault),
         Blame::Unexplained => return None,
     })
+}
+
+/// Proposes the run's lock without its defect: `redis` for `redis-plain-del`.
+fn corrected(case: &Case<'_>) -> Option<Change> {
+    catalogue::lock(case.run?.config.lock.profile().corrected?).map(Change::Lock)
 }
 
 fn current_fence(case: &Case<'_>, finding: &Finding) -> FenceMode {

@@ -12,6 +12,7 @@ use fencepost_checker::history::CheckDepth;
 use super::Library;
 use crate::catalogue::LOCKS;
 use crate::client::lock::LockInfo;
+use crate::client::profile::Profile;
 
 /// A repository, and the release or commit that was read.
 type Source = (&'static str, &'static str);
@@ -28,7 +29,9 @@ pub(super) fn all() -> Vec<Library> {
 fn on(base: &str, (source, version): Source) -> Library {
     let base = LOCKS.iter().find(|lock| lock.name == base).expect("a library runs on a built-in lock");
     let lock = LockInfo { tokens: false, check: CheckDepth::None, renews: false, ..*base };
-    Library { lock, base, defaults: Vec::new(), source, version, omits: "", renewal_interval: None }
+    // The correction of the base lock is not one that the user of a library can apply.
+    let profile = Profile { base: Some(base), corrected: None, ..base.profile() };
+    Library { lock, base, defaults: Vec::new(), source, version, omits: "", profile }
 }
 
 impl Library {
@@ -42,8 +45,26 @@ impl Library {
     }
 
     /// Renews after this fraction of the lease.
-    fn renews_after(self, numerator: u32, denominator: u32) -> Self {
-        Library { renewal_interval: Some((numerator, denominator)), ..self.renews() }
+    fn renews_after(mut self, numerator: u32, denominator: u32) -> Self {
+        self.profile.renewal_interval = Some((numerator, denominator));
+        self.renews()
+    }
+
+    fn reentrant(mut self) -> Self {
+        self.profile.is_reentrant = true;
+        self
+    }
+
+    /// Names the library under the configuration that removes its defect.
+    fn corrected_by(mut self, library: &'static str) -> Self {
+        self.profile.corrected = Some(library);
+        self
+    }
+
+    /// Names the library on a deployment with replicas.
+    fn replicated_as(mut self, library: &'static str) -> Self {
+        self.profile.replicated = Some(library);
+        self
     }
 
     /// Keeps the base lock's reaction to a loss notification.

@@ -16,7 +16,6 @@ use fencepost_checker::history::JobId;
 use fencepost_sim::EPOCH_NS;
 
 use super::{JobError, Worker};
-use crate::catalogue::behaviour::has_lease;
 
 impl Worker {
     /// Processes all ticks.
@@ -42,7 +41,9 @@ impl Worker {
         }
         self.to_release.set(None);
         // The outcome is already in the history.
-        _ = held.release_after(Duration::from_nanos(left_ns), has_lease(self.config.lock)).await;
+        _ = held
+            .release_after(Duration::from_nanos(left_ns), self.config.profile().lifetime.has_lease())
+            .await;
     }
 }
 

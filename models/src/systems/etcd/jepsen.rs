@@ -31,6 +31,7 @@ use crate::client::endpoints::Endpoints;
 use crate::client::lock::{
     DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
 };
+use crate::client::profile::{Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
@@ -76,6 +77,11 @@ pub const LOCKS: &[LockInfo] = &[
         data: DataPlacement::Elsewhere,
     },
 ];
+
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    Profile::session(Lifetime::Heartbeats).corrected_by("etcd-jepsen", lock)
+}
 
 /// An etcd cluster in which each client is pinned to one server.
 #[derive(Debug)]

@@ -5,6 +5,7 @@
 
 mod kept;
 mod lease;
+mod profile;
 mod variants;
 mod way;
 
@@ -15,6 +16,7 @@ use fencepost_sim::{Node, NodeId};
 
 pub use kept::KeptLock;
 pub use lease::LeaseLock;
+pub(crate) use profile::profile;
 use variants::{Algorithm, algorithm, is_lease};
 pub(super) use variants::{has_pooler, infos};
 pub use way::PostgresWay;

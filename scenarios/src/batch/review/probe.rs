@@ -29,9 +29,6 @@ const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
 const GRACE: Duration = Duration::from_secs(20 * 60);
 
-/// The locks whose renewals start with the session, not with the grant.
-const SESSION_FAMILIES: [&str; 5] = ["etcd", "etcd-jepsen", "zookeeper", "consul", "chubby"];
-
 pub(super) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 
 pub(super) struct Probe {
@@ -63,8 +60,7 @@ impl Probe {
             stop,
             lease: Duration::from_nanos(granted_ns),
             renews: config.renew_every().is_some(),
-            is_long_lived: SESSION_FAMILIES.contains(&row.lock.family.name)
-                || design.row().workload.elects_leader(),
+            is_long_lived: row.lock.profile().renews_session || design.row().workload.elects_leader(),
             servers: header.nodes.iter().filter(|it| is_server(it)).count() as u64,
         })
     }

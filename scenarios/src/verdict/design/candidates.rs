@@ -82,9 +82,10 @@ impl Design {
         let lock = self.row.lock;
         let is_postgres = self.storage().or(server_of(lock)) == Some(Storage::Postgres);
         // A team that fails over its database would fail over a row lock too.
-        let row_lock =
-            [&format!("{}-for-update", lock.family.name), "postgres-for-update"].map(catalogue::lock);
-        let row_lock = row_lock.into_iter().flatten().next();
+        let row_locks = catalogue::LOCKS
+            .iter()
+            .filter(|it| it.profile().is_row_lock && it.data == DataPlacement::WithLock);
+        let row_lock = row_locks.min_by_key(|it| it.family != lock.family);
         let row_lock = row_lock.filter(|_| is_postgres && lock.data != DataPlacement::WithLock);
         // Without a lock, every client would repeat the external call of every job.
         let can_retry =

@@ -55,7 +55,7 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     if let Some(cause) = broken_storage(case, finding, true) {
         return Diagnosis::new(cause);
     }
-    let has_replicas = case.is_family("redis-sentinel") || case.is_family("postgres-patroni");
+    let has_replicas = case.run.is_some_and(|run| run.config.lock.profile().has_async_replicas);
     let is_unsynced = case.parameter("redis_persistence").is_some_and(|mode| mode != "always")
         || case.parameter("postgres_synchronous_commit") == Some("off");
     if has_replicas && servers(case).len() > 1 {

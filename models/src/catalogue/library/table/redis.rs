@@ -6,17 +6,21 @@ pub(super) fn all() -> Vec<Library> {
     vec![
         on("redis", REDISSON)
             .named("redisson", "Redisson RLock.lock() on one server (Java)")
+            .reentrant()
+            .replicated_as("redisson-sentinel")
             .renews()
             .lease_s(30)
             .omits("re-entrance, waiting by pub/sub, and replicas (see redisson-sentinel)"),
         on("redis", REDISSON)
             .named("redisson-fenced", "Redisson RFencedLock on one server (Java)")
+            .reentrant()
             .renews()
             .has_tokens()
             .lease_s(30)
             .omits("re-entrance, waiting by pub/sub, and replicas"),
         on("redis-sentinel-wait-connected", REDISSON)
             .named("redisson-sentinel", "Redisson RLock.lock() with Sentinel (Java)")
+            .reentrant()
             .renews()
             .lease_s(30)
             .omits("re-entrance, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release"),
@@ -33,6 +37,7 @@ pub(super) fn all() -> Vec<Library> {
                 "redis-py Lock with the default timeout=None, which never expires (Python)",
             )
             .default_ms("retry", 100, 100)
+            .corrected_by("redis-py")
             .omits("resent commands"),
         on("redis-plain-del", SHEDLOCK)
             .named("shedlock-redis", "ShedLock on Redis, which releases with a plain DEL (Java)")

@@ -5,7 +5,7 @@ use super::{Library, SHEDLOCK, SPRING, on};
 pub(super) fn all() -> Vec<Library> {
     vec![
         on("postgres-lease-client-clock", SHEDLOCK)
-            .named("shedlock-jdbc", "ShedLock on JDBC, timed on the clients' clocks (Java)")
+            .named("shedlock-jdbc", "ShedLock on JDBC, timed on the clients' clocks (Java)").corrected_by("shedlock-jdbc-db-time")
             .omits(
                 "the release time that ShedLock writes, which keeps a client with a slower clock from repeating a \
                  finished task; databases other than PostgreSQL; and skipping a locked task, except in workload tick",

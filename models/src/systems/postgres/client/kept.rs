@@ -41,7 +41,7 @@ pub(super) enum LockKind {
 
 impl LockKind {
     /// Returns whether the lock is scoped to a transaction.
-    fn is_transaction(self) -> bool {
+    pub(super) fn is_transaction(self) -> bool {
         matches!(self, LockKind::Row | LockKind::Transaction)
     }
 }

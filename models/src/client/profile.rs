@@ -1,0 +1,114 @@
+//! The properties that a lock declares beyond its [`LockInfo`].
+//!
+//! `LockInfo` cannot gain fields, because programs construct it. The catalogue therefore declares a [`Profile`] for each
+//! lock that it lists, and the layers below it read the profile here without depending on the catalogue.
+
+use std::sync::{PoisonError, RwLock};
+
+use super::lock::LockInfo;
+
+/// The way in which a grant stays alive, and so the freedom that the lock leaves its client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Lifetime {
+    /// A lease that the client may renew.
+    Renewable,
+    /// A lease that the client always renews, at an interval of its choice.
+    Election,
+    /// A session that the library keeps alive on its own schedule.
+    Heartbeats,
+    /// A lease without a renewal operation.
+    Fixed,
+    /// A database session, which lasts as long as its connection.
+    Connection,
+    /// A database transaction.
+    Transaction,
+    /// A grant that never expires.
+    Unlimited,
+}
+
+impl Lifetime {
+    /// Returns `true` if a grant expires unless it is renewed.
+    pub const fn has_lease(self) -> bool {
+        !matches!(self, Lifetime::Connection | Lifetime::Transaction | Lifetime::Unlimited)
+    }
+}
+
+/// The properties from which settings, reviews and advice follow. Start from [`Profile::new`] and set the fields that
+/// differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Profile {
+    /// The way in which a grant stays alive.
+    pub lifetime: Lifetime,
+    /// The client's own renewal interval as a fraction of the lease, or `None` for the usual third.
+    pub renewal_interval: Option<(u32, u32)>,
+    /// Whether renewals start with a session that spans many grants, instead of with each grant.
+    pub renews_session: bool,
+    /// Whether the client ignores the `retry` parameter while it waits for the lock.
+    pub has_own_retry_delay: bool,
+    /// Whether the holder can acquire the lock again, and must then release it as often.
+    pub is_reentrant: bool,
+    /// Whether the lock is that of a database row.
+    pub is_row_lock: bool,
+    /// Whether the service replicates asynchronously by default, so that a failover can lose a grant.
+    pub has_async_replicas: bool,
+    /// Whether a grant counts only once a replica has it.
+    pub waits_for_replica: bool,
+    /// The name of the lock that differs from this one only in lacking its defect.
+    pub corrected: Option<&'static str>,
+    /// The name of the nearest lock that has replicas, if this one runs on a single server.
+    pub replicated: Option<&'static str>,
+    /// The lock that models a library.
+    pub(crate) base: Option<&'static LockInfo>,
+}
+
+impl Profile {
+    /// Creates the profile of a lock that has no other property.
+    pub const fn new(lifetime: Lifetime) -> Profile {
+        Profile {
+            lifetime,
+            renewal_interval: None,
+            renews_session: false,
+            has_own_retry_delay: false,
+            is_reentrant: false,
+            is_row_lock: false,
+            has_async_replicas: false,
+            waits_for_replica: false,
+            corrected: None,
+            replicated: None,
+            base: None,
+        }
+    }
+
+    /// Creates the profile of a lock that is held by a session.
+    pub(crate) const fn session(lifetime: Lifetime) -> Profile {
+        Profile { renews_session: true, ..Profile::new(lifetime) }
+    }
+
+    /// Returns the profile of a lock that declares none. One that does not renew need not implement renewal.
+    pub(crate) const fn assumed(lock: &LockInfo) -> Profile {
+        Profile::new(if lock.renews { Lifetime::Renewable } else { Lifetime::Fixed })
+    }
+
+    /// Declares that every variant of `standard` is that lock with a defect.
+    pub(crate) fn corrected_by(self, standard: &'static str, lock: &LockInfo) -> Profile {
+        Profile { corrected: (lock.name != standard).then_some(standard), ..self }
+    }
+}
+
+// The list is append-only, so a panic cannot leave it inconsistent.
+static DECLARED: RwLock<Vec<(LockInfo, Profile)>> = RwLock::new(Vec::new());
+
+pub(crate) fn declare(lock: LockInfo, profile: Profile) {
+    DECLARED.write().unwrap_or_else(PoisonError::into_inner).push((lock, profile));
+}
+
+/// Returns the profile of a lock. An altered copy of a lock keeps that of the original.
+pub(crate) fn of(lock: &LockInfo) -> Profile {
+    let declared = DECLARED.read().unwrap_or_else(PoisonError::into_inner);
+    let mut namesakes = declared.iter().filter(|(it, _)| it.name == lock.name && it.family == lock.family);
+    // A library can equal its base lock, and is declared after it.
+    let exact = namesakes.clone().rfind(|(it, _)| it == lock);
+    exact.or_else(|| namesakes.next()).map_or_else(|| Profile::assumed(lock), |(_, profile)| *profile)
+}

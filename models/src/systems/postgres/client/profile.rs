@@ -1,0 +1,51 @@
+//! The profiles of the PostgreSQL locks.
+
+use super::kept::LockKind;
+use super::lease::LeaseVariant;
+use super::variants::{Algorithm, algorithm};
+use crate::client::lock::{DataPlacement, LockInfo};
+use crate::client::profile::{Lifetime, Profile};
+use crate::systems::postgres::replicated;
+
+/// Returns the profile of a PostgreSQL lock, with or without Patroni.
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    let (lifetime, is_row_lock) = match algorithm(lock) {
+        Algorithm::Lease(LeaseVariant::NeverEnds) => (Lifetime::Unlimited, false),
+        Algorithm::Lease(_) => (Lifetime::Renewable, false),
+        Algorithm::Kept(kind) | Algorithm::Pooled(kind) if kind.is_transaction() => {
+            (Lifetime::Transaction, kind == LockKind::Row)
+        }
+        Algorithm::Kept(_) | Algorithm::Pooled(_) => (Lifetime::Connection, false),
+    };
+    let with_patroni = match lock.data {
+        _ if lifetime.has_lease() => "postgres-patroni-lease",
+        DataPlacement::Elsewhere => "postgres-patroni-advisory",
+        DataPlacement::Beside | DataPlacement::WithLock => "postgres-patroni-for-update",
+    };
+    let has_async_replicas = *lock.family == replicated::FAMILY;
+    Profile {
+        is_row_lock,
+        // A session counts how often it has taken an advisory lock.
+        is_reentrant: lifetime == Lifetime::Connection,
+        has_async_replicas,
+        corrected: corrected(lock),
+        replicated: (!has_async_replicas).then_some(with_patroni),
+        ..Profile::new(lifetime)
+    }
+}
+
+fn corrected(lock: &LockInfo) -> Option<&'static str> {
+    Some(match lock.name {
+        "postgres-for-update-pool" => "postgres-for-update",
+        "postgres-advisory-xact-pool" => "postgres-advisory-xact",
+        "postgres-advisory-pool" | "postgres-advisory-early-unlock" => "postgres-advisory",
+        "postgres-lease-now"
+        | "postgres-lease-client-clock"
+        | "postgres-lease-renews-any"
+        | "postgres-lease-releases-any"
+        | "postgres-lease-hostname"
+        | "postgres-lease-by-id"
+        | "postgres-lease-reads-first" => "postgres-lease",
+        _ => return None,
+    })
+}

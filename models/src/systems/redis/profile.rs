@@ -1,0 +1,47 @@
+//! The profiles of the Redis, Sentinel and Redlock locks.
+
+use fencepost_checker::history::CheckDepth;
+
+use crate::client::lock::LockInfo;
+use crate::client::profile::{Lifetime, Profile};
+
+const LEASE: Profile = Profile::new(Lifetime::Renewable);
+
+pub(crate) fn single(lock: &LockInfo) -> Profile {
+    let (lifetime, corrected) = match lock.name {
+        "redis" | "redis-unchecked" | "redis-timer" | "redis-no-renewal" | "redis-naive"
+        | "redis-waitaof" | "redis-script" => (Lifetime::Renewable, None),
+        "redis-no-ttl" => (Lifetime::Unlimited, Some("redis-naive")),
+        "redis-getset" => (Lifetime::Fixed, Some("redis-no-renewal")),
+        "redis-getset-mine" => (Lifetime::Fixed, Some("redis-getset")),
+        // A correction keeps the deadline check, or a better client would take the credit for it.
+        _ if lock.check == CheckDepth::None => (Lifetime::Renewable, Some("redis-unchecked")),
+        _ => (Lifetime::Renewable, Some("redis")),
+    };
+    Profile {
+        lifetime,
+        corrected,
+        is_reentrant: lock.name == "redis-reentrant",
+        replicated: Some("redis-sentinel"),
+        ..LEASE
+    }
+}
+
+pub(crate) fn sentinel(lock: &LockInfo) -> Profile {
+    let (waits_for_replica, corrected) = match lock.name {
+        "redis-sentinel-wait" | "redis-sentinel-waitaof" => (true, None),
+        "redis-sentinel-wait-connected" => (true, Some("redis-sentinel-wait")),
+        "redis-sentinel-stale" => (false, Some("redis-sentinel")),
+        _ => (false, None),
+    };
+    Profile { waits_for_replica, corrected, has_async_replicas: true, ..LEASE }
+}
+
+pub(crate) fn redlock(lock: &LockInfo) -> Profile {
+    let corrected = match lock.name {
+        "redlock-node" => Some("redlock"),
+        "redlock-node-quorum" => Some("redlock-node"),
+        _ => None,
+    };
+    Profile { corrected, has_own_retry_delay: lock.name != "redlock", ..LEASE }
+}

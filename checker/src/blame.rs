@@ -48,11 +48,13 @@ struct RuleMatch {
     assumption: Option<Assumption>,
     /// Whether the violation explains the finding. If `false`, the finding would have occurred without it.
     is_root: bool,
+    /// Whether the violation is listed under `also` when another rule is the root cause.
+    is_listed: bool,
 }
 
 impl RuleMatch {
     fn blames(blame: Blame) -> Self {
-        RuleMatch { blame, assumption: None, is_root: true }
+        RuleMatch { blame, assumption: None, is_root: true, is_listed: true }
     }
 
     fn as_root(self, is_root: bool) -> Self {
@@ -188,7 +190,8 @@ impl<'a> Case<'a> {
         let root = matches.iter().position(|(_, matched)| matched.is_root);
         let nothing = || (UNEXPLAINED, RuleMatch::blames(Blame::Unexplained));
         let (rule, root) = root.map(|root| matches.remove(root)).unwrap_or_else(nothing);
-        let also = matches.into_iter().map(|(rule, matched)| (rule, matched.blame)).collect();
+        let listed = matches.into_iter().filter(|(_, matched)| matched.is_listed);
+        let also = listed.map(|(rule, matched)| (rule, matched.blame)).collect();
         let (older, newer) = (self.older.grant, self.newer.grant);
         let hold = |grant: Option<&Grant>| grant.map(|grant| grant.hold);
         Finding {

@@ -27,18 +27,37 @@ pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<RuleMatc
 
 /// Rule 8: blames the holder if *A* passed its last due check in time and then suffered a pause, a clock
 /// fault or a message delay that it could not detect. Names the violated assumption.
+///
+/// Ordinary latency can explain a finding that has no other cause. Next to another cause, the rule is listed
+/// only if a fault violated the assumption.
 pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<RuleMatch> {
-    let assumption = match case.anomaly {
-        Anomaly::Overlap { since, .. } => excuse_in_overlap(case, since)?,
+    let (side, assumption) = match case.anomaly {
+        Anomaly::Overlap { since, .. } => (case.older, excuse_in_overlap(case, since)?),
         Anomaly::Data { kind: FindingKind::PhantomDebit | FindingKind::SumMismatch, .. } => return None,
         // No request overwrote the debit, so no delay contributed.
         Anomaly::Data { kind: FindingKind::LostDebit, .. } if case.newer.act.is_none() => return None,
         Anomaly::Data { .. } => {
-            let excuse = |side: &Side<'_>| excuse_of_act(case, side);
-            excuse(&case.older).or_else(|| excuse(&case.newer))?
+            [case.older, case.newer].into_iter().find_map(|side| Some((side, excuse_of_act(case, &side)?)))?
         }
     };
-    Some(RuleMatch { assumption: Some(assumption), ..RuleMatch::blames(Blame::Holder) })
+    let is_listed = match assumption {
+        Assumption::ClockDoesNotJump => case.context.faults.was_any_clock_changed(),
+        Assumption::BoundedDelay => was_delayed_by_a_fault(case, &side),
+        // A pause is never inferred.
+        _ => true,
+    };
+    Some(RuleMatch { assumption: Some(assumption), is_listed, ..RuleMatch::blames(Blame::Holder) })
+}
+
+/// Returns `true` if a fault could have delayed a request of this side, between its acquire and the finding.
+fn was_delayed_by_a_fault(case: &Case<'_>, side: &Side<'_>) -> bool {
+    let (Some(grant), Some(holding)) = (side.grant, side.holding()) else { return false };
+    let flights = holding.flights.iter().map(|flight| flight.op);
+    let renewals = grant.renewals.iter().map(|renewal| renewal.op);
+    let mut requests = flights.chain(renewals).chain(side.act.map(|act| act.op));
+    let until = side.act.map_or(case.at, Act::took_effect);
+    requests.any(|op| case.context.faults.was_held(op))
+        || case.context.holder(holding.worker).was_any_peer_disrupted(grant.first_seen.time_ns, until.time_ns)
 }
 
 /// Returns the bug that the older holder exhibited during the overlap or on resuming after it.
@@ -48,6 +67,9 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
         return Some(ClientBug::NoLock);
     }
     let holding = case.older.holding()?;
+    if holding.overstated_until_ns.is_some_and(|until_ns| since.time_ns < until_ns) {
+        return Some(ClientBug::OverstatedLease);
+    }
     if holding.first_bug.is_some() {
         return holding.first_bug;
     }
@@ -126,7 +148,7 @@ fn bug_in_data<'a>(case: &Case<'a>, kind: FindingKind, fence: FenceMode) -> Opti
         return Some((side, ClientBug::AnotherLock));
     }
     acting()
-        .find_map(|side| Some((side, bug_in_act(side.act?, side.grant?)?)))
+        .find_map(|side| Some((side, bug_in_act(case, side.act?, side.grant?)?)))
         .or_else(|| bug_in_later_act(case, kind, fence))
         .or_else(|| {
             let has_believed = |side: &Side<'_>| side.holding().is_some_and(|it| it.believed_from.is_some());
@@ -142,13 +164,15 @@ fn was_first_acknowledged(case: &Case<'_>) -> bool {
 }
 
 /// Returns the bug that the worker had exhibited by the time of `act`.
-fn bug_in_act(act: &Act, grant: &Grant) -> Option<ClientBug> {
+fn bug_in_act(case: &Case<'_>, act: &Act, grant: &Grant) -> Option<ClientBug> {
     if let Entitlement::Bug(bug) = act.entitlement {
         return Some(bug);
     }
     let holding = grant.holding(act.worker)?;
-    if act.is_stale && holding.first_bug == Some(ClientBug::OverstatedLease) {
-        return holding.first_bug;
+    // An overstated lease matters only if the other grant began in the period that the library claimed.
+    let successor = case.newer.snapshot().and_then(|newer| newer.granted).unwrap_or(act.invoked);
+    if act.is_stale && holding.overstated_until_ns.is_some_and(|until_ns| successor.time_ns < until_ns) {
+        return Some(ClientBug::OverstatedLease);
     }
     // A store that holds both can apply the write and the release together, as a COMMIT does.
     let released = holding.released.filter(|_| !act.is_guarded_by_lock)?;

@@ -10,7 +10,6 @@ use crate::evidence::moment::Moment;
 use crate::evidence::operations::Operation;
 use crate::evidence::reads::{Read, version_of};
 use crate::evidence::round_trip;
-use crate::finding::ClientBug;
 use crate::history::{Belief, Cease, Check, Decider, F, Hold, LockId, Op, ResourceId, WorkerId};
 use crate::lock::belief::Believer;
 use crate::lock::guarantees::guaranteed_until;
@@ -239,7 +238,8 @@ impl Checker {
                         && is_same_lease
                         && !faults.fell_behind(node, excess_ns, sent_ns, at.time_ns)
                     {
-                        grant.holding_mut(op.worker).first_bug.get_or_insert(ClientBug::OverstatedLease);
+                        let until_ns = &mut grant.holding_mut(op.worker).overstated_until_ns;
+                        *until_ns = (*until_ns).max(deadline_ns);
                     }
                     told(lease).min(lease)
                 }

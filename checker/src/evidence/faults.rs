@@ -355,6 +355,11 @@ impl Faults {
         })
     }
 
+    /// Returns `true` if a fault has changed a clock of any node.
+    pub(crate) fn was_any_clock_changed(&self) -> bool {
+        self.nodes.iter().any(|node| !node.clock.is_empty())
+    }
+
     /// Returns `true` if the system has been free of faults since `since_ns`.
     pub(crate) fn is_healthy_since(&self, since_ns: u64) -> bool {
         self.open.is_empty() && self.last.is_none_or(|last| last.time_ns < since_ns)

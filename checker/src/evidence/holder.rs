@@ -37,11 +37,19 @@ impl<'a> Holder<'a> {
     /// Returns `true` if a fault in the interval could have kept the lock service from responding. Besides the
     /// known `servers`, every node that is neither a client nor a resource may be part of the service.
     pub(crate) fn was_service_disrupted(&self, servers: &[NodeId], from_ns: u64, to_ns: u64) -> bool {
-        let Header { nodes, workers, resources, .. } = self.header;
-        let is_client = |node| workers.iter().any(|worker| worker.node == node);
+        let Header { nodes, resources, .. } = self.header;
         let is_resource =
             |node: NodeId| resources.iter().any(|it| nodes.get(node.0 as usize) == Some(&it.name));
-        let is_server = |node| servers.contains(&node) || !(is_client(node) || is_resource(node));
+        let is_server = |node| servers.contains(&node) || !(self.is_client(node) || is_resource(node));
         self.faults.was_service_disrupted(self.node, is_server, from_ns, to_ns)
+    }
+
+    /// Returns `true` if a fault in the interval could have delayed a request to the lock service or a resource.
+    pub(crate) fn was_any_peer_disrupted(&self, from_ns: u64, to_ns: u64) -> bool {
+        self.faults.was_service_disrupted(self.node, |node| !self.is_client(node), from_ns, to_ns)
+    }
+
+    fn is_client(&self, node: NodeId) -> bool {
+        self.header.workers.iter().any(|worker| worker.node == node)
     }
 }

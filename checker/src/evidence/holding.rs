@@ -33,6 +33,8 @@ pub(crate) struct Holding {
     pub(crate) has_written: bool,
     /// The first bug that the worker exhibited.
     pub(crate) first_bug: Option<ClientBug>,
+    /// The latest deadline that the worker's library claimed for a lease that ends sooner at the service.
+    pub(crate) overstated_until_ns: Option<u64>,
     /// The violated assumption behind the first excused late request.
     pub(crate) first_excuse: Option<Assumption>,
     /// Legitimately sent requests that are pending, or were pending when the worker should have stopped.
@@ -94,6 +96,7 @@ impl Holding {
             last_read: None,
             has_written: false,
             first_bug: None,
+            overstated_until_ns: None,
             first_excuse: None,
             flights: Vec::new(),
             is_double_holder: false,

@@ -127,7 +127,7 @@ impl Story {
         op
     }
 
-    fn tenure(&self, hold: u64, op: Option<OpId>) -> Tenure {
+    pub fn tenure(&self, hold: u64, op: Option<OpId>) -> Tenure {
         Tenure {
             server: SERVER,
             lock: LOCK,

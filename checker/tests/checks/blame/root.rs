@@ -132,3 +132,59 @@ fn a_fast_clock_of_the_server_names_its_assumption() {
     let early = Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired));
     assert_eq!(overlap(&story), (3, early, CLOCK));
 }
+
+#[test]
+fn a_write_that_follows_its_release_counts_as_delayed_only_after_a_fault() {
+    let also = |fault: Option<WorkerId>| {
+        let mut story = Story::new();
+        story.takes(0, A, 1);
+        let write = story.sends(10, A, 1, 0, &[1]);
+        story.releases(11, A, 1);
+        story.takes(20, B, 2);
+        story.writes(30, B, 2, (0, 1), &[2]);
+        story.applied(40, &write, 2);
+        if let Some(worker) = fault {
+            let (node, slower_by_ns) = (node_of(worker), 30 * MS);
+            let (lost_percent, duplicated_percent, reordered_percent) = (0, 0, 0);
+            story.nemesis(
+                5,
+                Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent },
+            );
+        }
+        let finding = first(&story, FindingKind::DestroyedUpdate);
+        assert_eq!(finding.blame, client(A, ClientBug::ReleasedWithOpenWrite));
+        finding.also
+    };
+    assert_eq!(also(None), []);
+    assert_eq!(also(Some(C)), [], "the fault affected another client");
+    assert_eq!(also(Some(A)), [(8, Blame::Holder)]);
+}
+
+/// The service grants *A* 9 s, and its library claims 10 s. *B* acquires at `taken`, and *A* writes at `written`.
+fn overstated(taken: u64, written: u64) -> Story {
+    let mut story = Story::new();
+    let op = story.asks(0, A, 1);
+    let granted = Tenure { ttl_ns: Some(9_000 * MS), ..story.tenure(1, Some(op.op)) };
+    story.tell(1, Event::Grant(granted));
+    let (ttl_ns, decided_by) = (Some(LEASE_MS * MS), Some(Decider::Client));
+    story.acknowledge_grant(2, &Op { ttl_ns, decided_by, ..op }, LEASE_MS, Some(1));
+    story.expires(9_001, 1);
+    story.takes(taken, B, 2);
+    story.writes(taken + 100, B, 2, (0, 1), &[2]);
+    story.writes(written, A, 1, (0, 2), &[1]);
+    story.releases(written + 100, A, 1);
+    story
+}
+
+#[test]
+fn an_overstated_lease_explains_only_a_grant_within_the_claimed_period() {
+    for (story, expected) in [
+        (overstated(9_500, 9_800), ClientBug::OverstatedLease),
+        (overstated(60_000, 300_000), ClientBug::NoCheck),
+    ] {
+        for kind in [FindingKind::Overlap, FindingKind::DestroyedUpdate] {
+            let finding = first(&story, kind);
+            assert_eq!((finding.blame, finding.also), (client(A, expected), vec![]), "{kind:?}");
+        }
+    }
+}

@@ -119,6 +119,7 @@ fn a_request_without_a_recorded_invocation_is_not_in_flight() {
         let mut story = Story::new();
         story.takes(0, A, 1);
         let write = story.sends(15, B, 1, 0, &[1]);
+        story.nemesis(15, Nemesis::HoldMessage { from: node_of(B), to: OTHER_SERVER, op: None });
         story.releases(20, A, 1);
         story.takes(100, C, 3);
         story.writes(120, C, 3, (0, 1), &[3]);
@@ -224,6 +225,7 @@ fn a_write_of_an_earlier_tenure_is_late_in_the_next_one() {
     let mut story = Story::new();
     story.takes(0, A, 1);
     let write = story.sends(9_000, A, 1, 0, &[1]);
+    story.nemesis(9_000, Nemesis::HoldMessage { from: node_of(A), to: OTHER_SERVER, op: Some(write.op.op) });
     story.expires(10_001, 1);
     story.takes(11_000, B, 2);
     story.writes(11_100, B, 2, (0, 1), &[2]);

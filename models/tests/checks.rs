@@ -15,6 +15,7 @@ mod etcd;
 mod fences;
 mod kv;
 mod ledger;
+mod patroni;
 mod postgres;
 mod profiles;
 mod raft;

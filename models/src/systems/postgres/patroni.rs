@@ -9,7 +9,7 @@
 //!    it acquires the key and promotes its server.
 //!
 //! In synchronous mode, the store also lists the servers that have every commit. Only those may acquire the
-//! key.
+//! key. The list is written conditionally on its version, so a deposed leader cannot overwrite it.
 //!
 //! Sources: patroni.readthedocs.io, `dynamic_configuration`, `replication_modes` and `watchdog`;
 //! `ha.py`, `config.py` and `postgresql/sync.py` of patroni/patroni. Deviations: the store is a single server that
@@ -100,6 +100,7 @@ pub(super) struct Patroni {
     /// A second connection to the store, for blocking watches.
     watch: Rpc<Request, State>,
     watchdog: Option<Rpc<Keepalive, Ack>>,
+    /// Whether the local server was made the primary, and is not known to have stopped since.
     leads: Cell<bool>,
     /// The time at which the leader's server stopped responding, or `None` if it responds.
     down_since_ns: Cell<Option<u64>>,
@@ -145,7 +146,7 @@ impl Patroni {
         {
             let request = Request::Lead { server: self.own, ttl: self.config.ttl };
             match self.call_store(request).await {
-                Some(after) => state = after,
+                Some(after) => state.leader = after.leader,
                 None => {
                     self.demote().await;
                     return None;
@@ -155,8 +156,7 @@ impl Patroni {
         if state.leader == Some(self.own) {
             self.lead(&state).await;
         } else {
-            self.stop_leading().await;
-            let _ = self.server.call(ControlRequest::Follow(state.leader)).await;
+            self.follow(state.leader).await;
         }
         state.leader
     }
@@ -172,7 +172,7 @@ impl Patroni {
         let since_ns = self.down_since_ns.get().filter(|_| outcome.is_err());
         self.down_since_ns.set(outcome.is_err().then_some(since_ns.unwrap_or(now_ns)));
         if since_ns.is_some_and(|since_ns| now_ns - since_ns >= START.as_nanos() as u64) {
-            self.stop_leading().await;
+            self.follow(None).await;
             let _ = self.call_store(Request::Resign(self.own)).await;
         }
     }
@@ -187,26 +187,42 @@ impl Patroni {
             Synchronous::Strict => true,
         };
         let listed = standby.filter(|standby| state.complete.contains(standby));
+        let mut version = state.version;
         if self.config.synchronous != Synchronous::Off && listed.is_none() && state.complete != [self.own] {
-            self.store.call(Request::Complete(vec![self.own])).await?;
+            // After a conflict, another server may be the leader, so commits must go on waiting.
+            let Some(written) = self.write_list(vec![self.own], version).await? else { return Ok(()) };
+            version = written;
         }
         let status = self.server.call(ControlRequest::Lead { waits_for_standby }).await?.reply;
         if let Some(standby) = status.standby.filter(|_| status.is_in_sync && listed.is_none()) {
-            self.store.call(Request::Complete(vec![self.own, standby])).await?;
+            self.write_list(vec![self.own, standby], version).await?;
         }
         Ok(())
+    }
+
+    /// Replaces `version` of the list (`write_sync_state`). Returns the new version, or `None` after a conflict.
+    async fn write_list(&self, servers: Vec<NodeId>, version: u64) -> Result<Option<u64>, NoReply> {
+        let after = self.store.call(Request::Complete { servers: servers.clone(), version }).await?.reply;
+        Ok((after.version == version + 1 && after.complete == servers).then_some(after.version))
     }
 
     /// Steps down when the store is unreachable, because the key may expire and pass to another server.
     async fn demote(&self) {
         if self.leads.get() {
-            self.stop_leading().await;
-            let _ = self.server.call(ControlRequest::Follow(None)).await;
+            self.follow(None).await;
         }
     }
 
-    async fn stop_leading(&self) {
-        if self.leads.replace(false)
+    /// Makes the local server a standby. The watchdog stays armed until the server has stopped accepting writes
+    /// (`on_safepoint`), so it resets a host whose server hangs.
+    async fn follow(&self, leader: Option<NodeId>) {
+        let may_be_primary = match self.server.call(ControlRequest::Follow(leader)).await {
+            Ok(status) => status.reply.leads,
+            // A primary exits in order to restart as a standby, which breaks the connection.
+            Err(error) => error == NoReply::TimedOut,
+        };
+        if !may_be_primary
+            && self.leads.replace(false)
             && let Some(watchdog) = &self.watchdog
         {
             let _ = watchdog.call(Keepalive::Off).await;

@@ -23,8 +23,11 @@ pub(super) enum Request {
     },
     /// Releases the leader key if this server holds it.
     Resign(NodeId),
-    /// Sets the list of servers that have every commit.
-    Complete(Vec<NodeId>),
+    /// Sets the list of servers that have every commit, unless it has changed since `version`.
+    Complete {
+        servers: Vec<NodeId>,
+        version: u64,
+    },
     /// Blocks until the leader differs from this one.
     Watch(Option<NodeId>),
 }
@@ -35,6 +38,8 @@ pub(in crate::systems::postgres) struct State {
     pub(super) leader: Option<NodeId>,
     /// The servers that have every commit. Empty outside synchronous mode.
     pub(super) complete: Vec<NodeId>,
+    /// The number of writes to `complete`.
+    pub(super) version: u64,
 }
 
 impl Message for Request {}
@@ -51,7 +56,7 @@ pub(in crate::systems::postgres) struct Keys {
 impl Keys {
     /// Returns a store with `server` as the initial leader.
     pub(in crate::systems::postgres) fn led_by(server: NodeId, ttl: Duration) -> Self {
-        let state = RefCell::new(State { leader: Some(server), complete: Vec::new() });
+        let state = RefCell::new(State { leader: Some(server), ..State::default() });
         Keys { state, until_ns: Cell::new(ttl.as_nanos() as u64), change: Signal::default() }
     }
 
@@ -99,7 +104,12 @@ async fn serve_requests(node: Node, keys: Rc<Keys>, connection: Connection<State
             }
             Request::Lead { .. } => {}
             Request::Resign(server) => keys.set_leader(leader.filter(|leader| *leader != server)),
-            Request::Complete(complete) => keys.state.borrow_mut().complete = complete,
+            Request::Complete { servers, version } => {
+                let mut state = keys.state.borrow_mut();
+                if state.version == version {
+                    (state.complete, state.version) = (servers, version + 1);
+                }
+            }
             Request::Watch(known) => {
                 while keys.state.borrow().leader == known {
                     keys.change.next().await;

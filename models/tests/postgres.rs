@@ -515,3 +515,20 @@ fn pg_a_sequence_resumes_from_its_replicated_value() {
     assert!(last(&answers, 'A').ends_with("A: 65"), "{answers:?}");
     assert!(last(&answers, 'S').ends_with("S: 34"), "{answers:?}");
 }
+
+/// `live` runs the same statements on a real primary and standby.
+#[test]
+fn pg_a_commit_waits_for_the_standby_after_a_row_lock_but_not_after_an_advisory_lock() {
+    let committed = |lock: &'static str| {
+        let script = vec![
+            (1_000, 'A', "BEGIN"),
+            (1_000, 'A', lock),
+            (2_000, 'A', "COMMIT"),
+            (5_000, 'B', "SELECT pg_cancel_backend(1)"),
+        ];
+        last(&psql_on_two(script.leak(), &[cut_off()]), 'A')[..4].to_owned()
+    };
+    assert_eq!(committed("SELECT bal FROM acct WHERE id = 1 FOR UPDATE"), "5.0s");
+    assert_eq!(committed("SELECT pg_advisory_xact_lock(1)"), "2.0s");
+    assert_eq!(committed("SELECT bal FROM acct WHERE id = 1"), "2.0s");
+}

@@ -1,6 +1,7 @@
 //! Faults on real servers, observed through the shipped adapters.
 
 mod recipes;
+mod standby;
 
 use std::thread;
 use std::time::{Duration, Instant};

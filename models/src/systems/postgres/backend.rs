@@ -173,7 +173,7 @@ impl Backend {
             self.lock(Lockable::Ledger, self.scope(), Strength::NoKeyUpdate, WaitPolicy::Waits).await?;
         }
         let ledger_store = self.database.ledger_store.as_ref().ok_or(UNDEFINED)?;
-        let response = self.with(|it| ledger_store.call(&mut it.pending_update, &request));
+        let response = self.with(|it| ledger_store.call(&mut it.pending_update, it.level, &request));
         if !self.is_in_block() {
             self.commit().await?;
         }

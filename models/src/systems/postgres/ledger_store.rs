@@ -46,6 +46,19 @@ pub(super) struct LedgerStore {
 pub(super) struct PendingUpdate {
     pub(super) changes: Vec<Change>,
     events: Vec<Event>,
+    /// The subtransaction level of each change, in ascending order.
+    levels: Vec<u32>,
+}
+
+impl PendingUpdate {
+    /// Discards the changes of subtransaction `level` and above. Returns `None` if no change remains.
+    pub(super) fn below(mut self, level: u32) -> Option<Self> {
+        let kept = self.levels.partition_point(|it| *it < level);
+        self.changes.truncate(kept);
+        self.events.truncate(kept);
+        self.levels.truncate(kept);
+        (kept > 0).then_some(self)
+    }
 }
 
 impl fmt::Debug for LedgerStore {
@@ -72,10 +85,11 @@ impl LedgerStore {
         self.durable_ledger.ledger_recorder.begin(self.ledger.borrow().state().recovered());
     }
 
-    /// Executes a request, accumulating changes in `pending_update`.
+    /// Executes a request in subtransaction `level`, accumulating changes in `pending_update`.
     pub(super) fn call(
         &self,
         pending_update: &mut Option<PendingUpdate>,
+        level: u32,
         traced: &Traced<Request>,
     ) -> Response {
         let uncommitted = pending_update.as_ref().map_or(&[][..], |it| &it.changes);
@@ -84,6 +98,7 @@ impl LedgerStore {
             let pending_update = pending_update.get_or_insert_default();
             pending_update.changes.push(change);
             pending_update.events.push(event);
+            pending_update.levels.push(level);
         } else {
             self.record(vec![event]);
         }
@@ -106,5 +121,58 @@ impl LedgerStore {
         if !is_valid {
             ledger_recorder.begin(valid.borrow().borrow().state().recovered());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use fencepost_checker::history::{Charge, Debit, DebitId, JobId, OpId, WorkerId};
+    use fencepost_sim::World;
+
+    use super::*;
+    use crate::catalogue;
+    use crate::systems::postgres::link::Link;
+    use crate::systems::postgres::{ServerSetup, add_node};
+
+    /// Runs the statements in one session, and returns the debits in the ledger. `CHARGE` books its own position.
+    fn debits_after(statements: &'static [&'static str]) -> Vec<u64> {
+        let (lock, workload) = (catalogue::lock("postgres-for-update"), catalogue::workload("invoice"));
+        let config = RunConfig::new(0, lock.unwrap(), workload.unwrap(), FenceMode::Off);
+        let mut world = World::new(0);
+        let ledger = Rc::new(DurableLedger::new(&Recorder::new(world.probe()), &config));
+        let setup = Rc::new(ServerSetup::new(&config, Some(ledger.clone())));
+        setup.set_observer(Rc::new(()));
+        let server = add_node(&mut world, "postgres", &setup);
+        world.add_node("client", move |node| async move {
+            let link = Link::new(&node, &[server], Duration::from_secs(1));
+            let header = Traced { op: OpId(0), worker: WorkerId(0), hold: None, request: () };
+            node.sleep(Duration::from_secs(1)).await;
+            link.open(&header).await.unwrap();
+            for (id, sql) in (0..).zip(statements) {
+                if *sql == "CHARGE" {
+                    let debit = Debit { id: DebitId(id), invoice: JobId(id), amount: 1 };
+                    let charge = Charge { base_version: None, debit };
+                    let request = Request::Charge { token: None, serial: id, charge, key: None };
+                    assert_eq!(link.call(header.before(request)).await, Ok(Response::Done));
+                } else {
+                    link.execute(&header, sql, &[]).await.unwrap();
+                }
+            }
+        });
+        world.run(Duration::from_secs(10));
+        let Event::Recover(recovered) = ledger.valid.borrow().borrow().state().recovered() else {
+            unreachable!()
+        };
+        recovered.record.debits.iter().map(|debit| debit.0).collect()
+    }
+
+    #[test]
+    fn a_rollback_to_a_savepoint_undoes_only_the_later_changes() {
+        let undone = &["BEGIN", "CHARGE", "SAVEPOINT a", "CHARGE", "ROLLBACK TO a", "CHARGE", "COMMIT"];
+        assert_eq!(debits_after(undone), [1, 5]);
+        assert_eq!(debits_after(&["BEGIN", "SAVEPOINT a", "CHARGE", "ROLLBACK TO a", "COMMIT"]), [0; 0]);
+        assert_eq!(debits_after(&["BEGIN", "SAVEPOINT a", "CHARGE", "RELEASE SAVEPOINT a", "COMMIT"]), [2]);
     }
 }

@@ -138,8 +138,8 @@ impl Backend {
             ("pg_terminate_backend", [Value::Int(pid)]) => self.interrupt(*pid, Alarm::Terminate),
             ("pg_promote", []) => Value::Bool(self.database.promote().await.is_ok()),
             ("pg_is_in_recovery", []) => Value::Bool(self.database.is_standby.get()),
-            // A user-defined function:
-            // `greatest($1, 1000000 * (SELECT timeline_id FROM pg_control_checkpoint())) + 1`.
+            // The token recipe of `docs/which-lock.md`, with a smaller factor that keeps narratives readable. It takes
+            // the timeline from `pg_walfile_name(pg_current_wal_lsn())`, which changes at the promotion.
             ("next_token", [last]) => {
                 let first = i64::from(self.database.wal.timeline()) * 1_000_000;
                 Value::Int(if let Value::Int(last) = last { first.max(*last) } else { first } + 1)

@@ -264,6 +264,8 @@ impl Backend {
         if !self.lock(Lockable::Row(found.at), self.scope(), strength, wait_policy).await? {
             return Ok(Locked::Skipped);
         }
+        // A row lock is stored in the row, and is logged like any other change to it (`heap_lock_tuple`).
+        self.with(|it| it.has_logged = true);
         let own = self.with(|it| it.id);
         let (newest, row) = self.database.tables.borrow()[found.at.table].newest(found.at.row, own);
         match self.with(|it| it.isolation) {

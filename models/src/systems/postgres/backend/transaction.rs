@@ -38,7 +38,7 @@ pub(in crate::systems::postgres) struct Transaction {
     is_block: bool,
     pub(in crate::systems::postgres) has_failed: bool,
     /// The subtransaction level, incremented by each savepoint.
-    level: u32,
+    pub(super) level: u32,
     savepoints: Vec<(Name, u32)>,
     written: Vec<(RowId, u32)>,
     /// Whether the transaction has WAL records that must be flushed at commit.
@@ -122,7 +122,8 @@ impl Backend {
             return Err(DEPENDENCIES);
         }
         let rows = self.outcome();
-        if !rows.is_empty() {
+        let has_commit_record = !rows.is_empty() || self.with(|it| it.has_logged);
+        if has_commit_record {
             let plain = |(table, row, new): &(usize, u64, Option<Row>)| {
                 (*table, *row, new.as_ref().map(|new| new.to_vec()))
             };
@@ -134,7 +135,7 @@ impl Backend {
             self.exit_on_error(self.database.wal.insert(&Record::Ledger(pending_update.changes.clone())))
                 .await;
         }
-        let must_flush = !rows.is_empty() || pending_update.is_some() || self.with(|it| it.has_logged);
+        let must_flush = has_commit_record || pending_update.is_some();
         let interrupted = if must_flush { self.make_durable().await } else { Ok(()) };
         if !rows.is_empty() {
             self.notify_written(&rows);
@@ -245,6 +246,7 @@ impl Backend {
         let undone = self.with(|it| {
             let (kept, undone) = it.written.drain(..).partition(|(_, level)| *level < since);
             it.written = kept;
+            it.pending_update = it.pending_update.take().and_then(|update| update.below(since));
             undone
         });
         for (at, _) in undone {

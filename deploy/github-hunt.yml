@@ -15,7 +15,7 @@ jobs:
           FENCEPOST_GIT: ${{ vars.FENCEPOST_GIT }}
           FENCEPOST_REV: ${{ vars.FENCEPOST_REV }}
         run: cargo install --locked --git "$FENCEPOST_GIT" --rev "$FENCEPOST_REV" --root .
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: { name: fencepost, path: bin/fencepost }
 
   hunt:
@@ -29,7 +29,7 @@ jobs:
       SHARD: ${{ matrix.shard }}
       SHARDS: ${{ strategy.job-total }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { name: fencepost }
       - run: |
           chmod +x fencepost
@@ -38,7 +38,7 @@ jobs:
             --shard "$SHARD/$SHARDS" --json "shard-$SHARD.json" || code=$?
           # A finding (1) or an inconclusive shard (5) is a result, which `merge` judges.
           case $code in 1 | 5) ;; *) exit "$code" ;; esac
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: shard-${{ matrix.shard }}
           path: shard-*.json
@@ -50,11 +50,11 @@ jobs:
     if: ${{ !cancelled() }}
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { merge-multiple: true }
       - run: |
           chmod +x fencepost
           ./fencepost merge shard-*.json --save results --json results/hunt.json --report results/hunt.html
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with: { name: results, path: results, overwrite: true }

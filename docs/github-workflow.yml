@@ -12,10 +12,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
 
       - id: cache
-        uses: actions/cache@v4
+        uses: actions/cache@v5
         with:
           path: ~/.cargo/bin/fencepost
           key: fencepost-${{ runner.os }}-${{ vars.FENCEPOST_REV }}
@@ -31,7 +31,7 @@ jobs:
       - name: Check the designs and scenarios
         run: fencepost suite locks --github --junit fencepost.xml --json fencepost.json
 
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: fencepost-results

@@ -12,6 +12,15 @@ use crate::process::{Context, Result, entries, find, os, run, search_path};
 /// The file that exists until a standby is promoted.
 const STANDBY_SIGNAL: &str = "data/standby.signal";
 
+/// The directories in which Debian and Homebrew install each major version, with the prefix of its name. Neither
+/// puts `postgres` on the `PATH`.
+const INSTALLATIONS: [(&str, &str); 4] = [
+    ("/usr/lib/postgresql", ""),
+    ("/opt/homebrew/opt", "postgresql@"),
+    ("/usr/local/opt", "postgresql@"),
+    ("/home/linuxbrew/.linuxbrew/opt", "postgresql@"),
+];
+
 pub(super) struct Postgres {
     server: PathBuf,
     /// Keeps out other local users, since a superuser can run programs.
@@ -20,14 +29,10 @@ pub(super) struct Postgres {
 
 impl Postgres {
     pub(super) fn find() -> Result<Self> {
-        let mut debian: Vec<_> = entries(Path::new("/usr/lib/postgresql")).collect();
-        debian.sort_by_key(|path| {
-            Reverse(path.file_name().and_then(|name| name.to_str()?.parse::<u32>().ok()))
-        });
         let mut directories = search_path();
-        directories.extend(debian.iter().map(|version| version.join("bin")));
+        directories.extend(INSTALLATIONS.iter().flat_map(|(root, prefix)| versions(Path::new(root), prefix)));
         let server =
-            find("postgres", &directories, "apt install postgresql   # or: brew install postgresql")?;
+            find("postgres", &directories, "apt install postgresql   # or: brew install postgresql@18")?;
         let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()));
         Ok(Self {
             server: server.canonicalize().context("locate PostgreSQL")?,
@@ -134,9 +139,32 @@ impl System for Postgres {
     }
 }
 
+/// Returns the program directory of each major version in `root`, newest first.
+fn versions(root: &Path, prefix: &str) -> Vec<PathBuf> {
+    let major = |path: &Path| path.file_name()?.to_str()?.strip_prefix(prefix)?.parse::<u32>().ok();
+    let mut found: Vec<_> = entries(root).filter_map(|path| Some((Reverse(major(&path)?), path))).collect();
+    found.sort();
+    found.into_iter().map(|(_, path)| path.join("bin")).collect()
+}
+
 /// Promotes a standby and waits until it accepts writes.
 pub(super) fn promote(node: &Node) -> Result<()> {
     let mut pg_ctl = Postgres::find()?.tool("pg_ctl", node);
     pg_ctl.args(["promote", "--wait"]);
     run(pg_ctl).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn homebrews_versions_are_found_newest_first() {
+        let root = tempfile::tempdir().unwrap();
+        for name in ["postgresql@9", "postgresql@18", "python@3", "postgresql@17"] {
+            fs::create_dir(root.path().join(name)).unwrap();
+        }
+        let expected = [18, 17, 9].map(|major| root.path().join(format!("postgresql@{major}/bin")));
+        assert_eq!(versions(root.path(), "postgresql@"), expected);
+    }
 }

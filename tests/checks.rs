@@ -26,6 +26,7 @@ mod readme;
 mod regressions;
 mod released;
 mod reports;
+mod request_policies;
 mod review;
 mod saved_runs;
 mod scenarios;

@@ -23,7 +23,7 @@ pub(crate) fn compare(
     let rows: Vec<_> = real.rows.iter().map(|it| (Row { lock: model, ..it.row }, SEEDS)).collect();
     let simulate = |scenario: &Scenario, rows: &[(Row, u64)]| {
         run_scenario(
-            &as_shipped(scenario),
+            &as_shipped(scenario, plan.subject.driver()),
             &Selection { rows: rows.to_vec(), first_seed: 0 },
             options,
             &|| {},
@@ -56,12 +56,14 @@ pub(crate) fn compare(
     Ok(())
 }
 
-/// Turns off the safeguards of a general model, which the shipped adapters that use one do not have.
-fn as_shipped(scenario: &Scenario) -> Scenario {
+/// Configures a library's model like its adapter, whose timeouts are not scaled. A general model instead loses the
+/// safeguards that the shipped adapters do not have.
+fn as_shipped(scenario: &Scenario, driver: &[(&'static str, &'static str)]) -> Scenario {
     let model = scenario.locks[0];
-    let off = |name| Some((name, quantity::parse(parameters::known(name)?.kind, "off").ok()?));
-    let safeguards = [behaviour::RENEW.name, behaviour::DEADLINE_CHECK.name, behaviour::TOKENS.name];
-    let values: Vec<_> =
-        safeguards.into_iter().filter(|_| Library::of(model).is_none()).filter_map(off).collect();
+    let safeguards =
+        [behaviour::RENEW, behaviour::DEADLINE_CHECK, behaviour::TOKENS].map(|it| (it.name, "off"));
+    let settings = if Library::of(model).is_some() { driver } else { &safeguards };
+    let parsed = |&(name, value)| Some((name, quantity::parse(parameters::known(name)?.kind, value).ok()?));
+    let values: Vec<_> = settings.iter().map(|it| parsed(it).expect("a valid parameter")).collect();
     scenario.rescaled(model, &values, &scenario.faults, |span| span)
 }

@@ -52,6 +52,14 @@ impl Subject {
         }
     }
 
+    /// Returns the parameters that give the library's model the driver settings of its adapter.
+    pub(crate) fn driver(&self) -> &'static [(&'static str, &'static str)] {
+        match self.launch {
+            Launch::Shipped(shipped) => shipped.driver,
+            Launch::Shell(_) => &[],
+        }
+    }
+
     pub(crate) fn is_shipped(&self) -> bool {
         matches!(self.launch, Launch::Shipped(_))
     }

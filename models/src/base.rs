@@ -1,6 +1,7 @@
-//! Building blocks that depend on nothing else in this crate: fault targets, settings and RPC.
+//! Building blocks that depend on nothing else in this crate: fault targets, settings, request policies and RPC.
 
 pub mod aims;
+pub mod policy;
 pub mod rpc;
 pub mod setting;
 pub(crate) mod signal;

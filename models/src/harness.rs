@@ -4,5 +4,6 @@ pub(crate) mod behaviour;
 pub mod config;
 mod erased;
 mod limits;
+pub(crate) mod requests;
 pub mod run;
 mod worker;

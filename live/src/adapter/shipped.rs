@@ -14,6 +14,8 @@ pub struct Shipped {
     pub(crate) servers: &'static [Kind],
     /// The source code.
     pub source: &'static str,
+    /// The values in which the adapter configures its driver, as parameters of the model.
+    pub(crate) driver: &'static [(&'static str, &'static str)],
     interpreter: Interpreter,
     install: &'static str,
 }
@@ -48,6 +50,7 @@ pub static SHIPPED: &[Shipped] = &[
         name: "redis-py",
         servers: &[Kind::Redis, Kind::Valkey, Kind::Sentinel],
         source: include_str!("../../adapters/redis_py.py"),
+        driver: &[("request_timeout", "5s")],
         interpreter: PYTHON,
         install: "python3 -m pip install redis",
     },
@@ -55,6 +58,7 @@ pub static SHIPPED: &[Shipped] = &[
         name: "pottery",
         servers: &[Kind::Redlock],
         source: include_str!("../../adapters/pottery_redlock.py"),
+        driver: &[("request_timeout", "500ms"), ("driver_resends", "off")],
         interpreter: PYTHON,
         install: "python3 -m pip install pottery",
     },
@@ -62,6 +66,7 @@ pub static SHIPPED: &[Shipped] = &[
         name: "node-redlock",
         servers: &[Kind::Redlock, Kind::Redis, Kind::Valkey],
         source: include_str!("../../adapters/node_redlock.cjs"),
+        driver: &[("request_timeout", "500ms")],
         interpreter: NODE,
         install: "npm install redlock@5.0.0-beta.2 ioredis@5",
     },
@@ -69,6 +74,7 @@ pub static SHIPPED: &[Shipped] = &[
         name: "etcd-concurrency",
         servers: &[Kind::Etcd],
         source: include_str!("../../adapters/etcdctl_lock.py"),
+        driver: &[],
         interpreter: PYTHON,
         install: "apt install etcd-client   # or: brew install etcd",
     },
@@ -76,6 +82,7 @@ pub static SHIPPED: &[Shipped] = &[
         name: "psycopg",
         servers: &[Kind::Postgres, Kind::PostgresStandby],
         source: include_str!("../../adapters/psycopg_advisory.py"),
+        driver: &[],
         interpreter: PYTHON,
         install: "python3 -m pip install 'psycopg[binary]'",
     },

@@ -179,6 +179,16 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         Ok(Replied { reply, sent_ns })
     }
 
+    /// Connects unless there is a connection, and gives up after `limit` at the latest.
+    pub(crate) async fn connect_within(&self, limit: Duration) -> Result<(), NoReply> {
+        if self.connection.borrow().is_none() {
+            let connection =
+                self.node.timeout(limit, self.connect()).await.map_err(|_| NoReply::NotSent)??;
+            self.connection.replace(Some(Box::new(connection)));
+        }
+        Ok(())
+    }
+
     async fn connect(&self) -> Result<Connection<Out, In>, NoReply> {
         if self.is_idle {
             let opening = pin!(self.node.connect_idly(self.server.get(), self.service));

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use super::policy::{RequestPolicy, Variation};
+
 /// The definition of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setting {
@@ -86,6 +88,10 @@ impl Setting {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
     set: BTreeMap<&'static str, (i64, i64)>,
+    /// Whether the user has set the general timeout, which then replaces a library's own.
+    pub(crate) is_timeout_chosen: bool,
+    /// The declarations of the library that runs as its base lock, if any.
+    pub(crate) library: Option<(RequestPolicy, Option<Variation>)>,
 }
 
 impl Settings {

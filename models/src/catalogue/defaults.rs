@@ -34,7 +34,7 @@ impl RunConfig {
             work: ms(500)..=ms(4000),
             retry: ms(50)..=ms(150),
             latency: us(100)..=us(300),
-            timeout: Duration::from_secs(1),
+            timeout: crate::harness::requests::DEFAULT_TIMEOUT,
             tick_every: Duration::from_secs(10),
             lock_at_least: Duration::ZERO,
             attempts: 100,

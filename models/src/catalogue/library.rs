@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use crate::base::policy::RequestPolicy;
 use crate::client::lock::LockInfo;
 use crate::client::profile::{self, Profile};
 use crate::harness::config::RunConfig;
@@ -26,6 +27,8 @@ pub struct Library {
     pub version: &'static str,
     /// The parts of the library that are not modelled, as a noun phrase.
     pub omits: &'static str,
+    /// The behaviour that was measured on the real software, or `None` if only its source was read.
+    pub measured: Option<&'static str>,
     profile: Profile,
 }
 
@@ -54,6 +57,16 @@ impl Library {
     pub fn of(lock: &LockInfo) -> Option<&'static Library> {
         // A custom lock may have the name of a library.
         library(lock.name).filter(|library| library.lock == *lock)
+    }
+
+    /// Returns the library's handling of its requests, out of the box.
+    pub fn requests(&self) -> RequestPolicy {
+        self.profile.requests
+    }
+
+    /// Says whether the library was measured or only read, without a final full stop.
+    pub fn evidence(&self) -> String {
+        self.measured.map_or_else(|| "Only read".to_owned(), |what| format!("Read, and measured: {what}"))
     }
 
     pub(crate) fn apply_defaults(&self, config: &mut RunConfig) {

@@ -6,6 +6,7 @@
 use std::sync::{PoisonError, RwLock};
 
 use super::lock::LockInfo;
+use crate::base::policy::{RequestPolicy, Variation};
 
 /// The way in which a grant stays alive, and so the freedom that the lock leaves its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +60,10 @@ pub struct Profile {
     pub corrected: Option<&'static str>,
     /// The name of the nearest lock that has replicas, if this one runs on a single server.
     pub replicated: Option<&'static str>,
+    /// The client's handling of its requests to the lock service.
+    pub(crate) requests: RequestPolicy,
+    /// The step in which a library departs from the lock that models it.
+    pub(crate) variation: Option<Variation>,
     /// The lock that models a library.
     pub(crate) base: Option<&'static LockInfo>,
 }
@@ -77,6 +82,8 @@ impl Profile {
             waits_for_replica: false,
             corrected: None,
             replicated: None,
+            requests: RequestPolicy::DOCUMENTED,
+            variation: None,
             base: None,
         }
     }

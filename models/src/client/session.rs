@@ -16,7 +16,9 @@ use fencepost_checker::history::{
 };
 use fencepost_sim::Node;
 
+use crate::base::policy::FailedRenewal;
 use crate::base::rpc::NoReply;
+use crate::base::signal::Signal;
 use crate::client::lock::{ClientMisuse, Grant, Lock, NotGranted, RequestContext};
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::WorkerRecorder;
@@ -31,6 +33,7 @@ pub struct Session<L> {
     lease: Duration,
     renew_every: Option<Duration>,
     renew_deadline: Option<Duration>,
+    failed_renewal: FailedRenewal,
     check: CheckDepth,
     slip: Option<ClientMisuse>,
     discards_tokens: bool,
@@ -54,6 +57,9 @@ pub struct Held<L: Lock> {
     not_owner: Cell<bool>,
     /// Whether the library watches for the loss of the lock.
     is_monitored: Cell<bool>,
+    /// Whether the watchdog has a renewal in flight.
+    is_renewing: Cell<bool>,
+    renewal_done: Signal,
     /// Whether the deadline timer has fired.
     timer_fired: Cell<bool>,
     /// Whether the worker has stopped acting on the lock.
@@ -72,6 +78,7 @@ impl<L: Lock> Session<L> {
             renew_deadline: config.chosen_renew_deadline().or(lock.renew_deadline()),
             lock,
             renew_every: config.renew_every(),
+            failed_renewal: config.request_policy().failed_renewal,
             check: config.check(),
             slip: config.misuse(),
             discards_tokens: config.discards_tokens(),
@@ -147,11 +154,13 @@ impl<L: Lock> Session<L> {
             grant,
             not_owner: Cell::new(false),
             is_monitored: Cell::new(false),
+            is_renewing: Cell::new(false),
+            renewal_done: Signal::default(),
             timer_fired: Cell::new(false),
             ended: Cell::new(false),
             waker: RefCell::new(None),
         });
-        held.record_ok(op, held.grant.sent_ns);
+        held.record_ok(op, held.grant.sent_ns, false);
         self.node.enter_role("holder");
         self.node.mark("grant");
         let is_renewed =
@@ -325,6 +334,9 @@ impl<L: Lock> Held<L> {
         // Mark the event before leaving the role, so that a fault that targets the holder selects this node.
         self.session.node.mark("release");
         self.leave();
+        if self.session.failed_renewal == FailedRenewal::Stops && self.is_renewing.get() {
+            self.renewal_done.next().await;
+        }
         let outcome = self.session.lock.release(&self.session.context(&op, self.hold)).await;
         let scribe = &self.session.scribe;
         match outcome {
@@ -390,15 +402,15 @@ impl<L: Lock> Held<L> {
         scribe.record(Event::Check(Check { worker, lock, hold, passed, deadline_ns }));
     }
 
-    /// Records the success of an acquire or renewal that was sent at monotonic time `sent_ns`.
-    fn record_ok(&self, op: &Op, sent_ns: u64) {
-        let first_try = op.f == F::Renew;
+    /// Records the success of an acquire or renewal that was sent at monotonic time `sent_ns`. The history omits that
+    /// time if it is that of the invocation.
+    fn record_ok(&self, op: &Op, sent_ns: u64, was_sent_at_once: bool) {
         self.session.scribe.record(Event::Ok(Op {
             hold: Some(self.hold),
             token: self.token().filter(|_| op.f == F::Acquire),
             ttl_ns: self.session.validity_ns(sent_ns).or(op.ttl_ns),
             attempt: (op.f == F::Acquire).then_some(self.grant.attempts),
-            sent_ns: (!first_try).then(|| self.session.scribe.true_ns_of(sent_ns)),
+            sent_ns: (!was_sent_at_once).then(|| self.session.scribe.true_ns_of(sent_ns)),
             deadline_ns: Some(self.session.scribe.true_ns_of(self.session.deadline_ns(sent_ns))),
             decided_by: Some(self.grant.decided_by),
             ..self.session.scribe.completion(op)

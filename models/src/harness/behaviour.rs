@@ -145,6 +145,13 @@ impl RunConfig {
             _ if self.restart == RestartPolicy::Redo && (is_batch || is_leader) => {
                 "a worker checks each job of a shared queue before it starts, so restart=redo would never redo one"
             }
+            _ if pace == Pace::AtEachTick
+                && self.lock_at_least > self.lease
+                && self.profile().lifetime.has_lease() =>
+            {
+                "lock_at_least exceeds the lease, which ShedLock refuses because the lease would end the hold first. \
+                 Lengthen lease or shorten lock_at_least"
+            }
             _ => return None,
         })
     }
@@ -185,6 +192,7 @@ impl RunConfig {
     /// lock, with settings for the differences.
     pub(crate) fn for_model(&self) -> RunConfig {
         let mut config = RunConfig { lock: self.profile().base.unwrap_or(self.lock), ..self.clone() };
+        config.settings.library = Some(self.declared());
         if config.renew_every() != self.renew_every() {
             let every_ns = self.renew_every().map_or(0, |every| every.as_nanos() as i64);
             config.settings.choose(&RENEW, if every_ns == 0 { "off" } else { "on" });

@@ -50,7 +50,8 @@ pub struct RunConfig {
     pub retry: RangeInclusive<Duration>,
     /// The one-way latency of every link.
     pub latency: RangeInclusive<Duration>,
-    /// The client's request timeout.
+    /// The client's request timeout. At its default, a library keeps its [own](Self::request_timeout) for the lock
+    /// service.
     pub timeout: Duration,
     /// The interval between ticks of a scheduled task.
     pub tick_every: Duration,

@@ -45,6 +45,7 @@ use crate::base::rpc::Traced;
 use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::{locks, run_with};
 use crate::recording::authority::Authority;
 use crate::recording::availability::Availability;
@@ -121,7 +122,17 @@ const POOLER_KEEPALIVE: Setting = Setting::duration(
 const FAMILY: Family = Family {
     name: "postgres",
     aims: &AIMS,
-    settings: &[IDLE, KEEPALIVE, USER_TIMEOUT, FSYNC, COMMIT, POOL_MODE, POOLER_KEEPALIVE],
+    settings: &[
+        IDLE,
+        KEEPALIVE,
+        USER_TIMEOUT,
+        FSYNC,
+        COMMIT,
+        POOL_MODE,
+        POOLER_KEEPALIVE,
+        REQUEST_TIMEOUT,
+        OWNER_SCOPE,
+    ],
     run: run_with::<Postgres>,
 };
 

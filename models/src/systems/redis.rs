@@ -42,6 +42,7 @@ use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMAR
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
@@ -64,6 +65,9 @@ const SETTINGS: &[Setting] = &[
     persistence::LOADING,
     memory::POLICY,
     memory::TURNOVER,
+    REQUEST_TIMEOUT,
+    RESENDS,
+    OWNER_SCOPE,
 ];
 
 /// The single-server Redis locks.

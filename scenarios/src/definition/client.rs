@@ -1,6 +1,7 @@
 //! Describes the client behaviour that a lock or library runs with, and the settings that it cannot follow.
 
 use fencepost_checker::history::{CheckDepth, FenceMode};
+use fencepost_models::base::policy::{Resends, Timeout};
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::config::RunConfig;
@@ -151,6 +152,15 @@ impl Scenario {
                 )
             }
         }));
+        let (own, policy) = (library.requests(), self.client_config(&library.lock).request_policy());
+        let ([own_timeout, ..], [timeout, resends, .., owner]) = (own.phrases(), policy.phrases());
+        match own.timeout {
+            Timeout::Application | Timeout::Session => {}
+            _ if timeout == own_timeout => parts.push(timeout),
+            _ => parts.push(format!("{timeout} (by default it {own_timeout})")),
+        }
+        parts.extend((own.resends != Resends::Never).then_some(resends));
+        parts.extend((own.owner != policy.owner).then_some(owner));
         format!("{} runs with: {}. Not modelled: {}.", library.lock.name, parts.join(", "), library.omits)
     }
 

@@ -33,7 +33,9 @@ impl Scenario {
             config.renewals = count("renewals");
         }
         config.lease = duration(once("lease"));
-        config.timeout = duration(once("timeout"));
+        if parameters.is_given("timeout") {
+            config.choose_timeout(duration(once("timeout")));
+        }
         config.limit = duration(once("limit"));
         config.amount = once("amount");
         config.balance = once("balance");

@@ -108,7 +108,7 @@ impl Selection {
         if rows.is_empty() || each_has_a_row(scenario, wanted, &rows).is_err() {
             let reasons = conflicts(scenario, &omitted).join("; ");
             return Err(SelectionError::Nothing(format!(
-                "{reasons}\nselect another fence, workload or setting, or a lock without this flaw"
+                "{reasons}\nselect another fence, workload, setting or lock"
             )));
         }
         let (first_seed, seeds) = match (wanted.seed, wanted.seeds) {

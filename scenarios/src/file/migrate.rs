@@ -10,13 +10,16 @@ use crate::definition::keys;
 use crate::definition::parameters::Parameters;
 
 /// The predefined parameters whose names were free in a release.
-const ADDED: [&str; 7] = [
+const ADDED: [&str; 10] = [
     "deadline_check",
+    "driver_resends",
     "on_sigterm",
     "pgbouncer_tcp_keepidle",
+    "owner_scope",
     "renew",
     "renew_deadline",
     "renew_every",
+    "request_timeout",
     "tokens",
 ];
 const PREFIX: &str = "custom-";

@@ -1,6 +1,7 @@
 //! The libraries. Each starts without renewal, deadline check or token, and adds what its source code shows.
 
 mod consensus;
+mod drivers;
 mod redis;
 mod redlock;
 mod sql;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use fencepost_checker::history::CheckDepth;
 
 use super::Library;
+use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
 use crate::catalogue::LOCKS;
 use crate::client::lock::LockInfo;
 use crate::client::profile::Profile;
@@ -30,8 +32,9 @@ fn on(base: &str, (source, version): Source) -> Library {
     let base = LOCKS.iter().find(|lock| lock.name == base).expect("a library runs on a built-in lock");
     let lock = LockInfo { tokens: false, check: CheckDepth::None, renews: false, ..*base };
     // The correction of the base lock is not one that the user of a library can apply.
-    let profile = Profile { base: Some(base), corrected: None, ..base.profile() };
-    Library { lock, base, defaults: Vec::new(), source, version, omits: "", profile }
+    let mut profile = Profile { base: Some(base), corrected: None, ..base.profile() };
+    profile.requests.failed_renewal = FailedRenewal::Manual;
+    Library { lock, base, defaults: Vec::new(), source, version, omits: "", measured: None, profile }
 }
 
 impl Library {
@@ -41,13 +44,50 @@ impl Library {
 
     fn renews(mut self) -> Self {
         self.lock.renews = true;
-        self
+        self.failed_renewal(FailedRenewal::Continues)
     }
 
     /// Renews after this fraction of the lease.
-    fn renews_after(mut self, numerator: u32, denominator: u32) -> Self {
+    fn renews_after(self, numerator: u32, denominator: u32) -> Self {
+        self.may_renew_after(numerator, denominator).renews()
+    }
+
+    /// Renews after this fraction of the lease if the application turns renewal on.
+    fn may_renew_after(mut self, numerator: u32, denominator: u32) -> Self {
         self.profile.renewal_interval = Some((numerator, denominator));
-        self.renews()
+        self
+    }
+
+    /// States the timeout, the resends and the reaction to a broken connection.
+    fn driver(mut self, driver: drivers::Driver) -> Self {
+        let requests = &mut self.profile.requests;
+        (requests.timeout, requests.resends, requests.reconnect) = driver;
+        self
+    }
+
+    fn failed_renewal(mut self, effect: FailedRenewal) -> Self {
+        self.profile.requests.failed_renewal = effect;
+        self
+    }
+
+    fn unanswered_acquire(mut self, fate: UnansweredAcquire) -> Self {
+        self.profile.requests.unanswered_acquire = fate;
+        self
+    }
+
+    fn owner(mut self, scope: OwnerScope) -> Self {
+        self.profile.requests.owner = scope;
+        self
+    }
+
+    fn varies(mut self, variation: Variation) -> Self {
+        self.profile.variation = Some(variation);
+        self
+    }
+
+    /// Names the behaviour that was measured on the real software.
+    fn measured(self, what: &'static str) -> Self {
+        Library { measured: Some(what), ..self }
     }
 
     fn reentrant(mut self) -> Self {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use fencepost_checker::history::{Decider, Event, F, Op};
 
 use super::Held;
+use crate::base::policy::FailedRenewal;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{ClientMisuse, Lock, Renewed};
 
@@ -17,11 +18,18 @@ impl<L: Lock> Held<L> {
         let first = if self.session.lock.continues_renewals() { every.saturating_sub(age) } else { every };
         for delay in std::iter::once(first).chain(std::iter::repeat(every)) {
             self.session.node.sleep(delay).await;
-            let should_continue = !self.ended.get()
-                && match self.session.renew_deadline {
-                    Some(deadline) => self.renew_within(deadline, every).await,
-                    None => self.renew().await,
-                };
+            let has_lapsed = self.session.failed_renewal == FailedRenewal::Stops
+                && self.wall_deadline_ns.get() < self.session.node.wall_ns();
+            if self.ended.get() || has_lapsed {
+                return;
+            }
+            self.is_renewing.set(true);
+            let should_continue = match self.session.renew_deadline {
+                Some(deadline) => self.renew_within(deadline, every).await,
+                None => self.renew().await,
+            };
+            self.is_renewing.set(false);
+            self.renewal_done.notify_all();
             if !should_continue {
                 return;
             }
@@ -52,6 +60,7 @@ impl<L: Lock> Held<L> {
         let session = &self.session;
         let op = Op { ttl_ns: session.ttl_ns(), ..session.operation(F::Renew, self.hold) };
         session.scribe.record(Event::Invoke(op.clone()));
+        let invoked_ns = session.node.monotonic_ns();
         match session.lock.renew(&session.context(&op, self.hold)).await {
             // A library cannot conclude anything from a response that took longer than the lease.
             Ok(Renewed::Extended { sent_ns })
@@ -62,7 +71,7 @@ impl<L: Lock> Held<L> {
             }
             Ok(Renewed::Extended { sent_ns }) => {
                 self.extend_deadline(sent_ns);
-                self.record_ok(&op, sent_ns);
+                self.record_ok(&op, sent_ns, sent_ns <= invoked_ns);
             }
             Ok(Renewed::NotOwner) => {
                 session.scribe.record_refused(&op, "not the owner");
@@ -76,10 +85,12 @@ impl<L: Lock> Held<L> {
                 // Even for `NotSent`: in a history, a failed renewal means that the holder learnt of its loss.
                 session.scribe.record_unknown(&op, no_reply);
                 session.has_failed_to_renew.set(true);
-                if matches!(
-                    session.slip,
-                    Some(ClientMisuse::ErrorEndsRenewal | ClientMisuse::ErrorEndsAllRenewals)
-                ) {
+                if session.failed_renewal == FailedRenewal::Stops
+                    || matches!(
+                        session.slip,
+                        Some(ClientMisuse::ErrorEndsRenewal | ClientMisuse::ErrorEndsAllRenewals)
+                    )
+                {
                     return false;
                 }
             }

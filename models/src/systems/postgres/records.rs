@@ -12,6 +12,7 @@ use super::observer::Observer;
 use super::table::Row;
 use super::value::Value;
 use crate::base::rpc::Traced;
+use crate::client::owner::OwnerId;
 use crate::recording::authority::Grants;
 use crate::recording::tenures::Tenures;
 
@@ -21,8 +22,13 @@ const ACCOUNT: usize = 0;
 /// The schema index of the `lease` table.
 const LEASE: usize = 1;
 
-/// The shared hostname. As an owner it identifies no grant, so the lease is attributed to its writer.
-pub(super) const ONE_HOST: i64 = 0;
+/// The highest grant that fits in an [`owner_value`].
+pub(super) const LAST_HOLD: Hold = Hold(u32::MAX as u64);
+
+/// Encodes an owner and its grant for the `owner` column.
+pub(super) fn owner_value(owner: Option<OwnerId>, hold: Hold) -> i64 {
+    owner.map_or(0, |OwnerId(id)| i64::from(id) << 32) | hold.0 as i64
+}
 
 /// The tenure recorder of one server. Row and advisory locks end with their transaction or session, whereas
 /// lease rows persist.
@@ -39,6 +45,8 @@ pub(super) struct Records {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Lease {
     owner: Hold,
+    /// The owner that outlasts the grant, if there is one.
+    client: Option<OwnerId>,
     /// The expiry time on the server's wall clock. `None` means no expiry.
     until_ns: Option<i64>,
     token: Option<u64>,
@@ -49,7 +57,8 @@ impl Lease {
         let &[_, Value::Int(owner), ref expires, ref token] = &**row else { return None };
         let until_ns = if let Value::Time(until_ns) = expires { Some(*until_ns) } else { None };
         let token = if let Value::Int(token) = token { Some(token.unsigned_abs()) } else { None };
-        Some(Lease { owner: Hold(owner.unsigned_abs()), until_ns, token })
+        let client = Some(OwnerId((owner >> 32) as u32)).filter(|id| id.0 != 0);
+        Some(Lease { owner: Hold(owner.unsigned_abs() & LAST_HOLD.0), client, until_ns, token })
     }
 
     fn until_ms(self) -> Option<i64> {
@@ -101,13 +110,16 @@ impl Records {
         let owner = self.tenures.owner(server, lock);
         if let Some(owner) = owner.filter(|owner| new.is_none_or(|new| new.owner != *owner)) {
             let is_over = old.and_then(Lease::until_ms).is_some_and(|until_ms| until_ms <= wall_ms);
+            let is_resumed =
+                old.zip(new).is_some_and(|(old, new)| OwnerId::is_same_client(old.client, new.client));
             let cause = match new {
                 _ if by.hold == Some(owner) => EndCause::Released,
                 Some(_) if is_over => EndCause::Expired,
+                Some(_) if is_resumed => EndCause::Released,
                 Some(_) => EndCause::Extended,
                 None => EndCause::Deleted,
             };
-            let by = if cause == EndCause::Expired { By::default() } else { by };
+            let by = if cause == EndCause::Expired || is_resumed { By::default() } else { by };
             self.tenures.end(server, lock, owner, cause, by);
         }
         let Some(new) = new else { return };
@@ -174,11 +186,7 @@ impl Observer for Records {
     fn written(&self, at: RowId, new: Option<&Row>, by: Option<&Traced<()>>) {
         if let (LEASE, Ok(lock)) = (at.table, u32::try_from(at.row - 1)) {
             let by = by.map_or(By::default(), Traced::by);
-            let names = |lease: Lease| match by.hold {
-                Some(writer) if lease.owner == Hold(ONE_HOST as u64) => Lease { owner: writer, ..lease },
-                _ => lease,
-            };
-            self.lease_changes(LockId(lock), new.and_then(Lease::of).map(names), by);
+            self.lease_changes(LockId(lock), new.and_then(Lease::of), by);
         }
     }
 

@@ -21,6 +21,7 @@ use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, S
 use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, Service};
 use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
@@ -49,7 +50,18 @@ const WATCHDOG: Setting = Setting::choice(
 pub(super) const FAMILY: Family = Family {
     name: "postgres-patroni",
     aims: &AIMS,
-    settings: &[IDLE, KEEPALIVE, USER_TIMEOUT, FSYNC, COMMIT, TTL, SYNCHRONOUS, WATCHDOG],
+    settings: &[
+        IDLE,
+        KEEPALIVE,
+        USER_TIMEOUT,
+        FSYNC,
+        COMMIT,
+        TTL,
+        SYNCHRONOUS,
+        WATCHDOG,
+        REQUEST_TIMEOUT,
+        OWNER_SCOPE,
+    ],
     run: run_with::<PostgresPatroni>,
 };
 

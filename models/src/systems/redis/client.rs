@@ -13,6 +13,8 @@
 //! Redisson's `RFencedLock`. A `SET` without a response is indeterminate, so the client releases the key and
 //! retries with a fresh value. A delayed release can then affect only the attempt that it belongs to.
 //!
+//! A library's request policy can replace that cleanup, the value and the driver's behaviour.
+//!
 //! `client/variants.rs` lists other real-world clients, most of which have a bug.
 
 pub(super) mod any;
@@ -31,10 +33,13 @@ use fencepost_checker::history::{Decider, LockId};
 use fencepost_sim::Node;
 
 use super::command::{Command, Copies, RedisError, Reply, Script, Text, milliseconds};
-use super::names::{lock_key, random_value, token_key};
+use super::names::{lock_key, owner_value, token_key};
 use super::primary::{Primary, PrimaryLocator};
+use crate::base::policy::UnansweredAcquire;
 use crate::base::rpc::{NoReply, Replied};
+use crate::client::driver::Traffic;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
+use crate::client::owner::OwnerId;
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
@@ -48,6 +53,8 @@ pub struct RedisLock {
     watchdog: Rc<Primary>,
     resource_name: Text,
     counter: Text,
+    owner: Option<OwnerId>,
+    unanswered_acquire: UnansweredAcquire,
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
     /// The copies that a grant must reach within `wait`. `None` means that the client does not wait.
@@ -57,17 +64,20 @@ pub struct RedisLock {
 
 impl RedisLock {
     pub(super) fn new(node: &Node, primary: &PrimaryLocator, lock: LockId, config: &RunConfig) -> Self {
-        let connection = || Rc::new(Primary::new(node, primary, config.timeout));
+        let (policy, timeout) = (config.request_policy(), config.request_timeout());
+        let connection = |traffic| Rc::new(Primary::new(node, primary, config, traffic, timeout));
         RedisLock {
             node: node.clone(),
-            redis: connection(),
-            watchdog: connection(),
+            redis: connection(Traffic::Foreground),
+            watchdog: connection(Traffic::Renewals),
             resource_name: lock_key(lock),
             counter: token_key(lock),
+            owner: OwnerId::new(node, policy.owner),
+            unanswered_acquire: policy.unanswered_acquire,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
             copies: None,
-            wait: config.timeout / 2,
+            wait: config.timeout.min(timeout) / 2,
         }
     }
 
@@ -86,7 +96,8 @@ impl RedisLock {
     async fn await_copies(&self, ask: &RequestContext) -> Result<bool, NotGranted> {
         let Some(copies) = self.copies else { return Ok(true) };
         let wait = Command::Wait { copies, timeout: self.wait };
-        match self.redis.execute(ask, wait).await {
+        // `WAIT` refers to the writes of its own connection, so it cannot be resent on another.
+        match self.redis.execute_once(ask, wait).await {
             Ok(replied) => Ok(copies.is_satisfied_by(&replied.reply)),
             Err(NoReply::Error(why)) if why == RedisError::NoAppendonly.message() => {
                 Err(NotGranted::Refused(why))
@@ -95,28 +106,38 @@ impl RedisLock {
         }
     }
 
-    /// `if SET resource_name my_random_value NX PX lease then return INCR counter end`.
+    /// Returns `my_random_value`.
+    fn value(&self, ask: &RequestContext) -> Text {
+        owner_value(self.owner, ask.hold)
+    }
+
+    /// `if SET resource_name my_random_value NX PX lease then return INCR counter end`. A library that resumes its own
+    /// grant has no counter, and also succeeds if the key has its value.
     fn set_nx_px_and_count(&self, ask: &RequestContext) -> Command {
-        Command::Eval(Script::Acquire {
-            key: self.resource_name.clone(),
-            value: random_value(ask.hold),
-            px: milliseconds(ask.lease),
-            counter: self.counter.clone(),
+        let (key, value, px) = (self.resource_name.clone(), self.value(ask), milliseconds(ask.lease));
+        Command::Eval(match self.unanswered_acquire {
+            UnansweredAcquire::Resumed => Script::ExtendOrCreate { key, value, px },
+            _ => Script::Acquire { key, value, px, counter: self.counter.clone() },
         })
+    }
+
+    /// Returns `true` if an acquire that failed in this way is followed by a release.
+    fn cleans_up_after(&self, no_reply: NoReply) -> bool {
+        no_reply.is_silence() && self.unanswered_acquire == UnansweredAcquire::Released
     }
 
     /// `if GET resource_name == my_random_value then return PEXPIRE resource_name lease end`.
     fn compare_and_extend(&self, ask: &RequestContext) -> Command {
         Command::Eval(Script::CompareAndExtend {
             key: self.resource_name.clone(),
-            value: random_value(ask.hold),
+            value: self.value(ask),
             px: milliseconds(ask.lease),
         })
     }
 
     /// `DELEX resource_name IFEQ my_random_value`.
     fn delex_ifeq(&self, ask: &RequestContext) -> Command {
-        Command::DelexIfeq { key: self.resource_name.clone(), value: random_value(ask.hold) }
+        Command::DelexIfeq { key: self.resource_name.clone(), value: self.value(ask) }
     }
 }
 
@@ -133,7 +154,7 @@ impl Lock for RedisLock {
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         self.node.point("before-acquire").await;
         match self.redis.execute(ask, self.set_nx_px_and_count(ask)).await {
-            Ok(Replied { reply: Reply::Integer(token), sent_ns }) => {
+            Ok(Replied { reply: Reply::Integer(token @ 1..), sent_ns }) => {
                 let has_copies = self.await_copies(ask).await;
                 if !matches!(has_copies, Ok(true)) {
                     let _ = self.release(ask).await;
@@ -141,12 +162,13 @@ impl Lock for RedisLock {
                     return has_copies.map(|_| None);
                 }
                 self.node.point("after-acquire").await;
-                let (token, decided_by) = (Some(token.unsigned_abs()), Decider::Server);
+                let has_counter = self.unanswered_acquire != UnansweredAcquire::Resumed;
+                let (token, decided_by) = (has_counter.then_some(token.unsigned_abs()), Decider::Server);
                 Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way: OwnConnection }))
             }
             Ok(_) => Ok(None),
             Err(no_reply) => {
-                if no_reply.is_silence() {
+                if self.cleans_up_after(no_reply) {
                     let _ = self.release(ask).await;
                 }
                 Err(NotGranted::NoReply(no_reply))

@@ -11,6 +11,7 @@ use std::mem::{Discriminant, discriminant};
 use serde::{Deserialize, Serialize};
 
 use super::command::{Command, RedisError, Reply, Script, Text};
+use super::names::is_same_value;
 
 /// A change to a key: the unit of replication, persistence and recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -145,11 +146,16 @@ impl Keyspace {
             }
             Script::CompareAndDelete { key, value } => self.delex_ifeq(now_ms, key, value, changes),
             Script::CompareAndExtend { key, value, px } => match self.get(now_ms, key, changes) {
-                Some(found) if found == *value => self.pexpire(now_ms, key, *px, changes),
+                Some(found) if is_same_value(&found, value) => self.pexpire(now_ms, key, *px, changes),
                 _ => Reply::Integer(0),
             },
             Script::ExtendOrCreate { key, value, px } => match self.get(now_ms, key, changes) {
                 Some(found) if found == *value => self.pexpire(now_ms, key, *px, changes),
+                // The same owner continues under another grant.
+                Some(found) if is_same_value(&found, value) => {
+                    self.store(key, value.clone(), now_ms.checked_add(*px), changes);
+                    Reply::Integer(1)
+                }
                 Some(_) => Reply::Integer(0),
                 None => match self.set_nx_px(now_ms, key, value, *px, changes) {
                     Reply::Ok => Reply::Integer(1),
@@ -252,7 +258,7 @@ impl Keyspace {
     }
 
     fn delex_ifeq(&mut self, now_ms: i64, key: &Text, value: &Text, changes: &mut Vec<Change>) -> Reply {
-        let is_equal = self.get(now_ms, key, changes).is_some_and(|found| found == *value);
+        let is_equal = self.get(now_ms, key, changes).is_some_and(|found| is_same_value(&found, value));
         if is_equal {
             self.delete(key, Deletion::Compared, changes);
         }

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use fencepost_checker::history::{Hold, LockId};
 
 use super::command::Text;
+use crate::client::owner::OwnerId;
 
 /// The prefix of a lock key. The account number follows it.
 const LOCK: &str = "lock:account-";
@@ -36,9 +37,24 @@ pub(super) fn random_value(hold: Hold) -> Text {
     })
 }
 
+/// Returns the value that marks a lock as held by `owner`, or by the grant itself.
+pub(super) fn owner_value(owner: Option<OwnerId>, hold: Hold) -> Text {
+    owner.map_or_else(|| random_value(hold), |OwnerId(id)| format!("{id}#{:x}", hold.0).into())
+}
+
+/// Parses the owner in a lock value. Returns `None` if the grant is its own owner.
+pub(super) fn owner_id(value: &str) -> Option<OwnerId> {
+    value.split_once('#')?.0.parse().ok().map(OwnerId)
+}
+
+/// Compares two lock values as a server would see them, without the grant that [`owner_value`] appends.
+pub(super) fn is_same_value(one: &str, other: &str) -> bool {
+    one == other || owner_id(one).is_some_and(|id| owner_id(other) == Some(id))
+}
+
 /// Parses the grant in a lock value, ignoring the hold count that a re-entrant lock appends.
 pub(super) fn hold_of(value: &str) -> Option<Hold> {
-    let random_value = value.split('*').next()?;
+    let random_value = value.split('*').next()?.rsplit('#').next()?;
     u64::from_str_radix(random_value, 16).ok().map(Hold)
 }
 

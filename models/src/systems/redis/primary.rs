@@ -16,10 +16,12 @@ use std::time::Duration;
 use fencepost_sim::{Node, NodeId};
 
 use super::SERVICE;
-use super::command::{Command, RedisError, Reply};
+use super::command::{Command, RedisError, Reply, Script};
 use super::sentinel::{Request, Response, SENTINEL};
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
+use crate::client::driver::{Driver, Traffic};
 use crate::client::lock::RequestContext;
+use crate::harness::config::RunConfig;
 
 const SENTINEL_TIMEOUT: Duration = Duration::from_millis(300);
 
@@ -59,24 +61,100 @@ impl Sentinels {
     }
 }
 
-/// A connection to the primary.
+/// A connection to the primary, with the driver that uses it.
 #[derive(Debug)]
 pub(super) struct Primary {
+    node: Node,
     locator: PrimaryLocator,
     server: Rpc<Traced<Command>, Reply>,
+    driver: Driver,
+}
+
+/// The deadline of a Go context.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deadline {
+    /// The monotonic time at which connection attempts and resends end.
+    pub(super) at_ns: u64,
+    /// Whether the wait for a response ends too.
+    pub(super) interrupts: bool,
 }
 
 impl Primary {
-    pub(super) fn new(node: &Node, locator: &PrimaryLocator, timeout: Duration) -> Self {
+    pub(super) fn new(
+        node: &Node,
+        locator: &PrimaryLocator,
+        config: &RunConfig,
+        traffic: Traffic,
+        timeout: Duration,
+    ) -> Self {
         let first = match locator {
             PrimaryLocator::At(server) => *server,
             PrimaryLocator::Named(_) => node.id(),
         };
-        Primary { locator: locator.clone(), server: Rpc::new(node, first, SERVICE, timeout) }
+        Primary {
+            node: node.clone(),
+            locator: locator.clone(),
+            server: Rpc::new(node, first, SERVICE, timeout),
+            driver: Driver::new(node, config, traffic, |error| error == RedisError::Loading.message()),
+        }
     }
 
-    /// Sends a command and waits for the response, discovering the primary first if necessary.
+    /// Sends a command through the driver and waits for the response.
     pub(super) async fn execute(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+    ) -> Result<Replied<Reply>, NoReply> {
+        self.execute_by(ask, command, None).await
+    }
+
+    /// Like [`execute`](Self::execute), with an optional deadline.
+    pub(super) async fn execute_by(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+        deadline: Option<Deadline>,
+    ) -> Result<Replied<Reply>, NoReply> {
+        let attempt = async || {
+            if self.driver.checks_connection() {
+                self.server.replace_ended();
+            }
+            match deadline {
+                None => self.execute_once(ask, command.clone()).await,
+                Some(deadline) => Box::pin(self.execute_once_by(ask, command.clone(), deadline)).await,
+            }
+        };
+        let answered = self.driver.send(deadline.map_or(u64::MAX, |it| it.at_ns), attempt).await?;
+        // An earlier attempt may have deleted the key, so the outcome is indeterminate.
+        if answered.may_be_repeat && is_release(&command) && answered.response.reply == Reply::Integer(0) {
+            return Err(NoReply::TimedOut);
+        }
+        Ok(answered.response)
+    }
+
+    async fn execute_once_by(
+        &self,
+        ask: &RequestContext,
+        command: Command,
+        deadline: Deadline,
+    ) -> Result<Replied<Reply>, NoReply> {
+        let left = Duration::from_nanos(deadline.at_ns.saturating_sub(self.node.monotonic_ns()));
+        if deadline.interrupts {
+            return self
+                .node
+                .timeout(left, self.execute_once(ask, command))
+                .await
+                .unwrap_or(Err(NoReply::TimedOut));
+        }
+        // An application's pool is connected before a run begins, so the client dials only after a failure.
+        if self.driver.has_failed() {
+            self.server.connect_within(left).await?;
+        }
+        self.execute_once(ask, command).await
+    }
+
+    /// Sends a command once, discovering the primary first if necessary.
+    pub(super) async fn execute_once(
         &self,
         ask: &RequestContext,
         command: Command,
@@ -93,4 +171,14 @@ impl Primary {
         }
         Err(error.into())
     }
+}
+
+fn is_release(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Del { .. }
+            | Command::DelexIfeq { .. }
+            | Command::Eval(Script::CompareAndDelete { .. })
+            | Command::EvalSha(Script::CompareAndDelete { .. })
+    )
 }

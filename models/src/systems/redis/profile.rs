@@ -23,6 +23,7 @@ pub(crate) fn single(lock: &LockInfo) -> Profile {
         corrected,
         is_reentrant: lock.name == "redis-reentrant",
         replicated: Some("redis-sentinel"),
+        requests: super::variants::requests(lock),
         ..LEASE
     }
 }

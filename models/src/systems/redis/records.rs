@@ -8,9 +8,10 @@ use fencepost_sim::FaultEvent;
 
 use super::command::{Command, Reply, Script};
 use super::keyspace::{Change, Deletion, Keyspace};
-use super::names::{deadline_of, hold_of, lock_key, lock_of};
+use super::names::{deadline_of, hold_of, lock_key, lock_of, owner_id};
 use super::persistence::Persistence;
 use crate::base::rpc::Traced;
+use crate::client::owner::OwnerId;
 use crate::recording::authority::Grants;
 use crate::recording::tenures::Tenures;
 
@@ -82,7 +83,9 @@ impl Records {
                 Change::Stored { value, deadline_ms, .. } => {
                     // A value that identifies no grant is attributed to its writer.
                     if let Some(hold) = hold_of(value).or(traced.hold) {
-                        self.record_stored(tenure(hold, token), value, *deadline_ms);
+                        let is_checked =
+                            matches!(traced.request, Command::Eval(Script::ExtendOrCreate { .. }));
+                        self.record_stored(tenure(hold, token), value, *deadline_ms, is_checked);
                     }
                 }
                 Change::Extended { value, deadline_ms, .. } => {
@@ -96,14 +99,18 @@ impl Records {
     }
 
     /// Records a write to a lock key, which ends the tenure of any other owner.
-    fn record_stored(&self, tenure: Tenure, value: &str, deadline_ms: Option<i64>) {
+    fn record_stored(&self, tenure: Tenure, value: &str, deadline_ms: Option<i64>, is_checked: bool) {
         let Tenure { server, lock, hold, by, .. } = tenure;
         let owner = self.tenures.owner(server, lock);
         if owner == Some(hold) {
             return self.tenures.renew(tenure, deadline_ms);
         }
         if let Some(owner) = owner {
-            self.tenures.end(server, lock, owner, EndCause::Extended, by);
+            // Only the owner check of a script lets a client replace its own earlier grant.
+            let is_resumed = is_checked && owner_id(value).is_some_and(|id| id != OwnerId::SHARED);
+            let (cause, by) =
+                if is_resumed { (EndCause::Released, By::default()) } else { (EndCause::Extended, by) };
+            self.tenures.end(server, lock, owner, cause, by);
         }
         // A deadline that has already passed grants nothing.
         let now_s = self.tenures.wall_ms(server).div_euclid(1000);

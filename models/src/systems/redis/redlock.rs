@@ -36,27 +36,31 @@ use futures_util::future::{join_all, select_all};
 
 pub use libraries::LOCKS;
 use libraries::Library;
+use servers::NODE_TIMEOUT;
 
-use super::SERVICE;
 use super::command::{Command, Reply, Script, Text, milliseconds};
 use super::names::{lock_key, random_value};
-use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
+use super::primary::{Deadline, Primary, PrimaryLocator};
+use crate::base::policy::Variation;
+use crate::base::rpc::{NoReply, Replied};
+use crate::client::driver::Traffic;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
-
-type Redis = Rpc<Traced<Command>, Reply>;
 
 /// A Redlock client.
 #[derive(Clone, Debug)]
 pub struct Redlock {
     node: Node,
     library: &'static Library,
+    variation: Option<Variation>,
+    /// The limit on each round of an acquire under [`Variation::Deadline`].
+    round_limit: Duration,
     /// A connection to each of the N servers.
-    servers: Rc<[Redis]>,
+    servers: Rc<[Primary]>,
     /// Separate connections for background renewals.
-    watchdog: Rc<[Redis]>,
+    watchdog: Rc<[Primary]>,
     quorum: usize,
     resource_name: Text,
     retry_delay: RangeInclusive<Duration>,
@@ -77,7 +81,7 @@ impl Lock for Redlock {
         ask: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let t1 = self.time();
-        let votes = self.broadcast(ask, &self.servers, self.set_nx_px(ask)).await;
+        let votes = self.broadcast(ask, &self.servers, self.set_nx_px(ask), self.deadline()).await;
         self.node.point("second-look").await;
         let t2 = self.time();
         if votes.yes >= self.quorum && self.has_time_left(ask.lease, t1, t2) {
@@ -93,7 +97,7 @@ impl Lock for Redlock {
         let is_reachable = votes.responses() >= if self.library.stops_at_quorum { 1 } else { self.quorum };
         let frees_its_keys = self.count_failed_try();
         if frees_its_keys || !is_reachable {
-            let _ = self.release(ask).await;
+            self.broadcast(ask, &self.servers, self.compare_and_delete(ask), self.deadline()).await;
             ask.use_another_hold();
         }
         if is_reachable { Ok(None) } else { Err(votes.no_reply.into()) }
@@ -109,7 +113,7 @@ impl Lock for Redlock {
 
     async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
         let t1 = self.time();
-        let votes = self.broadcast(ask, &self.watchdog, self.compare_and_extend(ask)).await;
+        let votes = self.broadcast(ask, &self.watchdog, self.compare_and_extend(ask), None).await;
         let t2 = self.time();
         match self.verdict(votes)? {
             true if self.has_time_left(ask.lease, t1, t2) => Ok(Renewed::Extended { sent_ns: votes.sent_ns }),
@@ -120,7 +124,7 @@ impl Lock for Redlock {
     }
 
     async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.verdict(self.broadcast(ask, &self.servers, self.compare_and_delete(ask)).await)
+        self.verdict(self.broadcast(ask, &self.servers, self.compare_and_delete(ask), None).await)
     }
 
     fn margin(&self, ttl: Duration) -> Option<Duration> {
@@ -132,18 +136,30 @@ impl Redlock {
     fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
         let library = Library::of(config.lock);
         let timeout = library.timeout(config);
-        let connections = || servers.iter().map(|&server| Rpc::new(node, server, SERVICE, timeout)).collect();
+        let connections = |traffic| {
+            let connection =
+                |&server| Primary::new(node, &PrimaryLocator::At(server), config, traffic, timeout);
+            servers.iter().map(connection).collect()
+        };
         Redlock {
             node: node.clone(),
             library,
-            servers: connections(),
-            watchdog: connections(),
+            variation: config.variation(),
+            round_limit: config.settings.duration(&NODE_TIMEOUT),
+            servers: connections(Traffic::Foreground),
+            watchdog: connections(Traffic::Renewals),
             quorum: servers.len() / 2 + 1,
             resource_name: lock_key(lock),
             retry_delay: library.retry_delay(config),
             give_up_after: config.give_up_after,
             failed_tries: Cell::new(None),
         }
+    }
+
+    /// Returns the deadline of an acquire's round that starts now, if the library sets one.
+    fn deadline(&self) -> Option<Deadline> {
+        let Some(Variation::Deadline { interrupts }) = self.variation else { return None };
+        Some(Deadline { at_ns: self.node.monotonic_ns() + self.round_limit.as_nanos() as u64, interrupts })
     }
 
     /// Reads the library's clock, in nanoseconds.
@@ -175,12 +191,18 @@ impl Redlock {
     }
 
     /// Sends a command to all servers, and waits for the responses that the library needs.
-    async fn broadcast(&self, ask: &RequestContext, servers: &Rc<[Redis]>, command: Command) -> Votes {
+    async fn broadcast(
+        &self,
+        ask: &RequestContext,
+        servers: &Rc<[Primary]>,
+        command: Command,
+        deadline: Option<Deadline>,
+    ) -> Votes {
         let sent_ns = self.node.monotonic_ns();
-        if self.library.stops_at_quorum {
+        if self.library.stops_at_quorum || self.variation == Some(Variation::StopsAtMajority) {
             return Votes::count(sent_ns, self.until_quorum(ask, servers, &command).await);
         }
-        let calls = servers.iter().map(|server| ask.call(server, command.clone()));
+        let calls = servers.iter().map(|server| server.execute_by(ask, command.clone(), deadline));
         let replies = if self.library.is_parallel {
             join_all(calls).await
         } else {
@@ -193,22 +215,24 @@ impl Redlock {
         Votes::count(sent_ns, replies)
     }
 
-    /// Returns the responses up to the one that completes a quorum for or against. The other calls continue.
+    /// Returns the responses up to the one that completes a quorum that the library accepts. The other calls continue.
     async fn until_quorum(
         &self,
         ask: &RequestContext,
-        servers: &Rc<[Redis]>,
+        servers: &Rc<[Primary]>,
         command: &Command,
     ) -> Vec<Result<Replied<Reply>, NoReply>> {
         let send = |index: usize| {
             let (sender, receiver) = oneshot::channel();
-            let (servers, request) = (servers.clone(), ask.header().before(command.clone()));
-            self.node.spawn(async move { drop(sender.send(servers[index].call(request).await)) });
+            let (servers, ask, command) = (servers.clone(), ask.clone(), command.clone());
+            self.node.spawn(async move { drop(sender.send(servers[index].execute(&ask, command).await)) });
             receiver
         };
         let (mut pending, mut replies, mut yes) =
             (Vec::from_iter((0..servers.len()).map(send)), Vec::new(), 0_usize);
-        while !pending.is_empty() && yes.max(replies.len() - yes) < self.quorum {
+        let accepts_no = self.library.stops_at_quorum;
+        while !pending.is_empty() && yes < self.quorum && !(accepts_no && replies.len() - yes >= self.quorum)
+        {
             let (reply, _, rest) = select_all(pending).await;
             let reply = reply.unwrap_or(Err(NoReply::Disconnected));
             yes += usize::from(reply.as_ref().is_ok_and(|it| is_success(&it.reply)));
@@ -259,10 +283,10 @@ impl Votes {
         for reply in replies.into_iter().map(|replied| replied.map(|replied| replied.reply)) {
             match reply {
                 Ok(reply) if is_success(&reply) => votes.yes += 1,
-                Ok(Reply::Error(error)) => {
+                Err(error @ NoReply::Error(_)) => {
                     votes.errors += 1;
                     if votes.no_reply.is_certain() {
-                        votes.no_reply = error.into();
+                        votes.no_reply = error;
                     }
                 }
                 Ok(_) => votes.no += 1,

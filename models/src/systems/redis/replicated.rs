@@ -23,6 +23,7 @@ use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, P
 use crate::base::setting::Setting;
 use crate::client::lock::{DataPlacement, Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
+use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
 use crate::recording::recorder::Recorder;
@@ -74,6 +75,9 @@ const FAMILY: Family = Family {
         VERSION,
         FSYNC,
         LOADING,
+        REQUEST_TIMEOUT,
+        RESENDS,
+        OWNER_SCOPE,
     ],
     run: run_with::<RedisSentinel>,
 };

@@ -110,7 +110,12 @@ impl Hunt {
         let mut text = "\n[parameters]\n".to_owned();
         for knob in Knob::ALL {
             // The default of `give_up_after` depends on the load.
-            if is_load(knob) || knob == Knob::GiveUpAfter || trial[knob] != self.space.default_of(knob) {
+            let is_given = knob == Knob::Timeout && self.space.written.contains_key(knob.name());
+            if is_load(knob)
+                || knob == Knob::GiveUpAfter
+                || is_given
+                || trial[knob] != self.space.default_of(knob)
+            {
                 let value = literal(knob.kind(), trial[knob], &trial[knob].written(knob.kind()));
                 text += &format!("{} = {value}\n", knob.name());
             }

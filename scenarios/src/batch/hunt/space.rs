@@ -53,7 +53,11 @@ impl Space {
         let shared = given.iter().filter(|it| !is_chosen(&it.name));
         let shared: String = shared.map(|it| format!("{} = {}\n", it.name, it.literal())).collect();
         // Each trial replaces the limit. It is explicit, as in a saved counterexample, so that it does not scale.
-        let text = format!("{}[parameters]\n{LIMIT} = \"10min\"\n{shared}", head(row, "Hunt", "Hunt"));
+        // A timeout that is set replaces a library's own, whatever value a trial gives it.
+        let timeout = given.iter().find(|it| it.name == Knob::Timeout.name());
+        let timeout = timeout.map(|it| format!("{} = {}\n", it.name, it.literal())).unwrap_or_default();
+        let text =
+            format!("{}[parameters]\n{LIMIT} = \"10min\"\n{timeout}{shared}", head(row, "Hunt", "Hunt"));
         let base = Scenario::parse("hunt", "hunt", &text);
         let base = base.map_err(|error| HuntError::Invalid(error.in_short()))?;
         let baseline = |seed| {

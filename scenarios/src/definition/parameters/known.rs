@@ -221,7 +221,7 @@ const COMMON: &[KnownParameter] = &[
         meaning: "time that a client waits for a response",
         detail: "Applies to the lock service, the ledger and connection attempts; for downstream it is \
             timeout + the longest work. A write that times out may have been applied: see \
-            `retry_writes`.",
+            `retry_writes`. A library keeps its own timeout for the lock service unless this is set.",
         allowed: from(1_000, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,
@@ -343,7 +343,7 @@ const COMMON: &[KnownParameter] = &[
         meaning: "minimum time for which a tick holds its lock",
         detail: "ShedLock calls this lockAtLeastFor, and the lease lockAtMostFor. If it exceeds the clock \
             skew, a client whose clock is behind finds the lock taken. Applies to the tick workload \
-            only.",
+            only, and must not exceed the lease.",
         allowed: from(0, DURATION_MAX),
         drawn: Drawn::OncePerRun,
         family: None,

@@ -1,63 +1,96 @@
 //! Libraries for one Redis server or a Sentinel deployment.
 
+use super::drivers::{GO_REDIS, LETTUCE, REDIS_PY_DRIVER, REDISSON_DRIVER, STACK_EXCHANGE};
 use super::{Library, REDIS_PY, REDISSON, SHEDLOCK, SPRING, on};
+use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
 
 pub(super) fn all() -> Vec<Library> {
     vec![
-        on("redis", REDISSON)
+        redisson("redis")
             .named("redisson", "Redisson RLock.lock() on one server (Java)")
-            .reentrant()
             .replicated_as("redisson-sentinel")
-            .renews()
-            .lease_s(30)
             .omits("re-entrance, waiting by pub/sub, and replicas (see redisson-sentinel)"),
-        on("redis", REDISSON)
-            .named("redisson-fenced", "Redisson RFencedLock on one server (Java)")
-            .reentrant()
-            .renews()
+        redisson("redis")
+            .named("redisson-fenced", "Redisson RFencedLock.lockAndGetToken() on one server (Java)")
             .has_tokens()
-            .lease_s(30)
             .omits("re-entrance, waiting by pub/sub, and replicas"),
-        on("redis-sentinel-wait-connected", REDISSON)
+        redisson("redis-token-apart")
+            .named("redisson-get-token", "Redisson RFencedLock.lock(), then getToken(), which is a separate GET (Java)")
+            .has_tokens()
+            .varies(Variation::ReadsToken)
+            .corrected_by("redisson-fenced")
+            .omits("re-entrance, waiting by pub/sub, and replicas"),
+        redisson("redis-sentinel-wait-connected")
             .named("redisson-sentinel", "Redisson RLock.lock() with Sentinel (Java)")
-            .reentrant()
-            .renews()
-            .lease_s(30)
             .omits("re-entrance, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release"),
-        on("redis-command-retry", REDIS_PY)
-            .named("redis-py", "redis-py Lock with a timeout (Python)")
-            .default_ms("retry", 100, 100)
-            .omits(
-                "the default of no expiry (see redis-py-no-timeout), and more than 3 resends of a \
-                 command",
-            ),
-        on("redis-no-ttl", REDIS_PY)
+        redis_py("redis-command-retry")
+            .named("redis-py", "redis-py Lock with a timeout, on a Redis() client (Python)")
+            .measured("fencepost live, on Redis 7.0.15")
+            .omits("the default of no expiry (see redis-py-no-timeout)"),
+        redis_py("redis-no-ttl")
             .named(
                 "redis-py-no-timeout",
-                "redis-py Lock with the default timeout=None, which never expires (Python)",
+                "redis-py Lock with the default timeout=None, which never expires, on a Redis() client (Python)",
             )
-            .default_ms("retry", 100, 100)
             .corrected_by("redis-py")
-            .omits("resent commands"),
-        on("redis-plain-del", SHEDLOCK)
-            .named("shedlock-redis", "ShedLock on Redis, which releases with a plain DEL (Java)")
-            .omits(
-                "skipping a locked task, except in workload tick; the model also sends DEL after an \
-                 unanswered acquire",
-            ),
+            .measured("the key stays without a TTL after a 7 s stall of the server")
+            .omits("blocking_timeout"),
+        shedlock("redis-plain-del")
+            .named("shedlock-redis", "ShedLock on Redis through Lettuce, which releases with a plain DEL (Java)")
+            // It renews with `SET XX`, which succeeds whatever the key holds.
+            .owner(OwnerScope::Shared)
+            .corrected_by("shedlock-redis-safe-update"),
+        shedlock("redis")
+            .named("shedlock-redis-safe-update", "ShedLock on Redis through Lettuce, with safeUpdate (Java)"),
         on("redis", SPRING)
-            .named("spring-redis", "Spring Integration RedisLockRegistry (Java)")
+            .named("spring-redis", "Spring Integration RedisLockRegistry through Lettuce (Java)")
+            .reentrant()
             .lease_s(60)
             .default_ms("retry", 100, 100)
-            .omits("the in-process mutex, and the owner value that a registry shares"),
+            .driver(LETTUCE)
+            .failed_renewal(FailedRenewal::Continues)
+            .unanswered_acquire(UnansweredAcquire::Resumed)
+            .owner(OwnerScope::Process)
+            .omits("the in-process mutex"),
         on("redis", ("https://github.com/madelson/DistributedLock", "3da3eaf, 2026-02-14"))
             .named("distributedlock-redis", "DistributedLock.Redis on one database (.NET)")
             .renews_after(3, 10)
             .lease_s(30)
             .default_ms("retry", 10, 800)
-            .omits("several databases, and loss notification"),
+            .driver(STACK_EXCHANGE)
+            .omits("several databases, loss notification, and discarding a grant that took more than 3 s"),
         on("redis", ("https://github.com/bsm/redislock", "76760bd, 2026-05-20"))
-            .named("redislock", "bsm/redislock (Go)")
+            .named("redislock", "bsm/redislock on go-redis 9.21 (Go)")
+            .driver(GO_REDIS)
+            .unanswered_acquire(UnansweredAcquire::Resumed)
             .omits("giving up after one attempt"),
     ]
+}
+
+/// `RedissonLock` sends its acquire and release scripts with `syncedEvalNoRetry`, and `LockTask` its renewal with
+/// `syncedEval`. `RenewalTask` schedules the next renewal after an error too.
+fn redisson(base: &str) -> Library {
+    on(base, REDISSON)
+        .reentrant()
+        .renews()
+        .lease_s(30)
+        .driver(REDISSON_DRIVER)
+        .unanswered_acquire(UnansweredAcquire::Left)
+        .owner(OwnerScope::Thread)
+}
+
+fn redis_py(base: &str) -> Library {
+    on(base, REDIS_PY)
+        .default_ms("retry", 100, 100)
+        .driver(REDIS_PY_DRIVER)
+        .unanswered_acquire(UnansweredAcquire::Left)
+}
+
+fn shedlock(base: &str) -> Library {
+    on(base, SHEDLOCK)
+        .driver(LETTUCE)
+        .may_renew_after(1, 2)
+        .failed_renewal(FailedRenewal::Stops)
+        .unanswered_acquire(UnansweredAcquire::Left)
+        .omits("skipping a locked task, except in workload tick")
 }

@@ -1,22 +1,40 @@
 //! Libraries that keep a lock in a SQL table.
 
+use super::drivers::JDBC;
 use super::{Library, SHEDLOCK, SPRING, on};
+use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
 
 pub(super) fn all() -> Vec<Library> {
     vec![
-        on("postgres-lease-client-clock", SHEDLOCK)
-            .named("shedlock-jdbc", "ShedLock on JDBC, timed on the clients' clocks (Java)").corrected_by("shedlock-jdbc-db-time")
-            .omits(
-                "the release time that ShedLock writes, which keeps a client with a slower clock from repeating a \
-                 finished task; databases other than PostgreSQL; and skipping a locked task, except in workload tick",
-            ),
-        on("postgres-lease-now", SHEDLOCK)
-            .named("shedlock-jdbc-db-time", "ShedLock on JDBC with usingDbTime() (Java)")
-            .omits("databases other than PostgreSQL, and skipping a locked task, except in workload tick"),
+        shedlock("postgres-lease-client-clock")
+            .named("shedlock-jdbc", "ShedLock on JDBC, timed on the clients' clocks (Java)")
+            .measured("its SQL, but not the library, on PostgreSQL with two instances on one host")
+            .corrected_by("shedlock-jdbc-db-time"),
+        shedlock("postgres-lease-now")
+            .named("shedlock-jdbc-db-time", "ShedLock on JDBC with usingDbTime() (Java)"),
         on("postgres-lease-client-clock", SPRING)
             .named("spring-jdbc", "Spring Integration JdbcLockRegistry (Java)")
+            .reentrant()
             .lease_s(10)
             .default_ms("retry", 100, 100)
+            .driver(JDBC)
+            .varies(Variation::SingleUpdate)
+            .unanswered_acquire(UnansweredAcquire::Resumed)
+            .owner(OwnerScope::Process)
             .omits("databases other than PostgreSQL, and the in-process mutex"),
     ]
+}
+
+fn shedlock(base: &str) -> Library {
+    on(base, SHEDLOCK)
+        .driver(JDBC)
+        .varies(Variation::LockUntil)
+        .may_renew_after(1, 2)
+        .failed_renewal(FailedRenewal::Stops)
+        .unanswered_acquire(UnansweredAcquire::Left)
+        .owner(OwnerScope::Host)
+        .omits(
+            "instances that share a host name, unless owner_scope=shared; databases other than PostgreSQL; and \
+             skipping a locked task, except in workload tick",
+        )
 }

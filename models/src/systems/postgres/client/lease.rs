@@ -12,17 +12,19 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{CheckDepth, Decider, LockId};
+use fencepost_checker::history::{CheckDepth, Decider, Hold, LockId};
 use fencepost_sim::{Node, NodeId};
 
 use super::key;
 use super::way::{PostgresWay, Route};
+use crate::base::policy::Variation;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
+use crate::client::owner::OwnerId;
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::systems::postgres::link::Link;
-use crate::systems::postgres::records::ONE_HOST;
+use crate::systems::postgres::records::{LAST_HOLD, owner_value};
 use crate::systems::postgres::{ROW_LOCKED, Value};
 
 /// A correct or buggy implementation of the lease.
@@ -47,11 +49,36 @@ pub(super) enum LeaseVariant {
     TakesById,
     /// Uses the row as a flag that never expires (spinnaker/spinnaker#6625, liquibase/liquibase#1311).
     NeverEnds,
+    /// ShedLock's `SqlStatementsSource`, on the client's clock.
+    LockUntil,
+    /// ShedLock's `PostgresSqlServerTimeStatementsSource`.
+    LockUntilNow,
+    /// Spring Integration's `DefaultLockRepository`: uses the client's clock, and resumes its own lease.
+    ClientClockResumes,
 }
 
-/// The SQL of each variant. `$1` is the row ID, `$2` the owner, `$3` the lease duration, `$4` the client's
-/// wall-clock time, and `$5` the expiry time on that clock.
+/// The SQL of each variant. `$1` is the row ID, `$2` the owner value, `$3` the lease duration, `$4` the client's
+/// wall-clock time, and `$5` the expiry time on that clock. The values of one owner range from `$6` to `$7`, because
+/// their low bits identify the grant.
 impl LeaseVariant {
+    /// Returns the variant of a library that departs from this one.
+    fn with(self, variation: Option<Variation>) -> Self {
+        match (self, variation) {
+            (LeaseVariant::ClientClock, Some(Variation::LockUntil)) => LeaseVariant::LockUntil,
+            (LeaseVariant::Now, Some(Variation::LockUntil)) => LeaseVariant::LockUntilNow,
+            (LeaseVariant::ClientClock, Some(Variation::SingleUpdate)) => LeaseVariant::ClientClockResumes,
+            _ => self,
+        }
+    }
+
+    /// Returns `true` if the client locks the row before it updates it.
+    fn locks_row_first(self) -> bool {
+        !matches!(
+            self,
+            LeaseVariant::LockUntil | LeaseVariant::LockUntilNow | LeaseVariant::ClientClockResumes
+        )
+    }
+
     fn acquire(self) -> &'static str {
         match self {
             LeaseVariant::TakesById => {
@@ -66,17 +93,21 @@ impl LeaseVariant {
                 "UPDATE lease SET owner = $2, expires = clock_timestamp() + $3, token = next_token(token) \
                  WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp()) RETURNING token"
             }
-            LeaseVariant::Now => {
+            LeaseVariant::Now | LeaseVariant::LockUntilNow => {
                 "UPDATE lease SET owner = $2, expires = now() + $3, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND (expires IS NULL OR expires < now()) RETURNING token"
             }
-            LeaseVariant::ClientClock => {
+            LeaseVariant::ClientClock | LeaseVariant::LockUntil => {
                 "UPDATE lease SET owner = $2, expires = $5, token = coalesce(token, 0) + 1 \
                  WHERE id = $1 AND (expires IS NULL OR expires < $4) RETURNING token"
             }
+            LeaseVariant::ClientClockResumes => {
+                "UPDATE lease SET owner = $2, expires = $5, token = coalesce(token, 0) + 1 \
+                 WHERE id = $1 AND (expires IS NULL OR expires < $4 OR (owner >= $6 AND owner <= $7)) RETURNING token"
+            }
             LeaseVariant::HostName => {
                 "UPDATE lease SET owner = $2, expires = clock_timestamp() + $3, token = coalesce(token, 0) + 1 \
-                 WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp() OR owner = $2) RETURNING token"
+                 WHERE id = $1 AND (expires IS NULL OR expires < clock_timestamp() OR (owner >= $6 AND owner <= $7)) RETURNING token"
             }
             LeaseVariant::NeverEnds => {
                 "UPDATE lease SET owner = $2, token = coalesce(token, 0) + 1 \
@@ -88,15 +119,33 @@ impl LeaseVariant {
     fn renew(self) -> &'static str {
         match self {
             LeaseVariant::RenewsAny => "UPDATE lease SET expires = clock_timestamp() + $3 WHERE id = $1",
-            LeaseVariant::ClientClock => "UPDATE lease SET expires = $5 WHERE id = $1 AND owner = $2",
-            _ => "UPDATE lease SET expires = clock_timestamp() + $3 WHERE id = $1 AND owner = $2",
+            LeaseVariant::LockUntil => {
+                "UPDATE lease SET expires = $5 WHERE id = $1 AND owner >= $6 AND owner <= $7 AND expires > $4"
+            }
+            LeaseVariant::LockUntilNow => {
+                "UPDATE lease SET expires = now() + $3 \
+                 WHERE id = $1 AND owner >= $6 AND owner <= $7 AND expires > now()"
+            }
+            LeaseVariant::ClientClock | LeaseVariant::ClientClockResumes => {
+                "UPDATE lease SET expires = $5 WHERE id = $1 AND owner >= $6 AND owner <= $7"
+            }
+            _ => {
+                "UPDATE lease SET expires = clock_timestamp() + $3 WHERE id = $1 AND owner >= $6 AND owner <= $7"
+            }
         }
     }
 
     fn release(self) -> &'static str {
         match self {
             LeaseVariant::ReleasesAny => "UPDATE lease SET owner = null, expires = null WHERE id = $1",
-            _ => "UPDATE lease SET owner = null, expires = null WHERE id = $1 AND owner = $2",
+            // A client whose clock is behind finds the lock taken until its own clock reaches this time. ShedLock leaves
+            // its name in the row, and the model clears it to mark the end of the grant.
+            LeaseVariant::LockUntil => {
+                "UPDATE lease SET owner = null, expires = $4 WHERE id = $1 AND owner >= $6 AND owner <= $7"
+            }
+            _ => {
+                "UPDATE lease SET owner = null, expires = null WHERE id = $1 AND owner >= $6 AND owner <= $7"
+            }
         }
     }
 }
@@ -112,6 +161,7 @@ pub struct LeaseLock {
     data: Option<Rc<Link>>,
     key: Value,
     variant: LeaseVariant,
+    owner: Option<OwnerId>,
     /// Whether the client discards a lease that expired before its commit was acknowledged.
     checks_deadline: bool,
     retry_delay: RangeInclusive<Duration>,
@@ -126,14 +176,15 @@ impl LeaseLock {
         variant: LeaseVariant,
         config: &RunConfig,
     ) -> Self {
-        let link = || Rc::new(Link::new(node, servers, config.timeout));
+        let link = |timeout| Rc::new(Link::new(node, servers, timeout));
         LeaseLock {
             node: node.clone(),
-            link: link(),
-            renewals: link(),
-            data: (config.lock.data == DataPlacement::WithLock).then(link),
+            link: link(config.request_timeout()),
+            renewals: link(config.request_timeout()),
+            data: (config.lock.data == DataPlacement::WithLock).then(|| link(config.timeout)),
             key: key(lock),
-            variant,
+            variant: variant.with(config.variation()),
+            owner: OwnerId::new(node, config.request_policy().owner),
             checks_deadline: config.check() != CheckDepth::None,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
@@ -142,13 +193,15 @@ impl LeaseLock {
 
     /// Returns the value for the `owner` column.
     fn owner(&self, ask: &RequestContext) -> Value {
-        Value::Int(if self.variant == LeaseVariant::HostName { ONE_HOST } else { ask.hold.0 as i64 })
+        Value::Int(owner_value(self.owner, ask.hold))
     }
 
     fn parameters(&self, ask: &RequestContext) -> Vec<Value> {
         let (lease_ns, wall_ns) = (ask.lease.as_nanos() as i64, self.node.wall_ns());
         let (lease, now, then) = (Value::Interval(lease_ns), Value::Time(wall_ns), wall_ns + lease_ns);
-        vec![self.key.clone(), self.owner(ask), lease, now, Value::Time(then)]
+        let holds = if self.owner.is_some() { [Hold(0), LAST_HOLD] } else { [ask.hold; 2] };
+        let [lowest, highest] = holds.map(|hold| Value::Int(owner_value(self.owner, hold)));
+        vec![self.key.clone(), self.owner(ask), lease, now, Value::Time(then), lowest, highest]
     }
 
     /// Locks the row and claims the lease. Returns the token and the send time of the update, or `None` if
@@ -156,6 +209,7 @@ impl LeaseLock {
     async fn take(&self, ask: &RequestContext) -> Result<Option<(u64, u64)>, NoReply> {
         // The client's clock is read before the wait (lukas-krecan/ShedLock#132).
         let (header, parameters) = (ask.header(), self.parameters(ask));
+        let begun_ns = self.node.monotonic_ns();
         self.link.open(&header).await?;
         if self.variant == LeaseVariant::TakesById {
             let check =
@@ -165,11 +219,19 @@ impl LeaseLock {
             }
         }
         self.link.execute(&header, "BEGIN", &[]).await?;
-        let lock_row = "SELECT id FROM lease WHERE id = $1 FOR UPDATE";
-        self.link.wait_for(&header, lock_row, std::slice::from_ref(&self.key), self.give_up_after).await?;
-        self.node.point(ROW_LOCKED.name).await;
-        let sent_ns = self.node.monotonic_ns();
+        if self.variant.locks_row_first() {
+            let lock_row = "SELECT id FROM lease WHERE id = $1 FOR UPDATE";
+            self.link
+                .wait_for(&header, lock_row, std::slice::from_ref(&self.key), self.give_up_after)
+                .await?;
+            self.node.point(ROW_LOCKED.name).await;
+        }
+        // Without the row lock, the lease counts from the time that the client or the transaction read.
+        let sent_ns = if self.variant.locks_row_first() { self.node.monotonic_ns() } else { begun_ns };
         let taken = self.link.execute(&header, self.variant.acquire(), &parameters).await?;
+        if !self.variant.locks_row_first() && taken.count > 0 {
+            self.node.point(ROW_LOCKED.name).await;
+        }
         self.link.execute(&header, "COMMIT", &[]).await?;
         Ok(match taken.rows.first().map(Vec::as_slice) {
             Some([Value::Int(token)]) => Some((token.unsigned_abs(), sent_ns)),

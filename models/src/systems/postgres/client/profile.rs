@@ -3,6 +3,7 @@
 use super::kept::LockKind;
 use super::lease::LeaseVariant;
 use super::variants::{Algorithm, algorithm};
+use crate::base::policy::{OwnerScope, RequestPolicy};
 use crate::client::lock::{DataPlacement, LockInfo};
 use crate::client::profile::{Lifetime, Profile};
 use crate::systems::postgres::replicated;
@@ -23,7 +24,10 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         DataPlacement::Beside | DataPlacement::WithLock => "postgres-patroni-for-update",
     };
     let has_async_replicas = *lock.family == replicated::FAMILY;
+    let shares_owner = matches!(algorithm(lock), Algorithm::Lease(LeaseVariant::HostName));
+    let owner = if shares_owner { OwnerScope::Shared } else { OwnerScope::Grant };
     Profile {
+        requests: RequestPolicy { owner, ..RequestPolicy::DOCUMENTED },
         is_row_lock,
         // A session counts how often it has taken an advisory lock.
         is_reentrant: lifetime == Lifetime::Connection,

@@ -4,11 +4,12 @@ use fencepost_checker::history::LockId;
 use fencepost_sim::Node;
 
 use super::RedisLock;
-use super::departures::DepartingLock;
+use super::departures::{DepartingLock, Departure};
 use super::getset::GetsetLock;
 use super::reentrant::ReentrantLock;
 use super::setnx::SetnxLock;
 use super::variants::{Algorithm, algorithm};
+use crate::base::policy::Variation;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::harness::config::RunConfig;
@@ -44,6 +45,8 @@ impl AnyRedisLock {
             Algorithm::Documented => AnyRedisLock::Documented(documented),
             Algorithm::Synced => AnyRedisLock::Documented(documented.waiting_for(Copies::on_disk(1, 0))),
             Algorithm::Departs(departure) => {
+                let reads_token = config.variation() == Some(Variation::ReadsToken);
+                let departure = if reads_token { Departure::TokenGet } else { departure };
                 AnyRedisLock::Departing(DepartingLock::new(documented, departure, config.timeout))
             }
             Algorithm::Setnx { repairs } => AnyRedisLock::Setnx(SetnxLock::new(documented, repairs)),

@@ -10,7 +10,6 @@ use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Grant, NotGranted, Renewed, RequestContext};
 use crate::resources::access::OwnConnection;
-use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reply, Script, Text};
 
 /// A deviation from the documented algorithm.
@@ -24,11 +23,6 @@ pub(super) enum Departure {
     EvalSha,
     /// Releases with `DEL`, without an owner check (laravel/framework#26213).
     PlainDel,
-    /// Releases with `DEL`, which the driver resends if it gets no response, as go-redis does for every
-    /// command (`MaxRetries`). Another client may hold the lock by then.
-    DelRetry,
-    /// All clients write the same value, so every owner check passes (redis/redis-py, `thread_local=False`).
-    SharedValue,
     /// Skips the release if the request that acquired the lock has been cancelled
     /// (googleforges/open-match#1578).
     CancelledRelease,
@@ -46,17 +40,13 @@ pub(super) enum Departure {
     // Acquisition.
     /// Gets the fencing token from a separate `INCR` after acquiring.
     TokenApart,
+    /// Reads the fencing token with a separate `GET` after acquiring (`RFencedLock.getToken`).
+    TokenGet,
     /// Uses the client's wall-clock time as the fencing token.
     TokenClock,
     /// Gives the token counter the lock's TTL, so tokens restart when it expires. This avoids leaking a key
     /// per lock: redisson/redisson#6510 reports 25 million such counters among 75 million keys.
     TokenExpires,
-    /// The driver resends commands that get no response, so `SET NX` fails on the client's own key
-    /// (redis/go-redis#2985).
-    CommandRetry,
-    /// Does not clean up after an acquire with no response, which the server may still execute
-    /// (redis/lettuce#1426).
-    NoCleanup,
     /// After an acquire with no response, neither cleans up nor cancels the scheduled renewal
     /// (redisson/redisson#1966).
     OrphanRenewal,
@@ -68,13 +58,6 @@ pub(super) enum Departure {
     /// Acquires without a TTL, because `timeout` defaults to `None` (redis/redis-py#962).
     NoTtl,
 }
-
-/// The value that [`Departure::SharedValue`] writes.
-const SHARED: &str = "locked";
-
-/// The retry count and initial backoff of go-redis (`MaxRetries`, `MinRetryBackoff`).
-const RETRIES: u32 = 3;
-const BACKOFF: Duration = Duration::from_millis(8);
 
 /// The documented client with one deviation.
 #[derive(Clone, Debug)]
@@ -104,9 +87,21 @@ impl DepartingLock {
         self.documented.resource_name.clone()
     }
 
-    /// Returns the value that identifies this client as the owner.
     fn value(&self, ask: &RequestContext) -> Text {
-        if self.departure == Departure::SharedValue { SHARED.into() } else { random_value(ask.hold) }
+        self.documented.value(ask)
+    }
+
+    /// Acquires, which increments the counter, then reads the counter. In between, another client can get a later grant,
+    /// whose token both then use.
+    async fn acquire_then_get(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
+        let Some(grant) = self.acquire_with_token(ask).await? else { return Ok(None) };
+        let key = self.documented.counter.clone();
+        let token = match self.documented.send(ask, Command::Get { key }).await?.reply {
+            Reply::Bulk(token) => token.parse().ok(),
+            _ => None,
+        };
+        // Redisson returns 0 if the server has lost the counter.
+        Ok(Some(Grant { token: token.or(Some(0)), ..grant }))
     }
 
     /// Sends `SET NX PX`, then `INCR`. In between, another client can get a later grant with a smaller token.
@@ -174,25 +169,6 @@ impl DepartingLock {
         lock.after_acquire().await;
         Ok(Some(granted(Some(token.unsigned_abs()), sent_ns)))
     }
-
-    /// Sends a command, and resends it after a missing response if this variant's driver retries. Also
-    /// returns whether it was resent.
-    async fn with_retries<T>(
-        &self,
-        send: impl AsyncFn() -> Result<T, NoReply>,
-    ) -> Result<(T, bool), NoReply> {
-        let retries_enabled = matches!(self.departure, Departure::CommandRetry | Departure::DelRetry);
-        let retries = if retries_enabled { RETRIES } else { 0 };
-        for retry in 0..retries {
-            match send().await {
-                Err(no_reply) if no_reply.is_silence() => {
-                    self.documented.node.sleep(BACKOFF * (1 << retry)).await;
-                }
-                outcome => return Ok((outcome?, retry > 0)),
-            }
-        }
-        Ok((send().await?, retries_enabled))
-    }
 }
 
 impl PollingLock for DepartingLock {
@@ -208,6 +184,7 @@ impl PollingLock for DepartingLock {
         let lock = &self.documented;
         match self.departure {
             Departure::TokenApart => self.acquire_then_incr(ask).await,
+            Departure::TokenGet => self.acquire_then_get(ask).await,
             Departure::TokenClock => self.acquire_with_clock_token(ask).await,
             Departure::TokenExpires => self.acquire_with_expiring_counter(ask).await,
             Departure::Provisional => self.acquire_provisionally(ask).await,
@@ -216,13 +193,12 @@ impl PollingLock for DepartingLock {
                 let Replied { reply, sent_ns } = lock.take(ask, Command::SetNx { key, value }).await?;
                 Ok((reply == Reply::Integer(1)).then(|| granted(None, sent_ns)))
             }
-            _ => Ok(self.with_retries(async || self.acquire_with_token(ask).await).await?.0),
+            _ => self.acquire_with_token(ask).await,
         }
     }
 
     async fn undo(&self, ask: &RequestContext) {
         match self.departure {
-            Departure::NoCleanup => {}
             Departure::OrphanRenewal => renew_forever(&self.documented.node, self.clone(), ask.clone()),
             _ => drop(self.release(ask).await),
         }
@@ -256,8 +232,7 @@ impl PollingLock for DepartingLock {
             }
             _ => Command::Eval(Script::CompareAndExtend { key, value, px }),
         };
-        let extend = async || lock.extend(ask, command.clone()).await;
-        let (Replied { reply, sent_ns }, _) = self.with_retries(extend).await?;
+        let Replied { reply, sent_ns } = lock.extend(ask, command).await?;
         let is_extended = matches!(reply, Reply::Integer(1) | Reply::Ok);
         Ok(if is_extended { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
@@ -269,17 +244,13 @@ impl PollingLock for DepartingLock {
             Departure::CancelledRelease if self.cancelled_ns.get() < lock.node.monotonic_ns() => {
                 return Err(NoReply::NotSent);
             }
-            Departure::PlainDel | Departure::DelRetry => Command::Del { key },
+            Departure::PlainDel => Command::Del { key },
             Departure::EvalSha if self.has_sent_script.replace(true) => {
                 Command::EvalSha(Script::CompareAndDelete { key, value })
             }
             Departure::Script | Departure::EvalSha => Command::Eval(Script::CompareAndDelete { key, value }),
             _ => Command::DelexIfeq { key, value },
         };
-        let (replied, was_sent_again) =
-            self.with_retries(async || lock.send(ask, command.clone()).await).await?;
-        let is_released = replied.reply == Reply::Integer(1);
-        // Indeterminate: an earlier attempt may have deleted the key.
-        if was_sent_again && !is_released { Err(NoReply::TimedOut) } else { Ok(is_released) }
+        Ok(lock.send(ask, command).await?.reply == Reply::Integer(1))
     }
 }

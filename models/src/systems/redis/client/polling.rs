@@ -54,7 +54,7 @@ impl<Client: PollingLock> Lock for Client {
         ask: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         let outcome = self.attempt(ask).await;
-        if outcome.as_ref().is_err_and(|no_reply| no_reply.is_silence()) {
+        if outcome.as_ref().is_err_and(|no_reply| self.documented().cleans_up_after(*no_reply)) {
             self.undo(ask).await;
         }
         outcome.map_err(NotGranted::NoReply)

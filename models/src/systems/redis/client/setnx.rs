@@ -16,7 +16,6 @@ use super::{RedisLock, milliseconds};
 use crate::base::rpc::{NoReply, Replied};
 use crate::client::lock::{Grant, RequestContext};
 use crate::resources::access::OwnConnection;
-use crate::systems::redis::names::random_value;
 use crate::systems::redis::{Command, Reply};
 
 /// A client of the `SETNX`/`EXPIRE` lock.
@@ -36,7 +35,7 @@ impl SetnxLock {
         let (lock, key) = (&self.documented, &self.documented.resource_name);
         let pttl = lock.send(ask, Command::Pttl { key: key.clone() }).await?.reply;
         if matches!(pttl, Reply::Integer(..0)) {
-            let (value, px) = (random_value(ask.hold), Some(milliseconds(ask.lease)));
+            let (value, px) = (lock.value(ask), Some(milliseconds(ask.lease)));
             lock.send(ask, Command::Set { key: key.clone(), value, px }).await?;
         }
         Ok(())
@@ -54,7 +53,7 @@ impl PollingLock for SetnxLock {
 
     async fn attempt(&self, ask: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
         let lock = &self.documented;
-        let (key, value) = (lock.resource_name.clone(), random_value(ask.hold));
+        let (key, value) = (lock.resource_name.clone(), lock.value(ask));
         let setnx = lock.take(ask, Command::SetNx { key: key.clone(), value }).await?.reply;
         if setnx == Reply::Integer(0) {
             if self.repairs {

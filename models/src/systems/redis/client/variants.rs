@@ -3,6 +3,7 @@
 use fencepost_checker::history::{CheckDepth, TokenOrigin};
 
 use super::departures::Departure;
+use crate::base::policy::{Backoff, OwnerScope, RequestPolicy, Resends, UnansweredAcquire};
 use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo};
 use crate::systems::redis::FAMILY;
 
@@ -10,6 +11,7 @@ use crate::systems::redis::FAMILY;
 struct Variant {
     info: LockInfo,
     algorithm: Algorithm,
+    requests: RequestPolicy,
 }
 
 /// The way a client acquires, renews and releases the lock.
@@ -37,10 +39,13 @@ pub(super) enum Algorithm {
 
 use Algorithm::{Departs, Documented, Getset, Reentrant, Setnx, Synced};
 use Departure::{
-    CancelledRelease, CommandRetry, DelRetry, EvalSha, ExtendCreates, ExtendSeconds, FirstTry, GetThenSet,
-    NoCleanup, NoTtl, OrphanRenewal, Pexpire, PlainDel, Provisional, Script, SharedValue, TokenApart,
-    TokenClock, TokenExpires,
+    CancelledRelease, EvalSha, ExtendCreates, ExtendSeconds, FirstTry, GetThenSet, NoTtl, OrphanRenewal,
+    Pexpire, PlainDel, Provisional, Script, TokenApart, TokenClock, TokenExpires,
 };
+
+/// A driver that resends every command, with the `MaxRetries` and `MinRetryBackoff` of go-redis.
+const RESENDING: RequestPolicy =
+    RequestPolicy { resends: Resends::All(3, Backoff::doubling_ms(8, 512)), ..RequestPolicy::DOCUMENTED };
 
 const VARIANTS: &[Variant] = &[
     // The documented client, with different application policies.
@@ -67,8 +72,11 @@ const VARIANTS: &[Variant] = &[
     departs("redis-script", "releases with a compare-and-delete script", Script),
     departs("redis-evalsha", "releases with EVALSHA; does not handle NOSCRIPT", EvalSha),
     departs("redis-plain-del", "releases with DEL, without an owner check", PlainDel),
-    departs("redis-del-retry", "releases with DEL; resends commands that get no response", DelRetry),
-    departs("redis-shared-value", "all clients write one value, which defeats the owner check", SharedValue),
+    departs("redis-del-retry", "releases with DEL; resends commands that get no response", PlainDel)
+        .requests(RESENDING),
+    // redis/redis-py, `thread_local=False`.
+    documented("redis-shared-value", "all clients write one value, which defeats the owner check")
+        .requests(RequestPolicy { owner: OwnerScope::Shared, ..RequestPolicy::DOCUMENTED }),
     departs("redis-cancelled-release", "skips the release if its request was cancelled", CancelledRelease),
     // Renewal variants.
     departs("redis-pexpire", "renews with PEXPIRE, without an owner check", Pexpire),
@@ -80,8 +88,11 @@ const VARIANTS: &[Variant] = &[
         .checks(CheckDepth::None),
     departs("redis-token-clock", "uses its wall-clock time as the fencing token", TokenClock),
     departs("redis-token-expires", "its token counter expires with the lease", TokenExpires),
-    departs("redis-command-retry", "resends commands that get no response", CommandRetry),
-    departs("redis-no-cleanup", "does not clean up after an acquire with no response", NoCleanup),
+    // `SET NX` then fails on the client's own key (redis/go-redis#2985).
+    documented("redis-command-retry", "resends commands that get no response").requests(RESENDING),
+    // The server may still execute the acquire (redis/lettuce#1426).
+    documented("redis-no-cleanup", "does not clean up after an acquire with no response")
+        .requests(RequestPolicy { unanswered_acquire: UnansweredAcquire::Left, ..RequestPolicy::DOCUMENTED }),
     departs("redis-orphan-renewal", "keeps renewing after an acquire with no response", OrphanRenewal),
     departs("redis-first-try", "counts its lease from its first acquire attempt", FirstTry),
     departs("redis-provisional", "acquires with a provisional TTL, then an unchecked PEXPIRE", Provisional),
@@ -137,6 +148,7 @@ const fn client(name: &'static str, summary: &'static str, algorithm: Algorithm)
             data: DataPlacement::Elsewhere,
         },
         algorithm,
+        requests: RequestPolicy::DOCUMENTED,
     }
 }
 
@@ -154,6 +166,10 @@ impl Variant {
     const fn has_no_token(mut self) -> Self {
         self.info.tokens = false;
         self
+    }
+
+    const fn requests(self, requests: RequestPolicy) -> Self {
+        Variant { requests, ..self }
     }
 
     const fn slips(mut self, slip: ClientMisuse) -> Self {
@@ -176,6 +192,11 @@ pub(in crate::systems::redis) const fn infos() -> [LockInfo; VARIANTS.len()] {
 pub(super) fn algorithm(lock: &LockInfo) -> Algorithm {
     let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.name);
     variant.map_or(Documented, |variant| variant.algorithm)
+}
+
+pub(in crate::systems::redis) fn requests(lock: &LockInfo) -> RequestPolicy {
+    let variant = VARIANTS.iter().find(|variant| variant.info.name == lock.name);
+    variant.map_or(RequestPolicy::DOCUMENTED, |variant| variant.requests)
 }
 
 pub(in crate::systems::redis) fn token_origin(lock: &LockInfo) -> TokenOrigin {

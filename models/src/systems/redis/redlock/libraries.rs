@@ -15,6 +15,8 @@ use fencepost_checker::history::CheckDepth;
 use fencepost_sim::Node;
 
 use super::servers::{FAMILY, NODE_TIMEOUT};
+use crate::base::policy::Variation;
+use crate::base::setting::Settings;
 use crate::client::lock::{DataPlacement, LockInfo};
 use crate::harness::config::RunConfig;
 
@@ -132,7 +134,14 @@ impl Library {
 
     /// Returns the per-server timeout.
     pub(super) fn timeout(&self, config: &RunConfig) -> Duration {
-        if self.has_node_timeout { config.settings.duration(&NODE_TIMEOUT) } else { config.timeout }
+        let node_timeout = config.settings.duration(&NODE_TIMEOUT);
+        let applies = match config.variation() {
+            Some(Variation::Deadline { .. }) => false,
+            // This library leaves the timeout to its driver, so the setting applies only if it is changed.
+            Some(Variation::StopsAtMajority) => node_timeout != Settings::default().duration(&NODE_TIMEOUT),
+            _ => self.has_node_timeout,
+        };
+        if applies { node_timeout } else { config.request_timeout() }
     }
 
     pub(super) fn retry_delay(&self, config: &RunConfig) -> RangeInclusive<Duration> {

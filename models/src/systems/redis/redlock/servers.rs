@@ -12,6 +12,7 @@ use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
 use crate::harness::config::RunConfig;
+use crate::harness::requests::{REQUEST_TIMEOUT, RESENDS};
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
 use crate::recording::recorder::Recorder;
@@ -43,7 +44,7 @@ pub(super) const FAMILY: Family = Family {
         ],
         events: &[],
     },
-    settings: &[COUNT, NODE_TIMEOUT, PERSISTENCE, FSYNC, LOADING, POLICY, TURNOVER],
+    settings: &[COUNT, NODE_TIMEOUT, PERSISTENCE, FSYNC, LOADING, POLICY, TURNOVER, REQUEST_TIMEOUT, RESENDS],
     run: run_with::<Servers>,
 };
 
@@ -56,7 +57,8 @@ pub(super) const NODE_TIMEOUT: Setting = Setting::duration(
 )
 .with_detail(
     "Should be much shorter than the lease. redlock-rb, redlock-py and redlock-node have no such setting \
-     and use `timeout`.",
+     and use `request_timeout`. For redsync it limits connection attempts and resends, but not the wait for a \
+     response.",
 );
 
 /// N independent Redis servers.

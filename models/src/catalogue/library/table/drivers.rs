@@ -1,0 +1,53 @@
+//! The drivers through which libraries reach their servers, with their defaults.
+
+use std::time::Duration;
+
+use crate::base::policy::{Backoff, Reconnect, Resends, Timeout};
+
+/// A driver's timeout, resends and reaction to a broken connection.
+pub(super) type Driver = (Timeout, Resends, Reconnect);
+
+const fn seconds(seconds: u64) -> Timeout {
+    Timeout::After(Duration::from_secs(seconds))
+}
+
+/// `timeout`, `retryAttempts` and `retryDelay` in Redisson's `BaseConfig.java`, as `RedisExecutor.java` applies them.
+pub(super) const REDISSON_DRIVER: Driver = (
+    seconds(3),
+    Resends::Renewals(4, Backoff::doubling_ms(1_000, 2_000).jittered_from(50)),
+    Reconnect::BeforeRequest,
+);
+
+/// `Redis()` of redis-py 8: `_defaults.py`, and `ExponentialWithJitterBackoff` in `backoff.py`.
+pub(super) const REDIS_PY_DRIVER: Driver = (
+    seconds(5),
+    Resends::All(10, Backoff::doubling_ms(20, 1_000).jittered_from(0)),
+    Reconnect::BeforeRequest,
+);
+
+/// `Redis.from_url()` of redis-py 8, whose connections get no retry policy (`connection.py`).
+pub(super) const REDIS_PY_FROM_URL: Driver = (seconds(5), Resends::Never, Reconnect::BeforeRequest);
+
+/// `options.go` of go-redis 9.21. Version 9.22 raises the timeout to 5 s.
+pub(super) const GO_REDIS: Driver =
+    (seconds(3), Resends::All(3, Backoff::doubling_ms(24, 512).jittered_from(33)), Reconnect::BeforeRequest);
+
+/// `RedisURI`, `ClientOptions` and `DefaultClientResources` of Lettuce b0bcdd814, the default driver of Spring Boot.
+pub(super) const LETTUCE: Driver =
+    (seconds(60), Resends::Never, Reconnect::Replays(Backoff::doubling_ms(1, 30_000)));
+
+/// `RedisOptions.ts` of ioredis dfd5428.
+pub(super) const IOREDIS: Driver =
+    (Timeout::Never, Resends::Never, Reconnect::Replays(Backoff::doubling_ms(50, 5_000)));
+
+/// `SyncTimeout`, `BacklogPolicy` and `ReconnectRetryPolicy` of StackExchange.Redis. A request times out before the
+/// delay between connection attempts has grown.
+pub(super) const STACK_EXCHANGE: Driver =
+    (seconds(5), Resends::Never, Reconnect::Queues(Backoff::doubling_ms(2_500, 2_500)));
+
+/// `client.rb` of redis-rb 3.3, whose interface antirez/redlock-rb calls.
+pub(super) const REDIS_RB: Driver =
+    (seconds(5), Resends::All(1, Backoff::doubling_ms(0, 0)), Reconnect::AfterFailure);
+
+/// A pool of JDBC connections. Neither library sets a socket or query timeout.
+pub(super) const JDBC: Driver = (Timeout::Never, Resends::Never, Reconnect::BeforeRequest);

@@ -1,0 +1,214 @@
+//! Each library treats timeouts, resends, renewal errors and owner values as its source does.
+
+use std::time::Duration;
+
+use fencepost::checker::analysis::Analysis;
+use fencepost::checker::finding::{Blame, ClientBug};
+use fencepost::checker::history::FenceMode;
+use fencepost::models::catalogue;
+use fencepost::models::harness::config::RunConfig;
+use fencepost::scenarios::{Row, Scenario, builtin, runner};
+
+use crate::support::fencepost;
+
+/// The cut spans two scheduled renewals of a 30 s lease, and heals 7 s before the lease ends.
+const SHORT_CUT: &str = r#"
+parameters = { clients = 2, jobs = 1, work = "45s" }
+faults = [{ kind = "cut", target = "holder", to = "redis", at = "first-grant + 9s", duration = "14s" }]
+"#;
+
+/// Jobs take 6 s of redsync's 8 s lease, and one of five servers is silent.
+const HUNG_SERVER: &str = r#"
+locks = ["redlock"]
+parameters = { clients = 2, jobs = 2, work = "6s" }
+faults = [{ kind = "pause", target = "redis-5", at = "0s", duration = "300s" }]
+"#;
+
+/// The server executes an acquire, and its response comes after the client's timeout.
+const LATE_RESPONSE: &str = r#"
+parameters = { clients = 1, jobs = 1, lease = "30s", work = "1s", timeout = "1s" }
+faults = [{ kind = "hold-message", target = "redis", to = "waiter", at = "0s", duration = "10s" }]
+"#;
+
+/// The first holder outlasts its lease, and unlocks while its successor works.
+const LATE_UNLOCK: &str = r#"
+parameters = { clients = 3, jobs = 1, lease = "30s", work = "20s" }
+faults = [{ kind = "pause", target = "holder", at = "first-grant + 19s", duration = "16s" }]
+"#;
+
+/// Returns the analyses of ten runs. `settings` may also name a fence or workload.
+fn runs(body: &str, lock: &str, settings: &str) -> Vec<Analysis> {
+    let locks = if body.contains("locks =") { String::new() } else { format!("locks = [\"{lock}\"]") };
+    let text = format!("format = 1\ntitle = \"Test\"\ndescription = \"Test\"\n{locks}\n{body}");
+    let mut scenario = Scenario::parse("test", "test", &text).unwrap();
+    let mut row = row(lock);
+    for setting in settings.split_whitespace() {
+        match (catalogue::fence(setting), catalogue::workload(setting)) {
+            (Some(fence), _) => row.fence = fence,
+            (_, Some(workload)) => row.workload = workload,
+            _ => scenario.set(setting).unwrap(),
+        }
+    }
+    (0..10).map(|seed| runner::run_seed(&scenario.run_config(row, seed)).unwrap().analysis).collect()
+}
+
+fn row(lock: &str) -> Row {
+    let workload = catalogue::workload("ledger").unwrap();
+    Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Off, workload }
+}
+
+fn lost(body: &str, lock: &str, settings: &str) -> u64 {
+    runs(body, lock, settings).iter().map(|run| run.counts.lost_debits).sum()
+}
+
+fn has_bug(runs: &[Analysis], wanted: ClientBug) -> bool {
+    let is_wanted = |blame: Blame| matches!(blame, Blame::ClientBug { bug, .. } if bug == wanted);
+    runs.iter().flat_map(|run| &run.findings).any(|finding| is_wanted(finding.blame))
+}
+
+#[test]
+fn redisson_survives_a_short_cut_by_resending_its_renewal() {
+    for run in runs(SHORT_CUT, "redisson", "") {
+        assert!(run.findings.is_empty() && run.contract.broken().is_empty(), "{:?}", run.findings);
+        assert_eq!(run.counts.jobs_finished, 2);
+    }
+    assert_eq!(lost(SHORT_CUT, "redisson", "driver_resends=off timeout=1s"), 10);
+}
+
+#[test]
+fn redsync_waits_for_a_silent_server_unless_its_context_applies() {
+    let alone = |lock| runs(HUNG_SERVER, lock, "clients=1 jobs=1")[0].acquire_ns[0] / 10_000_000 * 10;
+    assert_eq!((alone("redsync"), alone("redsync-context-timeout"), alone("pottery")), (3_000, 400, 0));
+
+    // A client that is cut off has less than 5 s left for its job, and the other client takes over promptly.
+    let cut = HUNG_SERVER.replace(r#""pause", target"#, r#""cut", target = "client-1", to"#);
+    assert!(lost(&cut, "redsync", "") > 0);
+    assert!(runs(&cut, "redsync", "").iter().all(|run| run.contract.broken().is_empty()));
+    assert_eq!(lost(&cut, "redsync-context-timeout", ""), 0);
+}
+
+#[test]
+fn an_unanswered_acquire_is_released_left_or_resumed() {
+    let wait_s = |lock, settings| {
+        let run = &runs(LATE_RESPONSE, lock, settings)[0];
+        assert!(run.findings.is_empty() && run.contract.broken().is_empty(), "{lock}");
+        run.acquire_ns.first().map(|ns| ns / 1_000_000_000)
+    };
+    for lock in ["redis", "distributedlock-redis", "spring-redis", "redislock"] {
+        assert!(matches!(wait_s(lock, ""), Some(1..=3)), "{lock}");
+    }
+    for lock in ["redis-py", "redisson", "shedlock-redis"] {
+        assert_eq!(wait_s(lock, ""), Some(30), "{lock}");
+    }
+    for settings in ["", "driver_resends=off"] {
+        assert_eq!(wait_s("redis-py-no-timeout", settings), None);
+    }
+}
+
+#[test]
+fn a_key_without_a_ttl_stays_stuck_after_a_lost_response() {
+    let command =
+        "scenario retry-sees-own-key --library redis-py-no-timeout --seeds 10 --require stuck_runs=0";
+    let output = fencepost(&Vec::from_iter(command.split(' ')));
+    assert!([1, 3].contains(&output.code), "{}", output.stdout);
+}
+
+#[test]
+fn a_timeout_that_is_set_replaces_that_of_the_library() {
+    let timeouts = |settings: &str| {
+        let mut calm = builtin::load("calm").unwrap();
+        settings.split_whitespace().for_each(|setting| calm.set(setting).unwrap());
+        let config = calm.run_config(row("redisson"), 0);
+        [config.request_timeout(), config.timeout].map(|it| it.as_secs())
+    };
+    assert_eq!(timeouts(""), [3, 1]);
+    assert_eq!(timeouts("timeout=1s"), [1, 1]);
+    assert_eq!(timeouts("timeout=2s request_timeout=7s"), [7, 2]);
+
+    let Row { lock, workload, fence } = row("redisson");
+    let config = RunConfig { timeout: Duration::from_secs(8), ..RunConfig::new(0, lock, workload, fence) };
+    assert_eq!(config.request_timeout(), config.timeout);
+}
+
+#[test]
+fn a_late_shedlock_unlock_frees_the_successor_only_without_a_distinct_owner() {
+    for (lock, settings, frees) in [
+        ("shedlock-jdbc", "", false),
+        ("shedlock-jdbc", "owner_scope=shared", true),
+        ("shedlock-jdbc-db-time", "owner_scope=shared", true),
+        ("shedlock-jdbc", "owner_scope=process", false),
+        ("shedlock-redis", "", true),
+        ("shedlock-redis-safe-update", "", false),
+    ] {
+        let runs = runs(LATE_UNLOCK, lock, settings);
+        assert_eq!(has_bug(&runs, ClientBug::EndedAnothersTenure), frees, "{lock} {settings}");
+        assert!(runs.iter().all(|run| run.contract.broken().is_empty() != frees), "{lock} {settings}");
+    }
+}
+
+#[test]
+fn one_error_ends_the_keep_alive_of_shedlock() {
+    // The cut hits the first renewal only. A second one would still come in time.
+    let body = r#"
+        parameters = { clients = 2, jobs = 1, lease = "30s", work = "70s", renew_every = "10s", request_timeout = "1s" }
+        faults = [{ kind = "cut", target = "holder", to = "all servers", at = "first-grant + 9s", duration = "9s" }]
+    "#;
+    for (stops, continues) in [("shedlock-redis", "spring-redis"), ("shedlock-jdbc", "spring-jdbc")] {
+        assert_eq!((lost(body, stops, ""), lost(body, continues, "")), (10, 0), "{stops}");
+    }
+}
+
+#[test]
+fn shedlock_on_redis_renews_a_key_that_is_not_its_own() {
+    // The server forgets the grant, so the key is a successor's while the first holder still renews.
+    let body = r#"
+        parameters = { clients = 2, jobs = 1, lease = "30s", work = "40s", renew = "on" }
+        faults = [{ kind = "kill", target = "redis", at = "first-grant + 1s", duration = "1s" }]
+    "#;
+    let extends = |lock| {
+        let is_extension =
+            |blame: &Blame| matches!(blame, Blame::ClientBug { bug: ClientBug::ExtendedAnothersTenure, .. });
+        let mut findings = runs(body, lock, "").into_iter().flat_map(|run| run.findings);
+        findings.any(|it| is_extension(&it.blame) || it.also.iter().any(|(_, blame)| is_extension(blame)))
+    };
+    assert_eq!((extends("shedlock-redis"), extends("shedlock-redis-safe-update")), (true, false));
+}
+
+#[test]
+fn the_release_time_of_shedlock_keeps_a_slower_clock_from_repeating_a_tick() {
+    let body = r#"parameters = { jobs = 5, lease = "30s", work = "10ms..60ms", clock_offset = "-2s..2s" }"#;
+    let repeats = |lock| runs(body, lock, "tick").iter().map(|run| run.counts.duplicate_runs).sum::<u64>();
+    assert_eq!(repeats("shedlock-jdbc"), 0);
+    // Neither writes the client's time on release.
+    assert!(repeats("shedlock-jdbc-db-time") > 0 && repeats("spring-jdbc") > 0);
+    assert!(runs(body, "shedlock-jdbc", "tick").iter().all(|run| run.counts.jobs_finished == 5));
+}
+
+#[test]
+fn a_token_that_redisson_reads_separately_can_be_that_of_the_successor() {
+    let body = r#"
+        parameters = { clients = 2, jobs = 1, lease = "10s", work = "5s" }
+        faults = [{ kind = "pause", target = "waiter", at = { point = "after-acquire" }, duration = "12s" }]
+    "#;
+    assert!(lost(body, "redisson-get-token", "read-write") > 0);
+    assert_eq!(lost(body, "redisson-fenced", "read-write"), 0);
+}
+
+#[test]
+fn a_minimum_hold_above_the_lease_is_refused() {
+    let run = |command: &str, at_least: &str| {
+        let line = format!(
+            "{command} --library redsync --workload tick --set lease=8s --set lock_at_least={at_least}"
+        );
+        fencepost(&Vec::from_iter(line.split(' ')))
+    };
+    for command in ["scenario tick-skew --seeds 1", "replay tick-skew", "review", "hunt --seeds 1"] {
+        let refused = run(command, "55s");
+        assert!(
+            refused.code == 2 && refused.stderr.contains("lock_at_least"),
+            "{command}: {}",
+            refused.stderr
+        );
+    }
+    assert_eq!(run("scenario tick-skew --seeds 1", "8s").code, 0);
+}

@@ -5,8 +5,7 @@
 //!
 //! # Fault model
 //! - A *power loss* keeps a random prefix of each file's unsynced changes, and may tear the last surviving
-//!   write. That prefix rarely includes a change for which no fsync has begun.
-//!   Directory changes (creations, renames, removals) form a separate sequence, of which a random
+//!   write. Directory changes (creations, renames, removals) form a separate sequence, of which a random
 //!   prefix also survives. A new file is therefore safe only once both it and its directory are synced.
 //!   Renaming a synced file over another leaves the old or the new content, never a mixture.
 //! - A successful *fsync* persists what the file held when the call began. The kernel also writes back

@@ -29,7 +29,7 @@ fn left(stage: impl Fn(u64) -> Stage) -> Vec<String> {
         let log = stage(seed).fault(FaultKind::PowerOff, node("a"), at(ms(100)), for_ms(1)).run();
         log.last().expect("it boots").strip_prefix("101ms found ").expect("it boots again").to_owned()
     };
-    let mut left: Vec<String> = (0..1_000).map(last_word).collect();
+    let mut left: Vec<String> = (0..100).map(last_word).collect();
     left.sort();
     left.dedup();
     left

@@ -5,10 +5,6 @@ use std::collections::BTreeMap;
 use super::journal::Journal;
 use crate::rng::RngStream;
 
-/// One power loss in this many finds that the kernel has written back early, as it does under memory pressure. That is
-/// more often than on an idle host, so that a search still reaches torn writes.
-const EARLY_WRITEBACK: u64 = 16;
-
 /// A file's data, independent of its name.
 #[derive(Default)]
 pub(super) struct Content {
@@ -16,8 +12,6 @@ pub(super) struct Content {
     cached: Vec<u8>,
     /// Changes that are not yet durable.
     journal: Journal<Change>,
-    /// The journal position up to which an fsync has sent changes to the disk. It need not have completed.
-    submitted: u64,
     /// On-disk bytes, by offset, where a failed fsync left the disk out of step with the cache.
     stale_on_disk: BTreeMap<usize, u8>,
 }
@@ -44,12 +38,6 @@ impl Content {
     /// Returns the journal position after the latest change, for [`sync`](Content::sync).
     pub(super) fn latest(&self) -> u64 {
         self.journal.end()
-    }
-
-    /// Starts to write the changes to the disk. Returns the position for [`sync`](Content::sync).
-    pub(super) fn submit(&mut self) -> u64 {
-        self.submitted = self.latest();
-        self.submitted
     }
 
     /// Writes at byte offset `at`, zero-filling any gap after the end of the file.
@@ -124,16 +112,8 @@ impl Content {
         }
     }
 
-    /// Simulates a power loss: keeps a random prefix of the changes that were on their way to the disk, and may tear the
-    /// last of them. The others usually exist only in memory.
+    /// Simulates a power loss: keeps a random prefix of the unsynced changes and may tear the last of them.
     pub(super) fn lose_power(&mut self, rng: &mut RngStream) {
-        if self.latest() > self.submitted && self.journal.len() > 0 && rng.below(EARLY_WRITEBACK) > 0 {
-            while self.latest() > self.submitted
-                && let Some(change) = self.journal.pop_latest()
-            {
-                self.undo(&change, 0);
-            }
-        }
         let kept = rng.between(0, self.journal.len() as u64) as usize;
         while self.journal.len() > kept
             && let Some(change) = self.journal.pop_latest()
@@ -150,7 +130,6 @@ impl Content {
             }
             self.settle(&last, written);
         }
-        self.submitted = self.latest();
         for (at, on_disk) in std::mem::take(&mut self.stale_on_disk) {
             if let Some(byte) = self.cached.get_mut(at) {
                 *byte = on_disk;

@@ -150,7 +150,7 @@ impl Drive {
     /// Starts an fsync that covers the file's current content.
     pub(crate) fn fsync(&mut self, agenda: &Agenda, name: &str) -> Result<Fsync> {
         let file = self.directory.find(name).ok_or(DiskError::Missing)?;
-        let end = self.directory.file_mut(file).map_or(0, Content::submit);
+        let end = self.directory.content(name).map_or(0, Content::latest);
         let outcome = if self.faults.take_failure() { FsyncOutcome::Failure } else { self.default_outcome() };
         Ok(self.begin_fsync(agenda, FsyncScope::File { file, end }, outcome))
     }

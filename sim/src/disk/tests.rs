@@ -125,7 +125,7 @@ fn result(fsync: Fsync) -> Option<Result> {
 
 /// Returns the distinct outcomes of `scenario` over 300 seeds, sorted.
 fn outcomes<T: Ord>(scenario: impl Fn(&mut Fixture) -> T) -> Vec<T> {
-    let mut outcomes: Vec<T> = (0..3_000).map(|seed| scenario(&mut Fixture::new(seed))).collect();
+    let mut outcomes: Vec<T> = (0..300).map(|seed| scenario(&mut Fixture::new(seed))).collect();
     outcomes.sort();
     outcomes.dedup();
     outcomes

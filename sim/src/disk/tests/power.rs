@@ -16,25 +16,6 @@ fn synced_data_and_a_random_prefix_of_the_rest_survive() {
 }
 
 #[test]
-fn a_recent_write_rarely_survives_unless_an_fsync_has_begun() {
-    let survivals = |begins_fsync: bool| {
-        let survives = |seed: &u64| {
-            let mut fixture = Fixture::new(*seed);
-            fixture.durable("log", "a");
-            fixture.append("log", "b");
-            if begins_fsync {
-                drop(fixture.begin_fsync("log"));
-            }
-            fixture.lose_power();
-            fixture.read("log").as_deref() == Some("ab")
-        };
-        (0..1_000).filter(survives).count()
-    };
-    assert!((1..100).contains(&survivals(false)), "{}", survivals(false));
-    assert!((400..600).contains(&survivals(true)), "{}", survivals(true));
-}
-
-#[test]
 fn rewriting_in_place_can_lose_the_whole_file() {
     let found = outcomes(|fixture| {
         fixture.durable("state", "old");

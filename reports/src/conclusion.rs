@@ -165,7 +165,10 @@ pub(crate) fn clean_notes(
                 let elsewhere = if it.counterexample.is_some() { " Fails elsewhere:" } else { "" };
                 format!("withstands this fault: {}.{elsewhere}", it.reason)
             }
-            (_, Standing::Stalled) => "no double holder or wrong debit, but work stalled.".to_owned(),
+            (_, Standing::Stalled) if rows.iter().any(|row| row.liveness_failures > 0) => {
+                "no double holder or wrong debit, but work stalled with no fault active.".to_owned()
+            }
+            (_, Standing::Stalled) => "no double holder or wrong debit, but some jobs were left unfinished.".to_owned(),
             (_, Standing::Exposed) => "no double holder or wrong debit, but that is not guaranteed.".to_owned(),
             _ if rows.iter().any(lost_lock) => {
                 "no double holder in these runs, but a live holder lost the lock. That is safe only if it stops \

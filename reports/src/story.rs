@@ -6,7 +6,7 @@
 //! - `plot` indexes the whole run, so that later stages can look ahead;
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
 //! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
-//! - `setting`, `outcome`, `blame` and `remedy` write the opening and closing sections, and `advice` adds
+//! - `setting`, `outcome`, `blame`, `stall` and `remedy` write the opening and closing sections, and `advice` adds
 //!   the tested changes.
 //!
 //! Findings and blame come from the checker, and causes and fixes from [`Remedy`]. This module only describes them.
@@ -24,6 +24,7 @@ mod plot;
 mod remedy;
 mod sentences;
 mod setting;
+pub(crate) mod stall;
 mod state;
 mod summary;
 pub(crate) mod wording;
@@ -34,7 +35,7 @@ use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::trial::{Baseline, Change};
-use fencepost_scenarios::verdict::{Case, Remedy};
+use fencepost_scenarios::verdict::{Case, Cause, Remedy};
 
 pub use advice::{Advice, Flag};
 use focus::Focus;
@@ -148,11 +149,15 @@ impl Story {
         let (plot, analysis) = (&Plot::new(case), case.analysis);
         let narrator = Narrator::of(plot);
         let focus = Focus::of(plot, &narrator, number);
+        // Waiting for a lease or a server is the price of a lock. It needs no advice unless a change was tried.
+        let is_ordinary = |it: &Remedy| {
+            matches!(it.cause, Cause::AwaitedExpiry | Cause::Unavailable) && it.fixes.len() + it.failures == 0
+        };
+        let remedy = Remedy::of(&case, focus.finding).filter(|it| !is_ordinary(it));
         let mut ending = vec![
             outcome::section(plot, &narrator, analysis),
-            blame::section(plot, &narrator, &focus, analysis),
+            blame::section(plot, &narrator, &focus, analysis, remedy.as_ref().map(|it| it.cause)),
         ];
-        let remedy = Remedy::of(&case, focus.finding);
         let advice = remedy.as_ref().map(|remedy| {
             let text = remedy::text(plot, &narrator, remedy, focus.finding);
             ending.push(advice::section(&case, remedy, &text));

@@ -18,6 +18,30 @@ impl crate::Number {
     }
 }
 
+impl crate::SeedResult {
+    /// Returns `true` if work was left undone, or the lock stood unused for longer than the allowance.
+    #[doc(hidden)]
+    #[deprecated(note = "use `Liveness::of`, which also considers the faults and the workload")]
+    pub fn is_stuck(&self) -> bool {
+        use crate::execution::obstacle::Obstacle;
+        let counts = &self.analysis.counts;
+        let is_dead_client =
+            |it: &Obstacle| matches!(it, Obstacle::Dead(name) if name.starts_with("client-"));
+        self.is_cut_off()
+            || counts.jobs_given_up > counts.jobs_unknown
+            || self.analysis.waiting_at_end > 0
+            || (counts.jobs_unfinished > 0 && !self.obstacles.iter().any(is_dead_client))
+            || self.is_lock_stuck()
+    }
+
+    /// Returns `true` if the lock stood unused for longer than the allowance.
+    #[doc(hidden)]
+    #[deprecated(note = "use `Liveness::of`, which also considers the faults and the workload")]
+    pub fn is_lock_stuck(&self) -> bool {
+        self.analysis.times.longest_stuck_ns > self.stuck_allowed_ns
+    }
+}
+
 #[doc(hidden)]
 #[deprecated(note = "moved to `folder::is_path`")]
 pub fn is_path(name_or_path: &str) -> bool {

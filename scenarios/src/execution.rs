@@ -1,5 +1,6 @@
 //! Runs a scenario over its seeds, sums the results and judges them.
 
+pub(crate) mod accepted;
 pub(crate) mod exit;
 mod fired;
 pub(crate) mod interval;

@@ -10,6 +10,7 @@ pub(crate) mod design;
 mod phase;
 mod progress;
 mod remedy;
+mod stall;
 mod standing;
 
 pub use case::Case;
@@ -19,4 +20,5 @@ pub use claim::{Basis, Claim, has_failed, sound_fences};
 pub use phase::Phase;
 pub use progress::{efficiency, is_broken, is_stalled, never_recovers, stuck_runs, unfinished_runs};
 pub use remedy::{Cause, Remedy, goal};
+pub use stall::{Blocker, Keeper, Lapse, Stall};
 pub use standing::{LockVerdict, Standing, Verdicts};

@@ -1,27 +1,40 @@
 //! Selects the run that `replay` narrates by default.
 
-use fencepost_scenarios::{Row, Scenario, SeedResult, runner};
+use fencepost_scenarios::{Row, Scenario, Verdict, runner};
 
 /// Maximum number of runs to try, which keeps the startup delay short.
 const ATTEMPTS_MAX: usize = 64;
+/// Maximum number of liveness failures to look past for a finding. Such runs are long.
+const STALLS_MAX: usize = 8;
+/// The unit in which outages are compared, so that an ordinary handover does not select a run.
+const OUTAGE_UNIT_NS: u64 = 5_000_000_000;
 
 /// Returns the row and seed of the first run with a finding, trying seed 0 of every row, then seed 1, and so on.
-/// Falls back to the first run that violates a guarantee, then to the first run. The search skips rows without a
-/// lock, which always fail.
+/// Falls back to the first liveness failure, then to the first run that violates a guarantee, then to the first with
+/// about the longest outage. The search skips rows without a lock, which always fail.
 pub(super) fn default_run(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
     let with_lock = || rows.iter().copied().filter(|row| row.lock.name != "none");
     let runs = (0..ATTEMPTS_MAX as u64).flat_map(|seed| with_lock().map(move |row| (row, seed)));
-    let mut broken = None;
+    let (mut worst, mut stalls) = (((false, false, None), (*rows.first()?, 0)), 0);
     for (row, seed) in runs.take(ATTEMPTS_MAX) {
-        let Ok(SeedResult { analysis, .. }) = runner::run_seed(&scenario.run_config(row, seed)) else {
+        let Ok((result, liveness)) = runner::run_with_liveness(&scenario.run_config(row, seed)) else {
             continue;
         };
-        if !analysis.findings.is_empty() {
+        if !result.analysis.findings.is_empty() {
             return Some((row, seed));
         }
-        if !analysis.contract.broken().is_empty() {
-            broken.get_or_insert((row, seed));
+        let (is_stalled, is_broken) =
+            (liveness.verdict() == Verdict::Fail, !result.analysis.contract.broken().is_empty());
+        let outage = (liveness.longest_outage_ns() / OUTAGE_UNIT_NS)
+            .checked_ilog2()
+            .filter(|_| !is_stalled && !is_broken);
+        if (is_stalled, is_broken, outage) > worst.0 {
+            worst = ((is_stalled, is_broken, outage), (row, seed));
+        }
+        stalls += usize::from(is_stalled);
+        if stalls == STALLS_MAX.max(rows.len()) {
+            break;
         }
     }
-    broken.or(rows.first().map(|&row| (row, 0)))
+    Some(worst.1)
 }

@@ -100,7 +100,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     outputs.save_dir().map(|dir| ensure_no_runs(dir, &scenario)).transpose()?;
     interrupt::listen()?;
     let exit = match measure(&plan, &scenario, arguments, threads, screen) {
-        Ok((scenario, results)) => publish(&scenario, &results, &required, &outputs, arguments, screen),
+        Ok((scenario, mut results)) => {
+            judge::defer_to(&required, &mut results);
+            publish(&scenario, &results, &required, &outputs, arguments, screen)
+        }
         Err(error) => {
             screen.error(&error.to_string());
             error.exit()

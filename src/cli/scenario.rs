@@ -131,6 +131,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     };
     let mut results = run_with_progress(&scenario, &selection, &options, screen)?;
     if !required.is_empty() {
+        judge::defer_to(&required, &mut results);
         judge::check_fault_sizes(&scenario, None, &mut results, &options)?;
     }
     let took = started.elapsed();

@@ -126,6 +126,7 @@ fn run_all(
     for point in &sweep.points {
         let mut found = run_scenario(&point.scenario, selection, &options, &|| progress.tick())?;
         if !required.is_empty() {
+            judge::defer_to(required, &mut found);
             judge::check_fault_sizes(&point.scenario, None, &mut found, &options)?;
         }
         // The rates of a partially run point are not comparable.

@@ -25,7 +25,10 @@ pub(super) fn warnings(results: &Results) -> Vec<String> {
             outage(rows).filter(|_| rows.iter().any(|it| has_notable_outage(it)))
         }),
         line("Runs in which the lock stayed stuck", |rows| share(rows, stuck_runs)),
-        line("Runs that stalled or left jobs unfinished", |rows| share(rows, unfinished_runs)),
+        line("Runs that stalled with no fault active", |rows| {
+            share(rows, |row| row.liveness_failures - stuck_runs(row))
+        }),
+        line("Runs that left jobs unfinished", |rows| share(rows, unfinished_runs)),
         line("Runs in which every waiter gave up", |rows| share(rows, RowResult::uncontended_runs)),
         line("A live holder lost the lock", |rows| losses(rows).filter(|_| has_notable_losses(rows))),
     ];
@@ -40,7 +43,7 @@ pub(crate) fn in_full(rows: &[&RowResult]) -> Option<String> {
 
 pub(crate) fn has_notable_outage(row: &RowResult) -> bool {
     let is_long = |max: Reading| max.value >= LONG_OUTAGE_MS;
-    row.stuck_seeds > 0
+    row.stuck_seeds + unfinished_runs(row) > 0
         || row.is_about_availability()
         || row.measure(Measure::OutageMaxMs).is_some_and(is_long)
 }

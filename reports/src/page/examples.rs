@@ -95,7 +95,7 @@ fn weak_spot(scenario: &Scenario, verdicts: &Verdicts<'_>, lock: &LockVerdict<'_
 fn slowest(scenario: &Scenario, lock: &LockVerdict<'_>, first_seed: u64) -> (Case, String) {
     let stalled = lock.rows.iter().filter(|it| it.liveness_failures > 0);
     let violating = stalled.chain(&lock.rows).find_map(|it| {
-        Some((it.row, it.first_violating_seed?, "first run with a stall or a broken guarantee"))
+        Some((it.row, it.first_example_seed()?, "first run with a stall or a broken guarantee"))
     });
     let outages = lock.rows.iter().filter_map(|it| Some((it.row, it.measure(Measure::OutageMaxMs)?)));
     let longest = outages.min_by_key(|(_, outage)| Reverse(outage.value));

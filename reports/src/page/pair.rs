@@ -6,7 +6,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
-use fencepost_scenarios::{Example, SeedResult, runner, verdict};
+use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdict};
 
 use super::exhibit::{Exhibit, Run};
 use super::shrink::Case;
@@ -56,6 +56,7 @@ pub(super) struct Simulation<'a> {
     config: RunConfig,
     output: RunOutput,
     result: SeedResult,
+    liveness: Liveness,
     story: Story,
 }
 
@@ -67,7 +68,8 @@ impl<'a> Simulation<'a> {
         let result = runner::judge(&config, &output).ok()?;
         let story =
             Story::tested(Baseline::new(&case.scenario, &config, &result), &output, case.example.finding);
-        Some(Simulation { case, config, output, result, story })
+        let liveness = Liveness::of(&config, &output, &result.analysis);
+        Some(Simulation { case, config, output, result, liveness, story })
     }
 
     fn run(&self) -> Run<'_> {
@@ -80,12 +82,18 @@ impl<'a> Simulation<'a> {
         let finding = example.finding.and(self.story.subject()).map(|it| it.number);
         let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
         let mut exhibit = Exhibit::new(self.run(), &self.story, window, id, command);
-        if self.result.is_stuck() {
+        if let Some(trouble) = self.lack_of_progress() {
             exhibit.outcome.signal = exhibit.outcome.signal.min(Signal::Warn);
-            exhibit.outcome.text +=
-                if self.result.is_lock_stuck() { ", lock stalled" } else { ", work unfinished" };
+            exhibit.outcome.text += trouble;
         }
         exhibit
+    }
+
+    fn lack_of_progress(&self) -> Option<&'static str> {
+        match self.liveness.verdict() {
+            Verdict::Fail => Some(", lock stalled"),
+            _ => self.liveness.is_unfinished.then_some(", work unfinished"),
+        }
     }
 
     /// Pairs the run with a fix. One seed can pass by chance, so `is_credible` can rule out a change that failed on others.
@@ -114,7 +122,7 @@ impl<'a> Simulation<'a> {
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
         second.title = format!("Same run with {fix}");
-        if !fixed.result.is_stuck() {
+        if fixed.lack_of_progress().is_none() {
             second.outcome.signal = Signal::Pass;
         }
         Pair { second: Some(second), fix: Some(fix.clone()), ..pair }
@@ -123,7 +131,8 @@ impl<'a> Simulation<'a> {
     /// Returns the property that a fix must restore, or `None` if nothing went wrong.
     fn goal(&self) -> Option<Goal> {
         let finding = self.story.finding(&self.result.analysis);
-        (finding.is_some() || self.result.is_stuck()).then(|| verdict::goal(finding))
+        (finding.is_some() || self.story.advice().is_some() || self.lack_of_progress().is_some())
+            .then(|| verdict::goal(finding))
     }
 
     /// Extends a window to the last accepted request if that is near, so that the retry of a rejected write shows.

@@ -7,7 +7,8 @@ use fencepost_scenarios::trial::{Baseline, Change, Goal};
 use fencepost_scenarios::verdict::{Case, Remedy};
 
 use super::Section;
-use super::wording::count;
+use super::stall::wait;
+use super::wording::{count, enumeration};
 
 /// A suggested fix for one finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +73,7 @@ impl Advice {
 pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
     let mut paragraphs = vec![text.to_owned()];
     if let Some(run) = case.run.filter(|_| !remedy.fixes.is_empty()) {
-        paragraphs.push(evidence(run, remedy.goal, &remedy.fixes));
+        paragraphs.push(evidence(run, remedy));
     } else if remedy.failures > 0 {
         let tried = count(remedy.failures, "candidate change");
         paragraphs.push(format!("No tested fix: this seed was run again with {tried}, without success."));
@@ -80,10 +81,20 @@ pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
     Section { title: "What would have helped".to_owned(), paragraphs }
 }
 
-/// States what the runs with `fixes` showed.
-fn evidence(run: Baseline<'_>, goal: Goal, fixes: &[Change]) -> String {
-    let flags: Vec<String> = fixes.iter().map(|fix| fix.to_string().replace(' ', "\u{a0}")).collect();
-    let result = match goal {
+/// States what the runs with the fixes showed.
+fn evidence(run: Baseline<'_>, remedy: &Remedy) -> String {
+    let flag = |it: &Change| it.to_string().replace(' ', "\u{a0}");
+    let flags =
+        Vec::from_iter(remedy.fixes.iter().map(|fix| Vec::from_iter(fix.parts().iter().map(flag)).join(" ")));
+    if remedy.stall.is_some() {
+        let results =
+            flags.iter().zip(&remedy.outages_ns).map(|(flags, ns)| format!("{} with {flags}", wait(*ns)));
+        let results = enumeration(&Vec::from_iter(results));
+        return format!(
+            "Tested on this seed only: the longest outage falls to {results}, and no anomaly is added."
+        );
+    }
+    let result = match remedy.goal {
         Goal::Exclusion => "there is no double holder",
         Goal::Progress => "the lock does not stall",
         _ => "the data stays correct",

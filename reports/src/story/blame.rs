@@ -3,32 +3,45 @@
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFault};
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
+use fencepost_scenarios::verdict::Cause;
 
 use super::Section;
 use super::focus::Focus;
 use super::narrator::Narrator;
-use super::outcome;
 use super::plot::Plot;
 use super::wording::{enumeration, in_words};
+use super::{outcome, stall};
 
 /// The heading of the section.
 pub(crate) const TITLE: &str = "Blame";
+
+const POOLED: &str = "The clients' use of a session lock through a connection pooler. The pooler passed the session that \
+                      held the lock to another client, and a session can always take its own lock again.";
 
 pub(super) fn section(
     plot: &Plot<'_>,
     narrator: &Narrator<'_>,
     focus: &Focus<'_>,
     analysis: &Analysis,
+    cause: Option<Cause>,
 ) -> Section {
     let mut paragraphs = Vec::new();
     match focus.finding {
         None => {
+            paragraphs.extend(plot.stall.iter().flat_map(|it| stall::paragraphs(plot, it)));
             paragraphs.push(no_findings(plot, narrator, analysis));
             paragraphs.extend(breaches(analysis));
         }
         Some(finding) => {
-            paragraphs.push(verdict(plot, finding));
+            paragraphs.push(match cause {
+                Some(Cause::PooledSession) => POOLED.to_owned(),
+                _ => verdict(plot, finding),
+            });
             paragraphs.extend(also(finding));
+            let stall = plot.stall.as_ref().filter(|_| plot.case.fails_liveness());
+            paragraphs.extend(
+                stall.map(|it| format!("The lock also stalled. {}", stall::paragraphs(plot, it).join(" "))),
+            );
             paragraphs.extend(others(analysis));
         }
     }
@@ -54,15 +67,10 @@ fn no_findings(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) ->
         }
     };
     match outcome::unfinished(plot, narrator, analysis) {
-        None if plot.case.long_outage().is_some() => format!(
-            "The data is intact{exclusion}.{rejected} Blame is assigned only for safety violations, not for outages."
-        ),
+        _ if plot.stall.is_some() || plot.case.fails_liveness() => {
+            format!("The data is intact{exclusion}.{rejected}")
+        }
         None => format!("No blame: no anomaly occurred{exclusion}.{rejected}"),
-        Some(_) if analysis.waiting_at_end > 0 => format!(
-            "The data is intact{exclusion}.{rejected} But work stalled: at least one client was still \
-             waiting for the lock when the run ended. Blame is assigned only for safety violations, not \
-             for stalls."
-        ),
         Some(_) => {
             format!("The data is intact{exclusion}.{rejected} But some work is unfinished (see above).")
         }

@@ -1,12 +1,13 @@
 //! Selects the part of a run to show in detail.
 //!
 //! The window extends from the finding's older grant to the end of the anomaly. Without a finding it covers
-//! the grants that faults affected, and without faults the first grants.
+//! a long outage, or else the grants that faults affected, or else the first grants.
 
 use std::collections::BTreeSet;
 
 use fencepost_checker::Finding;
 use fencepost_checker::history::Hold;
+use fencepost_scenarios::verdict::Stall;
 
 use super::fold::{Shown, folded, without_cycles};
 use super::narrator::{Action, Line, Narrator};
@@ -38,6 +39,11 @@ impl<'a> Focus<'a> {
     pub(super) fn of(plot: &Plot<'a>, narrator: &Narrator<'_>, number: Option<usize>) -> Self {
         let found = plot.case.finding(number);
         let (number, finding) = found.map_or((0, None), |(number, finding)| (number, Some(finding)));
+        if let Some(focus) =
+            plot.stall.as_ref().filter(|_| finding.is_none()).and_then(|it| Focus::on(it, narrator))
+        {
+            return focus;
+        }
         let mut in_full: BTreeSet<Hold> = match finding {
             Some(finding) => [finding.older, finding.newer].into_iter().flatten().collect(),
             None => narrator.touched.iter().copied().take(TOUCHED_GRANTS).collect(),
@@ -76,6 +82,24 @@ impl<'a> Focus<'a> {
             in_full.extend(next);
         }
         Focus { finding, number, window, in_full }
+    }
+
+    /// Focuses on an outage: from the grant that held the lock to the acquire that ended the wait.
+    fn on(stall: &Stall, narrator: &Narrator<'_>) -> Option<Self> {
+        let (blocker, successor) = (stall.blocker.map(|it| it.hold), stall.successor.map(|(.., hold)| hold));
+        let is_granted = |line: &Line| matches!(line.action, Some(Action::Granted | Action::Acquired { .. }));
+        let first = narrator.lines.iter().position(|line| {
+            line.step.time_ns >= stall.outage.from_ns && (line.hold.is_none() || line.hold == successor)
+                || blocker.is_some() && line.hold == blocker && is_granted(line)
+        })?;
+        let end_ns = stall.successor.map_or(u64::MAX, |(ns, ..)| ns);
+        let acquired = narrator.lines.iter().position(|line| {
+            line.step.time_ns == end_ns && matches!(line.action, Some(Action::Acquired { .. }))
+        });
+        let last =
+            acquired.or_else(|| narrator.lines.iter().rposition(|line| line.step.time_ns <= end_ns))?;
+        let in_full = blocker.into_iter().chain(successor).collect();
+        (first <= last).then_some(Focus { finding: None, number: 0, window: Some((first, last)), in_full })
     }
 
     /// Returns the selected lines, with a summary for each gap.

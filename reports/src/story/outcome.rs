@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::Analysis;
+use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::{Account, DebitEnd, DebitFate};
 use fencepost_checker::history::{DebitId, JobId, LockId, ResourceId};
-use fencepost_models::workload::Words;
+use fencepost_models::workload::{Pace, Words};
 
-use super::Section;
 use super::narrator::Narrator;
 use super::plot::Plot;
 use super::wording::{
     capitalised, count, debits, in_words, instant, is_or_are, money, numbered, span, was_or_were,
 };
+use super::{Section, stall};
 
 /// The shortest outage that is more than an ordinary handover.
 const NOTABLE_OUTAGE_NS: u64 = 1_000_000_000;
@@ -28,6 +29,7 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     if let Some(reasons) = unfinished {
         paragraphs.push(format!("But WORK IS UNFINISHED. {}", reasons.join(" ")));
     }
+    paragraphs.extend(skipped_ticks(plot, analysis));
     paragraphs.extend(overwritten(plot));
     paragraphs.extend(double_holders(plot, analysis));
     // Without a finding, a shorter outage may be the whole reason for the replay.
@@ -36,14 +38,22 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
         .availability
         .longest
         .filter(|it| analysis.findings.is_empty() && it.duration_ns() >= NOTABLE_OUTAGE_NS);
-    paragraphs.extend(plot.case.long_outage().or(short_outage).map(|outage| {
-        let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
-        format!(
-            "From {}, no client could get the lock for {rest}{}.",
-            instant(outage.from_ns),
-            span(outage.duration_ns())
-        )
-    }));
+    // A finding usually comes with the wait for one lease, which is not news.
+    let lease_ns = plot.cast.lock(None).filter(|it| !it.by_session).map_or(0, |it| it.ttl_ns);
+    let is_notable = |it: &Outage| {
+        analysis.findings.is_empty() || plot.case.fails_liveness() || it.duration_ns() / 2 > lease_ns
+    };
+    paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).or(short_outage).map(
+        |outage| {
+            let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
+            format!(
+                "From {}, no client could get the lock for {rest}{}.",
+                instant(outage.from_ns),
+                stall::wait(outage.duration_ns())
+            )
+        },
+    ));
+    paragraphs.extend(stall::judgement(plot));
     // A finding already shows how its holder lost the lock.
     if analysis.findings.is_empty() && plot.case.availability.locks_lost > 0 {
         let times = match plot.case.availability.locks_lost {
@@ -192,10 +202,26 @@ fn given_up(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
     Some(format!("{}\u{a0}{job}{plural} {were} abandoned.", capitalised(&in_words(number))))
 }
 
-/// Reports the total of unfinished jobs, unless all of them were abandoned.
+/// Returns the number of ticks that every client skipped, as a scheduler does while the lock is held.
+fn skipped(plot: &Plot<'_>, analysis: &Analysis) -> u64 {
+    let is_by_design = plot.workload.pace == Pace::AtEachTick
+        && !plot.case.fails_liveness()
+        && plot.case.availability.open.is_none()
+        && plot.case.run.is_none_or(|run| !run.result.is_cut_off());
+    if is_by_design { analysis.counts.jobs_missed } else { 0 }
+}
+
+fn skipped_ticks(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
+    let number = usize::try_from(skipped(plot, analysis)).ok().filter(|it| *it > 0)?;
+    let ticks = count(number, plot.words().job);
+    Some(format!("{ticks} {} skipped, because no client obtained the lock then.", was_or_were(number)))
+}
+
+/// Reports the total of unfinished jobs, unless all of them were abandoned or skipped.
 fn undone(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
     let counts = &analysis.counts;
-    if counts.jobs_unfinished == 0 {
+    let unfinished = counts.jobs_unfinished.saturating_sub(skipped(plot, analysis));
+    if unfinished == 0 {
         return None;
     }
     let noun = plot.words().job;
@@ -203,7 +229,7 @@ fn undone(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
         return Some(format!("No {noun} was finished."));
     }
     let given_up = counts.jobs_given_up.saturating_sub(counts.jobs_unknown);
-    let number = usize::try_from(counts.jobs_unfinished + given_up).unwrap_or(usize::MAX);
+    let number = usize::try_from(unfinished + given_up).unwrap_or(usize::MAX);
     Some(format!("In total, {} {} not finished.", count(number, noun), was_or_were(number)))
 }
 

@@ -8,7 +8,7 @@ use fencepost_checker::history::{
     compact,
 };
 use fencepost_models::workload::{Words, WorkloadInfo};
-use fencepost_scenarios::verdict::Case;
+use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::cast::Cast;
 use super::wording::debits;
@@ -24,6 +24,8 @@ pub(super) struct Plot<'a> {
     pub(super) chronicle: Chronicle,
     pub(super) entries: &'a [Entry],
     pub(super) case: Case<'a>,
+    /// The outage that calls for an explanation.
+    pub(super) stall: Option<Stall>,
     lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
 }
 
@@ -105,7 +107,8 @@ impl<'a> Plot<'a> {
             grant.worker =
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
-        Plot { cast, workload, header, chronicle, entries, case, lifecycles }
+        let stall = Stall::of(&case, &chronicle);
+        Plot { cast, workload, header, chronicle, entries, case, stall, lifecycles }
     }
 
     /// Returns `true` if `op` is an acquire.

@@ -22,7 +22,7 @@ pub(super) fn text(
     remedy: &Remedy,
     finding: Option<&Finding>,
 ) -> String {
-    let Some(finding) = finding else { return cure(plot, remedy.cause, "grant") };
+    let Some(finding) = finding else { return shorten(plot, remedy) };
     let text = match (remedy.cause, finding.blame) {
         (Cause::Blamed(_), Blame::Holder) => return holder::text(plot, narrator, finding),
         (Cause::Blamed(_), Blame::ClientBug { bug, .. }) => return blamed::client(plot, finding, bug),
@@ -36,6 +36,47 @@ pub(super) fn text(
     };
     let sentences = [Some(text), first_check(plot, remedy, finding), backstop(plot, remedy, finding)];
     Vec::from_iter(sentences.into_iter().flatten()).join(" ")
+}
+
+/// Addresses a stall. A setting is advised only if it was tested and helped.
+fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
+    let has = |name: &str| {
+        remedy
+            .fixes
+            .iter()
+            .flat_map(Change::parts)
+            .any(|it| matches!(it, Change::Set(set, _) if *set == name))
+    };
+    let lease = match has("renew") {
+        true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
+        false => "Use a shorter lease, so that an unused grant expires sooner.",
+    };
+    let advice = [
+        (has("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
+        (has("lease"), lease),
+        (has("lease"), "A shorter pause can then outlast the lease, so protect the data with a fence."),
+        (
+            has("postgres_keepalives_idle") || has("pgbouncer_tcp_keepidle"),
+            "Lower the server's TCP keepalive settings, so that it notices a dead connection sooner.",
+        ),
+        (
+            has("postgres_idle_timeout"),
+            "Have the server end a session that is idle for longer than any job takes.",
+        ),
+        (
+            has("sentinel_down_after") || has("patroni_ttl"),
+            "Detect a failed primary sooner. A short hiccup can then cause a failover, which can lose a grant.",
+        ),
+    ];
+    let mut sentences =
+        Vec::from_iter(advice.into_iter().filter(|(is_fix, _)| *is_fix).map(|(_, it)| it.to_owned()));
+    match remedy.cause {
+        Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
+        Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
+            if !sentences.is_empty() => {}
+        cause => sentences.insert(0, cure(plot, cause, "grant")),
+    }
+    sentences.join(" ")
 }
 
 /// Addresses a cause. `item` names the state that a server lost, if it lost any.
@@ -105,17 +146,24 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve \
              the lock. Turn the append-only file on."
         }
-        Cause::IdleSession => {
-            "The lock lasts as long as its session, which outlived the holder's use of it. Have the server end \
-             idle sessions soon after the longest job would have finished."
+        Cause::IdleSession | Cause::SilentPeer => {
+            "Only the end of the session frees the lock, so the server must give up on a client that has stopped."
         }
         Cause::OrphanRenewal => {
-            "A client keeps renewing a grant that it does not use, so the lease does not expire. Stop the renewals \
-             and release the grant whenever an acquire is abandoned or the work ends."
+            "Stop the renewals and release the grant whenever an acquire is abandoned or the work ends. A re-entrant \
+             lock needs one release for every acquire that reached the server."
         }
-        Cause::NoExpiry => {
-            "An unused grant has no expiry, or one far beyond the lease. Set the expiry atomically with the grant."
+        Cause::NoExpiry => "Give every grant an expiry, and set it atomically with the grant.",
+        Cause::AwaitedExpiry => "The lease bounds this wait.",
+        Cause::BrokenRelease => {
+            "Make sure that each grant is released: check the result of a release, and also release after an acquire \
+             whose outcome is unknown."
         }
+        Cause::OtherConnection => {
+            "Keep one connection from the lock to the unlock, or take a transaction-level lock \
+             (pg_advisory_xact_lock), which the commit releases."
+        }
+        Cause::Unavailable => "No client can obtain the lock until the service has recovered.",
         _ => "Remove the cause that is described above.",
     };
     text.replace("{item}", item)

@@ -3,14 +3,15 @@
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::RowResult;
 use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::verdict::unfinished_runs;
 
 use crate::numbers::{grouped, interval};
 use crate::terminal::paint::Paint;
 
-/// Describes the row with the most liveness failures, or returns `None` if there are none.
+/// Describes the row with the most liveness failures or unfinished runs, or returns `None` if there are none.
 pub(crate) fn liveness_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
-    let worst = rows.iter().rev().max_by_key(|row| row.liveness_failures)?;
-    let (count, seeds) = (worst.liveness_failures, worst.seeds);
+    let worst = rows.iter().rev().max_by_key(|row| (row.liveness_failures, unfinished_runs(row)))?;
+    let (count, seeds) = (troubled_runs(worst), worst.seeds);
     if count == 0 {
         return None;
     }
@@ -21,7 +22,11 @@ pub(crate) fn liveness_line(rows: &[&RowResult], paint: Paint) -> Option<String>
     Some(if causes.is_empty() { line } else { format!("{line}. Cause: {}", causes.join("; ")) })
 }
 
-/// Names a liveness failure, distinguishing a stall that recovered from unfinished jobs.
+fn troubled_runs(row: &RowResult) -> u64 {
+    row.liveness_failures + unfinished_runs(row)
+}
+
+/// Names a lack of progress, distinguishing a stall that recovered from unfinished jobs.
 pub(crate) fn liveness_label(row: &RowResult) -> &'static str {
     match (undone(row), row.tally(Count::Unfinished).seeds) {
         (0, 0) if row.stuck_seeds > 0 => "jobs stalled and finished late",
@@ -48,7 +53,7 @@ fn symptoms(row: &RowResult) -> Vec<String> {
     }
     if row.stuck_seeds > 0 {
         symptoms
-            .push(format!("the lock was stuck for longer than a lease (in {})", grouped(row.stuck_seeds)));
+            .push(format!("the lock was unavailable with no fault active (in {})", grouped(row.stuck_seeds)));
     }
     if waiting > 0 {
         symptoms
@@ -62,7 +67,7 @@ fn symptoms(row: &RowResult) -> Vec<String> {
 
 /// Lists the known causes, with a seed count for those that do not apply to every failure.
 fn causes(row: &RowResult) -> Vec<String> {
-    let one = |(obstacle, seeds): (&_, &u64)| match *seeds == row.liveness_failures {
+    let one = |(obstacle, seeds): (&_, &u64)| match *seeds == troubled_runs(row) {
         true => format!("{obstacle}"),
         false => format!("{obstacle} (in {})", grouped(*seeds)),
     };

@@ -12,9 +12,11 @@ use std::time::Duration;
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
+use fencepost_scenarios::expectation::Measure;
 use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Example, Results, RowResult, Scenario};
 
+use crate::conclusion::availability::has_notable_outage;
 use crate::grouping::workloads;
 use crate::numbers::{grouped, long_time, wrapped};
 use crate::terminal::notes::Notes;
@@ -163,7 +165,7 @@ fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> String {
 }
 
 /// Returns one run per failing fence of the first failing lock. If no data anomaly occurred, returns the first run
-/// with any violation.
+/// with any violation, or else the one with the longest notable outage.
 fn examples(results: &Results) -> Vec<(&RowResult, u64)> {
     let mut examples: Vec<(&RowResult, u64)> = Vec::new();
     for row in &results.rows {
@@ -176,6 +178,13 @@ fn examples(results: &Results) -> Vec<(&RowResult, u64)> {
     if examples.is_empty() {
         let broken = |row| Some((row, RowResult::first_example_seed(row)?));
         examples.extend(results.rows.iter().find_map(broken));
+    }
+    if examples.is_empty() {
+        let notable = results.rows.iter().filter(|row| has_notable_outage(row));
+        let outages = notable.filter_map(|row| Some((row, row.measure(Measure::OutageMaxMs)?)));
+        let longest =
+            outages.filter(|(_, outage)| outage.value >= 1_000).rev().max_by_key(|(_, outage)| outage.value);
+        examples.extend(longest.and_then(|(row, outage)| Some((row, outage.example?.seed))));
     }
     examples
 }

@@ -10,7 +10,7 @@ use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::judge::Failure;
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::vary::Vary;
-use fencepost_scenarios::verdict::{Basis, Verdicts};
+use fencepost_scenarios::verdict::{Basis, Verdicts, stuck_runs};
 use fencepost_scenarios::{Results, RowResult, Scenario, command_line, fence_name};
 
 use crate::conclusion::availability;
@@ -131,7 +131,7 @@ fn block(key: &str, points: &[(&str, &RowResult)], width: usize, paint: Paint) -
         } else if row.has_outgrown_fault() {
             paint.doubt("the fault is too small")
         } else if row.is_unexpectedly_stuck() {
-            paint.harm("the lock stayed stuck")
+            paint.harm(if stuck_runs(row) > 0 { "the lock stayed stuck" } else { "work stalled" })
         } else if Basis::of(row) == Basis::Untested {
             paint.doubt(match row.writes_applied {
                 _ if row.uncontended_runs() > 0 => "the waiters gave up",

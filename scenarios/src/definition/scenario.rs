@@ -232,12 +232,6 @@ impl Scenario {
         all.filter(move |(it, _)| it.matches(row.lock, row.fence, row.workload)).flat_map(|it| it.1).copied()
     }
 
-    /// Returns `true` if the file expects unfinished work in a row.
-    pub(crate) fn expects_undone(&self, row: Row) -> bool {
-        self.expects_any(row, &[Count::Unfinished, Count::JobsUnfinished])
-            || self.bounds_of(row).any(|(measure, bound)| measure == Measure::StuckRuns && !bound.holds(0))
-    }
-
     /// Returns `true` if the file expects one of these counts to be above zero in a row.
     fn expects_any(&self, row: Row, counts: &[Count]) -> bool {
         let is_one = |check: &Check| match check {

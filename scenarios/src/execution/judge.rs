@@ -1,12 +1,11 @@
 //! Evaluates expectations and requirements against results.
 
-use crate::definition::expectation::{
-    Check, Comparison, Contract, Count, Measure, Property, Relation, blame_holds,
-};
+use crate::definition::expectation::{Check, Comparison, Contract, Measure, Property, Relation, blame_holds};
 use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::execution::accepted::Accepted;
 use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
-use crate::execution::requirement::{Limit, Outcome, Subject};
+use crate::execution::requirement::{Limit, Outcome};
 use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
 
@@ -54,39 +53,49 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
                 failures.extend(failure(row, check, ExpectationSource::File));
             }
         }
-        let mut bounds: Vec<_> =
-            scenario.bounds_of(row.row).map(|(measure, bound)| Requirement::bound(measure, bound)).collect();
-        if row.is_unexpectedly_stuck() && !bounds.contains(&never_stuck()) {
-            bounds.push(never_stuck());
-        }
-        failures.extend(bounds.iter().filter_map(|bound| unmet(row, bound, ExpectationSource::File)));
+        let bounds = scenario.bounds_of(row.row).map(|(measure, bound)| Requirement::bound(measure, bound));
+        failures.extend(bounds.filter_map(|bound| unmet(row, &bound, ExpectationSource::File)));
+        let implied = row.is_unexpectedly_stuck().then(|| stalled(row, ExpectationSource::File));
+        let unstated = implied.filter(|it| !failures.contains(it));
+        failures.extend(unstated);
     }
     failures
 }
 
 /// Returns the requirements that failed or are undecided.
 ///
-/// A stuck lock satisfies any limit on anomalies, so `stuck_runs=0` is implied unless a requirement is about stuck runs
-/// or unfinished work.
+/// A stuck lock satisfies any limit on anomalies, so a liveness failure is reported too, unless a requirement is about
+/// its effects.
 pub fn requirements(required: &[Requirement], results: &Results) -> Vec<Failure> {
-    let is_about_stalls = |it: &Requirement| {
-        matches!(
-            it.subject,
-            Subject::Measure(Measure::StuckRuns) | Subject::Count(Count::Unfinished | Count::JobsUnfinished)
-        )
-    };
-    let implied = (!required.is_empty() && !required.iter().any(is_about_stalls)).then(never_stuck);
+    let (accepted, by) = (Accepted::by_requirements(required), ExpectationSource::Requirement);
     let mut failures = Vec::new();
-    for row in &results.rows {
-        let unmet = |requirement| unmet(row, requirement, ExpectationSource::Requirement);
-        failures.extend(required.iter().filter_map(unmet));
-        failures.extend(implied.as_ref().and_then(unmet).filter(|failure| failure.is_broken));
+    for row in results.rows.iter().filter(|_| !required.is_empty()) {
+        failures.extend(required.iter().filter_map(|requirement| unmet(row, requirement, by)));
+        failures.extend(row.exceeds(accepted).then(|| stalled(row, by)));
     }
     failures
 }
 
-fn never_stuck() -> Requirement {
-    Requirement::bound(Measure::StuckRuns, Comparison { relation: Relation::Equal, number: 0 })
+/// Leaves those liveness failures to the requirements for which they set limits of their own, as `stuck_runs<=1` does.
+/// Without this, [`exit`] fails every liveness failure that the file does not expect.
+pub fn defer_to(required: &[Requirement], results: &mut Results) {
+    results.rows.iter_mut().for_each(|row| row.required = Accepted::by_requirements(required));
+}
+
+/// Describes the liveness failures of a row that has some.
+fn stalled(row: &RowResult, by: ExpectationSource) -> Failure {
+    let never_stuck =
+        Requirement::bound(Measure::StuckRuns, Comparison { relation: Relation::Equal, number: 0 });
+    unmet(row, &never_stuck, by).filter(|it| it.is_broken).unwrap_or_else(|| Failure {
+        row: row.row,
+        key: "liveness_failures".to_owned(),
+        expected: "0".to_owned(),
+        found: row.liveness_failures.to_string(),
+        example: row.first_liveness_failure(),
+        property: Property::Liveness,
+        by,
+        is_broken: true,
+    })
 }
 
 fn unmet(row: &RowResult, requirement: &Requirement, by: ExpectationSource) -> Option<Failure> {

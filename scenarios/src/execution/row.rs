@@ -2,7 +2,7 @@
 
 mod availability;
 mod linearizability;
-mod liveness;
+pub(crate) mod liveness;
 mod seed;
 mod share;
 mod tally;
@@ -20,6 +20,7 @@ use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::{Strikes, can_strike};
 use crate::definition::scenario::{Row, Scenario};
+use crate::execution::accepted::Accepted;
 use crate::execution::interval::Interval;
 use crate::execution::obstacle::Obstacle;
 
@@ -46,7 +47,7 @@ pub struct RowResult {
     pub linearizability: LinearizabilityTally,
     /// The number of seeds run.
     pub seeds: u64,
-    /// The number of seeds with a safety or liveness violation.
+    /// The number of seeds with a safety violation, a liveness failure or unfinished work.
     pub violating_seeds: u64,
     /// The first seed with a violation.
     pub first_violating_seed: Option<u64>,
@@ -76,10 +77,14 @@ pub struct RowResult {
     relevant_runs: u64,
     /// Relevant runs that did not hit the time limit.
     complete_runs: u64,
-    /// Seeds in which not all work was finished: see [`SeedResult::is_stuck`].
+    /// Runs whose [`Liveness::verdict`] is a failure.
     pub liveness_failures: u64,
-    /// Whether the file expects unfinished work.
-    expects_undone: bool,
+    /// Runs that left work undone without being a liveness failure.
+    pub(crate) unfinished_runs: u64,
+    /// The liveness failures that the file expects.
+    expected: Accepted,
+    /// The liveness failures that the requirements judge by limits of their own.
+    pub(crate) required: Accepted,
     /// Whether the file has an expectation on availability.
     has_bounds: bool,
     /// Whether a real holder was paused beyond its lease.
@@ -90,9 +95,9 @@ pub struct RowResult {
     /// Runs that hit the time limit.
     #[doc(alias = "timed_out")]
     pub cut_off: u64,
-    /// Runs in which the lock stalled: see [`SeedResult::is_lock_stuck`].
+    /// The liveness failures in which clients could not obtain the lock, as opposed to livelocks.
     pub stuck_seeds: u64,
-    /// The number of liveness failures in which each obstacle occurred.
+    /// The number of failed or unfinished runs in which each obstacle occurred.
     pub obstacles: BTreeMap<Obstacle, u64>,
     /// Planned jobs over all seeds.
     pub planned_jobs: u64,
@@ -123,7 +128,8 @@ pub struct RowResult {
 }
 
 impl RowResult {
-    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability and availability are unknown.
+    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability and availability are unknown,
+    /// and liveness is estimated from its counts.
     pub fn of(row: Row, faults: &[Template], runs: &[SeedResult]) -> Self {
         let mut result = RowResult::new(row, faults);
         for run in runs {
@@ -135,7 +141,7 @@ impl RowResult {
     /// Creates the result of a scenario's row before its first run.
     pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
         RowResult {
-            expects_undone: scenario.expects_undone(row),
+            expected: Accepted::by_file(scenario, row),
             has_bounds: scenario.bounds_of(row).next().is_some(),
             needs_fault: scenario.has_faults() && !scenario.is_control(row.lock),
             ..RowResult::new(row, scenario.faults_of(row.lock))
@@ -164,7 +170,9 @@ impl RowResult {
             contract: Contract::NONE,
             breaches: [0; Promise::ALL.len()],
             liveness_failures: 0,
-            expects_undone: false,
+            unfinished_runs: 0,
+            expected: Accepted::Nothing,
+            required: Accepted::Nothing,
             has_bounds: false,
             has_expired_lease: false,
             undersized: None,
@@ -241,19 +249,24 @@ impl RowResult {
         }
     }
 
-    /// Records stalls, and whether the run hit the time limit. Returns `true` if the run violated liveness.
+    /// Records stalls, and whether the run hit the time limit. Returns `true` if the run failed or left work undone.
     fn add_liveness(&mut self, run: &SeedResult, liveness: Option<&Liveness>) -> bool {
-        if let Some(liveness) = liveness {
-            self.availability.add(run.seed, liveness);
-        }
-        let has_long_outage = liveness.is_some_and(|it| it.longest_outage_ns() > it.allowance_ns);
-        let stuck = run.is_stuck() || has_long_outage;
-        self.liveness_failures += u64::from(stuck);
+        #[expect(deprecated, reason = "only `RowResult::of` lacks the history")]
+        let (is_failure, is_livelock, is_unfinished) = match liveness {
+            Some(it) => {
+                self.availability.add(run.seed, it);
+                (it.verdict() == Verdict::Fail, it.recovery == Recovery::Livelock, it.is_unfinished)
+            }
+            None => (run.is_lock_stuck(), false, run.is_stuck()),
+        };
+        let stuck = is_failure || is_unfinished;
+        self.liveness_failures += u64::from(is_failure);
+        self.unfinished_runs += u64::from(is_unfinished && !is_failure);
         self.cut_off += u64::from(run.is_cut_off());
         let is_relevant = run.struck.contains(&true) || !self.needs_fault;
         self.relevant_runs += u64::from(is_relevant);
         self.complete_runs += u64::from(is_relevant && !run.is_cut_off());
-        self.stuck_seeds += u64::from(run.is_lock_stuck() || has_long_outage);
+        self.stuck_seeds += u64::from(is_failure && !is_livelock);
         if stuck {
             for obstacle in &run.obstacles {
                 *self.obstacles.entry(obstacle.clone()).or_default() += 1;

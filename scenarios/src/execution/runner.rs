@@ -6,7 +6,6 @@
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
 
 use fencepost_checker::history::{Entry, FenceMode};
 use fencepost_checker::{Analysis, Checker, Contradiction, Digest, analyse, digest, linearizability};
@@ -20,6 +19,7 @@ use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::fired::fired_in_time;
 use crate::execution::obstacle::Obstacle;
+use crate::execution::row::liveness::allowance_ns;
 use crate::execution::row::{Liveness, RowResult, SeedResult};
 
 /// Execution options for [`run_scenario`].
@@ -206,6 +206,17 @@ pub fn run_seed(config: &RunConfig) -> Result<SeedResult, Contradiction> {
     judge(config, &run::run_compact(config))
 }
 
+/// Runs once, checks the history and judges its liveness.
+///
+/// # Errors
+/// Fails if the history contradicts itself, which is a bug in a model.
+pub fn run_with_liveness(config: &RunConfig) -> Result<(SeedResult, Liveness), Contradiction> {
+    let output = run::run_compact(config);
+    let result = judge(config, &output)?;
+    let liveness = Liveness::of(config, &output, &result.analysis);
+    Ok((result, liveness))
+}
+
 /// Runs once with both checkers. Returns `None` if `stop` is set before the result is complete.
 fn run_and_cross_check(
     config: &RunConfig,
@@ -265,8 +276,6 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
     counts.jobs_unfinished += unrecorded;
     counts.jobs_missed += unrecorded;
     let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
-    // Allow for a dead holder's lease, plus the request that discovers its expiry.
-    let stuck_allowed: Duration = config.lease + config.timeout + *config.retry.end();
     SeedResult {
         seed: config.seed,
         digest,
@@ -276,7 +285,7 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
         struck: if is_finished { fired_in_time(&config.faults, output) } else { output.struck.clone() },
         planned_jobs: config.planned_jobs(),
         analysis,
-        stuck_allowed_ns: u64::try_from(stuck_allowed.as_nanos()).unwrap_or(u64::MAX),
+        stuck_allowed_ns: allowance_ns(config, output),
     }
 }
 

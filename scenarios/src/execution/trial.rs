@@ -12,8 +12,8 @@ use fencepost_models::workload::Pace;
 
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
-use crate::execution::row::SeedResult;
-use crate::execution::runner::run_seed;
+use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
+use crate::execution::runner::run_with_liveness;
 use crate::syntax::lock_names::lock_flag;
 use crate::syntax::shell::quoted;
 
@@ -27,6 +27,8 @@ pub enum Change {
     Fence(FenceMode),
     /// Another lock.
     Lock(&'static LockInfo),
+    /// Several changes that work only together, such as a shorter lease and its renewal.
+    All(Vec<Change>),
 }
 
 /// The property that a change should restore.
@@ -37,7 +39,7 @@ pub enum Goal {
     Data,
     /// In addition, there are no double holders.
     Exclusion,
-    /// In addition, the lock does not stall.
+    /// Liveness holds, a long outage is at least a quarter shorter, and no anomaly is added.
     Progress,
 }
 
@@ -68,6 +70,9 @@ impl Change {
             }
             Change::Fence(fence) => new.fence = *fence,
             Change::Lock(lock) => new.lock = lock,
+            Change::All(all) => {
+                return all.iter().try_fold((changed, new), |(scenario, row), it| it.apply(&scenario, row));
+            }
         }
         // Accept exactly what the command line accepts.
         let filter = RowFilter {
@@ -84,10 +89,23 @@ impl Change {
 
     /// Returns a sort key by effort: a setting is smaller than a fence, and a fence than another lock.
     pub fn size(&self) -> impl Ord + use<> {
+        self.effort()
+    }
+
+    fn effort(&self) -> u8 {
         match self {
             Change::Set(..) => 0,
             Change::Fence(_) => 1,
             Change::Lock(_) => 2,
+            Change::All(all) => all.iter().map(Change::effort).max().unwrap_or(0),
+        }
+    }
+
+    /// Returns the single changes of which this one consists.
+    pub fn parts(&self) -> &[Change] {
+        match self {
+            Change::All(all) => all,
+            single => std::slice::from_ref(single),
         }
     }
 }
@@ -104,22 +122,15 @@ impl fmt::Display for Change {
             Change::Set(name, value) => write!(f, "--set {}", quoted(&format!("{name}={value}"))),
             Change::Fence(fence) => write!(f, "--fence {}", fence_name(*fence)),
             Change::Lock(lock) => f.write_str(&lock_flag(lock.name)),
+            Change::All(all) => f.write_str(&Vec::from_iter(all.iter().map(Change::to_string)).join(" ")),
         }
     }
 }
 
-impl Goal {
-    fn is_met(self, result: &SeedResult) -> bool {
-        let counts = &result.analysis.counts;
-        match self {
-            Goal::Data => {
-                counts.lost_debits + counts.destroyed_updates + counts.double_debits + counts.phantom_debits
-                    == 0
-            }
-            Goal::Exclusion => Goal::Data.is_met(result) && counts.double_holders == 0,
-            Goal::Progress => Goal::Exclusion.is_met(result) && !result.is_stuck(),
-        }
-    }
+/// Returns the counts of anomalies, those in the data first.
+fn anomalies(result: &SeedResult) -> [u64; 5] {
+    let it = &result.analysis.counts;
+    [it.lost_debits, it.destroyed_updates, it.double_debits, it.phantom_debits, it.double_holders]
 }
 
 /// A finished run, against which changes are tested.
@@ -152,6 +163,17 @@ impl<'a> Baseline<'a> {
 
     /// Runs the same seed and faults with `change`.
     pub fn test(&self, change: &Change, goal: Goal) -> Outcome {
+        let before = (goal == Goal::Progress).then(|| run_with_liveness(self.config).ok()).flatten();
+        self.trial(change, goal, before.map(|(_, it)| it).as_ref()).err().unwrap_or(Outcome::Fixed)
+    }
+
+    /// Returns the liveness with `change` if that is a fix. [`Goal::Progress`] is judged against `before`.
+    pub(crate) fn trial(
+        &self,
+        change: &Change,
+        goal: Goal,
+        before: Option<&Liveness>,
+    ) -> Result<Liveness, Outcome> {
         let RunConfig { lock, fence, workload, seed, .. } = *self.config;
         let changed = change.apply(self.scenario, Row { lock, fence, workload });
         let config = changed.map(|(scenario, row)| scenario.run_config(row, seed));
@@ -159,24 +181,39 @@ impl<'a> Baseline<'a> {
             config.faults == self.config.faults
                 && config.unsupported().len() <= self.config.unsupported().len()
         };
-        let Some(config) = config.filter(is_comparable) else {
-            return Outcome::NotApplicable;
+        let config = config.filter(is_comparable).ok_or(Outcome::NotApplicable)?;
+        let (result, after) = run_with_liveness(&config).map_err(|_| Outcome::Persists)?;
+        let is_met = match goal {
+            Goal::Data => anomalies(&result)[..4] == [0; 4],
+            Goal::Exclusion => anomalies(&result) == [0; 5],
+            Goal::Progress => {
+                anomalies(&result).into_iter().zip(anomalies(self.result)).all(|(new, old)| new <= old)
+                    && before.is_some_and(|before| is_better(&after, before))
+            }
         };
-        let Some(result) = run_seed(&config).ok().filter(|result| goal.is_met(result)) else {
-            return Outcome::Persists;
-        };
-        if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
-            return Outcome::FaultMissed;
-        }
+        let finished = |it: &SeedResult| it.analysis.counts.jobs_finished;
+        // A client that a fault holds up for good cannot finish its own jobs, however soon the others take over.
+        let is_excused = goal == Goal::Progress
+            && after.availability.healed_ns.is_none()
+            && finished(&result) >= finished(self.result);
         // A temporary stall is an acceptable price for safety.
-        let mut result = SeedResult { stuck_allowed_ns: u64::MAX, ..result };
-        if self.skips_ticks() {
-            result.analysis.counts.jobs_unfinished = 0;
-        }
-        if result.is_stuck() || result.analysis.counts.jobs_finished == 0 {
-            Outcome::Unfinished
+        let is_stuck = matches!(after.recovery, Recovery::Stuck | Recovery::Livelock);
+        if !is_met {
+            Err(Outcome::Persists)
+        } else if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
+            Err(Outcome::FaultMissed)
+        } else if is_stuck || after.is_unfinished && !is_excused || finished(&result) == 0 {
+            Err(Outcome::Unfinished)
         } else {
-            Outcome::Fixed
+            Ok(after)
         }
     }
+}
+
+/// Returns `true` if a run has recovered, and from a clearly shorter outage unless the other one never did.
+fn is_better(after: &Liveness, before: &Liveness) -> bool {
+    let never_recovered = before.availability.open.is_some() || before.recovery == Recovery::Livelock;
+    after.verdict() != Verdict::Fail
+        && after.availability.open.is_none()
+        && (never_recovered || after.longest_outage_ns() <= before.longest_outage_ns() / 4 * 3)
 }

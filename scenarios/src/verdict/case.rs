@@ -9,8 +9,11 @@ use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
 
-use crate::execution::row::Liveness;
+use crate::execution::row::{Liveness, Recovery, Verdict};
 use crate::execution::trial::Baseline;
+
+/// The shortest outage that is explained in a run whose liveness holds.
+const LONG_OUTAGE_NS: u64 = 5_000_000_000;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
@@ -26,8 +29,10 @@ pub struct Case<'a> {
     pub analysis: &'a Analysis,
     /// The simulation, or `None` if the history cannot be run again.
     pub run: Option<Baseline<'a>>,
-    /// The availability of the lock in `run`.
+    /// The availability of the lock.
     pub availability: Availability,
+    /// The liveness of `run`.
+    pub liveness: Option<Liveness>,
 }
 
 impl<'a> Case<'a> {
@@ -38,17 +43,16 @@ impl<'a> Case<'a> {
         entries: &'a [Entry],
         analysis: &'a Analysis,
     ) -> Self {
-        Case { workload, header, entries, analysis, run: None, availability: Availability::default() }
+        let availability = Availability::of(header, entries, 0);
+        Case { workload, header, entries, analysis, run: None, availability, liveness: None }
     }
 
     /// Creates the case of a simulated run.
     pub fn simulated(run: Baseline<'a>, output: &'a RunOutput) -> Self {
-        let analysis = &run.result.analysis;
-        Case {
-            run: Some(run),
-            availability: Liveness::of(run.config, output, analysis).availability,
-            ..Case::recorded(output.workload, &output.header, &output.entries, analysis)
-        }
+        let (analysis, RunOutput { workload, header, entries, .. }) = (&run.result.analysis, output);
+        let liveness = Liveness::of(run.config, output, analysis);
+        let availability = liveness.availability;
+        Case { workload, header, entries, analysis, run: Some(run), availability, liveness: Some(liveness) }
     }
 
     /// Returns the finding with this 1-based number, or else the most severe one, together with its number.
@@ -70,10 +74,19 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// Returns the longest outage if it exceeds two leases, which a crashed holder does not explain.
+    /// Returns `true` if the run is known to be a liveness failure.
+    pub fn fails_liveness(&self) -> bool {
+        self.liveness.is_some_and(|it| it.verdict() == Verdict::Fail)
+    }
+
+    /// Returns the outage that calls for an explanation: the one in which a stuck run ended, or else the longest if it
+    /// is more than a handover.
     pub fn long_outage(&self) -> Option<Outage> {
-        let lease = self.run?.config.lease;
-        self.availability.longest.filter(|outage| u128::from(outage.duration_ns()) > 2 * lease.as_nanos())
+        let is_stuck =
+            self.liveness.map_or(self.analysis.waiting_at_end > 0, |it| it.recovery == Recovery::Stuck);
+        let is_stalled = self.liveness.is_some_and(|it| it.recovery == Recovery::Stalled);
+        let longest = self.availability.longest.filter(|it| is_stalled || it.duration_ns() >= LONG_OUTAGE_NS);
+        self.availability.open.filter(|_| is_stuck).or(longest)
     }
 
     /// Returns `true` if the run simulates a lock of this family.

@@ -3,7 +3,7 @@
 use fencepost_checker::Analysis;
 use fencepost_checker::finding::FindingKind;
 
-use super::{Basis, stuck_runs};
+use super::Basis;
 use crate::definition::expectation::Count;
 use crate::execution::row::RowResult;
 
@@ -15,7 +15,7 @@ pub enum Phase {
     NoAnomaly,
     /// The runs could not have shown one.
     Inconclusive,
-    /// The lock stayed stuck.
+    /// Liveness failed.
     Stuck,
     /// The lock failed, but the final data was not wrong.
     LockFailed,
@@ -50,7 +50,7 @@ impl Phase {
         match Basis::of(row) {
             Basis::Corrupted => (Phase::DataLoss, most(&[LostDebits, DoubleDebits, PhantomDebits])),
             _ if super::has_failed(row) => (Phase::LockFailed, most(&failures)),
-            _ if stuck_runs(row) > 0 => (Phase::Stuck, stuck_runs(row)),
+            _ if row.liveness_failures > 0 => (Phase::Stuck, row.liveness_failures),
             Basis::Untested => (Phase::Inconclusive, 0),
             _ => (Phase::NoAnomaly, 0),
         }

@@ -4,9 +4,9 @@ use super::has_failed;
 use crate::definition::expectation::{Count, Measure};
 use crate::execution::row::{RowResult, Verdict};
 
-/// Returns `true` if some run did not finish its work, as opposed to finishing it late.
+/// Returns `true` if some run is a liveness failure or left work undone. Either rules out a recommendation.
 pub fn is_stalled(row: &RowResult) -> bool {
-    stuck_runs(row) + unfinished_runs(row) > 0
+    row.liveness_failures + unfinished_runs(row) > 0
 }
 
 /// Returns the number of runs in which the lock stayed stuck after the faults had healed.
@@ -14,13 +14,9 @@ pub fn stuck_runs(row: &RowResult) -> u64 {
     row.measure(Measure::StuckRuns).map_or(0, |stuck| stuck.value)
 }
 
-/// Returns the liveness failures, unless an outage that only delayed the work, or a stuck lock, accounts for them.
+/// Returns the number of runs that are no liveness failure, but left work undone.
 pub fn unfinished_runs(row: &RowResult) -> u64 {
-    let total = |count| row.tally(count).total;
-    let is_only_late = row.measure(Measure::OutageMaxMs).is_some()
-        && total(Count::JobsUnfinished) + total(Count::Unfinished) == 0
-        && total(Count::JobsGivenUp) == total(Count::JobsUnknown);
-    if is_only_late || row.liveness_failures == stuck_runs(row) { 0 } else { row.liveness_failures }
+    row.unfinished_runs
 }
 
 /// Returns `true` if the lock was still unavailable at the end of some run, so that no bound on its outage is known.
@@ -39,9 +35,11 @@ pub fn is_broken(row: &RowResult) -> bool {
 pub fn efficiency(row: &RowResult, duplicates_max: u64) -> Verdict {
     let per_job = || row.tally(Count::DuplicateRuns).total as f64 / row.jobs.max(1) as f64;
     let duplicates = row.duplicates_per_fault().unwrap_or_else(|| per_job() * 10_000.0);
-    match row.liveness() {
-        _ if row.tally(Count::JobsFinished).total == 0 || duplicates > duplicates_max as f64 => Verdict::Fail,
-        Verdict::Unknown => Verdict::Unknown,
-        Verdict::Pass | Verdict::Fail => Verdict::Pass,
+    if row.tally(Count::JobsFinished).total == 0 || duplicates > duplicates_max as f64 {
+        Verdict::Fail
+    } else if row.lacks_fault() {
+        Verdict::Unknown
+    } else {
+        Verdict::Pass
     }
 }

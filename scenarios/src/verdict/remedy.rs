@@ -14,7 +14,7 @@ use fencepost_models::catalogue;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Harm;
 
-use super::Case;
+use super::{Case, Stall};
 use crate::execution::trial::{Change, Goal, Outcome};
 use crate::syntax::distinct::distinct;
 
@@ -30,10 +30,15 @@ pub struct Remedy {
     pub goal: Goal,
     /// The alternative changes that address the cause, before testing.
     pub candidates: Vec<Change>,
-    /// The candidates that fixed this seed, smallest first. Empty if the history cannot be run again.
+    /// The candidates that fixed this seed, smallest first, or for an outage the most effective first. Empty if
+    /// the history cannot be run again.
     pub fixes: Vec<Change>,
     /// The number of candidates that were run without success.
     pub failures: usize,
+    /// The longest outage of the run with each of `fixes`, in nanoseconds.
+    pub outages_ns: Vec<u64>,
+    /// The outage that was diagnosed, or `None` if the subject is a finding or a livelock.
+    pub stall: Option<Stall>,
 }
 
 /// Returns the property that a fix for `finding` must restore, or a fix for a stall if there is no finding.
@@ -49,21 +54,23 @@ impl Remedy {
     /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
     /// `None` if nothing went wrong or the cause is unknown.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
-        let Diagnosis { cause, candidates } = match finding {
-            Some(finding) => diagnose(case, finding)?,
+        let (Diagnosis { cause, candidates }, stall) = match finding {
+            Some(finding) => (diagnose(case, finding)?, None),
             None => stall::diagnose(case)?,
         };
         let goal = goal(finding);
         let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
         for change in &candidates {
-            match case.run.map(|run| run.test(change, goal)) {
-                Some(Outcome::Fixed) => fixes.push(change.clone()),
-                None | Some(Outcome::NotApplicable) => {}
-                Some(_) => failures += 1,
+            match case.run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
+                Some(Ok(liveness)) => fixes.push((change.clone(), liveness.longest_outage_ns())),
+                None | Some(Err(Outcome::NotApplicable)) => {}
+                Some(Err(_)) => failures += 1,
             }
         }
-        fixes.sort_by_key(Change::size);
-        Some(Remedy { cause, goal, candidates, fixes, failures })
+        // Removing the cause of an outage beats shortening it.
+        fixes.sort_by_key(|(change, ns)| (stall.as_ref().map(|_| ns / 1_000_000_000), change.size()));
+        let (fixes, outages_ns) = fixes.into_iter().unzip();
+        Some(Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall })
     }
 }
 

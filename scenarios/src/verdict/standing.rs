@@ -26,7 +26,7 @@ pub enum Standing {
     Guarded,
     /// The lock failed, and the data survived without a guarantee.
     Exposed,
-    /// The lock was safe, but work was left unfinished.
+    /// The lock was safe, but liveness failed or work was left unfinished.
     Stalled,
     /// Some rows did not put the lock to the test.
     Inconclusive,
@@ -245,7 +245,6 @@ fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: b
         _ if !is_clean => Standing::NotReached,
         Some(explanation) if has_fired && !explanation.withstands => Standing::NotReached,
         _ if any(|row| !row.contract.broken().is_empty()) => Standing::Exposed,
-        None if any(|row| row.liveness() == Verdict::Fail) => Standing::Stalled,
         _ if !has_fired => Standing::NoFault,
         Some(_) if scenario.is_some_and(is_verified) => Standing::Withstands,
         _ => Standing::Unexplained,

@@ -1,6 +1,7 @@
 //! Lines for the lock service's grants, renewals and expiries.
 
 use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Hold, Tenure};
+use fencepost_scenarios::verdict::{Blocker, Lapse};
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
@@ -30,7 +31,11 @@ impl Narrator<'_> {
         let whom =
             worker.map_or_else(|| "an unknown client".to_owned(), |worker| self.plot.cast.worker(worker));
         let number = tenure.token.map(|number| format!(" with {}", token(number))).unwrap_or_default();
-        let wait = if acknowledged { "" } else { "; the response is in flight" };
+        let wait = match self.blocker(tenure.hold) {
+            Some(it) if it.lapse == Lapse::Unclaimed => ", which never learns of this grant",
+            _ if acknowledged => "",
+            _ => "; the response is in flight",
+        };
         let name = self.plot.cast.lock_name(Some(tenure.lock));
         let text = match is_restored {
             true => format!("reverts to an old state in which {whom} holds {name}{number}"),
@@ -61,7 +66,8 @@ impl Narrator<'_> {
             && lifecycle
                 .completed_ns
                 .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
-        if acknowledged && is_own {
+        let is_unused = self.blocker(tenure.hold).is_some_and(|it| it.since_ns < entry.time_ns);
+        if acknowledged && is_own && !is_unused {
             return;
         }
         let status = self.state.of(Some(tenure.hold));
@@ -252,6 +258,11 @@ impl Narrator<'_> {
         let is_late =
             next_ns.saturating_sub(entry.time_ns) / 2 > self.plot.cast.lock(Some(block.lock))?.ttl_ns;
         is_late.then(|| format!("but no client acquires the lock until {}", instant(next_ns)))
+    }
+
+    /// Returns the explanation of the run's long outage, if this grant caused it.
+    fn blocker(&self, hold: Hold) -> Option<Blocker> {
+        self.plot.stall.as_ref()?.blocker.filter(|it| it.hold == hold)
     }
 
     fn owner_name(&self, status: &GrantState) -> String {

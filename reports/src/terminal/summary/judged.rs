@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_scenarios::judge::{ExpectationSource, Failure, Requirement};
+use fencepost_scenarios::verdict::{is_stalled, stuck_runs};
 use fencepost_scenarios::{Example, Results, RowResult, Scenario, Verdict, command_line};
 
 use super::View;
@@ -77,11 +78,12 @@ pub(super) fn alarms(
         );
         alarm(&line, failure.row, failure.example);
     }
-    for ((), locks) in
-        locks_by(results, |rows| rows.iter().any(|row| row.is_unexpectedly_stuck()).then_some(()))
-    {
-        let line =
-            format!("LIVENESS FAILURE: the lock stayed stuck with no fault active: {}.", locks.join(", "));
+    let failure = |rows: &[&RowResult]| {
+        let stuck = rows.iter().filter(|row| row.is_unexpectedly_stuck()).map(|row| stuck_runs(row)).max()?;
+        Some(if stuck > 0 { "the lock stayed stuck" } else { "work stalled" })
+    };
+    for (what, locks) in locks_by(results, failure) {
+        let line = format!("LIVENESS FAILURE: {what} with no fault active: {}.", locks.join(", "));
         let _ = writeln!(text, "{}", paint.harm(&wrapped(&line, width, "", "  ")));
     }
     for line in inconclusive(scenario, results) {
@@ -116,8 +118,9 @@ fn gaps(scenario: &Scenario, results: &Results) -> impl Iterator<Item = &'static
         ),
         (has_intact_lease, "No two holders met, but a long pause breaks any lease: `review` tests that."),
         (
-            fails(RowResult::liveness),
-            "Some runs stalled. To reject them, limit outage_max_ms, jobs_unfinished and jobs_given_up.",
+            results.rows.iter().any(is_stalled),
+            "Some runs stalled or left jobs unfinished. To reject them, limit outage_max_ms, jobs_unfinished and \
+             jobs_given_up.",
         ),
     ];
     all.into_iter().filter_map(|(applies, text)| applies.then_some(text))

@@ -9,7 +9,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::expectation::{Check, Count, Party};
 use fencepost_scenarios::matrix::DUPLICATES;
-use fencepost_scenarios::verdict::{Verdicts, efficiency};
+use fencepost_scenarios::verdict::{Verdicts, efficiency, is_stalled};
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict, fence_name};
 
 use crate::claim::label;
@@ -126,7 +126,7 @@ fn efficiency_line(rows: &[&RowResult], paint: Paint) -> Option<String> {
         }
         Verdict::Fail => (paint.harm("failed here"), String::new()),
         Verdict::Unknown => (paint.doubt("unknown"), String::new()),
-        Verdict::Pass if row.liveness() == Verdict::Fail => {
+        Verdict::Pass if is_stalled(row) => {
             (paint.doubt("held here"), format!("; but {}", progress::liveness_label(row)))
         }
         Verdict::Pass => (paint.good("held here"), String::new()),

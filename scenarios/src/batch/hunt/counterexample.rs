@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::Hunt;
-use super::oracle::{Group, Observation, Violation, party_name};
+use super::oracle::{Group, Observation, Violation, party_name, stall};
 use super::space::head;
 use super::trial::{Knob, Trial};
+use crate::definition::expectation::Property;
 use crate::definition::fault::telling::in_full;
 use crate::definition::parameters::literal;
 use crate::definition::scenario::{Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::judge;
-use crate::execution::runner::{Options, run_scenario};
+use crate::execution::runner::{Options, run_scenario, run_with_liveness};
 use crate::file::diagnostic::ScenarioError;
 use crate::file::written;
 use crate::output::command_line::Program;
@@ -55,7 +56,10 @@ impl Counterexample {
         let results = run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {});
         results.is_ok_and(|results| {
             let has_finding = results.rows.iter().any(|row| row.findings >= self.finding.unwrap_or(0) as u64);
-            has_finding && judge::expectations(&scenario, &results).is_empty()
+            // An earlier release did not write down the liveness failures of a counterexample to safety.
+            let is_implied =
+                |it: &judge::Failure| it.property == Property::Liveness && !it.expected.starts_with('>');
+            has_finding && judge::expectations(&scenario, &results).iter().all(is_implied)
         })
     }
 
@@ -87,7 +91,14 @@ impl Hunt {
         let is_control = !(0..trial.faults.len()).all(fires);
         let controls =
             if is_control { format!("controls = [\"{}\"]\n", row.lock.name) } else { String::new() };
-        let expectations = violation.map(|it| expectations(it, &runs)).unwrap_or_default();
+        // A liveness failure in any seed would fail the file, unless the file expects it.
+        let stalls =
+            (0..=trial.seed).zip(&runs).filter(|(_, run)| run.result.is_some()).filter_map(|(seed, _)| {
+                let config = scenario.run_config(row, seed);
+                let (result, liveness) = run_with_liveness(&config).ok()?;
+                stall(&config, &result, &liveness)
+            });
+        let expectations = violation.map(|it| expectations(it, stalls, &runs)).unwrap_or_default();
         let shown =
             Knob::ALL.into_iter().filter(|it| is_load(*it) || trial[*it] != self.space.baseline(0)[*it]);
         let unreproduced =
@@ -132,18 +143,25 @@ fn is_load(knob: Knob) -> bool {
 }
 
 /// Formats what the runs of a scenario show. After an internal error there is nothing to expect.
-fn expectations(violation: &Violation, runs: &[Observation]) -> String {
+fn expectations(
+    violation: &Violation,
+    stalls: impl Iterator<Item = Violation>,
+    runs: &[Observation],
+) -> String {
     if violation.detail.is_some() {
         return String::new();
     }
     let analyses = || runs.iter().flat_map(|run| &run.result).map(|it| &it.analysis);
     let blamed: BTreeSet<&str> = analyses().flat_map(|it| it.blame.iter()).filter_map(party_name).collect();
     let contract = if analyses().all(|it| it.contract.broken().is_empty()) { "kept" } else { "broken" };
-    let mut counts =
-        Vec::from_iter(violation.exceeds.map(|(count, value)| format!("{count} = \">{value}\"\n")));
-    let unfinished = "jobs_unfinished = \">0\"\n".to_owned();
-    if analyses().any(|it| it.counts.jobs_unfinished > 0) && !counts.contains(&unfinished) {
-        counts.push(unfinished);
+    let unfinished = analyses().any(|it| it.counts.jobs_unfinished > 0).then_some(("jobs_unfinished", 0));
+    let mut counts = Vec::new();
+    for (count, value) in
+        violation.exceeds.into_iter().chain(stalls.filter_map(|it| it.exceeds)).chain(unfinished)
+    {
+        if !counts.iter().any(|line: &String| line.starts_with(&format!("{count} "))) {
+            counts.push(format!("{count} = \">{value}\"\n"));
+        }
     }
     format!(
         "\n[[expect]]\n{}blame = {:?}\ncontract = \"{contract}\"\n",

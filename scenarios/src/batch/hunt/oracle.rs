@@ -4,15 +4,15 @@ use std::sync::atomic::AtomicBool;
 
 use fencepost_checker::analysis::{Line, Promise};
 use fencepost_checker::finding::{Blame, FindingKind, Party, ServiceFault};
-use fencepost_checker::history::Event;
-use fencepost_checker::{Contradiction, Digest, Finding};
+use fencepost_checker::{Analysis, Contradiction, Digest, Finding};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use serde::{Deserialize, Serialize};
 
-use super::trial::{Knob, Trial};
+use super::trial::Trial;
 use super::{Hunt, panic};
-use crate::definition::expectation::Count;
+use crate::definition::expectation::{Count, Measure};
+use crate::execution::row::liveness::idle_allowed_ns;
 use crate::execution::row::{Liveness, Recovery, SeedResult};
 use crate::execution::runner;
 
@@ -138,50 +138,42 @@ impl Hunt {
                 analysis.contract.broken().into_iter().map(breach).collect(),
                 counts.grants > 0 && Promise::ALL.iter().any(is_kept),
             ),
-            Property::Liveness => self.liveness(config, &output, &result),
+            Property::Liveness => liveness(config, &output, &result),
         };
         let is_decided = !violations.is_empty() || is_tested && !result.is_cut_off();
         let is_judged = is_decided && result.struck.contains(&true);
         Ok(Some(Observation { violations, is_judged, result: Some(result) }))
     }
+}
 
-    /// Returns the violation of liveness, if any, and whether the run shows that work resumed.
-    fn liveness(
-        &self,
-        config: &RunConfig,
-        output: &RunOutput,
-        result: &SeedResult,
-    ) -> (Vec<Violation>, bool) {
-        let counts = &result.analysis.counts;
-        let undone = if counts.jobs_unfinished > 0 { Count::JobsUnfinished } else { Count::JobsGivenUp };
-        let liveness = Liveness::of(config, output, &result.analysis);
-        let (anomaly, cause, key) = match liveness.recovery {
-            Recovery::Stuck => ("stuck lock", "no client obtains it again", "stuck_runs"),
-            Recovery::Livelock => ("livelock", "clients obtain the lock, but no job finishes", undone.name()),
-            Recovery::Recovered if liveness.availability.healed_ns.is_some() => {
-                return (
-                    Vec::from_iter(self.stall(&Trial::of(config), output, result)),
-                    counts.jobs_finished > 0,
-                );
-            }
-            Recovery::Recovered | Recovery::Unknown => return (Vec::new(), false),
-        };
-        (vec![Violation { exceeds: Some((key, 0)), ..Violation::new(anomaly, cause) }], false)
-    }
+/// Returns the violation of liveness, if any, and whether the run shows that work resumed.
+fn liveness(config: &RunConfig, output: &RunOutput, result: &SeedResult) -> (Vec<Violation>, bool) {
+    let liveness = Liveness::of(config, output, &result.analysis);
+    let has_recovered = liveness.recovery == Recovery::Recovered && liveness.availability.healed_ns.is_some();
+    (
+        Vec::from_iter(stall(config, result, &liveness)),
+        has_recovered && result.analysis.counts.jobs_finished > 0,
+    )
+}
 
-    /// Returns a violation if the lock stood idle for half a lease, after the time allowed for recovery.
-    fn stall(&self, trial: &Trial, output: &RunOutput, result: &SeedResult) -> Option<Violation> {
-        let ns = |knob: Knob| trial[knob].high.unsigned_abs();
-        let healed = output.entries.iter().rfind(|it| matches!(it.event, Event::Nemesis(_)));
-        let recovered = healed.map_or(0, |it| it.time_ns + self.space.recovery_ns(trial).unsigned_abs());
-        let times = &result.analysis.times;
-        let tolerated = ns(Knob::Lease) / 2 + ns(Knob::Timeout) + 2 * ns(Knob::Retry) + times.tolerance_ns;
-        let from = times.longest_stuck_from_ns?;
-        (from + times.longest_stuck_ns > from.max(recovered) + tolerated).then(|| Violation {
-            exceeds: Some((Count::StuckMs.name(), tolerated / 1_000_000)),
-            ..Violation::new("stall", "clients wait for a lock that no client is using")
-        })
-    }
+/// Names the liveness failure of a run, if it is one.
+pub(super) fn stall(config: &RunConfig, result: &SeedResult, liveness: &Liveness) -> Option<Violation> {
+    let Analysis { counts, times, .. } = &result.analysis;
+    let undone = if counts.jobs_unfinished > 0 { Count::JobsUnfinished } else { Count::JobsGivenUp };
+    let idle_ns = idle_allowed_ns(config);
+    let wait = match times.longest_stuck_ns > idle_ns + times.tolerance_ns {
+        true => (Count::StuckMs.name(), idle_ns / 1_000_000),
+        false => (Measure::OutageMaxMs.name(), liveness.allowance_ns / 1_000_000),
+    };
+    let (anomaly, cause, exceeds) = match liveness.recovery {
+        Recovery::Stuck => ("stuck lock", "no client obtains it again", (Measure::StuckRuns.name(), 0)),
+        Recovery::Livelock => {
+            ("livelock", "clients obtain the lock, but no job finishes", (undone.name(), 0))
+        }
+        Recovery::Stalled => ("stall", "clients wait for a lock that no client is using", wait),
+        Recovery::Recovered | Recovery::Unknown => return None,
+    };
+    Some(Violation { exceeds: Some(exceeds), ..Violation::new(anomaly, cause) })
 }
 
 type Anomaly = Option<(&'static str, Count)>;

@@ -7,10 +7,11 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
 
-use super::trial::{Knob, SECOND, Trial, delay_ns, duration, extent_ns, nanos};
+use super::trial::{Knob, SECOND, Trial, delay_ns, duration, nanos};
 use super::{HuntError, Property, panic};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::execution::row::liveness::extent_ns;
 use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
 
 /// The number of simulator seeds in use. A scenario file always starts at seed 0, so a counterexample must have a

@@ -11,8 +11,9 @@ use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
 use super::space::{SEEDS, Space};
 use super::topology::{Applicable, START_NS, Topology, Victim};
-use super::trial::{Knob, MS, Trial, extent_ns};
+use super::trial::{Knob, MS, Trial};
 use super::{Hunt, effect};
+use crate::execution::row::liveness::extent_ns;
 use crate::syntax::quantity::Span;
 
 pub(super) struct Swarm<'a> {

@@ -4,7 +4,7 @@ use std::ops::{Index, IndexMut, RangeInclusive};
 use std::time::Duration;
 
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
+use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
 
@@ -105,19 +105,6 @@ impl Trial {
         let targets = self.faults.iter().flat_map(|fault| [Some(&fault.target), fault.what.other()]);
         targets.flatten().filter_map(number).max().unwrap_or(1)
     }
-}
-
-/// Returns the time that a fault can cost: its duration, plus the delay or clock offset that it leaves behind.
-pub(super) fn extent_ns(fault: &Fault) -> i64 {
-    let by_ns = match fault.what {
-        FaultKind::ClockStep { by_ns }
-        | FaultKind::ClockStrobe { by_ns, .. }
-        | FaultKind::ClockSlew { by_ns, .. }
-        | FaultKind::SlowLink { by_ns }
-        | FaultKind::SlowDisk { by_ns } => by_ns.abs(),
-        _ => 0,
-    };
-    by_ns + fault.lasts_ns.unwrap_or(0)
 }
 
 /// Returns the time between a trigger's event, or the start of the run, and its fault.

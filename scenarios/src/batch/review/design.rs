@@ -133,7 +133,7 @@ impl Design {
         let row = changes.iter().fold(self.row, |row, change| match *change {
             Change::Lock(lock) => Row { lock, ..row },
             Change::Fence(fence) => Row { fence, ..row },
-            Change::Set(..) => row,
+            Change::Set(..) | Change::All(_) => row,
         });
         let Design { scenario, .. } = Design::new(&self.scenario, row).ok()?;
         let is_separate = self.is_separate && row.lock.data == DataPlacement::Elsewhere;

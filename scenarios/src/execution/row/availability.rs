@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{Example, Liveness, Recovery, RowResult};
+use super::{Example, Liveness, Recovery, RowResult, Verdict};
 use crate::definition::expectation::Measure;
 
 /// The value of a [`Measure`] in one row.
@@ -51,6 +51,10 @@ pub(super) struct AvailabilityTally {
     longest_ms: BTreeMap<u64, Bucket>,
     locks_lost: Reading,
     pub(super) stuck: Reading,
+    /// All liveness failures, including the stuck runs.
+    pub(super) failed: Reading,
+    /// The runs without a verdict on liveness.
+    pub(super) undecided: u64,
     /// The runs in which every waiter gave up during a grant.
     pub(super) uncontended: u64,
 }
@@ -64,6 +68,8 @@ impl AvailabilityTally {
         bucket.closed += u64::from(run.availability.open.is_none());
         self.locks_lost.add(run.availability.locks_lost, seed);
         self.stuck.add(u64::from(run.recovery == Recovery::Stuck), seed);
+        self.failed.add(u64::from(run.verdict() == Verdict::Fail), seed);
+        self.undecided += u64::from(run.verdict() == Verdict::Unknown);
         self.uncontended += u64::from(run.availability.waiters_gave_up);
     }
 
@@ -95,6 +101,11 @@ impl RowResult {
             Measure::LocksLost => Some(tally.locks_lost),
             Measure::StuckRuns => Some(tally.stuck),
         }
+    }
+
+    /// Returns the first run that is a liveness failure.
+    pub fn first_liveness_failure(&self) -> Option<Example> {
+        self.availability.failed.example
     }
 
     /// Returns the number of runs in which every waiter gave up, so that nothing contended for the rest of a grant.

@@ -1,19 +1,27 @@
-//! Decides whether one run recovered from its faults.
+//! Decides whether one run is a liveness failure. Every command and output format takes that from here.
+//!
+//! A run fails if the lock does not serve its clients although no fault prevents it. An outage that a fault or the
+//! allowance accounts for is healthy, and so is a tick that a client skips because the lock is held.
 
 use std::time::Duration;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Availability;
 use fencepost_checker::history::{Entry, Event, F, Nemesis, Op};
+use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::workload::Pace;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::FaultKind;
+use fencepost_sim::fault::{Fault, FaultKind};
 
 use super::Verdict;
 
 /// The time allowed for elections and reconnections, whatever the lease.
 const SETTLING: Duration = Duration::from_secs(30);
+
+/// The longest default timer of a service that an ordinary recovery may wait for.
+const TIMER_MAX: Duration = Duration::from_secs(120);
 
 /// The state of a run after its faults healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +35,8 @@ pub enum Recovery {
     Livelock,
     /// Work remained, but a fault was still active or the clients did not try for long enough.
     Unknown,
+    /// Clients waited for an unused lock long after the faults had healed, or without any fault.
+    Stalled,
 }
 
 impl Recovery {
@@ -34,7 +44,7 @@ impl Recovery {
     pub fn verdict(self) -> Verdict {
         match self {
             Recovery::Recovered => Verdict::Pass,
-            Recovery::Stuck | Recovery::Livelock => Verdict::Fail,
+            Recovery::Stuck | Recovery::Livelock | Recovery::Stalled => Verdict::Fail,
             Recovery::Unknown => Verdict::Unknown,
         }
     }
@@ -50,6 +60,9 @@ pub struct Liveness {
     pub recovery: Recovery,
     /// The time within which a working lock passes to the next client, in nanoseconds.
     pub allowance_ns: u64,
+    /// Whether work was left undone. Skipped ticks, the jobs of a dead client and those whose write is indeterminate
+    /// do not count.
+    pub is_unfinished: bool,
 }
 
 impl Liveness {
@@ -68,7 +81,7 @@ impl Liveness {
             availability.longest =
                 Availability::of(&output.header, until_shutdown(&output.entries), 0).longest;
         }
-        let allowance_ns = nanos(allowance(config, output));
+        let allowance_ns = allowance_ns(config, output);
 
         let last_ns = |is_one: fn(&Event) -> bool| {
             output.entries.iter().rfind(|it| is_one(&it.event)).map(|it: &Entry| it.time_ns)
@@ -89,10 +102,22 @@ impl Liveness {
             {
                 Recovery::Livelock
             }
+            _ if is_long_outage(config, output, &availability) => Recovery::Stalled,
+            _ if is_idle(config, output, analysis, healed_ns) => Recovery::Stalled,
             (None, None) if output.end != RunEnd::Stopped => Recovery::Recovered,
             _ => Recovery::Unknown,
         };
-        Liveness { availability, recovery, allowance_ns }
+        let is_unfinished = is_unfinished(config, output, analysis);
+        Liveness { availability, recovery, allowance_ns, is_unfinished }
+    }
+
+    /// Returns the verdict on the run. It is unknown if work was left undone that a fault or the time limit may explain.
+    pub fn verdict(&self) -> Verdict {
+        match self.recovery.verdict() {
+            Verdict::Fail => Verdict::Fail,
+            _ if self.is_unfinished => Verdict::Unknown,
+            verdict => verdict,
+        }
     }
 
     /// Returns the duration of the longest outage, in nanoseconds.
@@ -107,11 +132,96 @@ fn until_shutdown(entries: &[Entry]) -> &[Entry] {
     entries.iter().rposition(is_work).map_or(entries, |last| &entries[..=last])
 }
 
+fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis) -> bool {
+    let counts = &analysis.counts;
+    let skipped = if config.workload.pace == Pace::AtEachTick { counts.jobs_missed } else { 0 };
+    let is_dead_at_end = |worker| {
+        let is_dead = output.entries.iter().rev().find_map(|entry| match entry.event {
+            Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
+                (node == worker).then_some(true)
+            }
+            Event::Nemesis(Nemesis::Restart { node }) => (node == worker).then_some(false),
+            _ => None,
+        });
+        is_dead == Some(true)
+    };
+    counts.jobs_given_up > counts.jobs_unknown
+        || analysis.waiting_at_end > 0
+        || counts.jobs_unfinished > 0 && output.end == RunEnd::TimeLimit
+        || counts.jobs_unfinished > skipped && !output.header.workers.iter().any(|it| is_dead_at_end(it.node))
+}
+
+/// Returns `true` if the longest outage outlasted the faults before it by more than a recovery takes.
+fn is_long_outage(config: &RunConfig, output: &RunOutput, availability: &Availability) -> bool {
+    let allowance_ns = allowance_ns(config, output);
+    let Some(outage) = availability.longest.filter(|it| it.duration_ns() > allowance_ns) else {
+        return false;
+    };
+    let earlier = &output.entries[..output.entries.partition_point(|it| it.time_ns <= outage.to_ns)];
+    Availability::of(&output.header, earlier, 0).healed_ns.is_some_and(|healed_ns| {
+        let from_ns = outage.from_ns.max(healed_ns.saturating_add(backoff_ns(config)));
+        outage.to_ns.saturating_sub(from_ns) > allowance_ns
+    })
+}
+
+/// Returns `true` if clients waited for an unused lock when no fault could still be the reason. That is the mark of a
+/// release that does not work, which leaves every handover to the lease.
+fn is_idle(config: &RunConfig, output: &RunOutput, analysis: &Analysis, healed_ns: u64) -> bool {
+    let Some(from_ns) = analysis.times.longest_stuck_from_ns else { return false };
+    let first_ns =
+        |is_one: fn(&Event) -> bool| output.entries.iter().find(|it| is_one(&it.event)).map(|it| it.time_ns);
+    // A service may need an election before its first grant.
+    let Some(started_ns) = first_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. }))) else {
+        return false;
+    };
+    let settled_ns = match first_ns(|it| matches!(it, Event::Nemesis(_))) {
+        Some(_) => healed_ns.saturating_add(backoff_ns(config)).saturating_add(allowance_ns(config, output)),
+        None => 0,
+    };
+    let idle_ns =
+        (from_ns + analysis.times.longest_stuck_ns).saturating_sub(from_ns.max(started_ns).max(settled_ns));
+    idle_ns > idle_allowed_ns(config).saturating_add(analysis.times.tolerance_ns)
+}
+
+/// Returns the longest wait for an unused lock in a healthy system, in nanoseconds.
+pub(crate) fn idle_allowed_ns(config: &RunConfig) -> u64 {
+    nanos(config.lease / 2 + config.timeout + 2 * *config.retry.end())
+}
+
 /// Allows for a service that expires a lease late, its lock-delay, and a client at its longest backoff.
-fn allowance(config: &RunConfig, output: &RunOutput) -> Duration {
+pub(crate) fn allowance_ns(config: &RunConfig, output: &RunOutput) -> u64 {
     let declared = output.header.locks.first().map_or((0, 0), |lock| (lock.ttl_ns, lock.lock_delay_ns));
     let [ttl, lock_delay] = <[u64; 2]>::from(declared).map(Duration::from_nanos);
-    2 * (ttl.max(config.lock_at_least) + config.timeout) + lock_delay + 32 * *config.retry.end() + SETTLING
+    nanos(
+        2 * (ttl.max(config.lock_at_least) + config.timeout)
+            + lock_delay
+            + 32 * *config.retry.end()
+            + SETTLING,
+    )
+}
+
+/// Returns how long the faults may keep working after they have healed. TCP backs off for about as long as a fault
+/// lasted, and a service may wait for a timer such as its failure detection.
+fn backoff_ns(config: &RunConfig) -> u64 {
+    let settings =
+        config.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
+    let timers = settings.map(|it| (nanos(config.settings.duration(it)), it.default.1.unsigned_abs()));
+    let awaited = timers.filter(|&(ns, default_ns)| ns <= nanos(TIMER_MAX) || ns != default_ns);
+    let timer_ns = awaited.map(|(ns, _)| ns).max().unwrap_or(0);
+    config.faults.iter().map(|it| extent_ns(it).unsigned_abs()).fold(timer_ns, u64::saturating_add)
+}
+
+/// Returns the time that a fault can cost: its duration, plus the delay or clock offset that it leaves behind.
+pub(crate) fn extent_ns(fault: &Fault) -> i64 {
+    let by_ns = match fault.what {
+        FaultKind::ClockStep { by_ns }
+        | FaultKind::ClockStrobe { by_ns, .. }
+        | FaultKind::ClockSlew { by_ns, .. }
+        | FaultKind::SlowLink { by_ns }
+        | FaultKind::SlowDisk { by_ns } => by_ns.abs(),
+        _ => 0,
+    };
+    by_ns + fault.lasts_ns.unwrap_or(0)
 }
 
 /// Returns the longest delay of a held message. The history omits its delivery if the connection closed first.

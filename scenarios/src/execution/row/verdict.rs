@@ -6,6 +6,7 @@ use crate::definition::fault::strike::{Strikes, can_strike};
 use crate::definition::fault::telling::in_words;
 use crate::definition::parameters::Origin;
 use crate::definition::scenario::Scenario;
+use crate::execution::accepted::Accepted;
 
 /// The anomalies that corrupt the final ledger.
 const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
@@ -118,12 +119,18 @@ impl RowResult {
             || self.is_data_untested() && !self.is_unexpectedly_stuck()
     }
 
-    /// Returns `true` if a lock that stayed stuck left the data untested, and the file does not expect that.
+    /// Returns `true` if a run is a liveness failure that neither the file nor a requirement provides for.
     pub fn is_unexpectedly_stuck(&self) -> bool {
-        self.availability.stuck.value > 0
-            && !self.lacks_fault()
-            && !self.has_outgrown_fault()
-            && self.is_data_untested()
+        self.exceeds(self.expected.max(self.required))
+    }
+
+    /// Returns `true` if a run is a liveness failure of a kind that is not `accepted`.
+    pub(crate) fn exceeds(&self, accepted: Accepted) -> bool {
+        match accepted {
+            Accepted::Nothing => self.liveness_failures > 0,
+            Accepted::Delays => self.availability.stuck.value > 0,
+            Accepted::Everything => false,
+        }
     }
 
     /// Records that a real holder was paused beyond its lease. Without a double holder, the row is then inconclusive.
@@ -138,7 +145,8 @@ impl RowResult {
     }
 
     fn is_data_untested(&self) -> bool {
-        let is_as_expected = self.expects_undone && self.liveness() == Verdict::Fail;
+        let is_as_expected =
+            self.expected == Accepted::Everything && self.liveness_failures + self.unfinished_runs > 0;
         self.data() == Verdict::Unknown && !is_as_expected
     }
 
@@ -153,10 +161,11 @@ impl RowResult {
         self.verdict(&DATA_ANOMALIES, self.data_known && self.writes_applied > 0)
     }
 
-    /// Returns the verdict on whether all work finished.
+    /// Returns the worst [verdict on the liveness](super::Liveness::verdict) of a run.
     pub fn liveness(&self) -> Verdict {
         match self.liveness_failures {
             0 if self.operations == 0 || self.lacks_fault() => Verdict::Unknown,
+            0 if self.unfinished_runs + self.availability.undecided > 0 => Verdict::Unknown,
             0 => Verdict::Pass,
             _ => Verdict::Fail,
         }
@@ -190,8 +199,9 @@ impl RowResult {
         DATA_ANOMALIES.iter().filter_map(|count| self.tally(*count).first).map(|first| first.seed).min()
     }
 
-    /// Returns the first seed with a data anomaly or, failing that, with any violation.
+    /// Returns the first seed with a data anomaly or, failing that, with a liveness failure or any other violation.
     pub fn first_example_seed(&self) -> Option<u64> {
-        self.first_harmed_seed().or(self.first_violating_seed)
+        let stalled = self.first_liveness_failure().filter(|_| self.exclusion() != Verdict::Fail);
+        self.first_harmed_seed().or(stalled.map(|it| it.seed)).or(self.first_violating_seed)
     }
 }

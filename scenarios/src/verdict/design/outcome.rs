@@ -149,7 +149,7 @@ fn outcome(design: &Design, scenario: &Scenario, result: &RowResult) -> Outcome 
         scenario.name == CLOCK_STEP && result.row.workload.elects_leader() && result.missing_faults().eq([1]);
     // A short time limit also leaves work unfinished, but says nothing about the design.
     let stalls = scenario.name == CALM
-        && (result.is_unexpectedly_stuck()
+        && (result.liveness() == Verdict::Fail
             || result.jobs == 0 && !design.sets("limit")
             || result.obstacles.keys().any(|it| matches!(it, Obstacle::WorkOutlivesLease { .. })));
     match (Basis::of(result), result.exclusion()) {

@@ -65,4 +65,14 @@ pub enum Cause {
     OrphanRenewal,
     /// An unused grant had no expiry, or one far beyond the lease.
     NoExpiry,
+    /// An unused grant kept the lock until its lease expired.
+    AwaitedExpiry,
+    /// The client's release does not free the lock.
+    BrokenRelease,
+    /// A session lock was released through another connection than the one that holds it.
+    OtherConnection,
+    /// A session kept the lock because the server did not notice that its client was gone.
+    SilentPeer,
+    /// The lock was free, but the service did not grant it.
+    Unavailable,
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_checker::Finding;
 use fencepost_checker::finding::{ClientBug, FindingKind};
 use fencepost_checker::history::{
     CheckDepth, Event, F, FenceMode, RestartPolicy, RetryPolicy, Worker, WorkerId,
 };
+use fencepost_checker::{Chronicle, Finding};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::workload::Pace;
@@ -70,12 +70,19 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, of: WorkerId, bug: ClientB
 
 /// Diagnoses a session lock behind a pooler that reassigns sessions. Both changes keep the pooler.
 pub(super) fn pooled_session(case: &Case<'_>) -> Option<Diagnosis> {
-    let is_pooled = case.model()?.name == "postgres-advisory-pgbouncer"
-        && case.parameter("pgbouncer_pool_mode") == Some("transaction");
+    // A client that is handed the holder's session believes in a grant that the server never made.
+    let is_shared = || Chronicle::of(case.header, case.entries).grants.iter().any(|it| it.owned.is_empty());
+    (has_pooler(case) && is_shared()).then(pin_session)
+}
+
+pub(super) fn pin_session() -> Diagnosis {
     let per_transaction = catalogue::lock("postgres-advisory-xact-pgbouncer").map(Change::Lock);
-    is_pooled.then(|| {
-        Diagnosis::new(Cause::PooledSession).set("pgbouncer_pool_mode", "session").with(per_transaction)
-    })
+    Diagnosis::new(Cause::PooledSession).set("pgbouncer_pool_mode", "session").with(per_transaction)
+}
+
+/// Returns `true` if the clients reach the lock service through a connection pooler.
+pub(super) fn has_pooler(case: &Case<'_>) -> bool {
+    case.header.nodes.iter().any(|node| node == "pgbouncer")
 }
 
 fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {

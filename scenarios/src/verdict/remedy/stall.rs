@@ -1,26 +1,102 @@
 //! Causes of a run that is safe but makes no progress, and the changes that address them.
 
+use std::time::Duration;
+
 use fencepost_checker::Chronicle;
 use fencepost_checker::chronicle::GrantFate;
 use fencepost_checker::history::{CeaseReason, Event};
 
 use super::{Cause, Diagnosis, client, corrected};
-use crate::verdict::Case;
+use crate::execution::row::Recovery;
+use crate::execution::trial::Change;
+use crate::syntax::quantity::written_duration;
+use crate::verdict::{Blocker, Case, Keeper, Lapse, Stall};
 
-/// Returns a diagnosis if the run stalled for a known reason.
-pub(super) fn diagnose(case: &Case<'_>) -> Option<Diagnosis> {
-    let is_stuck = case.run.map_or(case.analysis.waiting_at_end > 0, |run| run.result.is_stuck());
-    if !is_stuck && case.long_outage().is_none() {
-        return None;
-    }
-    let grants = Chronicle::of(case.header, case.entries).grants;
+/// The range of the leases to propose. A shorter one would not survive an ordinary pause or election.
+const SHORT_LEASES: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(30)];
+
+/// Returns a diagnosis if the run made no progress or had a long outage, together with that outage.
+pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
+    let chronicle = Chronicle::of(case.header, case.entries);
+    let stall = Stall::of(case, &chronicle);
+    let is_unfinished = case.liveness.map_or(case.analysis.waiting_at_end > 0, |it| it.is_unfinished);
+    let is_livelock = case.liveness.is_some_and(|it| it.recovery == Recovery::Livelock);
     let expired = |it: &Event| matches!(it, Event::Cease(it) if it.reason == CeaseReason::DeadlinePassed);
     let is_too_short = case.is_lease(None) && !client::renews(case) && case.has(expired);
-    let of_holder = || {
-        let orphan = grants.iter().find_map(|grant| orphaned(case, grant));
-        orphan.or_else(|| is_too_short.then(|| client::outlast_the_work(case)))
+    if is_too_short && (is_livelock || is_unfinished && stall.is_none()) {
+        return Some((client::outlast_the_work(case), None));
+    }
+    let unconfirmed = unconfirmed(case, &chronicle.grants).filter(|_| stall.is_some() || is_unfinished);
+    let diagnosis = match stall.as_ref().map(|it| it.blocker) {
+        Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
+            unused(case, blocker)
+        }
+        Some(_) => unconfirmed.unwrap_or_else(unavailable),
+        None => unconfirmed?,
     };
-    is_stuck.then(of_holder).flatten().or_else(|| unconfirmed(case, &grants))
+    Some((diagnosis, stall))
+}
+
+/// Diagnoses a grant that kept the lock while no client used it.
+fn unused(case: &Case<'_>, Blocker { lapse, keeper, .. }: Blocker) -> Diagnosis {
+    let diagnosis = match (keeper, lapse) {
+        (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(),
+        (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::new(Cause::OtherConnection),
+        (Keeper::Session, Lapse::PoweredOff | Lapse::CutOff) => {
+            Diagnosis::new(Cause::SilentPeer).with([keepalives(case)]).with(idle_timeout(case))
+        }
+        (Keeper::Session, _) => client::pooled_session(case)
+            .unwrap_or(Diagnosis::new(Cause::IdleSession).with(idle_timeout(case))),
+        (Keeper::Renewals, _) => Diagnosis::new(Cause::OrphanRenewal).with(corrected(case)),
+        (Keeper::NoExpiry, _) => Diagnosis::new(Cause::NoExpiry).with(corrected(case)),
+        (_, Lapse::ReleaseIgnored) => Diagnosis::new(Cause::BrokenRelease).with(corrected(case)),
+        (_, Lapse::ReleaseLost | Lapse::Unclaimed) if case.fails_liveness() => {
+            Diagnosis::new(Cause::BrokenRelease).with(corrected(case))
+        }
+        (Keeper::Lease(_) | Keeper::Overdue, _) => {
+            Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case))
+        }
+    };
+    diagnosis.with((lapse == Lapse::Exited).then(|| Change::Set("on_sigterm", "release".to_owned())))
+}
+
+/// Diagnoses a service that did not grant a free lock. If it waited for a failover, that can start sooner.
+fn unavailable() -> Diagnosis {
+    Diagnosis::new(Cause::Unavailable).set("sentinel_down_after", "5s").set("patroni_ttl", "20s")
+}
+
+/// Proposes a third of the lease at most, with renewal so that it need not outlast the work.
+fn shorter_lease(case: &Case<'_>) -> Option<Change> {
+    let config = case.run?.config;
+    let lease = Duration::from_secs((config.lease / 3).min(SHORT_LEASES[1]).as_secs());
+    let set = |name, time: Duration| Change::Set(name, written_duration(time.as_nanos() as i64));
+    let renewal = match config.renew_every() {
+        None => Some(Change::Set("renew", "on".to_owned())),
+        Some(every) if case.parameter("renew_every") != Some("0s") && every > lease / 3 => {
+            Some(set("renew_every", Duration::from_secs(lease.as_secs() / 3)))
+        }
+        Some(_) => None,
+    };
+    (lease >= SHORT_LEASES[0]).then(|| match renewal {
+        Some(renewal) => Change::All(vec![set("lease", lease), renewal]),
+        None => set("lease", lease),
+    })
+}
+
+/// Proposes that the host at which the client's connection ends probes it early. The user timeout cuts the probes
+/// short, and also covers a response in flight.
+fn keepalives(case: &Case<'_>) -> Change {
+    let set = |name, value: &str| Change::Set(name, value.to_owned());
+    match client::has_pooler(case) {
+        true => set("pgbouncer_tcp_keepidle", "10s"),
+        false => {
+            Change::All(vec![set("postgres_keepalives_idle", "10s"), set("postgres_user_timeout", "30s")])
+        }
+    }
+}
+
+fn idle_timeout(case: &Case<'_>) -> Option<Change> {
+    client::beyond_work(case, "postgres_idle_timeout")
 }
 
 /// Returns a diagnosis if clients repeatedly had to discard grants that the service could not confirm.
@@ -31,39 +107,4 @@ fn unconfirmed(case: &Case<'_>, grants: &[GrantFate]) -> Option<Diagnosis> {
         return Some(Diagnosis::new(Cause::MissingLog).set("redis_persistence", "always"));
     }
     case.waits_for_replica().then(|| Diagnosis::new(Cause::MissingReplica))
-}
-
-/// Returns a diagnosis if `grant` kept the lock for more than two leases while its client did not use it.
-fn orphaned(case: &Case<'_>, grant: &GrantFate) -> Option<Diagnosis> {
-    let lock = case.lock(Some(grant.lock))?;
-    let lease_ns =
-        case.run.and_then(|run| u64::try_from(run.config.lease.as_nanos()).ok()).unwrap_or(lock.ttl_ns);
-    let owned = grant.owned.last()?;
-    let unused = match grant.believed.last() {
-        Some(believed) => believed.to?.0,
-        None => owned.from,
-    };
-    let overdue_ns = unused.time_ns.saturating_add(lease_ns.saturating_mul(2));
-    if owned.to.is_some_and(|(ended, _)| ended.time_ns <= overdue_ns) {
-        return None;
-    }
-    if lock.by_session {
-        let idle =
-            Diagnosis::new(Cause::IdleSession).with(client::beyond_work(case, "postgres_idle_timeout"));
-        return client::pooled_session(case).or(Some(idle));
-    }
-    let (executed_ns, last) = case.entries.iter().rev().find_map(|entry| match &entry.event {
-        Event::Grant(tenure) | Event::Renew(tenure) if tenure.hold == grant.hold => {
-            Some((entry.time_ns, tenure))
-        }
-        _ => None,
-    })?;
-    let cause = if executed_ns > overdue_ns {
-        Cause::OrphanRenewal
-    } else if last.ttl_ns.is_none_or(|ttl_ns| ttl_ns > lease_ns.saturating_mul(2)) {
-        Cause::NoExpiry
-    } else {
-        return None;
-    };
-    Some(Diagnosis::new(cause).with(corrected(case)))
 }

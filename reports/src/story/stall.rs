@@ -1,0 +1,158 @@
+//! Explains an outage: what held the lock, why it was not released, and what ended the wait.
+
+use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
+use fencepost_scenarios::Recovery;
+use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse, Stall};
+
+use super::plot::Plot;
+use super::wording::{instant, span};
+use crate::numbers::long_time;
+use crate::review::exact;
+
+/// Formats a wait: `35.009 s`, `11.9 min`.
+pub(crate) fn wait(ns: u64) -> String {
+    if ns < 120_000_000_000 { span(ns) } else { long_time(ns).replace(' ', "\u{a0}") }
+}
+
+/// Returns a paragraph on the cause of an outage, and one on its end.
+pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
+    let disruption = stall.disruption.as_ref().map(|fault| disruption(plot, fault));
+    let cause = match (stall.blocker, disruption) {
+        (Some(blocker), disruption) => {
+            let held = format!("{} {}", lapse(plot, blocker), keeper(plot, blocker));
+            match disruption {
+                Some(it) if blocker.since_ns > stall.outage.from_ns => {
+                    format!("The outage began when {it}. {held}")
+                }
+                Some(it) => format!("{held} In addition, {it}."),
+                None => held,
+            }
+        }
+        (None, Some(disruption)) => format!("Clients could not obtain the lock because {disruption}."),
+        (None, None) if plot.chronicle.grants.iter().all(|it| it.owned.is_empty()) => {
+            "The history records no grant of the service, so it does not show what held the lock.".to_owned()
+        }
+        (None, None) => {
+            "No single grant held the lock during the outage, but no request for it succeeded.".to_owned()
+        }
+    };
+    vec![cause, ending(plot, stall)]
+}
+
+/// States whether the run is a liveness failure, or returns `None` if that is unknown or needs no mention.
+pub(super) fn judgement(plot: &Plot<'_>) -> Option<String> {
+    let liveness = plot.case.liveness?;
+    let failure = match liveness.recovery {
+        Recovery::Stuck => "the lock stayed stuck",
+        Recovery::Stalled => "clients kept waiting for a lock that no client was using",
+        Recovery::Livelock => "clients obtained the lock but finished no job",
+        _ => return None,
+    };
+    Some(format!("This is a LIVENESS FAILURE: with no fault active, {failure}."))
+}
+
+fn client(plot: &Plot<'_>, blocker: Blocker) -> String {
+    blocker.worker.map_or_else(|| "a client".to_owned(), |worker| plot.cast.worker(worker))
+}
+
+fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
+    let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
+    let (at, lock) = (instant(blocker.since_ns), plot.cast.lock_name(Some(blocker.lock)));
+    let held = |what: &str| format!("The holder, {who}, {what} and could not release {lock}.");
+    let released = |what: &str| format!("At {at}, {who} released {lock}, but {what}.");
+    match blocker.lapse {
+        Lapse::Unclaimed => format!(
+            "At {at}, {service} granted {lock} to {who}, which never learnt that its request had succeeded. It neither \
+             used nor released that grant."
+        ),
+        Lapse::Killed => held("was killed"),
+        Lapse::PoweredOff => held("lost power"),
+        Lapse::Exited => format!("At {at}, {who} shut down without releasing {lock}."),
+        Lapse::Paused => held("was paused"),
+        Lapse::CutOff => held(&format!("was cut off from {service}")),
+        Lapse::Abandoned(CeaseReason::UnknownOutcome) => format!(
+            "At {at}, {who} stopped without releasing {lock}, because a request with an unknown outcome could still \
+             take effect."
+        ),
+        Lapse::Abandoned(_) => {
+            format!("At {at}, {who} assumed that it had lost {lock}, and stopped without releasing it.")
+        }
+        Lapse::ReleaseLost => {
+            format!("At {at}, {who} tried to release {lock}, but the release did not take effect.")
+        }
+        Lapse::ReleasedElsewhere => released(
+            "on a different pooled connection from the one that holds it, so the release had no effect",
+        ),
+        _ => released(&format!("{service} still counted it as the holder afterwards")),
+    }
+}
+
+fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
+    let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
+    match (blocker.keeper, blocker.lapse) {
+        (Keeper::Lease(ns), _) => {
+            format!("The other clients had to wait for its lease of {} to expire.", exact(ns as i64))
+        }
+        (Keeper::Renewals, _) => {
+            format!("The watchdog of {who} kept renewing the unused grant, so the lease did not expire.")
+        }
+        (Keeper::Session, Lapse::PoweredOff | Lapse::CutOff) => format!(
+            "The lock lasts as long as its session or transaction, and nothing told {service} that the connection was dead."
+        ),
+        (Keeper::Session, _) => {
+            "The lock lasts as long as its session or transaction, which stayed open and idle.".to_owned()
+        }
+        (Keeper::NoExpiry, _) => "The grant had no expiry, or one far beyond the lease.".to_owned(),
+        _ => format!("The grant outlived its lease, because {service} did not expire it on time."),
+    }
+}
+
+fn ending(plot: &Plot<'_>, stall: &Stall) -> String {
+    let end = stall.blocker.and_then(|blocker| {
+        let (ns, cause) = blocker.end?;
+        let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
+        let what = match cause {
+            EndCause::Expired | EndCause::Evicted if blocker.keeper == Keeper::Session => {
+                format!("{service} ended the session")
+            }
+            EndCause::Expired | EndCause::Clock => "the lease expired".to_owned(),
+            EndCause::Released if blocker.lapse == Lapse::Paused => format!("{who} released the lock"),
+            EndCause::Released => "a release took effect".to_owned(),
+            EndCause::Deleted => "a client deleted the grant".to_owned(),
+            EndCause::Extended => "a client took the lock over".to_owned(),
+            EndCause::Evicted | EndCause::Forgotten => format!("{service} dropped the grant"),
+        };
+        let delay_ns = plot.cast.lock(Some(blocker.lock))?.lock_delay_ns;
+        let delay = match plot.begins_delay_at(blocker.lock, ns) {
+            true => format!(" A lock-delay of {} followed.", wait(delay_ns)),
+            false => String::new(),
+        };
+        Some(format!("At {}, {what}.{delay} ", instant(ns)))
+    });
+    let is_resumed = stall.blocker.is_some_and(|it| it.lapse == Lapse::Paused && it.end.is_none());
+    let last = match stall.successor {
+        _ if stall.is_open && end.is_none() => "Nothing ended the wait before the run did.".to_owned(),
+        _ if is_resumed => {
+            format!("The outage ended at {}, when the holder resumed.", instant(stall.outage.to_ns))
+        }
+        Some((ns, worker, _)) => {
+            format!("The wait ended at {}, when {} acquired the lock.", instant(ns), plot.cast.worker(worker))
+        }
+        None => "No client acquired the lock in the rest of the run.".to_owned(),
+    };
+    end.unwrap_or_default() + &last
+}
+
+/// Describes a fault as a clause.
+fn disruption(plot: &Plot<'_>, fault: &Nemesis) -> String {
+    let (node, what) = match *fault {
+        Nemesis::PowerOff { node } => (node, "lost power"),
+        Nemesis::Kill { node } | Nemesis::Exit { node } => (node, "went down"),
+        Nemesis::Stop { node, .. } | Nemesis::Busy { node } => (node, "stopped responding"),
+        Nemesis::Links { node, .. } => (node, "had a slow or lossy network"),
+        Nemesis::Disk { node, full: true, .. } => (node, "had a full disk"),
+        Nemesis::Disk { node, .. } => (node, "had a slow disk"),
+        _ => return "the network was partitioned".to_owned(),
+    };
+    format!("{} {what}", plot.cast.machine(node))
+}

@@ -1,0 +1,48 @@
+//! The liveness failures that a scenario file or a requirement provides for. Any other one fails the command.
+
+use crate::definition::expectation::{Check, Count, Measure, Property};
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::requirement::{Requirement, Subject};
+
+/// The kinds of liveness failure that are accepted, ordered from fewest to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Accepted {
+    Nothing,
+    /// Stalls and livelocks, but no lock that stays stuck.
+    Delays,
+    Everything,
+}
+
+impl Accepted {
+    /// Returns the failures that a file announces, by expecting a count of them or of their effects to be above zero.
+    /// A row that is expected to be unsafe may also stall, but a stuck lock must always be announced.
+    pub fn by_file(scenario: &Scenario, row: Row) -> Accepted {
+        let checks = scenario.expectations_of(row).flat_map(|it| &it.checks);
+        let counts = checks.filter_map(|check| match check {
+            Check::Count(count, comparison) => Some((Subject::Count(*count), *comparison)),
+            _ => None,
+        });
+        let measures =
+            scenario.bounds_of(row).map(|(measure, comparison)| (Subject::Measure(measure), comparison));
+        let expected =
+            Vec::from_iter(counts.chain(measures).filter(|(_, it)| !it.holds(0)).map(|(it, _)| it));
+        let is_unsafe = expected.iter().any(|it| it.property() == Property::Safety);
+        Accepted::by(expected.into_iter()).max(if is_unsafe { Accepted::Delays } else { Accepted::Nothing })
+    }
+
+    /// Returns the failures for which the requirements set limits of their own.
+    pub fn by_requirements(required: &[Requirement]) -> Accepted {
+        Accepted::by(required.iter().map(|it| it.subject))
+    }
+
+    fn by(subjects: impl Iterator<Item = Subject>) -> Accepted {
+        let accepted = subjects.map(|subject| match subject {
+            Subject::Measure(Measure::StuckRuns)
+            | Subject::Count(Count::Unfinished | Count::JobsUnfinished) => Accepted::Everything,
+            Subject::Measure(Measure::OutageP50Ms | Measure::OutageMaxMs)
+            | Subject::Count(Count::StuckMs | Count::JobsGivenUp) => Accepted::Delays,
+            _ => Accepted::Nothing,
+        });
+        accepted.max().unwrap_or(Accepted::Nothing)
+    }
+}

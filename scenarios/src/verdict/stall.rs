@@ -1,0 +1,284 @@
+//! Reconstructs an outage from the history: the grant that held the lock, why it was not released, and what ended it.
+
+use fencepost_checker::Chronicle;
+use fencepost_checker::analysis::Outage;
+use fencepost_checker::chronicle::{BeliefEnd, GrantFate};
+use fencepost_checker::history::{
+    CeaseReason, EndCause, Entry, Event, F, Hold, LockId, Nemesis, NodeId, Op, Tenure, WorkerId,
+};
+
+use super::Case;
+
+/// A grant is blamed if it held the lock for at least one in this many parts of the outage.
+const BLAMED_SHARE: u64 = 10;
+
+/// An outage and its explanation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Stall {
+    /// The outage.
+    pub outage: Outage,
+    /// Whether the run ended before the outage did.
+    pub is_open: bool,
+    /// The grant that held the lock, or `None` if the lock was free for most of the outage.
+    pub blocker: Option<Blocker>,
+    /// The first fault of a server or of the network that was active during the outage.
+    pub disruption: Option<Nemesis>,
+    /// The time of the acquire that ended the outage, in nanoseconds, with its client and grant.
+    pub successor: Option<(u64, WorkerId, Hold)>,
+}
+
+/// A grant that held the lock while no running client used it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Blocker {
+    /// The grant.
+    pub hold: Hold,
+    /// Its lock.
+    pub lock: LockId,
+    /// Its client, or `None` if the history does not record it.
+    pub worker: Option<WorkerId>,
+    /// The time from which it was unused, in nanoseconds.
+    pub since_ns: u64,
+    /// The reason why the client did not release it.
+    pub lapse: Lapse,
+    /// The reason why the service did not end it sooner.
+    pub keeper: Keeper,
+    /// The time and the cause of its end, or `None` if it outlasted the outage.
+    pub end: Option<(u64, EndCause)>,
+}
+
+/// The reason why a client did not release a grant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Lapse {
+    /// The client never learnt of the grant.
+    Unclaimed,
+    /// The process was killed.
+    Killed,
+    /// The host lost power, so its connections were not closed.
+    PoweredOff,
+    /// The process exited, as it does on SIGTERM.
+    Exited,
+    /// The process was paused.
+    Paused,
+    /// The client could not reach the service.
+    CutOff,
+    /// The client stopped using the grant without a release.
+    Abandoned(CeaseReason),
+    /// The release got no response, and did not take effect in time.
+    ReleaseLost,
+    /// The service answered the release, but the grant stayed.
+    ReleaseIgnored,
+    /// The release ran in another session than the one that holds the lock.
+    ReleasedElsewhere,
+}
+
+/// The reason why a service kept an unused grant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Keeper {
+    /// The lease, of this many nanoseconds, had yet to expire.
+    Lease(u64),
+    /// The client's library went on renewing the lease.
+    Renewals,
+    /// The lock lasts as long as a session or transaction, which stayed open.
+    Session,
+    /// The grant had no expiry, or one far beyond the lease.
+    NoExpiry,
+    /// The grant outlived its lease without a recorded renewal.
+    Overdue,
+}
+
+impl Stall {
+    /// Explains the [long outage](Case::long_outage) of a run. Returns `None` if there is none, or if the lock was held
+    /// on purpose, as with `lock_at_least`.
+    pub fn of(case: &Case<'_>, chronicle: &Chronicle) -> Option<Stall> {
+        let outage = case.long_outage()?;
+        let is_open = case.availability.open == Some(outage);
+        let blamed = chronicle.grants.iter().map(|grant| (held_ns(grant, outage), grant));
+        let blamed =
+            blamed.filter(|(ns, _)| *ns > outage.duration_ns() / BLAMED_SHARE).max_by_key(|(ns, _)| *ns);
+        let blocker = blamed.and_then(|(_, grant)| Blocker::of(case, grant, outage));
+        let at_least_ns = case.run.map_or(0, |run| run.config.lock_at_least.as_nanos());
+        let is_meant = |it: Blocker| {
+            matches!(it.lapse, Lapse::ReleaseLost | Lapse::ReleaseIgnored)
+                && u128::from(outage.to_ns.saturating_sub(it.since_ns)) < at_least_ns
+        };
+        if blocker.is_some_and(is_meant) {
+            return None;
+        }
+        let successor = from(case, outage.to_ns).filter(|_| !is_open).find_map(|entry| match &entry.event {
+            Event::Ok(op) if op.f == F::Acquire => Some((entry.time_ns, op.worker, op.hold?)),
+            Event::Believe(it) => Some((entry.time_ns, it.worker, it.hold)),
+            _ => None,
+        });
+        let is_blocker = |node| blocker.and_then(|it| node_of(case, it.worker?)) == Some(node);
+        let is_server = |node| case.header.workers.iter().all(|it| it.node != node);
+        let disruption =
+            active_faults(case, outage.from_ns, outage.to_ns).into_iter().find(|fault| match **fault {
+                Nemesis::Cut { from, to } => !is_blocker(from) && !is_blocker(to),
+                _ => subject(fault).is_some_and(is_server),
+            });
+        Some(Stall { outage, is_open, blocker, disruption: disruption.cloned(), successor })
+    }
+}
+
+impl Blocker {
+    fn of(case: &Case<'_>, grant: &GrantFate, outage: Outage) -> Option<Blocker> {
+        let worker = grant.worker.or_else(|| requester(case, grant.hold));
+        let (since_ns, lapse) = lapse(case, grant, worker.and_then(|it| node_of(case, it)), outage)?;
+        let owned = grant.owned.iter().rfind(|it| it.from.time_ns <= outage.to_ns);
+        // A client that tries only now and then may find the lock free long after its last refusal.
+        let end = owned.and_then(|it| it.to).map(|(at, cause)| (at.time_ns, cause));
+        let end = end.filter(|(ns, _)| *ns <= outage.to_ns || lapse != Lapse::Paused);
+        let keeper = keeper(case, grant, since_ns, end.map_or(outage.to_ns, |(ns, _)| ns))?;
+        Some(Blocker { hold: grant.hold, lock: grant.lock, worker, since_ns, lapse, keeper, end })
+    }
+}
+
+/// Returns for how much of an outage a grant owned the lock.
+fn held_ns(grant: &GrantFate, outage: Outage) -> u64 {
+    let periods =
+        grant.owned.iter().map(|it| (it.from.time_ns, it.to.map_or(u64::MAX, |(at, _)| at.time_ns)));
+    periods.map(|(from_ns, to_ns)| to_ns.min(outage.to_ns).saturating_sub(from_ns.max(outage.from_ns))).sum()
+}
+
+/// Returns when and why a grant fell out of use, or `None` if the history does not show it.
+fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outage) -> Option<(u64, Lapse)> {
+    // The latest fault of the client that was active in a period.
+    let mishap = |from_ns, to_ns| {
+        active_faults(case, from_ns, to_ns).into_iter().rev().find_map(|fault| match *fault {
+            Nemesis::Cut { from, to } => [from, to].contains(&node?).then_some(Lapse::CutOff),
+            _ if subject(fault) != node => None,
+            Nemesis::Kill { .. } => Some(Lapse::Killed),
+            Nemesis::PowerOff { .. } => Some(Lapse::PoweredOff),
+            Nemesis::Exit { .. } => Some(Lapse::Exited),
+            Nemesis::Stop { .. } | Nemesis::Busy { .. } => Some(Lapse::Paused),
+            _ => None,
+        })
+    };
+    let Some(belief) = grant.believed.iter().rfind(|it| it.from.time_ns <= outage.from_ns) else {
+        let granted_ns = grant.began().time_ns;
+        let midway_ns = granted_ns.max(outage.from_ns).midpoint(outage.to_ns);
+        return Some((granted_ns, mishap(midway_ns, midway_ns).unwrap_or(Lapse::Unclaimed)));
+    };
+    let Some((ended, how)) = belief.to.filter(|(at, _)| at.time_ns <= outage.from_ns) else {
+        // A client that believes during an outage is not running.
+        let mut pauses = case.entries.iter().rev().filter(|it| it.time_ns <= outage.from_ns);
+        let pause = pauses.find(
+            |it| matches!(it.event, Event::Nemesis(Nemesis::Stop { node: it, .. }) if Some(it) == node),
+        );
+        return Some((pause?.time_ns, Lapse::Paused));
+    };
+    let at_ns = ended.time_ns;
+    let lapse = match how {
+        BeliefEnd::Dies => mishap(at_ns, at_ns)?,
+        BeliefEnd::Ceases(reason) => mishap(at_ns, at_ns).unwrap_or(Lapse::Abandoned(reason)),
+        BeliefEnd::GivesBack => {
+            let is_release = |op: &Op| (op.f, op.worker) == (F::Release, belief.worker);
+            let response = from(case, at_ns).find_map(|entry| match &entry.event {
+                Event::Ok(op) | Event::Fail(op) if is_release(op) => Some((entry.time_ns, true)),
+                Event::Info(op) if is_release(op) => Some((entry.time_ns, false)),
+                _ => None,
+            });
+            let is_owned =
+                |ns| grant.owned.last().is_some_and(|it| it.to.is_none_or(|(at, _)| at.time_ns > ns));
+            match response {
+                Some((ns, true)) if is_owned(ns) && case.lock(Some(grant.lock))?.by_session => {
+                    Lapse::ReleasedElsewhere
+                }
+                Some((ns, true)) if is_owned(ns) => Lapse::ReleaseIgnored,
+                _ => {
+                    let until_ns = response.map_or(outage.to_ns, |(ns, _)| ns.min(outage.to_ns));
+                    mishap(at_ns, until_ns).unwrap_or(Lapse::ReleaseLost)
+                }
+            }
+        }
+    };
+    Some((at_ns, lapse))
+}
+
+fn keeper(case: &Case<'_>, grant: &GrantFate, since_ns: u64, until_ns: u64) -> Option<Keeper> {
+    let lock = case.lock(Some(grant.lock))?;
+    if lock.by_session {
+        return Some(Keeper::Session);
+    }
+    let (set_ns, last) = tenures(case, grant.hold).rfind(|(ns, _)| *ns <= until_ns)?;
+    // A service may take two leases to expire one.
+    let longest_ns = lock.ttl_ns.saturating_mul(2);
+    let renewals = tenures(case, grant.hold).filter(|(ns, _)| (since_ns + 1..=until_ns).contains(ns));
+    // A renewal that was already in flight, or the restart of a lease by a new leader, is no watchdog.
+    let is_renewed = renewals.count() > 2 && set_ns.saturating_sub(since_ns) > lock.ttl_ns;
+    Some(match last.ttl_ns {
+        _ if is_renewed => Keeper::Renewals,
+        Some(ttl_ns) if ttl_ns <= longest_ns && until_ns - set_ns > longest_ns + lock.ttl_ns / 2 => {
+            Keeper::Overdue
+        }
+        Some(ttl_ns) if ttl_ns <= longest_ns => Keeper::Lease(lock.ttl_ns),
+        _ => Keeper::NoExpiry,
+    })
+}
+
+/// Returns the times at which a grant was issued or extended.
+fn tenures<'a>(case: &Case<'a>, hold: Hold) -> impl DoubleEndedIterator<Item = (u64, &'a Tenure)> + use<'a> {
+    case.entries.iter().filter_map(move |entry| match &entry.event {
+        Event::Grant(it) | Event::Renew(it) | Event::Revive(it) if it.hold == hold => {
+            Some((entry.time_ns, it))
+        }
+        _ => None,
+    })
+}
+
+/// Returns the client whose request caused a grant.
+fn requester(case: &Case<'_>, hold: Hold) -> Option<WorkerId> {
+    let id = tenures(case, hold).next()?.1.by.op?;
+    case.entries.iter().find_map(|entry| match &entry.event {
+        Event::Invoke(op) if op.op == id => Some(op.worker),
+        _ => None,
+    })
+}
+
+fn from<'a>(case: &Case<'a>, time_ns: u64) -> impl Iterator<Item = &'a Entry> + use<'a> {
+    case.entries[case.entries.partition_point(|it| it.time_ns < time_ns)..].iter()
+}
+
+fn node_of(case: &Case<'_>, worker: WorkerId) -> Option<NodeId> {
+    case.header.workers.get(worker.0 as usize).map(|it| it.node)
+}
+
+/// Returns the node that a fault disables, or `None` if the event is not the start of such a fault.
+fn subject(fault: &Nemesis) -> Option<NodeId> {
+    use Nemesis::{Busy, Disk, Exit, Kill, Links, PowerOff, Stop};
+    match *fault {
+        Stop { node, .. } | Busy { node } | Exit { node } | Kill { node } | PowerOff { node } => Some(node),
+        Links { node, slower_by_ns, lost_percent, .. } if slower_by_ns > 0 || lost_percent > 0 => Some(node),
+        Disk { node, slower_by_ns, full, .. } if slower_by_ns > 0 || full => Some(node),
+        _ => None,
+    }
+}
+
+/// Returns the starts of the faults that were active at some time from `from_ns` to `to_ns`, in order.
+fn active_faults<'a>(case: &Case<'a>, from_ns: u64, to_ns: u64) -> Vec<&'a Nemesis> {
+    use Nemesis::{Busy, Cut, Disk, Exit, Heal, Kill, Links, PowerOff, Restart, Resume, Stop, Yield};
+    let ends = |end: &Nemesis, start: &Nemesis| match (end, start) {
+        (Heal { from, to }, Cut { from: a, to: b }) => (from, to) == (a, b),
+        (Resume { node }, Stop { node: other, .. })
+        | (Yield { node }, Busy { node: other })
+        | (Links { node, .. }, Links { node: other, .. })
+        | (Disk { node, .. }, Disk { node: other, .. })
+        | (Restart { node }, Exit { node: other } | Kill { node: other } | PowerOff { node: other }) => {
+            node == other
+        }
+        _ => false,
+    };
+    let mut active: Vec<&Nemesis> = Vec::new();
+    for entry in case.entries.iter().take_while(|it| it.time_ns <= to_ns) {
+        let Event::Nemesis(fault) = &entry.event else { continue };
+        if entry.time_ns < from_ns {
+            active.retain(|start| !ends(fault, start));
+        }
+        active.extend(Some(fault).filter(|it| subject(it).is_some() || matches!(it, Cut { .. })));
+    }
+    active
+}

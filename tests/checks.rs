@@ -19,6 +19,7 @@ mod json_schema;
 mod libraries;
 mod live;
 mod matrix;
+mod outages;
 mod output_files;
 mod overview;
 mod pauses;

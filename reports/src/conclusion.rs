@@ -9,7 +9,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::{Count, Measure};
-use fencepost_scenarios::verdict::{Basis, LockVerdict, Standing, Verdicts, common_fences};
+use fencepost_scenarios::verdict::{Basis, LockVerdict, Standing, Verdicts, common_fences, unfinished_runs};
 use fencepost_scenarios::{Explanation, LinearizabilityCounts, Results, RowResult, Scenario};
 
 use crate::grouping::{group, locks_by};
@@ -168,7 +168,10 @@ pub(crate) fn clean_notes(
             (_, Standing::Stalled) if rows.iter().any(|row| row.liveness_failures > 0) => {
                 "no double holder or wrong debit, but work stalled with no fault active.".to_owned()
             }
-            (_, Standing::Stalled) => "no double holder or wrong debit, but some jobs were left unfinished.".to_owned(),
+            (_, Standing::Stalled) if rows.iter().any(|row| unfinished_runs(row) > 0) => {
+                "no double holder or wrong debit, but some jobs were left unfinished.".to_owned()
+            }
+            (_, Standing::Stalled) => "no double holder or wrong debit, but the outage was long.".to_owned(),
             (_, Standing::Exposed) => "no double holder or wrong debit, but that is not guaranteed.".to_owned(),
             _ if rows.iter().any(lost_lock) => {
                 "no double holder in these runs, but a live holder lost the lock. That is safe only if it stops \

@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod findings;
 mod json;
 mod markdown;
+mod outage;
 pub(crate) mod sizing;
 pub(crate) mod table;
 

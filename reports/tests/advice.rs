@@ -48,7 +48,7 @@ fn verify(scenario: &Scenario, row: Row) -> Vec<String> {
     ] {
         assert!(!applies || !unwanted.iter().any(|words| text.contains(words)), "{context}");
     }
-    assert_eq!(text.matches("--").count(), story.fixes().len(), "{context}");
+    assert_eq!(text.matches("--").count(), story.fixes().iter().flat_map(Change::parts).count(), "{context}");
     for fix in story.fixes() {
         let (scenario, row) = fix.apply(scenario, row).unwrap();
         let after = run_seed(&scenario.run_config(row, 0)).unwrap();

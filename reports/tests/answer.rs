@@ -63,11 +63,11 @@ fn efficiency_rating_agrees_with_the_matrix() {
 }
 
 #[test]
-fn quiet_summary_reports_stalled_runs() {
+fn quiet_summary_reports_a_long_outage() {
     let scenario = builtin::find("silent-client").unwrap().scenario().unwrap();
     let results = of_lock(&scenario, "postgres-for-update", &[FenceMode::Off], 5);
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
     let answer = in_one_line(&summary::answer(&scenario, &results, NOTHING, view));
-    assert!(answer.contains("Runs that stalled or left jobs unfinished:"), "{answer}");
-    assert!(answer.contains("unfinished: postgres-for-update 5 of 5"), "{answer}");
+    assert!(answer.contains("Longest outage (median / max): postgres-for-update 2.2 h"), "{answer}");
+    assert!(!answer.contains("LIVENESS"), "{answer}");
 }

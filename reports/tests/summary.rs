@@ -165,13 +165,13 @@ fn a_lease_longer_than_the_run_is_not_a_liveness_failure() {
 
 /// All clients wait for a partitioned server, then finish their jobs.
 #[test]
-fn a_stall_that_recovers_is_not_reported_as_unfinished() {
+fn an_outage_that_ends_with_its_fault_is_no_failure() {
     let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\nfences = [\"cas\"]\nworkloads = [\"ledger\"]\n\
                 [[faults]]\nwhat = \"isolate\"\ntarget = \"redis\"\nat = \"5s\"\nlasts = \"60s\"\n";
     let scenario = Scenario::parse("t", "t.toml", text).unwrap();
     let results = results(&scenario, 5, |_| {});
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("jobs stalled and finished late: in 5 of 5 seeds"), "{text}");
+    assert!(text.contains("longest outage") && results.rows[0].liveness_failures == 0, "{text}");
     assert!(!text.contains("not all work was finished"), "{text}");
 }
 

@@ -28,9 +28,10 @@ fn with(mut scenario: Scenario, settings: &str) -> Scenario {
 
 #[track_caller]
 fn assert_exit(scenario: &Scenario, required: &str, expected: Exit) {
-    let results =
+    let mut results =
         run_scenario(scenario, &Selection::all(scenario).at_most(2), &Options::default(), &|| {}).unwrap();
     let required: Vec<_> = required.split_whitespace().map(|it| Requirement::parse(it).unwrap()).collect();
+    judge::defer_to(&required, &mut results);
     let failures = judge::requirements(&required, &results);
     let found: Vec<_> = failures.iter().map(|it| (it.row_name(), &it.key, &it.found)).collect();
     assert_eq!(judge::exit(&results, &failures), expected, "{}: {found:?}", scenario.locks[0].name);

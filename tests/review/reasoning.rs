@@ -138,8 +138,9 @@ fn a_failover_close_to_the_limit_is_not_a_pass() {
 fn a_lock_that_never_recovers_has_an_unbounded_outage() {
     let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|it| review(it, "cas", ""));
     assert!(stuck.original.outage.unwrap().is_open);
-    assert_eq!(stuck.original.conditions(), [Condition::OutageAccepted]);
-    assert_eq!(expiring.advantage_over(&stuck), Some(Advantage::Recovers));
+    assert_eq!((stuck.original.exit(), stuck.original.defects()), (Exit::Liveness, vec![Defect::Stalls]));
+    assert_eq!(changes(&stuck), "--library redis-py");
+    assert_eq!(expiring.advantage_over(&stuck), Some(Advantage::NeedsNoChange));
 }
 
 #[test]

@@ -48,6 +48,7 @@ fn cases(review: &Review, program: &Program) -> Vec<(&'static str, TestCaseStatu
         verdict.set_description(format!("{message}\n{purpose}:\n  {command}"));
     }
     let status = |cell: table::Cell| match cell.short.signal {
+        Some(Signal::Fail) if cell.short.text == table::STALLS => failure("liveness", cell.meaning),
         Some(Signal::Fail) => failure("safety", cell.meaning),
         Some(Signal::Warn | Signal::Unknown) => skipped(cell.meaning),
         Some(Signal::Pass) | None => TestCaseStatus::success(),

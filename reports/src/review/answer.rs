@@ -32,8 +32,9 @@ pub(crate) fn problem(it: &Assessment) -> String {
     let Some(&worst) = defects.first() else {
         return format!("The data stayed correct in every test, which is not a proof.{}", conditions(it));
     };
-    // A limit that the team has set is reported even beside a worse defect.
-    let outage = defects[1..].iter().copied().filter(|it| *it == Defect::LongOutage);
+    // A stall, or else an outage above the team's limit, is reported even beside a worse defect.
+    let outage = defects.iter().copied().find(|it| matches!(it, Defect::Stalls | Defect::LongOutage));
+    let outage = outage.filter(|it| *it != worst);
     Vec::from_iter([worst].into_iter().chain(outage).map(|defect| describe(it, defect))).join(" ")
 }
 
@@ -47,14 +48,18 @@ fn describe(it: &Assessment, defect: Defect) -> String {
         }
         Defect::StallsWithoutFault => {
             let cause = it.baseline.result.obstacles.keys().next().map(|it| format!(": {it}"));
-            format!("Even with no fault, the work does not finish{}.", cause.unwrap_or_default())
+            match cause {
+                Some(cause) => format!("Even with no fault, the work does not finish{cause}."),
+                None => format!("Even with no fault, work stalls.{}", super::outage::cause(it)),
+            }
         }
+        Defect::Stalls => super::outage::stall(it),
         Defect::LongOutage | Defect::MarginalOutage => {
             let longest = it.outages().into_iter().max_by_key(|(_, outage)| *outage);
             let limit = exact(it.design.max_outage_ns().unwrap_or_default() as i64);
             let what = longest.map(|(test, outage)| unavailable(test, outage)).unwrap_or_default();
             let doubt = if defect == Defect::LongOutage { "" } else { ", which other runs may exceed" };
-            format!("{what} Your limit for an outage is {limit}{doubt}.")
+            format!("{what}{} Your limit for an outage is {limit}{doubt}.", super::outage::cause(it))
         }
         Defect::BadTokens => format!(
             "{INTACT} the lock issued a fencing token that did not increase, so the storage can accept a stale write."
@@ -189,9 +194,6 @@ fn conditions(it: &Assessment) -> String {
         Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
         Condition::NoPromotion => "no replica is ever promoted".to_owned(),
         Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
-        _ if it.outage.is_some_and(|it| it.is_open) => {
-            "you accept that a dead holder blocks the others for good".to_owned()
-        }
         _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
     };
     let clauses = listed(it.conditions().into_iter().map(clause));

@@ -26,6 +26,7 @@ const NEVER_TESTED: &str = "Your real code, and faults in the storage, disks or 
 /// Returns the caveats that no reader may miss.
 pub(crate) fn essential(review: &Review) -> Vec<Paragraph> {
     vec![
+        ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),
         ("Assumed", Vec::from_iter(assumed(review))),
         ("Not tested", [untested(review), vec![NEVER_TESTED.to_owned()]].concat()),

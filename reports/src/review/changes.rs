@@ -75,6 +75,11 @@ fn setting(name: &str, value: &str) -> String {
         ("patroni_synchronous_mode", "on") => "turn on synchronous_mode in Patroni".to_owned(),
         ("postgres_idle_timeout", "0s") => "turn off the idle timeouts of PostgreSQL".to_owned(),
         ("postgres_idle_timeout", _) => format!("have PostgreSQL end an idle session after {time}"),
+        ("postgres_keepalives_idle", _) => format!("set tcp_keepalives_idle to {time} in PostgreSQL"),
+        ("postgres_user_timeout", _) => format!("set tcp_user_timeout to {time} in PostgreSQL"),
+        ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
+        ("renew_every", _) => format!("renew the lease every {time}"),
+        ("on_sigterm", "release") => "release the lock on SIGTERM".to_owned(),
         ("pgbouncer_pool_mode", _) => format!("set pool_mode to {value} in PgBouncer"),
         _ => {
             let meaning = known(name).map(|it| format!(" ({})", it.meaning)).unwrap_or_default();

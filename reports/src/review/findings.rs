@@ -82,7 +82,7 @@ fn breaks(assessment: &Assessment) -> Vec<String> {
         let effect = if it.is_loss { "corrupted the data" } else { "broke the tokens" };
         format!("A search{source} {effect} ({}) with: {}.", it.cause, it.counterexample.faults.join("; "))
     });
-    let hunted = assessment.hunt.iter().flat_map(|it| &it.findings);
+    let hunted = assessment.hunt.iter().chain(&assessment.liveness_hunt).flat_map(|it| &it.findings);
     scripted.chain(searched).chain(hunted.map(|it| format!("The hunt found: {}.", heading(it)))).collect()
 }
 
@@ -92,6 +92,7 @@ fn shortfall(Candidate { assessment, .. }: &Candidate) -> String {
     match assessment.defects().first() {
         Some(Defect::FailsWithoutFault | Defect::StallsWithoutFault) => "it fails with no fault",
         Some(Defect::CorruptsData) => return format!("it fails {}", listed(failed.chain(searched))),
+        Some(Defect::Stalls) => "the lock can stall",
         Some(Defect::LongOutage) => "an outage exceeds the limit",
         Some(Defect::MarginalOutage) => "an outage comes close to the limit",
         Some(Defect::LossyStorage) => "the servers that may hold the data can lose writes",
@@ -112,10 +113,15 @@ fn extent(review: &Review) -> String {
         let [runs, tried, all] = [it.runs, it.placements_tried, it.placements].map(grouped);
         format!(" A hunt added {runs} runs, which cover {tried} of the {all} ways to inject one fault.")
     });
+    let stalls = best
+        .liveness_hunt
+        .as_ref()
+        .map(|it| format!(" A search for stalls added {} runs.", grouped(it.coverage.runs)));
     format!(
         "{subject} faced {seeds} runs of each test, and {searched} runs with other forms of those faults or with \
-         faults that are known to break this kind of lock.{}",
-        hunt.unwrap_or_default()
+         faults that are known to break this kind of lock.{}{}",
+        hunt.unwrap_or_default(),
+        stalls.unwrap_or_default()
     )
 }
 

@@ -3,7 +3,7 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outcome, Review};
+use fencepost_scenarios::review::{Assessment, FaultTest, HEADLINES, Outage, Outcome, Review, StallSource};
 use fencepost_scenarios::verdict::Claim;
 
 use super::{Summary, exact, unbroken};
@@ -24,6 +24,9 @@ pub(crate) const TESTS: [&str; 7] = [
     "A search of other faults",
     "Outage if a holder dies",
 ];
+
+/// The short text of a cell whose runs include a liveness failure.
+pub(crate) const STALLS: &str = "STALLS";
 
 /// The result of one test.
 pub(crate) struct Cell {
@@ -71,7 +74,7 @@ fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
         Outcome::Corrupted => {
             ("FAILS", Some(Signal::Fail), "CORRUPTS DATA", "an update was lost or repeated")
         }
-        Outcome::Stalled => ("STALLS", Some(Signal::Fail), "WORK STALLS", "the work did not finish"),
+        Outcome::Stalled => (STALLS, Some(Signal::Fail), "WORK STALLS", "work stalled with no fault active"),
         Outcome::Overlapped if claim == Some(Claim::Withstands) => (
             "protected",
             Some(Signal::Pass),
@@ -109,8 +112,17 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
     } else {
         cell(&it.baseline.outcome, Some(it.baseline.claim()))
     };
-    let faults = it.faults.iter().map(|it| cell(&it.outcome, Some(it.claim())));
-    [baseline].into_iter().chain(faults).chain([cell(&it.other_faults(), None)]).collect()
+    let unless_stalled =
+        |outcome: &Outcome, claim, is_stalled: bool| match is_stalled && *outcome != Outcome::Corrupted {
+            true => cell(&Outcome::Stalled, None),
+            false => cell(outcome, claim),
+        };
+    let faults = it
+        .faults
+        .iter()
+        .map(|it| unless_stalled(&it.outcome, Some(it.claim()), it.result.liveness_failures > 0));
+    let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
+    [baseline].into_iter().chain(faults).chain([search]).collect()
 }
 
 pub(crate) fn outage(outage: Option<Outage>) -> String {

@@ -28,7 +28,7 @@ mod panic;
 mod report;
 pub(super) mod search;
 mod shrink;
-mod space;
+pub(super) mod space;
 mod swarm;
 mod systematic;
 mod targeted;

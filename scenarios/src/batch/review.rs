@@ -8,6 +8,7 @@ mod document;
 mod file;
 mod fitting;
 mod fix;
+mod liveness;
 mod probe;
 mod search;
 mod sizing;
@@ -27,6 +28,7 @@ pub use crate::verdict::design::{Condition, Defect, Outage};
 pub use assessment::{Assessment, Failure};
 pub use file::FORMAT;
 pub use fix::{Advisor, Candidate};
+pub use liveness::StallSource;
 pub use search::Witness;
 pub use sizing::{Exposure, LeaseRisk, leases_for};
 
@@ -82,6 +84,7 @@ impl Review {
     ) -> Result<Review, ReviewError> {
         progress(design);
         let mut original = Assessment::of_headlines(design, options)?;
+        original.search_stalls(options)?;
         original.run_hunt(options)?;
         original.challenge(true, options)?;
         let mut review = Review { original, fix: None, rejected: Vec::new(), alternatives: Vec::new() };

@@ -13,7 +13,7 @@ use crate::execution::row::{Liveness, Recovery, Verdict};
 use crate::execution::trial::Baseline;
 
 /// The shortest outage that is explained in a run whose liveness holds.
-const LONG_OUTAGE_NS: u64 = 5_000_000_000;
+const EXPLAINED_OUTAGE_NS: u64 = 5_000_000_000;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
@@ -85,7 +85,8 @@ impl<'a> Case<'a> {
         let is_stuck =
             self.liveness.map_or(self.analysis.waiting_at_end > 0, |it| it.recovery == Recovery::Stuck);
         let is_stalled = self.liveness.is_some_and(|it| it.recovery == Recovery::Stalled);
-        let longest = self.availability.longest.filter(|it| is_stalled || it.duration_ns() >= LONG_OUTAGE_NS);
+        let longest =
+            self.availability.longest.filter(|it| is_stalled || it.duration_ns() >= EXPLAINED_OUTAGE_NS);
         self.availability.open.filter(|_| is_stuck).or(longest)
     }
 

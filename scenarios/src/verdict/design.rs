@@ -6,6 +6,7 @@ pub(crate) mod ranking;
 
 use fencepost_models::client::lock::DataPlacement;
 
+use super::progress::LONG_OUTAGE_NS;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
 use crate::definition::design::Design;
 use crate::definition::expectation::{Count, Measure};
@@ -13,9 +14,6 @@ use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
 use crate::execution::row::Verdict;
 use outcome::{FAILOVER, FaultTest, GC_PAUSE, Outcome};
-
-/// An outage that is long enough to decide against a lock, unless the team states its own limit.
-const LONG_OUTAGE_NS: u64 = 300_000_000_000;
 
 /// A takeover that is too quick to have waited for any lease.
 const IMMEDIATE_NS: u64 = 1_000_000_000;
@@ -41,6 +39,8 @@ pub enum Defect {
     CorruptsData,
     /// The work does not finish, without any fault.
     StallsWithoutFault,
+    /// Liveness fails after a fault: the lock stays stuck, or work stalls although the fault has healed.
+    Stalls,
     /// An outage exceeds the team's limit.
     LongOutage,
     /// The fence compares tokens, and one failed to increase.
@@ -64,7 +64,7 @@ impl Defect {
     pub fn exit(self) -> Exit {
         match self {
             Defect::FailsWithoutFault | Defect::CorruptsData => Exit::Safety,
-            Defect::StallsWithoutFault | Defect::LongOutage => Exit::Liveness,
+            Defect::StallsWithoutFault | Defect::Stalls | Defect::LongOutage => Exit::Liveness,
             Defect::InternalError => Exit::OurFault,
             _ => Exit::Inconclusive,
         }
@@ -81,7 +81,7 @@ impl Defect {
     }
 
     pub(crate) fn is_outage(self) -> bool {
-        matches!(self, Defect::LongOutage | Defect::MarginalOutage)
+        matches!(self, Defect::Stalls | Defect::LongOutage | Defect::MarginalOutage)
     }
 }
 
@@ -96,7 +96,7 @@ pub enum Condition {
     NoPromotion,
     /// The storage is the same kind of system as the lock, but was tested as a separate one that loses nothing.
     DurableStorage,
-    /// The outage after a holder dies is long or unbounded.
+    /// The outage after a holder dies is long.
     OutageAccepted,
 }
 
@@ -112,6 +112,8 @@ pub(crate) struct Searched {
     pub hunt: Option<Exit>,
     pub has_loss: bool,
     pub has_overlap: bool,
+    /// Whether liveness failed under any fault.
+    pub has_stall: bool,
     pub has_bad_tokens: bool,
 }
 
@@ -165,6 +167,7 @@ impl<'a> Evidence<'a> {
             (Defect::FailsWithoutFault, self.fails_without_fault()),
             (Defect::CorruptsData, self.corrupts_data()),
             (Defect::StallsWithoutFault, baseline.outcome == Outcome::Stalled),
+            (Defect::Stalls, searched.has_stall && !self.is_broken_at_rest()),
             (Defect::LongOutage, self.outages().any(|(_, it)| exceeds_limit(it))),
             (Defect::BadTokens, self.has_bad_tokens()),
             (Defect::BlindRetries, !design.retry_fixes().is_empty()),
@@ -250,7 +253,7 @@ impl<'a> Evidence<'a> {
     pub fn conditions(&self) -> Vec<Condition> {
         let (design, lock) = (self.design, self.design.row().lock);
         let is_colocated = lock.data != DataPlacement::Elsewhere;
-        let is_long = |it: Outage| it.is_open || it.ns > LONG_OUTAGE_NS;
+        let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
         let all = [
             (Condition::DataWithLock, is_colocated),
             (

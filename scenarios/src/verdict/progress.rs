@@ -4,6 +4,14 @@ use super::has_failed;
 use crate::definition::expectation::{Count, Measure};
 use crate::execution::row::{RowResult, Verdict};
 
+/// An outage that is long enough to decide against a lock, unless the team states its own limit.
+pub(super) const LONG_OUTAGE_NS: u64 = 300_000_000_000;
+
+/// Returns `true` if an outage lasted for minutes, even if a long lease or a fault accounts for it.
+pub(super) fn has_long_outage(row: &RowResult) -> bool {
+    row.measure(Measure::OutageMaxMs).is_some_and(|it| it.value > LONG_OUTAGE_NS / 1_000_000)
+}
+
 /// Returns `true` if some run is a liveness failure or left work undone. Either rules out a recommendation.
 pub fn is_stalled(row: &RowResult) -> bool {
     row.liveness_failures + unfinished_runs(row) > 0

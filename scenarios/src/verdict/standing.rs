@@ -6,6 +6,7 @@ use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
 use super::claim::Facts;
+use super::progress::has_long_outage;
 use super::{Basis, Claim, has_failed, is_stalled, sound_fences};
 use crate::definition::expectation::{Count, Party};
 use crate::definition::scenario::{Row, Scenario};
@@ -26,7 +27,7 @@ pub enum Standing {
     Guarded,
     /// The lock failed, and the data survived without a guarantee.
     Exposed,
-    /// The lock was safe, but liveness failed or work was left unfinished.
+    /// The lock was safe, but liveness failed, work was left unfinished, or an outage lasted for minutes.
     Stalled,
     /// Some rows did not put the lock to the test.
     Inconclusive,
@@ -241,7 +242,7 @@ fn without_failure(scenario: Option<&Scenario>, rows: &[&RowResult], is_clean: b
         |it: &Scenario| it.is_builtin() && rows.iter().all(|row| it.workloads.contains(&row.row.workload));
     match scenario.and_then(|it| it.explanation_of(rows[0].row.lock)) {
         _ if any(RowResult::is_inconclusive) => Standing::Inconclusive,
-        _ if any(is_stalled) => Standing::Stalled,
+        _ if any(is_stalled) || any(has_long_outage) => Standing::Stalled,
         _ if !is_clean => Standing::NotReached,
         Some(explanation) if has_fired && !explanation.withstands => Standing::NotReached,
         _ if any(|row| !row.contract.broken().is_empty()) => Standing::Exposed,

@@ -214,7 +214,7 @@ fn given(scenario: &Scenario, row: Row) -> Result<Vec<&Parameter>, HuntError> {
 }
 
 /// Formats the top-level keys of a scenario with one row.
-pub(super) fn head(row: Row, title: &str, description: &str) -> String {
+pub(crate) fn head(row: Row, title: &str, description: &str) -> String {
     // Braces would be read as references to parameters.
     let text = |text: &str| toml::Value::String(text.replace('{', "(").replace('}', ")"));
     format!(

@@ -50,6 +50,11 @@ pub struct Assessment {
     pub hunt: Option<Report>,
     /// Whether a second hunt, for a design that relies on tokens, found one that failed to increase.
     pub hunt_broke_tokens: bool,
+    /// The short hunt for liveness failures. `None` if the design failed without one.
+    pub liveness_hunt: Option<Report>,
+    /// The cause of the design's liveness failure, or else of an outage that is long or near the limit, with the
+    /// changes that shortened it in one run.
+    pub outage_remedy: Option<Remedy>,
     /// The number of trials with which each hunt starts.
     pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
@@ -80,11 +85,19 @@ impl Failure {
     }
 
     fn remedy(&self) -> Option<Remedy> {
+        self.diagnosed(|case| Remedy::of(case, case.finding(self.example.finding).map(|(_, it)| it)))
+    }
+
+    /// Diagnoses the lack of progress in this run, even if it also has a finding.
+    pub(super) fn stall_remedy(&self) -> Option<Remedy> {
+        self.diagnosed(|case| Remedy::of(case, None))
+    }
+
+    fn diagnosed(&self, diagnose: impl Fn(&Case<'_>) -> Option<Remedy>) -> Option<Remedy> {
         let config = self.scenario.run_config(self.row, self.example.seed);
         let output = run_compact(&config);
         let result = judge(&config, &output).ok()?;
-        let case = Case::simulated(Baseline::new(&self.scenario, &config, &result), &output);
-        Remedy::of(&case, case.finding(self.example.finding).map(|(_, it)| it))
+        diagnose(&Case::simulated(Baseline::new(&self.scenario, &config, &result), &output))
     }
 }
 
@@ -118,6 +131,8 @@ impl Assessment {
             search_overlapped: false,
             hunt: None,
             hunt_broke_tokens: false,
+            liveness_hunt: None,
+            outage_remedy: None,
             outage: probe.outage(&FaultKind::PowerOff)?,
             prepared,
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
@@ -128,6 +143,7 @@ impl Assessment {
             let failure = assessment.failures().next();
             assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
         }
+        assessment.diagnose_outage();
         Ok(assessment)
     }
 
@@ -150,12 +166,14 @@ impl Assessment {
     }
 
     pub(super) fn evidence(&self) -> Evidence<'_> {
-        let has_error = self.witnesses.iter().any(|it| it.counterexample.error.is_some());
+        let has_error = self.witnesses.iter().any(|it| it.counterexample.error.is_some())
+            || self.liveness_hunt.as_ref().is_some_and(|it| it.exit() == Exit::OurFault);
         let hunt = if has_error { Some(Exit::OurFault) } else { self.hunt.as_ref().map(Report::exit) };
         let searched = Searched {
             hunt,
             has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|it| it.is_loss),
             has_overlap: self.search_overlapped,
+            has_stall: self.stall().is_some(),
             has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|it| !it.is_loss),
         };
         let Assessment { design, baseline, faults, outage, .. } = self;
@@ -230,14 +248,14 @@ impl Assessment {
 
     /// Returns the counterexamples of all searches, each with the name under which it is saved.
     pub fn counterexamples(&self) -> impl Iterator<Item = (String, &Counterexample)> {
-        let hunted = self.hunt.iter().flat_map(|report| {
+        let hunted = self.hunt.iter().chain(&self.liveness_hunt).flat_map(|report| {
             report.findings.iter().map(|finding| (report.file_name(finding), &finding.counterexample))
         });
         self.witnesses.iter().map(|it| (it.file.clone(), &it.counterexample)).chain(hunted)
     }
 
     /// Returns a failing run without a fault if there is one, then one of each headline fault that has one, then
-    /// the counterexamples in which the data is corrupted.
+    /// the counterexamples in which the data is corrupted or liveness fails, then a scripted liveness failure.
     pub fn failures(&self) -> impl Iterator<Item = Failure> {
         let at_rest = self
             .evidence()
@@ -251,7 +269,15 @@ impl Assessment {
         let found = found.filter_map(|(file, it)| {
             Some((Example { seed: it.seed, finding: it.finding }, it.parse(&file).ok()?))
         });
-        scripted.chain(found).map(|(example, scenario)| Failure { scenario, row: self.design.row(), example })
+        let stalled = self
+            .faults
+            .iter()
+            .filter_map(|it| Some((it.result.first_liveness_failure()?, it.scenario.clone())));
+        scripted.chain(found).chain(stalled).map(|(example, scenario)| Failure {
+            scenario,
+            row: self.design.row(),
+            example,
+        })
     }
 
     /// Returns the exit status, which is [`Exit::AsExpected`] only if the design passes.
@@ -274,7 +300,7 @@ fn run_test(
     Ok(FaultTest { cause, ..FaultTest::new(design, scenario, result) })
 }
 
-fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
+pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
     hunt.run(&mut report, options, &mut |_| {})?;
     report.complete.then_some(report).ok_or(ReviewError::Interrupted)
 }

@@ -7,6 +7,7 @@ use super::{Assessment, Candidate, FaultTest, Outage, Outcome, Review, Witness};
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
+use crate::verdict::{Cause, Remedy};
 
 impl Serialize for Review {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -54,6 +55,29 @@ fn assessment(it: &Assessment) -> Value {
         "bad_tokens": it.has_bad_tokens(),
         "witnesses": Value::from_iter(it.witnesses.iter().map(witness)),
         "hunt": it.hunt,
+        "liveness_hunt": it.liveness_hunt,
+        "outage_cause": it.outage_remedy.as_ref().map(|it| outage_cause(it.cause)),
+        "outage_fixes": Value::from_iter(it.outage_remedy.iter().flat_map(outage_fixes)),
+    })
+}
+
+fn outage_cause(cause: Cause) -> &'static str {
+    match cause {
+        Cause::AwaitedExpiry => "lease",
+        Cause::NoExpiry => "no-expiry",
+        Cause::OrphanRenewal => "unused-renewal",
+        Cause::BrokenRelease => "broken-release",
+        Cause::PooledSession | Cause::OtherConnection => "other-connection",
+        Cause::IdleSession => "idle-session",
+        Cause::SilentPeer => "dead-connection",
+        Cause::NotRenewed { .. } => "job-outlasts-lease",
+        _ => "service-unavailable",
+    }
+}
+
+fn outage_fixes(remedy: &Remedy) -> impl Iterator<Item = Value> {
+    remedy.fixes.iter().zip(&remedy.outages_ns).map(|(fix, ns)| {
+        json!({ "changes": Value::from_iter(fix.parts().iter().map(ToString::to_string)), "outage_ns": ns })
     })
 }
 

@@ -73,7 +73,10 @@ impl Review {
     ) -> Result<Candidate, ReviewError> {
         let mut assessment = Assessment::of_headlines(design, options)?;
         if !assessment.needs_fix() && !self.original.evidence().is_evaded_by(assessment.evidence()) {
-            assessment.challenge(false, options)?;
+            assessment.search_stalls(options)?;
+            if !assessment.needs_fix() {
+                assessment.challenge(false, options)?;
+            }
             if !assessment.needs_fix() {
                 assessment.run_hunt(options)?;
             }
@@ -102,5 +105,6 @@ fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<
     // A failure without a fault is fixed first, so the advice for any other would only distract.
     let relevant = if failed.evidence().is_broken_at_rest() { 1 } else { usize::MAX };
     let advised = failed.failures().take(relevant).map(|it| advisor(&it)).find(|it| !it.is_empty());
-    failed.evidence().extensions(changes, advised.unwrap_or_default())
+    let shortening = failed.outage_remedy.iter().flat_map(|it| it.fixes.clone()).collect();
+    failed.evidence().extensions(changes, advised.unwrap_or_default(), shortening)
 }

@@ -193,11 +193,32 @@ pub(crate) fn allowance_ns(config: &RunConfig, output: &RunOutput) -> u64 {
     let declared = output.header.locks.first().map_or((0, 0), |lock| (lock.ttl_ns, lock.lock_delay_ns));
     let [ttl, lock_delay] = <[u64; 2]>::from(declared).map(Duration::from_nanos);
     nanos(
-        2 * (ttl.max(config.lock_at_least) + config.timeout)
+        2 * (ttl.max(silence(config, output)).max(config.lock_at_least) + config.timeout)
             + lock_delay
             + 32 * *config.retry.end()
             + SETTLING,
     )
+}
+
+/// Returns how long a session can outlive a client that a fault has silenced. The lock declares only the shortest time
+/// in which that happens, whereas an idle connection lasts until the first TCP keepalive.
+fn silence(config: &RunConfig, output: &RunOutput) -> Duration {
+    let timer = |name| {
+        let setting = config.lock.family.settings.iter().find(|it| it.name == name);
+        setting.map_or(Duration::ZERO, |it| config.settings.duration(it))
+    };
+    let is_silencing = |it: &Entry| {
+        matches!(
+            it.event,
+            Event::Nemesis(Nemesis::PowerOff { .. } | Nemesis::Cut { .. } | Nemesis::Links { .. })
+        )
+    };
+    let is_exposed = output.header.locks.iter().any(|it| it.by_session)
+        && timer("postgres_idle_timeout").is_zero()
+        && output.entries.iter().any(is_silencing);
+    let has_pooler = output.header.nodes.iter().any(|it| it == "pgbouncer");
+    let keepalive = if has_pooler { "pgbouncer_tcp_keepidle" } else { "postgres_keepalives_idle" };
+    if is_exposed { timer(keepalive) } else { Duration::ZERO }
 }
 
 /// Returns how long the faults may keep working after they have healed. TCP backs off for about as long as a fault

@@ -124,8 +124,14 @@ impl Evidence<'_> {
     }
 
     /// Returns `changes`, with which this evidence was gathered, extended by each change that addresses a remaining
-    /// defect. `advised` holds the changes that fixed one of its failing runs.
-    pub fn extensions(&self, changes: &[Change], advised: Vec<Change>) -> Vec<Vec<Change>> {
+    /// defect. `advised` holds the changes that fixed one of its failing runs, and `shortening` those that
+    /// shortened its worst outage.
+    pub fn extensions(
+        &self,
+        changes: &[Change],
+        advised: Vec<Change>,
+        shortening: Vec<Change>,
+    ) -> Vec<Vec<Change>> {
         let (design, defects) = (self.design, self.defects());
         // The fence is chosen below, by what the storage can do.
         let mut next = Vec::from_iter(advised.into_iter().filter(|it| !matches!(it, Change::Fence(_))));
@@ -144,11 +150,13 @@ impl Evidence<'_> {
             next = design
                 .durability_fixes()
                 .filter(|it| !it.is_empty())
-                .unwrap_or_else(|| self.shorter_outages());
+                .unwrap_or_else(|| [self.shorter_outages(), shortening].concat());
         }
         let extended = next.into_iter().map(|new| {
-            let mut all = Vec::from_iter(changes.iter().filter(|old| !replaces(&new, old)).cloned());
-            all.push(new);
+            let mut all = Vec::from_iter(
+                changes.iter().filter(|old| !new.parts().iter().any(|it| replaces(it, old))).cloned(),
+            );
+            all.extend_from_slice(new.parts());
             all.sort_by_key(Change::to_string);
             all
         });

@@ -41,7 +41,7 @@ pub enum Outcome {
     Inconclusive(String),
     /// The lock's model does not have this fault, for this reason.
     Inapplicable(String),
-    /// Work did not finish, although there was no fault.
+    /// Work stalled or did not finish, although there was no fault.
     Stalled,
 }
 

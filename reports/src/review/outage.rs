@@ -1,0 +1,81 @@
+//! States how a design stalls, why its outage is long, and what shortens it.
+
+use fencepost_scenarios::review::{Assessment, Condition, StallSource};
+use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
+
+use super::{changes, exact, listed, table};
+use crate::numbers::counted;
+use crate::story::stall::wait;
+
+/// States the liveness failure of a design, and its cause.
+pub(super) fn stall(it: &Assessment) -> String {
+    let effect =
+        |is_stuck| if is_stuck { "the lock stays stuck" } else { "work stalls with no fault active" };
+    let what = match it.stall() {
+        Some(StallSource::Test(test)) => {
+            format!("If {}, {}.", table::event(test), effect(stuck_runs(&test.result) > 0))
+        }
+        Some(StallSource::Search(finding)) => {
+            let example = &finding.counterexample;
+            let work = example.parameters.iter().find_map(|it| it.strip_prefix("work=")).unwrap_or("longer");
+            let when = match example.faults.len() {
+                0 => format!("if a job takes {work}"),
+                faults => format!("after {}: {}", counted(faults as u64, "fault"), example.faults.join("; ")),
+            };
+            let effect = if finding.anomaly == "stuck lock" { effect(true) } else { "work stalls" };
+            format!("A search found that {effect} {when}.")
+        }
+        _ => "If the holder's host dies, the lock stays stuck.".to_owned(),
+    };
+    what + &cause(it)
+}
+
+/// Returns a sentence with a leading space on the cause of the design's worst outage, or nothing if that is unknown.
+pub(super) fn cause(it: &Assessment) -> String {
+    let Some(remedy) = &it.outage_remedy else { return String::new() };
+    let blocker = remedy.stall.as_ref().and_then(|it| it.blocker);
+    let text = match (remedy.cause, blocker.map(|it| (it.lapse, it.keeper))) {
+        (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
+            return format!(" The other clients must wait for a lease of {} to expire.", exact(ns as i64));
+        }
+        (Cause::AwaitedExpiry, _) => "The service keeps an unused grant for longer than its lease.",
+        (Cause::NoExpiry, _) => "A grant that is not released has no expiry, or one far beyond the lease.",
+        (Cause::OrphanRenewal, Some((Lapse::Unclaimed, _))) => {
+            "The client's watchdog keeps renewing a grant that the application never received."
+        }
+        (Cause::OrphanRenewal, _) => "The client's watchdog keeps renewing the lock after the job has ended.",
+        (Cause::BrokenRelease, _) => "A grant is not released, so the other clients wait for it to expire.",
+        (Cause::PooledSession | Cause::OtherConnection, _) => {
+            "The unlock runs on a different pooled connection from the lock, and has no effect."
+        }
+        (Cause::IdleSession, _) => {
+            "The lock lasts as long as its session or transaction, which stays open and idle."
+        }
+        (Cause::SilentPeer, _) => {
+            "The lock lasts until the server notices that the holder's connection is dead."
+        }
+        (Cause::NotRenewed { .. }, _) => "The lease is not renewed, so each attempt at the job is aborted.",
+        (Cause::MissingReplica, _) => "Clients wait for a replica to confirm each grant, and none is left.",
+        (Cause::MissingLog, _) => {
+            "Clients wait for each grant to reach the disk, and the server keeps no log."
+        }
+        (Cause::Unavailable, _) => "The lock service grants nothing until it has recovered.",
+        _ => return String::new(),
+    };
+    format!(" {text}")
+}
+
+/// Explains the long outage that a passing design has after a holder dies, and names the change that shortened it.
+pub(super) fn advice(it: &Assessment) -> Option<String> {
+    let is_accepted = !it.needs_fix() && it.conditions().contains(&Condition::OutageAccepted);
+    let remedy = it.outage_remedy.as_ref().filter(|_| is_accepted)?;
+    let fix = remedy.fixes.first().zip(remedy.outages_ns.first()).map(|(fix, ns)| {
+        format!(
+            " To shorten that, {} ({}). In one simulated crash, the outage then lasted {}.",
+            listed(fix.parts().iter().map(changes::action)),
+            changes::flags(fix.parts()),
+            wait(*ns)
+        )
+    });
+    Some((cause(it) + &fix.unwrap_or_default()).trim_start().to_owned()).filter(|it| !it.is_empty())
+}

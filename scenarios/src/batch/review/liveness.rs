@@ -1,0 +1,110 @@
+//! Searches a design for liveness failures, and finds the cause of its worst outage.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::workload::WORKLOADS;
+
+use super::assessment::finished;
+use super::{Assessment, Condition, Design, Failure, FaultTest, ReviewError};
+use crate::batch::hunt::space::head;
+use crate::batch::hunt::{Budget, Finding, Property};
+use crate::batch::shard::Shard;
+use crate::definition::expectation::Measure;
+use crate::definition::scenario::{Row, Scenario};
+use crate::execution::row::Example;
+use crate::execution::runner::Options;
+use crate::verdict::design::outcome::GC_PAUSE;
+
+/// The search takes one trial for this many in the hunt for data anomalies. Its runs are longer.
+const TRIALS_DIVISOR: u64 = 4;
+const TRIALS_MIN: u64 = 32;
+
+/// The test in which a design fails liveness.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum StallSource<'a> {
+    /// The lock never recovers after the holder's host dies.
+    DeadHolder,
+    /// A run with a scripted fault.
+    Test(&'a FaultTest),
+    /// The search.
+    Search(&'a Finding),
+}
+
+impl Assessment {
+    /// Hunts for liveness failures, unless a test has already shown one.
+    pub(super) fn search_stalls(&mut self, options: &Options) -> Result<(), ReviewError> {
+        if self.stall().is_none() && self.design.has_lock() && !self.evidence().is_broken_at_rest() {
+            let hunt = self.design.hunt(Property::Liveness)?;
+            let budget = Budget::Trials((self.trials / TRIALS_DIVISOR).max(TRIALS_MIN));
+            self.liveness_hunt = Some(finished(&hunt, hunt.start(budget, Shard::WHOLE), options)?);
+            if self.stall().is_some() {
+                self.diagnose_outage();
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the simplest liveness failure under a fault, if there is one.
+    pub fn stall(&self) -> Option<StallSource<'_>> {
+        let dead = self.outage.filter(|it| it.is_open).map(|_| StallSource::DeadHolder);
+        let scripted = self.faults.iter().find(|it| it.result.liveness_failures > 0);
+        let found = self.liveness_hunt.iter().flat_map(|it| &it.findings);
+        let found = found
+            .filter(|it| it.counterexample.error.is_none())
+            .min_by_key(|it| it.counterexample.faults.len());
+        dead.or(scripted.map(StallSource::Test)).or(found.map(StallSource::Search))
+    }
+
+    /// Finds the cause of the outage that [`outage_run`](Self::outage_run) shows, and tests the changes for it.
+    pub(super) fn diagnose_outage(&mut self) {
+        self.outage_remedy = self.outage_run().and_then(|it| it.stall_remedy());
+    }
+
+    /// Returns a run with a liveness failure, or else with the outage that exceeds the limit or has to be accepted.
+    pub(super) fn outage_run(&self) -> Option<Failure> {
+        let of_test = |test: &FaultTest, example: Option<Example>| {
+            Some(Failure { scenario: test.scenario.clone(), row: self.design.row(), example: example? })
+        };
+        if self.evidence().is_broken_at_rest() {
+            return of_test(&self.baseline, self.baseline.result.first_liveness_failure());
+        }
+        match self.stall() {
+            Some(StallSource::DeadHolder) => holder_stops(&self.design, "power-off"),
+            Some(StallSource::Test(test)) => of_test(test, test.result.first_liveness_failure()),
+            Some(StallSource::Search(finding)) => Some(Failure {
+                scenario: finding
+                    .counterexample
+                    .parse(&self.liveness_hunt.as_ref()?.file_name(finding))
+                    .ok()?,
+                row: self.design.row(),
+                example: Example::of(finding.counterexample.seed),
+            }),
+            None if self.defects().iter().any(|it| it.is_outage()) => {
+                match self.evidence().outages().max_by_key(|(_, outage)| *outage)?.0 {
+                    None => holder_stops(&self.design, "power-off"),
+                    Some(test) if test.scenario.name == GC_PAUSE => holder_stops(&self.design, "pause"),
+                    Some(test) => of_test(test, test.result.measure(Measure::OutageMaxMs)?.example),
+                }
+            }
+            None if self.conditions().contains(&Condition::OutageAccepted) => {
+                holder_stops(&self.design, "power-off")
+            }
+            None => None,
+        }
+    }
+}
+
+/// Returns a run in which a fault of this kind stops the first holder for good, while another client waits.
+fn holder_stops(design: &Design, kind: &str) -> Option<Failure> {
+    let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
+    // Half of the shortest job is after the responses that follow a grant, and before the release.
+    let after_us = (design.parameters().work().low / 2_000).clamp(1, 1_000_000);
+    let text = format!(
+        "{}seeds = 1\n[parameters]\nclients = 2\njobs = 1\ngive_up_after = \"24h\"\n\n\
+         [[faults]]\nkind = \"{kind}\"\ntarget = \"holder\"\nat = \"first-grant + {after_us}us\"\n",
+        head(row, "The holder stops", "The holder stops for good, while another client waits."),
+    );
+    let mut scenario = Scenario::parse("holder-stops", "holder-stops.toml", &text).ok()?;
+    design.settings().iter().try_for_each(|it| scenario.set(it)).ok()?;
+    Some(Failure { scenario, row, example: Example::of(0) })
+}

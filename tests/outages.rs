@@ -1,0 +1,140 @@
+//! Every command has the same idea of a liveness failure, and an outage gets a cause and a tested fix.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::support::{fencepost, scratch};
+
+/// Returns the exit code and the output in one line. `@name` is a file in `tests/outages`.
+fn run(command: &str) -> (i32, String) {
+    let word = |it: &str| it.strip_prefix('@').map_or(it.to_owned(), |it| format!("tests/outages/{it}.toml"));
+    let words = Vec::from_iter(command.split_whitespace().map(word));
+    let ran = fencepost(&Vec::from_iter(words.iter().map(String::as_str)));
+    (ran.code, Vec::from_iter(ran.stdout.split_whitespace()).join(" "))
+}
+
+fn document(command: &str) -> (i32, Value) {
+    let (code, text) = run(&format!("{command} --json -"));
+    (code, serde_json::from_str(&text).unwrap_or_else(|_| panic!("{command}: {text}")))
+}
+
+#[track_caller]
+fn assert_says(command: &str, wanted: &[&str], unwanted: &[&str]) {
+    let (_, text) = run(command);
+    wanted.iter().for_each(|it| assert!(text.contains(it), "{command} lacks {it:?}:\n{text}"));
+    unwanted.iter().for_each(|it| assert!(!text.contains(it), "{command} has {it:?}:\n{text}"));
+}
+
+/// Writes a scenario with one row and one fault, and returns its path.
+fn file(name: &str, lock: &str, parameters: &str, fault: &str) -> String {
+    let path = scratch(&format!("outage-{name}")).join("outage.toml");
+    let text = format!(
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['cas']\n\
+         seeds = 2\nparameters = {{ {parameters} }}\nfaults = [{{ {fault} }}]\n"
+    );
+    fs::write(&path, text).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+fn on_holder(kind: &str) -> String {
+    format!("kind = '{kind}', target = 'holder', at = 'first-grant + 100ms'")
+}
+
+#[test]
+fn the_commands_agree_on_a_killed_holder() {
+    for (lock, fails) in [("redis-no-ttl", true), ("redis", false)] {
+        let path = file(lock, lock, "retry = '1s'", &on_holder("kill"));
+        let exit = if fails { 3 } else { 0 };
+        let (code, scenario) = document(&format!("scenario {path}"));
+        let verdict = json!(if fails { "fail" } else { "pass" });
+        assert_eq!((code, &scenario["rows"][0]["verdicts"]["liveness"]), (exit, &verdict), "{lock}");
+        let (code, junit) = run(&format!("suite {path} --junit -"));
+        assert_eq!((code, junit.contains("type=\"liveness\"")), (exit, fails), "{junit}");
+        assert_eq!(run(&format!("replay {path}")).1.contains("LIVENESS FAILURE"), fails, "{lock}");
+        let hunt = format!("hunt --lock {lock} --fence cas --property liveness --faults kill --seeds 32");
+        assert_eq!(run(&hunt).0, exit, "{lock}");
+        assert_eq!(run(&format!("review --lock {lock} --fence cas")).0, exit, "{lock}");
+    }
+}
+
+#[test]
+fn a_lock_that_stays_stuck_in_some_runs_fails() {
+    let (code, scenario) = document("scenario @stuck-exits-0");
+    let stuck = scenario["rows"][0]["stuck_runs"].as_u64().unwrap();
+    assert!(code == 3 && (1..10).contains(&stuck), "exit {code}, {stuck} stuck runs");
+    assert_eq!(run("scenario @stuck-exits-0 --require stuck_runs<=10").0, 0);
+    assert_says(
+        "replay @stuck-exits-0",
+        &["kept renewing the unused grant", "Nothing ended the wait", "--lock redis"],
+        &[],
+    );
+}
+
+#[test]
+fn a_takeover_and_a_skipped_tick_are_healthy() {
+    for name in ["ordinary-takeover", "skipped-ticks", "outage-not-narrated", "long-lease"] {
+        let (code, scenario) = document(&format!("scenario @{name} --seeds 2"));
+        assert_eq!((code, &scenario["rows"][0]["verdicts"]["liveness"]), (0, &json!("pass")), "{name}");
+        assert_says(&format!("replay @{name} --seed 0"), &[], &["LIVENESS", "UNFINISHED"]);
+    }
+}
+
+#[test]
+fn a_release_that_does_not_work_fails_although_every_job_finishes() {
+    let restart = "kind = 'kill', target = 'redis', at = '1s', duration = '100ms'";
+    let path = file("release", "redis-evalsha", "jobs = 6", restart);
+    assert_eq!(run(&format!("scenario {path}")).0, 3);
+    assert_says(&format!("replay {path} --set work=100ms..200ms"), &["LIVENESS FAILURE"], &[]);
+}
+
+#[test]
+fn a_replay_explains_an_outage_and_tests_its_advice() {
+    let unused = ["never learnt that its request had succeeded", "the lease expired", "--set lease=10s"];
+    assert_says("replay @outage-not-narrated --seed 0", &unused, &["no anomaly occurred"]);
+    let killed = ["was killed", "lease of 2 h", "--set lease=30s --set renew=on"];
+    assert_says("replay @long-lease", &killed, &["no anomaly occurred"]);
+    let pooled =
+        ["connection pooler", "--set pgbouncer_pool_mode=session", "postgres-advisory-xact-pgbouncer"];
+    assert_says("replay @pooled-unlock", &pooled, &["wrongly concluded"]);
+    assert_says("replay @task-outlasts-lease", &["--set renew=on"], &["No tested fix", "UNFINISHED"]);
+}
+
+#[test]
+fn each_way_to_keep_a_lock_has_its_own_advice() {
+    let patient = "give_up_after = '3h', limit = '4h'";
+    for (lock, parameters, kind, wanted, unwanted) in [
+        ("postgres-advisory", patient, "power-off", ["lost power", "postgres_keepalives_idle"], "lease="),
+        ("postgres-for-update", patient, "pause", ["was paused", "postgres_idle_timeout"], "keepalive"),
+        (
+            "redis",
+            "lease = '15s'",
+            "terminate",
+            ["shut down without releasing", "on_sigterm=release"],
+            "lease=",
+        ),
+        ("redis", "lease = '1min'", "isolate", ["was cut off", "--set lease=20s"], "on_sigterm"),
+    ] {
+        let path = file(kind, lock, parameters, &on_holder(kind));
+        assert_says(&format!("replay {path} --seed 0"), &wanted, &[&format!("--set {unwanted}")]);
+    }
+}
+
+#[test]
+fn a_review_fixes_a_lock_that_can_stay_stuck() {
+    let (code, review) = document("review --lock redis-reentrant --fence cas --set work=100ms..1s");
+    let review = &review["reviews"][0];
+    assert_eq!((code, &review["original"]["defects"]), (3, &json!(["stalls"])));
+    assert_eq!(review["original"]["outage_cause"], "unused-renewal");
+    assert_eq!(
+        (&review["fix"]["changes"], &review["fix"]["passed"]),
+        (&json!(["--lock redis"]), &json!(true))
+    );
+}
+
+#[test]
+fn a_review_advises_a_short_lease_with_renewal() {
+    let design = "review --library redis-py --fence cas --set lease=2h --set work=1min..10min --set retry=5s";
+    assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
+    assert_says(&format!("{design} --max-outage 5min"), &["FAILS", "lease of 2 h", "Renew the lease"], &[]);
+}

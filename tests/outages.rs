@@ -53,7 +53,8 @@ fn the_commands_agree_on_a_killed_holder() {
         assert_eq!((code, junit.contains("type=\"liveness\"")), (exit, fails), "{junit}");
         assert_eq!(run(&format!("replay {path}")).1.contains("LIVENESS FAILURE"), fails, "{lock}");
         let hunt = format!("hunt --lock {lock} --fence cas --property liveness --faults kill --seeds 32");
-        assert_eq!(run(&hunt).0, exit, "{lock}");
+        // A hunt exits with 1 for a violation of whichever property it was given.
+        assert_eq!(run(&hunt).0, i32::from(fails), "{lock}");
         assert_eq!(run(&format!("review --lock {lock} --fence cas")).0, exit, "{lock}");
     }
 }
@@ -83,9 +84,9 @@ fn a_takeover_and_a_skipped_tick_are_healthy() {
 #[test]
 fn a_release_that_does_not_work_fails_although_every_job_finishes() {
     let restart = "kind = 'kill', target = 'redis', at = '1s', duration = '100ms'";
-    let path = file("release", "redis-evalsha", "jobs = 6", restart);
+    let path = file("release", "redis-evalsha", "jobs = 6, redis_persistence = 'always'", restart);
     assert_eq!(run(&format!("scenario {path}")).0, 3);
-    assert_says(&format!("replay {path} --set work=100ms..200ms"), &["LIVENESS FAILURE"], &[]);
+    assert_says(&format!("replay {path}"), &["LIVENESS FAILURE", "--lock redis"], &[]);
 }
 
 #[test]

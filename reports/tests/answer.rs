@@ -3,7 +3,8 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_reports::terminal::summary::{self, View};
 use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::runner::run_seed;
+use fencepost_scenarios::runner::{Options, run_scenario, run_seed};
+use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Results, Row, RowResult, Scenario, Verdict, builtin};
 
 use crate::summary::{NOTHING, gc_pause, in_one_line, printed};
@@ -65,9 +66,13 @@ fn efficiency_rating_agrees_with_the_matrix() {
 #[test]
 fn quiet_summary_reports_a_long_outage() {
     let scenario = builtin::find("silent-client").unwrap().scenario().unwrap();
-    let results = of_lock(&scenario, "postgres-for-update", &[FenceMode::Off], 5);
+    let results =
+        run_scenario(&scenario, &Selection::all(&scenario).at_most(5), &Options::default(), &|| {}).unwrap();
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
     let answer = in_one_line(&summary::answer(&scenario, &results, NOTHING, view));
-    assert!(answer.contains("Longest outage (median / max): postgres-for-update 2.2 h"), "{answer}");
+    assert!(
+        answer.contains("Longest outage (median / max): postgres-for-update, postgres-advisory 2.2 h"),
+        "{answer}"
+    );
     assert!(!answer.contains("LIVENESS"), "{answer}");
 }

@@ -100,7 +100,7 @@ fn an_orphan_gets_one_line_and_a_remedy() {
     assert_story(
         &input("orphan"),
         0,
-        &["times until", "keeps renewing a grant that it does not use", "--lock redis,"],
+        &["times until", "kept renewing the unused grant", "--lock redis,"],
         &["lease, although"],
     );
 }

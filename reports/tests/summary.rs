@@ -171,7 +171,7 @@ fn an_outage_that_ends_with_its_fault_is_no_failure() {
     let scenario = Scenario::parse("t", "t.toml", text).unwrap();
     let results = results(&scenario, 5, |_| {});
     let text = in_one_line(&printed(&scenario, &results, NOTHING));
-    assert!(text.contains("longest outage") && results.rows[0].liveness_failures == 0, "{text}");
+    assert_eq!(results.rows[0].liveness(), fencepost_scenarios::Verdict::Pass, "{text}");
     assert!(!text.contains("not all work was finished"), "{text}");
 }
 

@@ -91,7 +91,7 @@ fn evidence(run: Baseline<'_>, remedy: &Remedy) -> String {
             flags.iter().zip(&remedy.outages_ns).map(|(flags, ns)| format!("{} with {flags}", wait(*ns)));
         let results = enumeration(&Vec::from_iter(results));
         return format!(
-            "Tested on this seed only: the longest outage falls to {results}, and no anomaly is added."
+            "Tested on this seed only: the longest outage falls to {results}, and the data stays correct."
         );
     }
     let result = match remedy.goal {

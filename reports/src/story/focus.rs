@@ -1,7 +1,7 @@
 //! Selects the part of a run to show in detail.
 //!
 //! The window extends from the finding's older grant to the end of the anomaly. Without a finding it covers
-//! a long outage, or else the grants that faults affected, or else the first grants.
+//! a long outage and the grants that faults affected, or else the first grants.
 
 use std::collections::BTreeSet;
 
@@ -39,10 +39,12 @@ impl<'a> Focus<'a> {
     pub(super) fn of(plot: &Plot<'a>, narrator: &Narrator<'_>, number: Option<usize>) -> Self {
         let found = plot.case.finding(number);
         let (number, finding) = found.map_or((0, None), |(number, finding)| (number, Some(finding)));
-        if let Some(focus) =
-            plot.stall.as_ref().filter(|_| finding.is_none()).and_then(|it| Focus::on(it, narrator))
+        let stall = plot.stall.as_ref().filter(|_| finding.is_none());
+        let outage = stall.and_then(|it| Focus::on(it, narrator));
+        if narrator.touched.is_empty()
+            && let Some(outage) = outage
         {
-            return focus;
+            return outage;
         }
         let mut in_full: BTreeSet<Hold> = match finding {
             Some(finding) => [finding.older, finding.newer].into_iter().flatten().collect(),
@@ -80,6 +82,10 @@ impl<'a> Focus<'a> {
                 place.is_some() && place == older.map(|older| older + 1)
             });
             in_full.extend(next);
+        }
+        if let Some(outage) = outage {
+            in_full.extend(outage.in_full);
+            window = window.into_iter().chain(outage.window).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         }
         Focus { finding, number, window, in_full }
     }

@@ -41,7 +41,9 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     // A finding usually comes with the wait for one lease, which is not news.
     let lease_ns = plot.cast.lock(None).filter(|it| !it.by_session).map_or(0, |it| it.ttl_ns);
     let is_notable = |it: &Outage| {
-        analysis.findings.is_empty() || plot.case.fails_liveness() || it.duration_ns() / 2 > lease_ns
+        let shortest_ns =
+            if analysis.findings.is_empty() { NOTABLE_OUTAGE_NS } else { lease_ns.saturating_mul(2) };
+        plot.case.fails_liveness() || it.duration_ns() > shortest_ns
     };
     paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).or(short_outage).map(
         |outage| {

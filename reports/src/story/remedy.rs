@@ -61,7 +61,8 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         ),
         (
             has("postgres_idle_timeout"),
-            "Have the server end a session that is idle for longer than any job takes.",
+            "Have the server end a session that is idle for longer than any job takes. A paused holder then \
+             loses the lock, so it should write in the session that holds it.",
         ),
         (
             has("sentinel_down_after") || has("patroni_ttl"),
@@ -147,7 +148,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
              the lock. Turn the append-only file on."
         }
         Cause::IdleSession | Cause::SilentPeer => {
-            "Only the end of the session frees the lock, so the server must give up on a client that has stopped."
+            "Such a lock ends only with its session. The wait is bounded only if the server ends idle or dead sessions."
         }
         Cause::OrphanRenewal => {
             "Stop the renewals and release the grant whenever an acquire is abandoned or the work ends. A re-entrant \

@@ -65,6 +65,9 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
             "At {at}, {service} granted {lock} to {who}, which never learnt that its request had succeeded. It neither \
              used nor released that grant."
         ),
+        Lapse::LateResponse => {
+            format!("At {at}, {service} granted {lock} to {who}, but the response was held up.")
+        }
         Lapse::Killed => held("was killed"),
         Lapse::PoweredOff => held("lost power"),
         Lapse::Exited => format!("At {at}, {who} shut down without releasing {lock}."),
@@ -90,6 +93,11 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
 fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
     let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
     match (blocker.keeper, blocker.lapse) {
+        (Keeper::Lease(ns), Lapse::Paused | Lapse::LateResponse)
+            if blocker.end.is_none_or(|(_, cause)| cause == EndCause::Released) =>
+        {
+            format!("Its lease of {} had not expired yet.", exact(ns as i64))
+        }
         (Keeper::Lease(ns), _) => {
             format!("The other clients had to wait for its lease of {} to expire.", exact(ns as i64))
         }

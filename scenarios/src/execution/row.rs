@@ -257,7 +257,10 @@ impl RowResult {
                 self.availability.add(run.seed, it);
                 (it.verdict() == Verdict::Fail, it.recovery == Recovery::Livelock, it.is_unfinished)
             }
-            None => (run.is_lock_stuck(), false, run.is_stuck()),
+            None => {
+                let is_unfinished = SeedResult { stuck_allowed_ns: u64::MAX, ..run.clone() }.is_stuck();
+                (is_unfinished && run.is_lock_stuck(), false, is_unfinished)
+            }
         };
         let stuck = is_failure || is_unfinished;
         self.liveness_failures += u64::from(is_failure);

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use fencepost_checker::analysis::Counts;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
@@ -127,10 +128,16 @@ impl fmt::Display for Change {
     }
 }
 
-/// Returns the counts of anomalies, those in the data first.
-fn anomalies(result: &SeedResult) -> [u64; 5] {
-    let it = &result.analysis.counts;
-    [it.lost_debits, it.destroyed_updates, it.double_debits, it.phantom_debits, it.double_holders]
+fn data_anomalies(counts: &Counts) -> [u64; 4] {
+    [counts.lost_debits, counts.destroyed_updates, counts.double_debits, counts.phantom_debits]
+}
+
+/// Returns `true` if no anomaly has become more frequent. Any way to get past a paused holder leaves that holder
+/// believing in its grant, so an overlap counts only if the old holder acts.
+fn is_as_safe(after: &Counts, before: &Counts) -> bool {
+    let acting = |it: &Counts| it.double_holders - it.double_holders_dormant;
+    acting(after) <= acting(before)
+        && data_anomalies(after).into_iter().zip(data_anomalies(before)).all(|(new, old)| new <= old)
 }
 
 /// A finished run, against which changes are tested.
@@ -183,26 +190,23 @@ impl<'a> Baseline<'a> {
         };
         let config = config.filter(is_comparable).ok_or(Outcome::NotApplicable)?;
         let (result, after) = run_with_liveness(&config).map_err(|_| Outcome::Persists)?;
+        let (new, old) = (&result.analysis.counts, &self.result.analysis.counts);
         let is_met = match goal {
-            Goal::Data => anomalies(&result)[..4] == [0; 4],
-            Goal::Exclusion => anomalies(&result) == [0; 5],
-            Goal::Progress => {
-                anomalies(&result).into_iter().zip(anomalies(self.result)).all(|(new, old)| new <= old)
-                    && before.is_some_and(|before| is_better(&after, before))
-            }
+            Goal::Data => data_anomalies(new) == [0; 4],
+            Goal::Exclusion => data_anomalies(new) == [0; 4] && new.double_holders == 0,
+            Goal::Progress => is_as_safe(new, old) && before.is_some_and(|before| is_better(&after, before)),
         };
-        let finished = |it: &SeedResult| it.analysis.counts.jobs_finished;
         // A client that a fault holds up for good cannot finish its own jobs, however soon the others take over.
         let is_excused = goal == Goal::Progress
             && after.availability.healed_ns.is_none()
-            && finished(&result) >= finished(self.result);
+            && new.jobs_finished >= old.jobs_finished;
         // A temporary stall is an acceptable price for safety.
         let is_stuck = matches!(after.recovery, Recovery::Stuck | Recovery::Livelock);
         if !is_met {
             Err(Outcome::Persists)
         } else if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
             Err(Outcome::FaultMissed)
-        } else if is_stuck || after.is_unfinished && !is_excused || finished(&result) == 0 {
+        } else if is_stuck || after.is_unfinished && !is_excused || new.jobs_finished == 0 {
             Err(Outcome::Unfinished)
         } else {
             Ok(after)

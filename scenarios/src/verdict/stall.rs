@@ -22,7 +22,7 @@ pub struct Stall {
     pub is_open: bool,
     /// The grant that held the lock, or `None` if the lock was free for most of the outage.
     pub blocker: Option<Blocker>,
-    /// The first fault of a server or of the network that was active during the outage.
+    /// The latest fault of a server or of the network that was active when the outage began, or else the first during it.
     pub disruption: Option<Nemesis>,
     /// The time of the acquire that ended the outage, in nanoseconds, with its client and grant.
     pub successor: Option<(u64, WorkerId, Hold)>,
@@ -54,6 +54,8 @@ pub struct Blocker {
 pub enum Lapse {
     /// The client never learnt of the grant.
     Unclaimed,
+    /// The client learnt of the grant only after the delay.
+    LateResponse,
     /// The process was killed.
     Killed,
     /// The host lost power, so its connections were not closed.
@@ -115,11 +117,12 @@ impl Stall {
         });
         let is_blocker = |node| blocker.and_then(|it| node_of(case, it.worker?)) == Some(node);
         let is_server = |node| case.header.workers.iter().all(|it| it.node != node);
-        let disruption =
-            active_faults(case, outage.from_ns, outage.to_ns).into_iter().find(|fault| match **fault {
-                Nemesis::Cut { from, to } => !is_blocker(from) && !is_blocker(to),
-                _ => subject(fault).is_some_and(is_server),
-            });
+        let is_disruption = |fault: &&Nemesis| match **fault {
+            Nemesis::Cut { from, to } => !is_blocker(from) && !is_blocker(to),
+            _ => subject(fault).is_some_and(is_server),
+        };
+        let until = |to_ns| active_faults(case, outage.from_ns, to_ns).into_iter().filter(is_disruption);
+        let disruption = until(outage.from_ns).next_back().or_else(|| until(outage.to_ns).next());
         Some(Stall { outage, is_open, blocker, disruption: disruption.cloned(), successor })
     }
 }
@@ -161,7 +164,8 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
     let Some(belief) = grant.believed.iter().rfind(|it| it.from.time_ns <= outage.from_ns) else {
         let granted_ns = grant.began().time_ns;
         let midway_ns = granted_ns.max(outage.from_ns).midpoint(outage.to_ns);
-        return Some((granted_ns, mishap(midway_ns, midway_ns).unwrap_or(Lapse::Unclaimed)));
+        let unaware = if grant.believed.is_empty() { Lapse::Unclaimed } else { Lapse::LateResponse };
+        return Some((granted_ns, mishap(midway_ns, midway_ns).unwrap_or(unaware)));
     };
     let Some((ended, how)) = belief.to.filter(|(at, _)| at.time_ns <= outage.from_ns) else {
         // A client that believes during an outage is not running.

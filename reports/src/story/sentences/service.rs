@@ -1,7 +1,7 @@
 //! Lines for the lock service's grants, renewals and expiries.
 
 use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Hold, Tenure};
-use fencepost_scenarios::verdict::{Blocker, Lapse};
+use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
@@ -32,7 +32,7 @@ impl Narrator<'_> {
             worker.map_or_else(|| "an unknown client".to_owned(), |worker| self.plot.cast.worker(worker));
         let number = tenure.token.map(|number| format!(" with {}", token(number))).unwrap_or_default();
         let wait = match self.blocker(tenure.hold) {
-            Some(it) if it.lapse == Lapse::Unclaimed => ", which never learns of this grant",
+            Some(it) if it.lapse == Lapse::Unclaimed => "; the client never learns of this grant",
             _ if acknowledged => "",
             _ => "; the response is in flight",
         };
@@ -66,7 +66,9 @@ impl Narrator<'_> {
             && lifecycle
                 .completed_ns
                 .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
-        let is_unused = self.blocker(tenure.hold).is_some_and(|it| it.since_ns < entry.time_ns);
+        let is_unused = self
+            .blocker(tenure.hold)
+            .is_some_and(|it| it.keeper == Keeper::Renewals && it.since_ns < entry.time_ns);
         if acknowledged && is_own && !is_unused {
             return;
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Availability;
-use fencepost_checker::history::{Entry, Event, F, Nemesis, Op};
+use fencepost_checker::history::{EndCause, Entry, Event, F, Nemesis, Op};
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
@@ -180,7 +180,24 @@ fn is_idle(config: &RunConfig, output: &RunOutput, analysis: &Analysis, healed_n
     };
     let idle_ns =
         (from_ns + analysis.times.longest_stuck_ns).saturating_sub(from_ns.max(started_ns).max(settled_ns));
-    idle_ns > idle_allowed_ns(config).saturating_add(analysis.times.tolerance_ns)
+    let allowed_ns = idle_allowed_ns(config).saturating_add(analysis.times.tolerance_ns);
+    // The longest wait may belong to a fault, and hide a later one. With a minimum hold, a release is an expiry.
+    idle_ns > allowed_ns
+        || analysis.times.longest_stuck_ns > allowed_ns
+            && config.lock_at_least.is_zero()
+            && wait_for_expiry_ns(output, settled_ns) > allowed_ns
+}
+
+/// Returns for how long the longest outage after `from_ns` waited for a lease to expire, in nanoseconds.
+fn wait_for_expiry_ns(output: &RunOutput, from_ns: u64) -> u64 {
+    // Starting at an acquire ensures that the holder is known.
+    let is_start =
+        |it: &Entry| it.time_ns >= from_ns && matches!(it.event, Event::Ok(Op { f: F::Acquire, .. }));
+    let rest = output.entries.iter().position(is_start).map_or(&[][..], |start| &output.entries[start..]);
+    let is_expiry = |it: &Entry| matches!(&it.event, Event::End(end) if end.cause == EndCause::Expired);
+    let Some(outage) = Availability::of(&output.header, rest, 0).longest else { return 0 };
+    let expiry = rest.iter().rfind(|it| it.time_ns <= outage.to_ns && is_expiry(it));
+    expiry.map_or(0, |it| it.time_ns.saturating_sub(outage.from_ns))
 }
 
 /// Returns the longest wait for an unused lock in a healthy system, in nanoseconds.

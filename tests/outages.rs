@@ -31,7 +31,7 @@ fn file(name: &str, lock: &str, parameters: &str, fault: &str) -> String {
     let path = scratch(&format!("outage-{name}")).join("outage.toml");
     let text = format!(
         "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['cas']\n\
-         seeds = 2\nparameters = {{ {parameters} }}\nfaults = [{{ {fault} }}]\n"
+         seeds = 2\nparameters = {{ {parameters} }}\nfaults = [{{ {fault} }}]\nexpect = [{{ lost_debits = 0 }}]\n"
     );
     fs::write(&path, text).unwrap();
     path.to_str().unwrap().to_owned()
@@ -116,7 +116,8 @@ fn each_way_to_keep_a_lock_has_its_own_advice() {
         ),
         ("redis", "lease = '1min'", "isolate", ["was cut off", "--set lease=20s"], "on_sigterm"),
     ] {
-        let path = file(kind, lock, parameters, &on_holder(kind));
+        let duration = if kind == "isolate" { ", duration = '30s'" } else { "" };
+        let path = file(kind, lock, parameters, &(on_holder(kind) + duration));
         assert_says(&format!("replay {path} --seed 0"), &wanted, &[&format!("--set {unwanted}")]);
     }
 }

@@ -136,14 +136,14 @@ impl Cluster {
         self.nodes[node].replace_process(None);
     }
 
-    /// Emulates a power loss: kills a node and truncates its append-only file, if it has one. The share `kept`,
-    /// from 0 to 1, of the unsynced bytes survives. Returns the number of bytes lost.
-    pub(crate) fn power_off(&self, node: usize, kept: f64) -> Result<u64> {
+    /// Emulates a power loss: kills a node and cuts the unsynced end off its append-only file, if it has one.
+    /// Returns the number of bytes lost.
+    pub(crate) fn power_off(&self, node: usize) -> Result<u64> {
         let Some(aof) = &self.nodes[node].aof else {
             self.kill(node);
             return Ok(0);
         };
-        aof.lose_unsynced(kept, || self.kill(node)).context("truncate the append-only file")
+        aof.lose_unsynced(|| self.kill(node)).context("truncate the append-only file")
     }
 
     /// Starts a node with its previous ports and files, unless it is running.

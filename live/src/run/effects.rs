@@ -13,8 +13,7 @@ use crate::server::{Cluster, Peer};
 pub(super) enum Effect {
     Pause(Node),
     Kill(Node),
-    /// Holds the share of the unsynced bytes that survives.
-    PowerOff(Node, f64),
+    PowerOff(Node),
     /// Holds the step in nanoseconds.
     StepClock(Node, i64),
     Cut(Node, Node),
@@ -25,15 +24,15 @@ pub(super) enum Effect {
 impl Effect {
     /// Applies the effect of a fault. Returns `false` if nothing has changed, so that there is nothing to end.
     pub(super) fn begin(self, run: &Run<'_>, fault: usize) -> Step<bool> {
-        if let Effect::Pause(node) | Effect::Kill(node) | Effect::PowerOff(node, _) = self
+        if let Effect::Pause(node) | Effect::Kill(node) | Effect::PowerOff(node) = self
             && run.lock()?.down.contains(&node)
         {
             return Ok(false);
         }
         match self {
             Effect::Pause(node) => pause(run, &mut *run.lock()?, node),
-            Effect::Kill(node) => crash(run, node, None)?,
-            Effect::PowerOff(node, kept) => crash(run, node, Some(kept))?,
+            Effect::Kill(node) => crash(run, node, false)?,
+            Effect::PowerOff(node) => crash(run, node, true)?,
             Effect::StepClock(node, by_ns) => step_clock(run, node, by_ns)?,
             Effect::Cut(from, to) => set_cut(run, &mut *run.lock()?, (from, to), true),
             Effect::Slow(node, by) => change_latency(run, &mut *run.lock()?, node, |latency| latency + by),
@@ -46,7 +45,7 @@ impl Effect {
         }
         if let Effect::Pause(Node::Client(client))
         | Effect::Kill(Node::Client(client))
-        | Effect::PowerOff(Node::Client(client), _) = self
+        | Effect::PowerOff(Node::Client(client)) = self
         {
             run.lock()?.clients[client].is_gone = run.config.faults[fault].lasts_ns.is_none();
         }
@@ -56,7 +55,7 @@ impl Effect {
     pub(super) fn end(self, run: &Run<'_>) -> Step {
         match self {
             Effect::Pause(node) => resume(run, &mut *run.lock()?, node),
-            Effect::Kill(node) | Effect::PowerOff(node, _) => restart(run, node)?,
+            Effect::Kill(node) | Effect::PowerOff(node) => restart(run, node)?,
             Effect::StepClock(node, by_ns) => step_clock(run, node, -by_ns)?,
             Effect::Cut(from, to) => set_cut(run, &mut *run.lock()?, (from, to), false),
             Effect::Slow(node, by) => change_latency(run, &mut *run.lock()?, node, |latency| latency - by),
@@ -95,29 +94,22 @@ fn resume(run: &Run<'_>, state: &mut State, node: Node) {
     state.record_fault(Nemesis::Resume { node: run.id(node) });
 }
 
-/// Kills a node, or powers it off if `kept` is the share of its unsynced bytes that survives.
-fn crash(run: &Run<'_>, node: Node, kept: Option<f64>) -> Step {
+/// Kills a node, or powers it off.
+fn crash(run: &Run<'_>, node: Node, loses_power: bool) -> Step {
     let (mut state, id) = (run.lock()?, run.id(node));
     state.down.insert(node);
     state.paused.remove(&node);
-    state.record_fault(if kept.is_some() {
-        Nemesis::PowerOff { node: id }
-    } else {
-        Nemesis::Kill { node: id }
-    });
+    state.record_fault(if loses_power { Nemesis::PowerOff { node: id } } else { Nemesis::Kill { node: id } });
     match process(node) {
         Peer::Client(index) => {
             let client = &mut state.clients[index];
             (client.deaths, client.role) = (client.deaths + 1, None);
             // A host without power does not close its connections.
-            if kept.is_some() { client.adapter.pause() } else { run.testbed.pool.discard(index) }
+            if loses_power { client.adapter.pause() } else { run.testbed.pool.discard(index) }
         }
         Peer::Node(server) => {
             drop(state);
-            match kept {
-                Some(kept) => _ = cluster(run).power_off(server, kept)?,
-                None => cluster(run).kill(server),
-            }
+            if loses_power { _ = cluster(run).power_off(server)? } else { cluster(run).kill(server) }
         }
     }
     Ok(())

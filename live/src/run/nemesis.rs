@@ -105,7 +105,7 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
     Ok(match &fault.what {
         FaultKind::Pause { .. } => each(&mut Effect::Pause),
         FaultKind::Kill => each(&mut Effect::Kill),
-        FaultKind::PowerOff => each(&mut |node| Effect::PowerOff(node, random.below(101) as f64 / 100.0)),
+        FaultKind::PowerOff => each(&mut Effect::PowerOff),
         FaultKind::ClockStep { by_ns } => each(&mut |node| Effect::StepClock(node, *by_ns)),
         FaultKind::SlowLink { by_ns } => each(&mut |node| Effect::Slow(node, nanos(*by_ns))),
         FaultKind::HoldMessage { .. } => each(&mut Effect::HoldMessage),

@@ -2,7 +2,7 @@
 //!
 //! SIGKILL loses nothing, because the page cache survives it, and Redis does not report how much it has synced. This
 //! module therefore applies Redis's rule to the file's length: new bytes are synced once a second has passed since
-//! the previous sync.
+//! the previous sync. All later bytes are lost, because Linux keeps them in memory for up to 30 s.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -37,11 +37,11 @@ impl Aof {
         Ok(Self(state))
     }
 
-    /// Calls `kill`, then truncates all but the share `kept` of the unsynced bytes. Returns the number of bytes lost.
-    pub(super) fn lose_unsynced(&self, kept: f64, kill: impl FnOnce()) -> io::Result<u64> {
+    /// Calls `kill`, then truncates the unsynced bytes. Returns the number of bytes lost.
+    pub(super) fn lose_unsynced(&self, kill: impl FnOnce()) -> io::Result<u64> {
         let mut state = lock(&self.0);
         kill();
-        state.truncate(kept)
+        state.truncate()
     }
 }
 
@@ -64,14 +64,12 @@ impl State {
         }
     }
 
-    fn truncate(&mut self, kept: f64) -> io::Result<u64> {
+    fn truncate(&mut self) -> io::Result<u64> {
         let unsynced = self.measure_unsynced();
-        let surviving = (unsynced as f64 * kept.clamp(0.0, 1.0)) as u64;
-        self.synced_bytes += surviving;
-        if surviving < unsynced {
+        if unsynced > 0 {
             File::options().write(true).open(&self.file)?.set_len(self.synced_bytes)?;
         }
-        Ok(unsynced - surviving)
+        Ok(unsynced)
     }
 
     fn measure_unsynced(&mut self) -> u64 {
@@ -95,7 +93,7 @@ mod tests {
 
     #[test]
     fn only_bytes_after_the_last_sync_are_lost() {
-        for (after_ms, kept, expected) in [(999, 0.0, "old"), (999, 0.5, "old12"), (1000, 0.0, "old1234")] {
+        for (after_ms, expected) in [(999, "old"), (1000, "old1234")] {
             let directory = tempfile::tempdir().unwrap();
             let file = directory.path().join("appendonly.aof");
             let mut state = State::new(directory.path());
@@ -104,7 +102,7 @@ mod tests {
             state.sync_if_due(synced_at);
             fs::write(&file, "old1234").unwrap();
             state.sync_if_due(synced_at + Duration::from_millis(after_ms));
-            assert_eq!(state.truncate(kept).unwrap(), 7 - expected.len() as u64);
+            assert_eq!(state.truncate().unwrap(), 7 - expected.len() as u64);
             assert_eq!(fs::read_to_string(file).unwrap(), expected);
         }
     }

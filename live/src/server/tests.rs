@@ -111,7 +111,7 @@ fn real_redis_keeps_a_synced_grant_and_any_grant_after_a_mere_kill() {
         let (cluster, [first, second]) = start(Kind::Redis, |config| config.persistence = persistence);
         assert_acquires(&first);
         if loses_power {
-            assert_eq!(cluster.power_off(0, 0.0).unwrap(), 0);
+            assert_eq!(cluster.power_off(0).unwrap(), 0);
         } else {
             cluster.kill(0);
         }
@@ -129,10 +129,7 @@ fn real_redis_loses_an_unsynced_grant_with_the_power() {
         let (cluster, [first, second]) =
             start(Kind::Redis, |config| config.persistence = Persistence::EverySec);
         assert_acquires(&first);
-        first.release().unwrap();
-        thread::sleep(Duration::from_millis(50));
-        assert_acquires(&first);
-        let lost = cluster.power_off(0, 0.99).unwrap();
+        let lost = cluster.power_off(0).unwrap();
         cluster.restart(0).unwrap();
         lost > 0 && matches!(second.acquire(Duration::from_secs(1)).unwrap(), Outcome::Ok(_))
     });

@@ -192,7 +192,11 @@ fn a_failure_without_a_fault_is_fixed_at_its_cause() {
             "with --set renew=on",
         ),
         (format!("{tick} --set lock_at_least=45s --set work=5min..10min"), "with --set renew=on"),
-        (format!("{tick} --set work=10ms --set clock_offset=0s..2s"), "with --set lock_at_least="),
+        // On the clients' clocks, ShedLock's release time already prevents a repeated tick.
+        (
+            format!("{} --set work=10ms --set clock_offset=0s..2s", tick.replace("jdbc", "jdbc-db-time")),
+            "with --set lock_at_least=",
+        ),
     ] {
         let ran = run(&format!("replay calm --fence off {design}"));
         assert!(one_line(&ran.stdout).contains(fixes), "{design}\n{}{}", ran.stdout, ran.stderr);

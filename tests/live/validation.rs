@@ -74,7 +74,10 @@ fn redis_py() {
         "partition.toml",
         "delay.toml",
     ];
-    regenerate("redis-py", &all.map(|experiment| (experiment, 32)));
+    regenerate(
+        "redis-py",
+        &all.map(|experiment| (experiment, if experiment == "lost-fsync" { 64 } else { 32 })),
+    );
 }
 
 #[test]

@@ -138,6 +138,10 @@ pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'s
             "Save the failures as scenario files, which `replay` narrates",
             format!("{program} review {} --save failures", it.design.flags()),
         ),
+        _ if it.defects().contains(&Defect::Stalls) => (
+            "Find the stuck lock again",
+            format!("{program} hunt {} --property liveness --faults power-off", it.design.hunt_flags()),
+        ),
         _ if it.hunt_broke_tokens => (
             "Find the bad token again",
             format!("{program} hunt {} --property contract --seeds {}", it.design.hunt_flags(), it.trials),

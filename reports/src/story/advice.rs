@@ -73,7 +73,7 @@ impl Advice {
 pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
     let mut paragraphs = vec![text.to_owned()];
     if let Some(run) = case.run.filter(|_| !remedy.fixes.is_empty()) {
-        paragraphs.push(evidence(run, remedy));
+        paragraphs.push(evidence(case, run, remedy));
     } else if remedy.failures > 0 {
         let tried = count(remedy.failures, "candidate change");
         paragraphs.push(format!("No tested fix: this seed was run again with {tried}, without success."));
@@ -82,17 +82,19 @@ pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
 }
 
 /// States what the runs with the fixes showed.
-fn evidence(run: Baseline<'_>, remedy: &Remedy) -> String {
+fn evidence(case: &Case<'_>, run: Baseline<'_>, remedy: &Remedy) -> String {
     let flag = |it: &Change| it.to_string().replace(' ', "\u{a0}");
     let flags =
         Vec::from_iter(remedy.fixes.iter().map(|fix| Vec::from_iter(fix.parts().iter().map(flag)).join(" ")));
     if remedy.stall.is_some() {
         let results =
             flags.iter().zip(&remedy.outages_ns).map(|(flags, ns)| format!("{} with {flags}", wait(*ns)));
+        let effect = match case.fails_liveness() {
+            true => "liveness holds, the longest outage is",
+            false => "the longest outage falls to",
+        };
         let results = enumeration(&Vec::from_iter(results));
-        return format!(
-            "Tested on this seed only: the longest outage falls to {results}, and the data stays correct."
-        );
+        return format!("Tested on this seed only: {effect} {results}, and the data stays correct.");
     }
     let result = match remedy.goal {
         Goal::Exclusion => "there is no double holder",

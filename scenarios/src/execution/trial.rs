@@ -194,7 +194,10 @@ impl<'a> Baseline<'a> {
         let is_met = match goal {
             Goal::Data => data_anomalies(new) == [0; 4],
             Goal::Exclusion => data_anomalies(new) == [0; 4] && new.double_holders == 0,
-            Goal::Progress => is_as_safe(new, old) && before.is_some_and(|before| is_better(&after, before)),
+            Goal::Progress => {
+                is_as_safe(new, old)
+                    && before.is_some_and(|before| is_better((&after, &result), (before, self.result)))
+            }
         };
         // A client that a fault holds up for good cannot finish its own jobs, however soon the others take over.
         let is_excused = goal == Goal::Progress
@@ -214,10 +217,14 @@ impl<'a> Baseline<'a> {
     }
 }
 
-/// Returns `true` if a run has recovered, and from a clearly shorter outage unless the other one never did.
-fn is_better(after: &Liveness, before: &Liveness) -> bool {
-    let never_recovered = before.availability.open.is_some() || before.recovery == Recovery::Livelock;
-    after.verdict() != Verdict::Fail
-        && after.availability.open.is_none()
-        && (never_recovered || after.longest_outage_ns() <= before.longest_outage_ns() / 4 * 3)
+/// Returns `true` if a run has recovered, and from a clearly shorter outage unless the other one never did. A stall
+/// can consist of many equal outages, so there the total counts too.
+fn is_better((after, new): (&Liveness, &SeedResult), (before, old): (&Liveness, &SeedResult)) -> bool {
+    let is_shorter = |new_ns: u64, old_ns: u64| new_ns < old_ns / 4 * 3;
+    let is_improved = before.availability.open.is_some()
+        || before.recovery == Recovery::Livelock
+        || is_shorter(after.longest_outage_ns(), before.longest_outage_ns())
+        || before.recovery == Recovery::Stalled
+            && is_shorter(new.analysis.times.stuck_ns, old.analysis.times.stuck_ns);
+    is_improved && after.verdict() != Verdict::Fail && after.availability.open.is_none()
 }

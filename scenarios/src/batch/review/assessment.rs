@@ -6,7 +6,9 @@ use fencepost_sim::fault::FaultKind;
 
 use super::fitting::{outlasting, scaled};
 use super::probe::{PAUSE, Probe};
-use super::{Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, Witness};
+use super::{
+    Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
+};
 use crate::batch::hunt::oracle::breach;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
 use crate::batch::shard::Shard;
@@ -269,15 +271,10 @@ impl Assessment {
         let found = found.filter_map(|(file, it)| {
             Some((Example { seed: it.seed, finding: it.finding }, it.parse(&file).ok()?))
         });
-        let stalled = self
-            .faults
-            .iter()
-            .filter_map(|it| Some((it.result.first_liveness_failure()?, it.scenario.clone())));
-        scripted.chain(found).chain(stalled).map(|(example, scenario)| Failure {
-            scenario,
-            row: self.design.row(),
-            example,
-        })
+        let is_scripted = matches!(self.stall(), Some(StallSource::DeadHolder | StallSource::Test(_)));
+        let stalled = is_scripted.then(|| self.outage_run()).flatten();
+        let failure = |(example, scenario)| Failure { scenario, row: self.design.row(), example };
+        scripted.chain(found).map(failure).chain(stalled)
     }
 
     /// Returns the exit status, which is [`Exit::AsExpected`] only if the design passes.

@@ -17,9 +17,8 @@ pub(super) fn stall(it: &Assessment) -> String {
         }
         Some(StallSource::Search(finding)) => {
             let example = &finding.counterexample;
-            let work = example.parameters.iter().find_map(|it| it.strip_prefix("work=")).unwrap_or("longer");
             let when = match example.faults.len() {
-                0 => format!("if a job takes {work}"),
+                0 => "without any fault".to_owned(),
                 faults => format!("after {}: {}", counted(faults as u64, "fault"), example.faults.join("; ")),
             };
             let effect = if finding.anomaly == "stuck lock" { effect(true) } else { "work stalls" };
@@ -58,6 +57,9 @@ pub(super) fn cause(it: &Assessment) -> String {
         (Cause::MissingReplica, _) => "Clients wait for a replica to confirm each grant, and none is left.",
         (Cause::MissingLog, _) => {
             "Clients wait for each grant to reach the disk, and the server keeps no log."
+        }
+        (Cause::Unavailable, _) if it.stall().is_some() => {
+            "The lock is free, but requests for it do not succeed."
         }
         (Cause::Unavailable, _) => "The lock service grants nothing until it has recovered.",
         _ => return String::new(),

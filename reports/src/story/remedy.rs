@@ -164,7 +164,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "Keep one connection from the lock to the unlock, or take a transaction-level lock \
              (pg_advisory_xact_lock), which the commit releases."
         }
-        Cause::Unavailable => "No client can obtain the lock until the service has recovered.",
+        Cause::Unavailable => "No client can obtain the lock until the service grants requests again.",
         _ => "Remove the cause that is described above.",
     };
     text.replace("{item}", item)

@@ -28,6 +28,10 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
                 None => held,
             }
         }
+        (None, Some(disruption)) if plot.case.fails_liveness() => format!(
+            "The outage began when {disruption}. It went on after that had ended: no single grant held the lock, but no \
+             request for it succeeded."
+        ),
         (None, Some(disruption)) => format!("Clients could not obtain the lock because {disruption}."),
         (None, None) if plot.chronicle.grants.iter().all(|it| it.owned.is_empty()) => {
             "The history records no grant of the service, so it does not show what held the lock.".to_owned()

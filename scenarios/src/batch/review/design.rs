@@ -209,7 +209,9 @@ impl Design {
 
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
-        self.hunt_settings().iter().try_for_each(|it| scenario.set(it))?;
+        // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
+        let work = (property == Property::Liveness).then(|| self.parameters().flag("work"));
+        distinct(self.hunt_settings().into_iter().chain(work)).iter().try_for_each(|it| scenario.set(it))?;
         let request = Request {
             fence: Some(fence_name(self.row.fence).to_owned()),
             workload: Some(self.row.workload.name.to_owned()),

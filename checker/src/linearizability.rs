@@ -102,7 +102,12 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let wrong_debits = counts.lost_debits + counts.double_debits;
     let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
     let lock_illegal = result.lock == Verdict::Illegal && !bad_tokens;
-    if lock_illegal && counts.double_holders == 0 && contract.truth != Line::Broken {
+    // A renewal that acquires the lock again keeps its old token, even if it overlaps no other holder.
+    if lock_illegal
+        && counts.double_holders == 0
+        && contract.truth != Line::Broken
+        && !result.renewal_reacquired
+    {
         Some("a non-linearizable lock implies a double holder, a token fault or a false acknowledgement")
     } else if lock_illegal && service_kept && !library_faulty {
         Some("a non-linearizable lock implies a broken contract or a faulty client")

@@ -54,7 +54,7 @@ fn was_delayed_by_a_fault(case: &Case<'_>, side: &Side<'_>) -> bool {
     let (Some(grant), Some(holding)) = (side.grant, side.holding()) else { return false };
     let flights = holding.flights.iter().map(|flight| flight.op);
     let renewals = grant.renewals.iter().map(|renewal| renewal.op);
-    let mut requests = flights.chain(renewals).chain(side.act.map(|act| act.op));
+    let mut requests = flights.chain(renewals).chain(grant.acquire).chain(side.act.map(|act| act.op));
     let until = side.act.map_or(case.at, Act::took_effect);
     requests.any(|op| case.context.faults.was_held(op))
         || case.context.holder(holding.worker).was_any_peer_disrupted(grant.first_seen.time_ns, until.time_ns)
@@ -98,7 +98,10 @@ fn overrun<'a>(case: &Case<'a>, grant: &'a Grant) -> Option<Overrun<'a>> {
     let holding = case.older.holding()?;
     let then = case.older.snapshot()?;
     let is_renewed = grant.deadline_ns > then.deadline_ns;
-    let to_ns = if is_renewed { until.time_ns.min(grant.extended_at_ns) } else { case.at.time_ns };
+    // Renewals that all arrived in time leave no overrun, unless the holder had learnt of a loss.
+    let renewed_ns =
+        if then.stop_by_ns == then.deadline_ns { grant.lapsed_until_ns } else { grant.extended_at_ns };
+    let to_ns = if is_renewed { until.time_ns.min(renewed_ns) } else { case.at.time_ns };
     let from_ns = then.stop_by_ns.filter(|&from_ns| from_ns < to_ns)?;
     let holder = case.context.holder(holding.worker);
     Some(Overrun { grant, then, holding, holder, from_ns, to_ns })
@@ -115,10 +118,11 @@ fn excuse_in_overlap(case: &Case<'_>, since: Moment) -> Option<Assumption> {
 }
 
 /// Returns `true` if the tenure had expired by `at` on a clock other than the holder's: it had ended at the
-/// service without being cut short, or its guaranteed lease had elapsed.
+/// service without being cut short, a candidate with a fast clock had taken it over, or its guaranteed lease had
+/// elapsed.
 fn was_over_by_other_clocks(side: &Side<'_>, at: Moment) -> bool {
     side.snapshot().is_some_and(|then| {
-        let was_cut_short = then.early_end.is_some() || then.tampering.is_some();
+        let was_cut_short = then.tampering.map_or(then.early_end.is_some(), |it| !it.by_fast_clock);
         let is_past_promise = then.guaranteed_until_ns <= at.time_ns;
         let has_ended = then.ended.is_some_and(|ended| ended <= at);
         let was_released = has_ended && then.released;
@@ -229,8 +233,11 @@ fn excuse_of_act(case: &Case<'_>, side: &Side<'_>) -> Option<Assumption> {
         Entitlement::Bug(_) => return None,
         Entitlement::InTime => {}
     }
-    if was_over_by_other_clocks(side, act.invoked) {
-        return Some(Assumption::ClockDoesNotJump);
+    let by_clock = was_over_by_other_clocks(side, act.invoked).then_some(Assumption::ClockDoesNotJump);
+    // Background keepalives extend a tenure beyond its last guaranteed lease, without any clock being wrong.
+    let had_ended = then.ended.is_some_and(|ended| ended <= act.invoked);
+    if by_clock.is_some() && (had_ended || case.context.faults.was_any_clock_changed()) {
+        return by_clock;
     }
     let effect = act.took_effect();
     let is_past_deadline = then.stop_by_ns.is_some_and(|stop_by_ns| stop_by_ns <= effect.time_ns);
@@ -240,5 +247,5 @@ fn excuse_of_act(case: &Case<'_>, side: &Side<'_>) -> Option<Assumption> {
     // The request was sent in an earlier tenure of the same grant.
     let is_of_another_tenure = then.granted.is_some_and(|granted| act.invoked < granted);
     let is_late = is_past_deadline || is_past_end || is_of_another_tenure;
-    (act.invoked < effect && is_late).then_some(Assumption::BoundedDelay)
+    (act.invoked < effect && is_late).then_some(Assumption::BoundedDelay).or(by_clock)
 }

@@ -16,6 +16,7 @@ pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<RuleMatc
     let fault = match (case.older.token(), case.newer.token()) {
         (Some(earlier), Some(later)) if earlier < later => return None,
         (Some(earlier), Some(later)) if earlier == later => TokenFault::Repeated,
+        (Some(_), Some(_)) if newer_kept_an_earlier_token(case) => return None,
         (Some(_), Some(_)) => TokenFault::Falling,
         (None, _) | (_, None) => TokenFault::Absent,
     };
@@ -29,6 +30,14 @@ pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<RuleMatc
         }
     };
     Some(RuleMatch::blames(blame))
+}
+
+/// Returns `true` if the newer holder had received its token before the older grant began. A renewal has then acquired
+/// the lock again, and the tokens were issued in the right order.
+fn newer_kept_an_earlier_token(case: &Case<'_>) -> bool {
+    let received = case.newer.holding().and_then(|holding| holding.believed_from);
+    let granted = case.older.snapshot().and_then(|older| older.granted);
+    received.zip(granted).is_some_and(|(received, granted)| received < granted)
 }
 
 /// Returns `true` if the fence saw the newer grant's token before the older grant's request. Only then would

@@ -4,8 +4,8 @@
 //! protects and, for a data anomaly, one side acted within its own lease. Otherwise it is listed under
 //! `also`.
 
-use super::{Case, RuleMatch};
-use crate::evidence::grants::EarlyEnd;
+use super::{Case, RuleMatch, Side};
+use crate::evidence::grants::{EarlyEnd, GrantSnapshot};
 use crate::finding::{Assumption, Blame, ClientBug, ServiceFault};
 use crate::history::{Decider, EndCause};
 
@@ -14,10 +14,14 @@ use crate::history::{Decider, EndCause};
 ///
 /// Tampering with *B*'s tenure also matches. If *A* extends it, *A* mistakes it for its own. If a client ends
 /// it while *A* works within its lease, *B* goes on writing without a lock.
+///
+/// A candidate that waited out the lease on a monotonic clock is correct even if that clock ran fast. Rule 8
+/// covers it.
 pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, _) = case.two_grants_of_one_lock()?;
     let (then, of_newer) = (case.older.snapshot()?, case.newer.snapshot()?);
-    let of_newer = of_newer.tampering.filter(|tampering| {
+    let culpable = |side: GrantSnapshot| side.tampering.filter(|tampering| !tampering.by_fast_clock);
+    let of_newer = culpable(of_newer).filter(|tampering| {
         let is_taken_for_its_own =
             Some(tampering.by) == older.worker && tampering.bug == ClientBug::ExtendedAnothersTenure;
         is_taken_for_its_own || early_end_during_overlap(case).is_some()
@@ -28,7 +32,7 @@ pub(super) fn tenure_was_tampered_with(case: &Case<'_>) -> Option<RuleMatch> {
         }
     };
     let is_in_time = newer_began_within_lease(case) && case.acted_within_lease();
-    then.tampering.map(matched(is_in_time)).or_else(|| of_newer.map(matched(true)))
+    culpable(then).map(matched(is_in_time)).or_else(|| of_newer.map(matched(true)))
 }
 
 /// Rule 2: blames the service if *A* and *B* owned the lock at the same time (guarantee 1a).
@@ -55,7 +59,8 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
 /// Rule 3: blames the service if it ended a tenure early (1b: clock fault, lost state, killed session) or cut
 /// its lock-delay short (1d).
 ///
-/// This is the root cause if the newer grant began within the guaranteed lease or within the delay.
+/// This is the root cause if the newer grant began within the guaranteed lease or within the delay. A service
+/// that executes a client's request to end a tenure is not at fault.
 pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, _) = case.two_grants_of_one_lock()?;
     let matched = |early: EarlyEnd, is_root| {
@@ -64,8 +69,15 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
             .as_root(is_root)
     };
     let is_in_time = newer_began_within_lease(case) && case.acted_within_lease();
-    let of_older = case.older.snapshot()?.early_end.map(|early| matched(early, is_in_time));
-    let early_end = of_older.or_else(|| early_end_during_overlap(case).map(|early| matched(early, true)));
+    let by_service = |side: &Side<'_>, early: &EarlyEnd| {
+        let is_requested = matches!(early.cause, EndCause::Released | EndCause::Deleted | EndCause::Extended);
+        !is_requested || side.snapshot().is_none_or(|then| then.tampering.is_none())
+    };
+    let of_older = case.older.snapshot()?.early_end.filter(|early| by_service(&case.older, early));
+    let of_newer = || early_end_during_overlap(case).filter(|early| by_service(&case.newer, early));
+    let early_end = of_older
+        .map(|early| matched(early, is_in_time))
+        .or_else(|| of_newer().map(|early| matched(early, true)));
     if early_end.is_some_and(|matched| matched.is_root) {
         return early_end;
     }

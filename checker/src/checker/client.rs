@@ -3,6 +3,7 @@
 use super::Checker;
 use crate::blame::BlameContext;
 use crate::evidence::acts::{Act, Entitlement, base_version};
+use crate::evidence::excuse::Overrun;
 use crate::evidence::grants::{Conclusion, Lease, Slot};
 use crate::evidence::holder::Holder;
 use crate::evidence::holding::{LatePass, LossSignal};
@@ -202,13 +203,20 @@ impl Checker {
         let deadline_ns = op.deadline_ns.or(fallback_ns);
         let is_known_expired =
             decider == Decider::Client && self.is_over_by_its_own_clock(op.worker, sent_ns, deadline_ns, at);
+        let lapse_excuse = self.lapse(slot, op.worker, at).map(|overrun| overrun.of_belief(at));
         let views = &mut self.locks[lock.0 as usize];
         let grant = &mut self.grants[slot];
+        if let Some(excuse) = lapse_excuse {
+            grant.holding_mut(op.worker).lapse_excuse = excuse;
+        }
         // A library may report only the remaining lease, but a renewal extends the deadline by the full
         // lease.
         let lease_ns = op.deadline_ns.map_or(lease_ns, |deadline_ns| deadline_ns.saturating_sub(sent_ns));
         grant.record_acknowledgement(deadline_ns, (sent_ns, at.time_ns), lease_ns);
         grant.holding_mut(op.worker).record_renewal();
+        if op.f == F::Acquire {
+            grant.acquire = Some(op.op);
+        }
         grant.concluded.get_or_insert(Conclusion { at, worker: op.worker, decider, is_inferred: false });
         grant.token = op.token.or(grant.token);
         views.owners.learn_token(hold, op.token);
@@ -252,7 +260,14 @@ impl Checker {
                 views.owners.violations.record_false_ok(grant, op.worker, decider);
             }
             if views.owners.is_recorded {
-                views.owners.violations.check_ok(grant, op.worker, operation.invoked, decider);
+                // A library that counts the lease from a later request claims that it was still the owner then.
+                let since = match decider {
+                    Decider::Server => operation.invoked,
+                    Decider::Client => {
+                        operation.invoked.max(Moment { time_ns: sent_ns, ..operation.invoked })
+                    }
+                };
+                views.owners.violations.check_ok(grant, op.worker, since, decider);
             }
         } else if op.f == F::Acquire {
             self.counts.grants += 1;
@@ -260,6 +275,14 @@ impl Checker {
         if op.f == F::Acquire {
             self.believe(lock, hold, op.worker, at);
         }
+    }
+
+    /// Returns the period by which `worker` has outlived its deadline at `at`, if it has.
+    fn lapse(&self, slot: Slot, worker: WorkerId, at: Moment) -> Option<Overrun<'_>> {
+        let grant = &self.grants[slot];
+        let from_ns = grant.deadline_ns.filter(|&deadline_ns| deadline_ns < at.time_ns)?;
+        let (then, holding, holder) = (grant.snapshot(worker), grant.holding(worker)?, self.holder(worker));
+        Some(Overrun { grant, then, holding, holder, from_ns, to_ns: at.time_ns })
     }
 
     /// Returns `true` if the lease had expired by `at`, both in true time and on the worker's own clock.
@@ -334,7 +357,14 @@ impl Checker {
         let grant = &mut self.grants[slot];
         let stop_by_ns = grant.must_stop_by(op.worker);
         match op.f {
-            F::Renew => grant.stop_awaiting_renewal(op.op, at.time_ns),
+            F::Renew => {
+                let views = grant.lock.and_then(|lock| self.locks.get(lock.0 as usize));
+                let mut waiters = views.into_iter().flat_map(|views| views.waiting.workers());
+                grant.stop_awaiting_renewal(op.op, at.time_ns, |sent_ns| {
+                    waiters
+                        .any(|it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns))
+                });
+            }
             F::Read | F::Write | F::Charge | F::Call => {
                 grant.holding_mut(op.worker).end_flight(op.op, at.time_ns, stop_by_ns);
             }

@@ -40,6 +40,14 @@ impl Checker {
         if let Some(operation) = tenure.by.op.and_then(|op| self.operations.get_mut(op)) {
             operation.extended_anothers |= !cause.is_own;
         }
+        // A holder that sends its own expiry time shortens its lease if its clock was set back.
+        let Grant { promised, executed, .. } = self.grants[slot];
+        if let (Some(worker), true, Some(old), Some(new)) = (cause.worker, cause.is_own, promised, executed)
+            && new.until_ns < old.until_ns
+            && self.faults.fell_behind(self.holder(worker).node, 0, old.executed.time_ns, at.time_ns)
+        {
+            self.grants[slot].promised = executed;
+        }
         let views = &mut self.locks[tenure.lock.0 as usize];
         views.owners.renew(&mut self.grants, slot, tenure.server, cause, at);
         self.settle(slot, at);
@@ -87,6 +95,8 @@ impl Checker {
             by.hold.or(operation.and_then(|operation| operation.slot).map(|slot| self.grants[slot].hold));
         let worker_of = |hold: Hold| self.grants.find(hold).and_then(|grant| grant.worker);
         let worker = operation.map(|operation| operation.worker).or(under.and_then(worker_of));
+        // An attempt that a worker abandoned has a hold of its own, which no entry introduces.
+        let worker = worker.or_else(|| under.and(by.op).and_then(|op| self.operations.past_sender(op)));
         let is_own = match under {
             Some(under) => under == hold,
             // The request names no grant, but its worker may still be the holder.
@@ -94,7 +104,11 @@ impl Checker {
         };
         let since_ns = executed.map_or(first_seen, |lease| lease.executed).time_ns;
         let by_clock = self.faults.ran_ahead(server, since_ns, at.time_ns);
-        Cause { worker, is_own, by_clock }
+        let by_fast_clock = worker.zip(executed).is_some_and(|(worker, lease)| {
+            let early_ns = lease.until_ns.saturating_sub(at.time_ns);
+            self.faults.ran_fast(self.holder(worker).node, early_ns, since_ns, at.time_ns)
+        });
+        Cause { worker, is_own, by_clock, by_fast_clock }
     }
 
     pub(super) fn set_authority(
@@ -113,7 +127,7 @@ impl Checker {
             owners.add_authority(&mut self.grants, slot, server, at);
         } else {
             // A server that stops acknowledging without recording an end has lost the grant.
-            let cause = Cause { worker: None, is_own: false, by_clock: false };
+            let cause = Cause { worker: None, is_own: false, by_clock: false, by_fast_clock: false };
             owners.end(&mut self.grants, slot, server, (EndCause::Forgotten, cause), at);
         }
         self.settle(slot, at);

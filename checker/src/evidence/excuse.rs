@@ -102,7 +102,7 @@ impl Overrun<'_> {
         let unacknowledged = grant.renewals.iter().filter_map(move |renewal| {
             let wait =
                 Interval { from_ns: renewal.sent_ns, to_ns: renewal.given_up_ns.unwrap_or(self.to_ns) };
-            (holder.faults.was_held(renewal.op) || is_disrupted(&wait)).then_some(wait)
+            (holder.faults.was_held(renewal.op) || is_disrupted(&wait) || renewal.was_blocked).then_some(wait)
         });
         // If no renewals are recorded, only those that were certain to fail count.
         let scheduled = (1..=MAX_SCHEDULED_RENEWALS)
@@ -132,17 +132,25 @@ impl Overrun<'_> {
         let until_sent = (deadline_ns < late.sent_ns).then_some(Overrun { to_ns: late.sent_ns, ..*self });
         let is_paused = holder.faults.was_paused_at(holder.node, deadline_ns);
         let is_disrupted = holder.was_service_disrupted(&grant.servers, self.since_ns(), deadline_ns)
-            || grant.renewals.iter().any(|it| it.sent_ns < deadline_ns && holder.faults.was_held(it.op));
+            || grant
+                .renewals
+                .iter()
+                .any(|it| it.sent_ns < deadline_ns && (it.was_blocked || holder.faults.was_held(it.op)));
         is_paused
             .then_some(Assumption::BoundedPause)
             .or_else(|| until_sent?.by_late_timer())
             .or(is_disrupted.then_some(Assumption::BoundedDelay))
     }
 
-    /// Excuses a holder whose acquire completed after the deadline, provided that no check was due yet.
+    /// Excuses a holder whose acquire completed after the deadline, or was delayed by a fault for at least the
+    /// overrun, provided that no check was due yet.
     fn by_late_response(&self) -> Option<Assumption> {
-        let deadline_ns = self.then.deadline_ns?;
-        let was_late = self.holding.believed_from.is_some_and(|believed| deadline_ns <= believed.time_ns);
+        let Overrun { grant, holder, .. } = *self;
+        let wait = Interval { from_ns: self.since_ns(), to_ns: self.holding.believed_from?.time_ns };
+        let was_delayed = grant.acquire.is_some_and(|op| holder.faults.was_held(op))
+            || holder.was_service_disrupted(&grant.servers, wait.from_ns, wait.to_ns);
+        let was_late =
+            self.then.deadline_ns? <= wait.to_ns || (was_delayed && self.is_accounted_for(&[wait]));
         (was_late
             && !self.holding.has_written
             && self.holding.checked_at.is_none_or(|at| self.to_ns <= at.time_ns))
@@ -174,7 +182,7 @@ impl Overrun<'_> {
 
     /// Returns the excuse for still believing when the overlap began, if any.
     pub(crate) fn of_belief(&self, overlap_start: Moment) -> Option<Assumption> {
-        match self.holder.check {
+        let excuse = match self.holder.check {
             CheckDepth::None => self.by_pause_at_the_deadline().or_else(|| self.by_checked_flight()),
             CheckDepth::Timer => {
                 self.of_timer().or_else(|| self.by_checked_flight()).or_else(|| self.by_disrupted_flight())
@@ -188,7 +196,9 @@ impl Overrun<'_> {
                 .or_else(|| self.by_lost_renewal())
                 .or_else(|| self.by_late_response())
                 .or_else(|| self.by_lost_lease()),
-        }
+        };
+        // The renewal that ends an overrun also erases the record of those that failed.
+        excuse.or(self.holding.lapse_excuse.filter(|_| self.to_ns <= self.grant.lapsed_until_ns))
     }
 
     /// Excuses a holder whose check passed only because of a clock error.

@@ -325,6 +325,14 @@ impl Faults {
         wall_ns.max(monotonic_ns) > 0
     }
 
+    /// Returns `true` if a fault made the monotonic clock of `node` gain at least `by_ns` during the interval,
+    /// allowing for drift.
+    pub(crate) fn ran_fast(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
+        let (_, ahead_ns) = self.gained_ns(node, from_ns, to_ns);
+        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
+        ahead_ns > 0 && ahead_ns + i128::from(slack_ns) >= i128::from(by_ns)
+    }
+
     /// Returns the nanoseconds that faults made the `(wall, monotonic)` clocks gain on true time.
     fn gained_ns(&self, node: NodeId, from_ns: u64, to_ns: u64) -> (i128, i128) {
         let Some(node) = self.node(node) else { return (0, 0) };

@@ -85,6 +85,10 @@ pub(crate) struct Grant {
     pub(crate) deadline_ns: Option<u64>,
     /// The arrival time of the response that last extended the deadline.
     pub(crate) extended_at_ns: u64,
+    /// The arrival time of the last response that extended a deadline which had already passed.
+    pub(crate) lapsed_until_ns: u64,
+    /// The last acknowledged acquire.
+    pub(crate) acquire: Option<OpId>,
     /// The lease duration that a renewal would provide.
     pub(crate) lease_ns: u64,
     /// Renewals that were sent after the last acknowledged request and were not acknowledged.
@@ -146,6 +150,8 @@ pub(crate) struct EarlyEnd {
 pub(crate) struct Tampering {
     pub(crate) by: WorkerId,
     pub(crate) bug: ClientBug,
+    /// Whether the client took the lock over after waiting out the lease on a monotonic clock that ran fast.
+    pub(crate) by_fast_clock: bool,
 }
 
 /// Another grant that owned the lock at the same time.
@@ -162,6 +168,9 @@ pub(crate) struct Renewal {
     pub(crate) op: OpId,
     pub(crate) sent_ns: u64,
     pub(crate) given_up_ns: Option<u64>,
+    /// Whether a fault stalled another worker's acquire in the meantime. In a database, that acquire can hold the row
+    /// lock that the renewal waits for.
+    pub(crate) was_blocked: bool,
 }
 
 /// The first request, and the first write or charge, that a resource accepted under a grant.
@@ -291,6 +300,9 @@ impl Grant {
     ) {
         self.renewals.retain(|renewal| renewal.sent_ns > sent_ns);
         if deadline_ns > self.deadline_ns {
+            if self.deadline_ns.is_some_and(|old_ns| old_ns < now_ns) {
+                self.lapsed_until_ns = now_ns;
+            }
             self.deadline_ns = deadline_ns;
             self.sent_ns = Some(sent_ns);
             self.extended_at_ns = now_ns;
@@ -301,14 +313,20 @@ impl Grant {
 
     pub(crate) fn start_renewal(&mut self, op: OpId, sent_ns: u64) {
         if self.renewals.len() < MAX_RENEWALS {
-            self.renewals.push(Renewal { op, sent_ns, given_up_ns: None });
+            self.renewals.push(Renewal { op, sent_ns, given_up_ns: None, was_blocked: false });
         }
     }
 
-    /// Records that the worker stopped waiting for the response to a renewal.
-    pub(crate) fn stop_awaiting_renewal(&mut self, op: OpId, now_ns: u64) {
+    /// Records that the worker stopped waiting for the response to a renewal. `was_blocked` receives its send time.
+    pub(crate) fn stop_awaiting_renewal(
+        &mut self,
+        op: OpId,
+        now_ns: u64,
+        was_blocked: impl FnOnce(u64) -> bool,
+    ) {
         if let Some(renewal) = self.renewals.iter_mut().find(|renewal| renewal.op == op) {
             renewal.given_up_ns = Some(now_ns);
+            renewal.was_blocked = was_blocked(renewal.sent_ns);
         }
     }
 

@@ -49,6 +49,12 @@ impl<'a> Holder<'a> {
         self.faults.was_service_disrupted(self.node, |node| !self.is_client(node), from_ns, to_ns)
     }
 
+    /// Returns `true` if the worker was paused, or a fault affected its links to the service, during the interval.
+    pub(crate) fn was_stalled(&self, from_ns: u64, to_ns: u64) -> bool {
+        self.faults.was_paused_within(self.node, from_ns, to_ns)
+            || self.was_service_disrupted(&[], from_ns, to_ns)
+    }
+
     fn is_client(&self, node: NodeId) -> bool {
         self.header.workers.iter().any(|worker| worker.node == node)
     }

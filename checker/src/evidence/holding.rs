@@ -37,6 +37,8 @@ pub(crate) struct Holding {
     pub(crate) overstated_until_ns: Option<u64>,
     /// The violated assumption behind the first excused late request.
     pub(crate) first_excuse: Option<Assumption>,
+    /// The excuse for the last period in which the deadline had passed before a renewal extended it.
+    pub(crate) lapse_excuse: Option<Assumption>,
     /// Legitimately sent requests that are pending, or were pending when the worker should have stopped.
     pub(crate) flights: Vec<Flight>,
     /// Whether the worker has been counted as a double holder.
@@ -98,6 +100,7 @@ impl Holding {
             first_bug: None,
             overstated_until_ns: None,
             first_excuse: None,
+            lapse_excuse: None,
             flights: Vec::new(),
             is_double_holder: false,
             false_ok: None,

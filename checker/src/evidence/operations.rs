@@ -35,6 +35,8 @@ pub(crate) struct Operations {
     open: FxHashMap<OpId, Operation>,
     /// Completed resource requests, oldest first. Retained because the network may deliver one again.
     completed: VecDeque<Act>,
+    /// The senders of completed lock operations, oldest first. A request of such an operation may still arrive.
+    senders: VecDeque<(OpId, WorkerId)>,
 }
 
 /// Number of completed requests to retain.
@@ -46,7 +48,19 @@ impl Operations {
     }
 
     pub(crate) fn remove(&mut self, op: OpId) -> Option<Operation> {
-        self.open.remove(&op)
+        let operation = self.open.remove(&op)?;
+        if operation.lock.is_some() {
+            if self.senders.len() == MAX_RETAINED {
+                self.senders.pop_front();
+            }
+            self.senders.push_back((op, operation.worker));
+        }
+        Some(operation)
+    }
+
+    /// Returns the worker of a recently completed lock operation.
+    pub(crate) fn past_sender(&self, op: OpId) -> Option<WorkerId> {
+        self.senders.iter().rfind(|(other, _)| *other == op).map(|(_, worker)| *worker)
     }
 
     /// Retains a completed resource request, evicting the oldest if the queue is full.

@@ -4,7 +4,7 @@
 //! earliest instant at which the grant may end: when the lease of its last acknowledged request expires, or when its
 //! holder releases it, abandons it or crashes. A paused holder that outlives its lease is thus linearizable.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_linear::event::{self, Kind, Name, Process, Value};
 use fencepost_linear::models::Locks;
@@ -77,6 +77,7 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
     let mut invoked_ns = BTreeMap::new();
     let mut held: BTreeMap<(WorkerId, Hold), Grant> = BTreeMap::new();
     let mut ended = Vec::new();
+    let mut slowed = BTreeSet::new();
     for entry in entries {
         let now = (entry.time_ns, entry.index);
         // A grant at the very instant of a release is concurrent with it, whichever was recorded first.
@@ -95,7 +96,12 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
                     op.deadline_ns.filter(|_| declared.service && !declared.by_session).unwrap_or(u64::MAX);
                 let expires_ns = sent_ns.saturating_add(guaranteed_lease_ns(declared)).min(deadline_ns);
                 if let Some(grant) = held.get_mut(&(op.worker, *hold)) {
-                    grant.expires_ns = grant.expires_ns.max(expires_ns);
+                    // A library that renews in the background reports a lease of unknown start. Only its deadline
+                    // bounds that lease, and a slow clock puts the deadline too late.
+                    let node = header.workers.get(op.worker.0 as usize).map(|worker| worker.node);
+                    if !node.is_some_and(|node| slowed.contains(&node)) {
+                        grant.expires_ns = grant.expires_ns.max(expires_ns);
+                    }
                 } else if op.f == F::Acquire {
                     let grant = Grant {
                         lock: *lock,
@@ -110,6 +116,7 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
             Event::Invoke(Op { f: F::Release, worker, hold: Some(hold), .. }) => {
                 ended.extend(held.remove(&(*worker, *hold)).map(relinquish));
             }
+            Event::Nemesis(Nemesis::ClockRate { node, monotonic_ppm: ..0, .. }) => _ = slowed.insert(*node),
             Event::Cease(cease) => ended.extend(held.remove(&(cease.worker, cease.hold)).map(relinquish)),
             Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
                 let runs_there =

@@ -45,6 +45,8 @@ pub(crate) struct Cause {
     pub(crate) is_own: bool,
     /// Whether a fault had made the server's clock gain since the lease began.
     pub(crate) by_clock: bool,
+    /// Whether the lease had elapsed on the worker's monotonic clock, because a fault made that clock run fast.
+    pub(crate) by_fast_clock: bool,
 }
 
 impl Owners {
@@ -204,8 +206,9 @@ impl Owners {
             EndCause::Extended => ClientBug::ExtendedAnothersTenure,
             EndCause::Expired | EndCause::Evicted | EndCause::Forgotten | EndCause::Clock => return,
         };
+        let by_fast_clock = by.by_fast_clock && cause == EndCause::Extended;
         if let Some(by) = by.worker.filter(|_| !by.is_own && is_early) {
-            grant.tampering = Some(Tampering { by, bug });
+            grant.tampering = Some(Tampering { by, bug, by_fast_clock });
         }
     }
 
@@ -213,7 +216,8 @@ impl Owners {
     pub(crate) fn renew(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, by: Cause, at: Moment) {
         self.add_authority(grants, slot, server, at);
         if let Some(by) = by.worker.filter(|_| !by.is_own) {
-            grants[slot].tampering = Some(Tampering { by, bug: ClientBug::ExtendedAnothersTenure });
+            grants[slot].tampering =
+                Some(Tampering { by, bug: ClientBug::ExtendedAnothersTenure, by_fast_clock: false });
         }
     }
 

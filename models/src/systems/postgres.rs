@@ -366,6 +366,11 @@ impl Service for Postgres {
 
     fn on_fault(&self, notice: &FaultEvent) {
         self.records.on_fault(notice);
+        if let FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node } = *notice
+            && node == self.endpoint
+        {
+            self.records.on_pooler_lost();
+        }
         self.access.on_fault(notice);
     }
 }

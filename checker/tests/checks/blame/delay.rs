@@ -212,3 +212,15 @@ fn a_renewal_that_a_fault_made_too_late_excuses_until_the_next_check() {
     story.nemesis(1_000, packet_loss(SERVER));
     assert_eq!(overlap(&story), holder(DELAY));
 }
+
+#[test]
+fn a_stalled_acquire_of_another_client_excuses_a_renewal_that_timed_out() {
+    for (stalled, expected) in [(C, holder(DELAY)), (B, bug(A, ClientBug::Overstayed))] {
+        let mut story = overstayer(12_000);
+        story.habits(A).renew_every_ns = Some(3_000 * MS);
+        story.asks(2_000, C, 3);
+        story.pause_between(2_001, 9_000, stalled);
+        renewal_without_answer(&mut story, 3_000);
+        assert_eq!(overlap(&story), expected, "only C is waiting, and {stalled:?} is paused");
+    }
+}

@@ -26,8 +26,41 @@ fn rule_1_a_plain_delete_ends_another_holders_tenure() {
     assert_eq!(analysis.pairs, [(Hold(1), Hold(2)), (Hold(2), Hold(3))]);
     let second = &analysis.findings[1];
     assert_eq!((second.rule, second.blame), (1, client(A, ClientBug::EndedAnothersTenure)));
-    let early_end = Blame::Service(ServiceFault::EarlyEnd(EndCause::Deleted));
-    assert!(second.also.contains(&(3, early_end)), "it was early, too: {:?}", second.also);
+    assert_eq!(second.also, [], "the service only executed the request");
+}
+
+#[test]
+fn rule_1_spares_a_candidate_that_waited_out_the_lease_on_a_fast_clock() {
+    // B takes the lock over 1 s early.
+    let with_rates = |wall_ppm, monotonic_ppm| {
+        let mut story = Story::new();
+        story.takes(0, A, 1);
+        story.nemesis(100, Nemesis::ClockRate { node: node_of(B), wall_ppm, monotonic_ppm });
+        let op = story.asks(8_999, B, 2);
+        story.ends(9_000, 1, EndCause::Extended, By { op: Some(op.op), hold: Some(Hold(2)) });
+        story.granted(9_000, &op);
+        story.acknowledge_grant(9_001, &op, 18_999, Some(2));
+        story.releases(9_500, A, 1);
+        overlap(&story)
+    };
+    let takeover = (1, client(B, ClientBug::ExtendedAnothersTenure), None);
+    assert_eq!(with_rates(0, 200_000), holder(Some(Assumption::ClockDoesNotJump)));
+    assert_eq!(with_rates(0, 10_000), takeover, "the clock gained too little");
+    assert_eq!(with_rates(200_000, 0), takeover, "a wall clock is unfit for timing a lease");
+}
+
+#[test]
+fn rule_4_a_library_counts_its_lease_from_a_request_that_came_too_late() {
+    let mut story = Story::new();
+    let op = story.asks(0, A, 1);
+    story.granted(1, &op);
+    story.expires(10_001, 1);
+    story.takes(11_000, B, 2);
+    let late = Op { sent_ns: Some(12_000 * MS), decided_by: Some(Decider::Client), ..op };
+    story.acknowledge_grant(12_001, &late, 22_000, Some(1));
+    story.releases(13_000, A, 1);
+    story.releases(14_000, B, 2);
+    assert_eq!(overlap(&story), (4, client(A, ClientBug::WrongConclusion), None));
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn a_holder_may_delete_its_own_key_at_any_time() {
 #[test]
 fn a_takeover_is_early_until_the_lease_is_over() {
     for (taken, expected, beside) in [
-        (10_000, (1, client(B, ClientBug::EndedAnothersTenure), None), vec![3, 7]),
+        (10_000, (1, client(B, ClientBug::EndedAnothersTenure), None), vec![7]),
         (10_001, bug(A, ClientBug::Overstayed), vec![]),
     ] {
         let mut story = Story::new();

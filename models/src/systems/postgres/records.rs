@@ -1,7 +1,7 @@
 //! Records the tenures of a PostgreSQL server in the history.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure};
@@ -39,6 +39,8 @@ pub(super) struct Records {
     /// The minimum session lifetime of a silent client.
     ttl_ns: u64,
     leases: RefCell<BTreeMap<LockId, Lease>>,
+    /// The row and advisory locks that were granted since the pooler last died, or at any time if it has not.
+    connected: RefCell<BTreeSet<LockId>>,
 }
 
 /// The contents of a lease row.
@@ -68,7 +70,7 @@ impl Lease {
 
 impl Records {
     pub(super) fn new(tenures: Rc<Tenures>, server: NodeId, ttl_ns: u64) -> Self {
-        Records { tenures, server, ttl_ns, leases: RefCell::default() }
+        Records { tenures, server, ttl_ns, leases: RefCell::default(), connected: RefCell::default() }
     }
 
     fn server(&self) -> history::NodeId {
@@ -88,6 +90,11 @@ impl Records {
             }
             _ => {}
         }
+    }
+
+    /// Records the death of the pooler. Its connections close, although their clients have released nothing.
+    pub(super) fn on_pooler_lost(&self) {
+        self.connected.borrow_mut().clear();
     }
 
     /// Ends every tenure except unexpired leases, because no session remains.
@@ -125,10 +132,11 @@ impl Records {
         let Some(new) = new else { return };
         // The lease started when the statement read the clock, which was before the commit.
         let left_ns = new.until_ns.map(|until_ns| until_ns - self.tenures.wall_ns(server));
-        if left_ns.is_some_and(|left_ns| left_ns <= 0) {
+        // An expiry time in the past grants nothing. As a renewal, it ends the owner's lease at once.
+        if left_ns.is_some_and(|left_ns| left_ns <= 0) && owner != Some(new.owner) {
             return;
         }
-        let (hold, ttl_ns) = (new.owner, left_ns.map(i64::unsigned_abs));
+        let (hold, ttl_ns) = (new.owner, left_ns.map(|left_ns| left_ns.max(1).unsigned_abs()));
         let tenure = Tenure { server, lock, hold, token: new.token, ttl_ns, by };
         if owner == Some(hold) {
             self.tenures.renew(Tenure { token: None, ..tenure }, new.until_ms());
@@ -161,6 +169,7 @@ impl Observer for Records {
     fn locked(&self, what: Lockable, traced: &Traced<()>) {
         if let (Some(lock), Some(hold)) = (lock_of(what), traced.hold) {
             let (server, ttl_ns) = (self.server(), Some(self.ttl_ns));
+            self.connected.borrow_mut().insert(lock);
             self.tenures.grant(Tenure { server, lock, hold, token: None, ttl_ns, by: traced.by() }, None);
         }
     }
@@ -177,8 +186,14 @@ impl Observer for Records {
     fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>) {
         let Some(lock) = lock_of(what) else { return };
         if let Some(hold) = self.tenures.owner(self.server(), lock) {
-            // A release by disconnection is attributed to the holder.
-            let by = by.map_or(By { op: None, hold: Some(hold) }, Traced::by);
+            let (why, by) = match by {
+                Some(request) => (why, request.by()),
+                None if why == EndCause::Released && !self.connected.borrow().contains(&lock) => {
+                    (EndCause::Forgotten, By::default())
+                }
+                // A release by disconnection is attributed to the holder.
+                None => (why, By { op: None, hold: Some(hold) }),
+            };
             self.tenures.end(self.server(), lock, hold, why, by);
         }
     }

@@ -78,7 +78,7 @@ impl PollingLock for GetsetLock {
         let Replied { reply, sent_ns } = lock.take(ask, setnx).await?;
         if reply == Reply::Integer(1) {
             self.written_s.set(deadline_s);
-            return Ok(Some(granted(None, sent_ns)));
+            return Ok(Some(concluded(sent_ns)));
         }
         // 2
         let Replied { reply, sent_ns } = lock.send(ask, Command::Get { key: key() }).await?;

@@ -1,9 +1,11 @@
-//! Random faults against every lock family in the catalogue. `swarm/properties.rs` states what must hold.
+//! Random faults against every lock and library in the catalogue. `swarm/properties.rs` states what must hold.
 //!
 //! `PROPTEST_RNG_SEED` selects the cases, and `FENCEPOST_CASES` sets their number per family. A failure is printed as
 //! a line for `swarm/regressions.txt`.
 
 mod case;
+mod causes;
+mod flaws;
 mod generate;
 mod properties;
 
@@ -46,8 +48,7 @@ fn every_family_has_the_general_properties() {
 
 #[test]
 fn past_failures_stay_fixed() {
-    for line in include_str!("swarm/regressions.txt").lines() {
-        let (name, case) = line.split_once(' ').unwrap();
-        assert_eq!(violation(&serde_json::from_str(case).unwrap()), None, "{name}");
-    }
+    let cases = include_str!("swarm/regressions.txt").lines().map(|line| line.split_once(' ').unwrap());
+    let failure = |(name, case)| Some((name, violation(&serde_json::from_str(case).unwrap())?));
+    assert_eq!(Vec::from_iter(cases.filter_map(failure)), []);
 }

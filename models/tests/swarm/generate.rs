@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fencepost_models::base::aims::FaultTargets;
 use fencepost_models::base::setting::{Setting, SettingKind};
-use fencepost_models::catalogue::{self, FENCES, RESTARTS, RETRIES};
+use fencepost_models::catalogue::{self, FENCES, Library, RESTARTS, RETRIES};
 use fencepost_models::client::lock::Family;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{IN_EVERY_RUN, run};
@@ -13,7 +13,7 @@ use fencepost_sim::{RngDomain, RngStream};
 use proptest::prelude::{Strategy, any};
 
 use super::case::Case;
-use super::properties::is_correct;
+use super::flaws::is_correct;
 
 const MS: i64 = 1_000_000;
 
@@ -44,11 +44,14 @@ impl Generator {
     }
 
     pub fn case(&mut self, family: &'static Family) -> Case {
-        let locks = || catalogue::locks().into_iter().filter(|lock| lock.family == family);
-        // Correct clients are subject to more properties, so they get more cases.
-        let lock = self.pick(locks().flat_map(|lock| vec![lock; if is_correct(lock) { 4 } else { 1 }]));
+        // Correct clients are subject to more properties, and a library is a real program, so both get more cases.
+        let locks = catalogue::locks().into_iter().map(|lock| (lock, if is_correct(lock) { 3 } else { 1 }));
+        let libraries = catalogue::libraries().iter().map(|library| (&library.lock, 4));
+        let all = locks.chain(libraries).filter(|(lock, _)| lock.family == family);
+        let lock = self.pick(all.flat_map(|(lock, weight)| vec![lock; weight]));
         let workload = catalogue::workload(self.pick(["ledger", "invoice"])).unwrap();
         let fences = FENCES.iter().filter(|fence| !fence.is_flawed).map(|fence| fence.mode);
+        let fences = fences.filter(|fence| RunConfig::new(0, lock, workload, *fence).conflict().is_none());
         let mut case = Case {
             lock: lock.name.to_owned(),
             workload: workload.name.to_owned(),
@@ -67,6 +70,9 @@ impl Generator {
                 .collect(),
             faults: Vec::new(),
         };
+        if Library::of(lock).is_some() && self.pick([false, true]) {
+            case.lease_s = RunConfig::new(0, lock, workload, case.fence).lease.as_secs();
+        }
         let mut scene = Scene::of(&case.config());
         scene.nodes.retain(|node| *node != case.latecomer());
         case.faults = self.faults(&scene);

@@ -1,36 +1,22 @@
-//! The properties of every run. A lock is presumed correct unless it declares a flaw or is listed here.
+//! The properties of every run. `flaws.rs` and `causes.rs` state which blames are possible.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use fencepost_checker::analysis::Line;
-use fencepost_checker::finding::{Blame, ClientBug};
-use fencepost_checker::history::{CheckDepth, Event, F, Nemesis, RestartPolicy, RetryPolicy, WorkerId};
+use fencepost_checker::finding::Finding;
+use fencepost_checker::history::{Event, F, Nemesis, RestartPolicy, RetryPolicy, WorkerId};
 use fencepost_checker::{Analysis, analyse, linearizability};
-use fencepost_models::client::lock::{DataPlacement, LockInfo};
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{FaultKind, Target};
 
 use super::case::Case;
+use super::causes::{Causes, choice};
+use super::flaws::{Flaw, flaws};
 use crate::support::Witness;
-
-/// Locks that model a bug of the library or the server.
-const FLAWED: &str = "
-    redis-evalsha redis-plain-del redis-del-retry redis-shared-value redis-pexpire redis-get-then-set
-    redis-extend-creates redis-extend-seconds redis-token-apart redis-token-clock redis-token-expires
-    redis-orphan-renewal redis-first-try redis-provisional redis-no-ttl redis-setnx redis-setnx-repair
-    redis-getset redis-getset-mine redis-sentinel-stale redlock-rb redlock-py redlock-node redlock-node-quorum
-    etcd-3.4.3 etcd-waits-for-one etcd-counts-old-terms etcd-unlock-retry etcd-jepsen-3.4.3
-    zookeeper-sequence zookeeper-old-session zookeeper-no-cleanup consul-lock-index consul-late-index
-    postgres-advisory-early-unlock postgres-advisory-pgbouncer postgres-lease-now postgres-lease-client-clock
-    postgres-lease-renews-any postgres-lease-releases-any postgres-lease-hostname postgres-lease-by-id postgres-flag";
-
-/// Locks that model a bug that can block a client for ever.
-const BLOCKING: &str = "
-    redis-extend-seconds redis-orphan-renewal redis-no-ttl redis-setnx redlock-py zookeeper-no-cleanup
-    redis-reentrant kubernetes-2017 postgres-advisory-pgbouncer postgres-flag";
 
 type Outcome = Result<(), String>;
 
@@ -42,14 +28,6 @@ macro_rules! ensure {
     };
 }
 
-fn lists(names: &str, lock: &LockInfo) -> bool {
-    names.split_whitespace().any(|name| name == lock.name)
-}
-
-pub fn is_correct(lock: &LockInfo) -> bool {
-    lock.slip.is_none() && lock.check != CheckDepth::None && !lists(FLAWED, lock)
-}
-
 /// Returns `false` if the lock or its settings can stop work for ever, even without a permanent fault.
 fn can_recover(case: &Case, config: &RunConfig) -> bool {
     let fills_memory = choice(config, "redis_maxmemory") == Some("noeviction");
@@ -58,17 +36,16 @@ fn can_recover(case: &Case, config: &RunConfig) -> bool {
     // Redis rejects writes until a background fsync succeeds, and starts none without a write.
     let stays_read_only = persistence == Some("everysec")
         && case.faults.iter().any(|fault| fault.what == FaultKind::FailingFsync);
-    !lists(BLOCKING, config.lock) && !fills_memory && !stays_read_only && (syncs || !case.waits_for_fsync())
-}
-
-fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
-    let setting = config.lock.family.settings.iter().find(|it| it.name == name)?;
-    Some(config.settings.choice(setting))
+    !flaws(config.lock).contains(&Flaw::Blocks)
+        && !fills_memory
+        && !stays_read_only
+        && (syncs || !case.waits_for_fsync())
 }
 
 struct Run<'a> {
     case: &'a Case,
-    config: RunConfig,
+    config: &'a RunConfig,
+    causes: Causes<'a>,
     output: RunOutput,
     analysis: Analysis,
 }
@@ -87,17 +64,18 @@ pub fn check(case: &Case) -> Outcome {
         );
     }
     let analysis = analyse(&output.header, &output.entries).map_err(|error| format!("{error:?}"))?;
-    let run = Run { case, config, output, analysis };
+    let causes = Causes::of(&config, &output, &case.latecomer());
+    let run = Run { case, config: &config, causes, output, analysis };
     run.is_consistent()?;
     run.blames_only_the_guilty()?;
-    run.consensus_is_safe()?;
+    run.guarantees_hold()?;
     run.work_resumes()
 }
 
 /// Safety.
 impl Run<'_> {
     fn is_consistent(&self) -> Outcome {
-        if self.config.lock.data == DataPlacement::Elsewhere && self.is_resource_honest() {
+        if self.config.lock.data == DataPlacement::Elsewhere && !self.causes.can_lose_data() {
             Witness::default().follow(&self.output);
         }
         let verdicts = linearizability::check(&self.output.header, &self.output.entries);
@@ -127,64 +105,32 @@ impl Run<'_> {
 
     fn blames_only_the_guilty(&self) -> Outcome {
         ensure!(!self.analysis.blame.unexplained, "a finding is unexplained");
-        for finding in &self.analysis.findings {
-            let is_possible = match finding.blame {
-                Blame::ClientBug { bug, .. } => !is_correct(self.config.lock) || self.is_configured(bug),
-                Blame::Resource(_) => !self.is_resource_honest(),
-                _ => true,
-            };
-            ensure!(is_possible, "wrong blame {:?} at entry {}", finding.blame, finding.index);
+        for Finding { blame, assumption, also, index, .. } in &self.analysis.findings {
+            ensure!(
+                self.causes.allow(*blame, *assumption),
+                "wrong blame {blame:?} ({assumption:?}) at entry {index}"
+            );
+            for (_, blame) in also {
+                ensure!(self.causes.allow(*blame, None), "wrong secondary blame {blame:?} at entry {index}");
+            }
         }
         Ok(())
-    }
-
-    /// Returns `true` if the case itself asks a correct client for this behaviour.
-    fn is_configured(&self, bug: ClientBug) -> bool {
-        let retries = self.case.retry_writes != RetryPolicy::Never;
-        match bug {
-            ClientBug::RetriedWithoutIdempotence => self.resends(),
-            ClientBug::ReleasedWithOpenWrite | ClientBug::OldRead => retries,
-            // Without renewal, work can outlast a lease. Only a series of retries can outlast a session.
-            ClientBug::Overstayed => {
-                self.config.renew_every().is_none() && (retries || !self.output.header.locks[0].by_session)
-            }
-            // Such a client does not interrupt its work when a renewal is refused.
-            ClientBug::StayedAfterLoss => self.config.check() == CheckDepth::BeforeWrite,
-            ClientBug::WrongConclusion => choice(&self.config, "etcd_version") == Some("3.4.3"),
-            ClientBug::DidNotRead => self.case.restart == RestartPolicy::Redo,
-            _ => false,
-        }
     }
 
     fn resends(&self) -> bool {
         (self.case.restart, self.case.retry_writes) != (RestartPolicy::Forget, RetryPolicy::Never)
     }
 
-    /// Returns `true` if the ledger's storage acknowledges only durable changes.
-    fn is_resource_honest(&self) -> bool {
-        if self.config.lock.data == DataPlacement::Elsewhere {
-            return self.case.faults.iter().all(|fault| fault.what != FaultKind::LyingFsync);
-        }
-        let commit = choice(&self.config, "postgres_synchronous_commit");
-        let is_replicated = choice(&self.config, "patroni_synchronous_mode")
-            .is_none_or(|mode| mode != "off" && matches!(commit, Some("on" | "remote_apply")));
-        self.is_storage_sound() && commit != Some("off") && is_replicated
-    }
-
-    fn is_storage_sound(&self) -> bool {
-        self.config.trusts_disks() && choice(&self.config, "etcd_version") != Some("3.4.3")
-    }
-
-    fn consensus_is_safe(&self) -> Outcome {
-        let has_consensus = self.config.lock.family.aims.roles.iter().any(|role| role.name == "leader");
-        if has_consensus && self.is_storage_sound() {
-            let contract = &self.analysis.contract;
-            ensure!(contract.exclusion != Line::Broken, "two owners");
-            ensure!(
-                contract.tokens != Line::Broken || lists(FLAWED, self.config.lock),
-                "tokens do not increase"
-            );
-        }
+    /// A broken guarantee needs a cause even if it leads to no finding.
+    fn guarantees_hold(&self) -> Outcome {
+        let contract = &self.analysis.contract;
+        let makes_tokens = flaws(self.config.lock).iter().any(|flaw| matches!(flaw, Flaw::ClientTokens(_)));
+        ensure!(contract.exclusion != Line::Broken || self.causes.can_diverge(), "two owners");
+        ensure!(
+            contract.tokens != Line::Broken || makes_tokens || self.causes.can_reuse_tokens(),
+            "tokens do not increase"
+        );
+        ensure!(contract.resource != Line::Broken || self.causes.can_lose_data(), "the resource is faulty");
         Ok(())
     }
 
@@ -200,7 +146,7 @@ impl Run<'_> {
         let impaired = self.impaired();
         // After tokens restart from a lower value, a fence is right to reject every holder.
         let is_fenced_out = self.analysis.counts.token_faults > 0 && self.case.fence.promise().has_bar();
-        if !can_recover(self.case, &self.config)
+        if !can_recover(self.case, self.config)
             || is_fenced_out
             || impaired.keys().any(|node| self.needs(node, &impaired))
         {
@@ -245,6 +191,8 @@ impl Run<'_> {
                 continue;
             };
             let is_silent = match fault.what {
+                // The server exits at its next fsync, which can be the latecomer's. Jepsen's client does not retry.
+                FaultKind::FailingFsync if self.config.lock.family.name == "etcd-jepsen" => false,
                 FaultKind::ClockStep { .. }
                 | FaultKind::ClockRate { .. }
                 | FaultKind::DuplicatePackets { .. }

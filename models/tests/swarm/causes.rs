@@ -1,0 +1,346 @@
+//! Decides whether a blame is possible, given a run's configuration and the faults that fired in it.
+
+use fencepost_checker::finding::{Assumption, Blame, ClientBug, ResourceFault, ServiceFault, TokenFault};
+use fencepost_checker::history::{CheckDepth, EndCause, Event, Nemesis, NodeId, RestartPolicy, RetryPolicy};
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+
+use super::flaws::{Flaw, bugs_of, flaws, flaws_of};
+
+/// The place of a node in a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    Client,
+    /// The external ledger or the downstream service.
+    Resource,
+    /// A part of the lock service.
+    Server,
+}
+
+/// What a fault does to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Pause,
+    /// The process ended, and lost its memory.
+    Crash,
+    Clock,
+    /// Messages or disk writes were lost or delayed.
+    Delay,
+    /// The disk lost data that it had reported as durable.
+    DiskLoss,
+}
+
+use Effect::{Clock, Crash, Delay, DiskLoss, Pause};
+use Place::{Client, Resource, Server};
+
+/// The way in which a lock service keeps its grants.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Design {
+    NoService,
+    /// One server, or several that do not replicate.
+    Standalone,
+    /// A primary with a replica that can be promoted.
+    Failover,
+    Consensus,
+}
+
+/// The possible causes of a run's findings.
+pub struct Causes<'a> {
+    pub config: &'a RunConfig,
+    /// Whether a grant lasts as long as a connection.
+    pub by_session: bool,
+    pub fired: Vec<(Place, Effect)>,
+}
+
+pub fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
+    let setting = config.lock.family.settings.iter().find(|it| it.name == name)?;
+    Some(config.settings.choice(setting))
+}
+
+fn effects(fault: &Nemesis) -> Vec<(NodeId, Effect)> {
+    match *fault {
+        Nemesis::Stop { node, .. } | Nemesis::Busy { node } => vec![(node, Pause)],
+        Nemesis::Terminate { node }
+        | Nemesis::Exit { node }
+        | Nemesis::Kill { node }
+        | Nemesis::PowerOff { node } => vec![(node, Crash)],
+        Nemesis::ClockStep { node, .. } | Nemesis::ClockRate { node, .. } => vec![(node, Clock)],
+        Nemesis::HoldMessage { from, to, .. } | Nemesis::Cut { from, to } => vec![(from, Delay), (to, Delay)],
+        Nemesis::Disk { node, lies: true, .. }
+        | Nemesis::FsyncFailed { node }
+        | Nemesis::Restore { node, .. } => {
+            vec![(node, DiskLoss)]
+        }
+        Nemesis::Links { node, .. } | Nemesis::Disk { node, .. } => vec![(node, Delay)],
+        Nemesis::Resume { .. }
+        | Nemesis::Yield { .. }
+        | Nemesis::Restart { .. }
+        | Nemesis::DeliverMessage { .. }
+        | Nemesis::Heal { .. } => Vec::new(),
+    }
+}
+
+impl<'a> Causes<'a> {
+    /// Collects the faults in a history, except for the late start of `latecomer`.
+    pub fn of(config: &'a RunConfig, output: &RunOutput, latecomer: &str) -> Self {
+        let name = |node: NodeId| output.header.nodes[node.0 as usize].as_str();
+        let place = |node| match name(node) {
+            _ if output.header.workers.iter().any(|worker| worker.node == node) => Client,
+            "ledger" | "downstream" => Resource,
+            _ => Server,
+        };
+        let faults = output.entries.iter().filter_map(|entry| match &entry.event {
+            Event::Nemesis(fault) => Some(fault),
+            _ => None,
+        });
+        let fired = faults
+            .flat_map(effects)
+            .filter(|(node, effect)| (name(*node), *effect) != (latecomer, Crash))
+            .map(|(node, effect)| (place(node), effect));
+        Causes { config, by_session: output.header.locks[0].by_session, fired: fired.collect() }
+    }
+
+    /// Returns `true` if a declared flaw, a setting or a fault that fired can cause this blame.
+    pub fn allow(&self, blame: Blame, assumption: Option<Assumption>) -> bool {
+        match blame {
+            Blame::ClientBug { bug, .. } => self.allow_client(bug),
+            Blame::Service(fault) => self.allow_service(fault),
+            Blame::Token(TokenFault::Repeated | TokenFault::Falling) => self.can_reuse_tokens(),
+            Blame::Resource(
+                ResourceFault::LostWrite | ResourceFault::BrokenFence | ResourceFault::ShowedThePast,
+            ) => self.can_lose_data(),
+            Blame::Holder => self.allow_holder(assumption),
+            Blame::Token(TokenFault::Absent)
+            | Blame::Resource(ResourceFault::MadeUp)
+            | Blame::Unexplained => false,
+        }
+    }
+
+    fn allow_client(&self, bug: ClientBug) -> bool {
+        // A lock that is held by a connection has no owner value.
+        let by_owner = if self.by_session { &[] } else { flaws_of(self.config.request_policy().owner) };
+        flaws(self.config.lock).iter().chain(by_owner).any(|flaw| flaw.causes(bug))
+            || self.config.misuse().is_some_and(|misuse| bugs_of(misuse).contains(&bug))
+            || self.is_configured(bug)
+    }
+
+    /// Returns `true` if the client's policies ask for this behaviour.
+    fn is_configured(&self, bug: ClientBug) -> bool {
+        let config = self.config;
+        let retries = config.retry_writes != RetryPolicy::Never;
+        let never_checks = config.check() == CheckDepth::None;
+        match bug {
+            ClientBug::NoLock => self.design() == Design::NoService,
+            ClientBug::RetriedWithoutIdempotence => retries || config.restart != RestartPolicy::Forget,
+            ClientBug::ReleasedWithOpenWrite | ClientBug::OldRead => retries,
+            ClientBug::DidNotRead => config.restart == RestartPolicy::Redo,
+            ClientBug::NoCheck | ClientBug::ActedAfterLoss => never_checks,
+            // Without renewal, work can outlast a lease. Only a series of retries can outlast a session.
+            ClientBug::Overstayed => {
+                never_checks || (config.renew_every().is_none() && (retries || !self.by_session))
+            }
+            // Only a timer interrupts the work when a renewal is refused.
+            ClientBug::StayedAfterLoss => config.check() != CheckDepth::Timer,
+            ClientBug::WrongConclusion => self.etcd_version() == Some("3.4.3"),
+            ClientBug::EndedAnothersTenure
+            | ClientBug::ExtendedAnothersTenure
+            | ClientBug::OverstatedLease
+            | ClientBug::Token(_)
+            | ClientBug::ActedAfterRelease
+            | ClientBug::ActedAfterGivingUp
+            | ClientBug::IgnoredCheck
+            | ClientBug::WrongCheck
+            | ClientBug::CheckedTooEarly
+            | ClientBug::ReadBeforeLock
+            | ClientBug::ChargedAgain
+            | ClientBug::WrongKey
+            | ClientBug::ActedBeforeLock
+            | ClientBug::AnotherLock
+            | ClientBug::WrongRecord => false,
+        }
+    }
+
+    fn allow_service(&self, fault: ServiceFault) -> bool {
+        let has_clock_fault = self.has(Server, &[Clock]);
+        match fault {
+            ServiceFault::DoubleGrant => self.can_diverge(),
+            ServiceFault::FalseOk => self.can_diverge() || self.has_flaw(Flaw::GrantsToExpiredWaiter),
+            ServiceFault::BrokenDelay => has_clock_fault || self.can_diverge(),
+            ServiceFault::EarlyEnd(EndCause::Forgotten) => {
+                self.can_lose_state() || (self.by_session && self.has(Server, &[Crash]))
+            }
+            ServiceFault::EarlyEnd(EndCause::Clock) => has_clock_fault,
+            ServiceFault::EarlyEnd(EndCause::Expired) => {
+                // A deposed leader of these releases revokes leases (etcd-io/etcd#15247).
+                let revokes = matches!(self.etcd_version(), Some("3.4.3" | "3.5.12"));
+                // A ZooKeeper follower acknowledges heartbeats itself, and can then fail to report them to the leader.
+                let misses_heartbeats = self.config.lock.family.name == "zookeeper";
+                has_clock_fault || ((revokes || misses_heartbeats) && self.has_server_fault())
+            }
+            ServiceFault::EarlyEnd(EndCause::Evicted) => {
+                let can_miss_a_check = self.has(Client, &[Pause, Crash, Delay]) || self.has_server_fault();
+                self.evicts_keys() || (self.has_health_check() && can_miss_a_check)
+            }
+            // A client causes these.
+            ServiceFault::EarlyEnd(EndCause::Released | EndCause::Deleted | EndCause::Extended) => false,
+        }
+    }
+
+    fn allow_holder(&self, assumption: Option<Assumption>) -> bool {
+        let anywhere = |effects| [Client, Resource, Server].into_iter().any(|place| self.has(place, effects));
+        match assumption {
+            Some(Assumption::BoundedPause) => self.has(Client, &[Pause]),
+            Some(Assumption::ClockDoesNotJump) => anywhere(&[Clock]),
+            // Without renewal, ordinary latency can carry a checked write past the deadline.
+            Some(Assumption::BoundedDelay) => {
+                anywhere(&[Pause, Crash, Delay]) || (self.config.renew_every().is_none() && !self.by_session)
+            }
+            Some(
+                Assumption::DurableGrant | Assumption::DeadPeersNoticed | Assumption::ResourceCooperates,
+            ) => false,
+            // A secondary cause names no assumption.
+            None => anywhere(&[Pause, Crash, Delay, Clock]),
+        }
+    }
+
+    /// Returns `true` if the service can issue a token that does not exceed an earlier one.
+    pub fn can_reuse_tokens(&self) -> bool {
+        self.has_flaw(Flaw::TokensRestart) || self.evicts_keys() || self.can_lose_state()
+    }
+
+    /// Returns `true` if two servers can each act on their own state.
+    pub fn can_diverge(&self) -> bool {
+        match self.design() {
+            Design::NoService | Design::Standalone => false,
+            Design::Failover | Design::Consensus => self.can_lose_state(),
+        }
+    }
+
+    /// Returns `true` if the service can lose a change that it has acknowledged.
+    fn can_lose_state(&self) -> bool {
+        let has_lost_disk = self.has(Server, &[DiskLoss]);
+        match self.design() {
+            Design::NoService => false,
+            Design::Standalone => {
+                self.has(Server, &[Crash]) && (has_lost_disk || !self.syncs_before_responding())
+            }
+            Design::Failover => self.has_server_fault(),
+            Design::Consensus => {
+                (self.has(Server, &[Crash]) && (has_lost_disk || self.etcd_version() == Some("3.4.3")))
+                    || (self.has_flaw(Flaw::UnsafeCommit) && self.has_server_fault())
+            }
+        }
+    }
+
+    /// Returns `true` if the ledger can lose a change that it has acknowledged.
+    pub fn can_lose_data(&self) -> bool {
+        if self.config.lock.data == DataPlacement::Elsewhere {
+            return self.has(Resource, &[DiskLoss]) && self.has(Resource, &[Crash]);
+        }
+        let is_replicated = choice(self.config, "patroni_synchronous_mode").is_some_and(|mode| mode != "off")
+            && matches!(choice(self.config, "postgres_synchronous_commit"), Some("on" | "remote_apply"));
+        self.can_lose_state() && (!is_replicated || self.has(Server, &[DiskLoss]))
+    }
+
+    /// Returns `true` if a fault could have changed the leader, or kept a server from reaching it.
+    fn has_server_fault(&self) -> bool {
+        self.has(Server, &[Pause, Crash, Delay, Clock])
+    }
+
+    fn syncs_before_responding(&self) -> bool {
+        choice(self.config, "redis_persistence").is_none_or(|mode| mode == "always")
+            && choice(self.config, "postgres_synchronous_commit") != Some("off")
+    }
+
+    fn evicts_keys(&self) -> bool {
+        choice(self.config, "redis_maxmemory") == Some("allkeys-lru")
+    }
+
+    fn has_health_check(&self) -> bool {
+        let setting =
+            self.config.lock.family.settings.iter().find(|it| it.name == "consul_check_fails_after");
+        setting.is_some_and(|setting| !self.config.settings.duration(setting).is_zero())
+    }
+
+    fn etcd_version(&self) -> Option<&'static str> {
+        match catalogue::base_lock(self.config.lock).name {
+            "etcd-3.4.3" | "etcd-jepsen-3.4.3" => Some("3.4.3"),
+            _ => choice(self.config, "etcd_version"),
+        }
+    }
+
+    fn design(&self) -> Design {
+        match self.config.lock.family.name {
+            "none" => Design::NoService,
+            "redis" | "redlock" | "postgres" => Design::Standalone,
+            "redis-sentinel" | "postgres-patroni" => Design::Failover,
+            "etcd" | "etcd-jepsen" | "zookeeper" | "consul" | "chubby" | "kubernetes" => Design::Consensus,
+            other => panic!("declare the design of the family {other}"),
+        }
+    }
+
+    fn has_flaw(&self, flaw: Flaw) -> bool {
+        flaws(self.config.lock).contains(&flaw)
+    }
+
+    fn has(&self, place: Place, effects: &[Effect]) -> bool {
+        effects.iter().any(|effect| self.fired.contains(&(place, *effect)))
+    }
+}
+
+mod tests {
+    use fencepost_checker::history::{FenceMode, WorkerId};
+
+    use super::*;
+
+    fn allows(lock: &str, fired: &[(Place, Effect)], blame: Blame) -> bool {
+        let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
+        let config = RunConfig::new(0, lock, workload, FenceMode::Off);
+        Causes { config: &config, by_session: false, fired: fired.to_vec() }.allow(blame, None)
+    }
+
+    #[test]
+    fn a_flawed_lock_is_excused_only_for_its_own_flaw() {
+        let allows = |lock, bug| allows(lock, &[(Client, Pause)], Blame::ClientBug { of: WorkerId(0), bug });
+        assert!(allows("redis-plain-del", ClientBug::EndedAnothersTenure));
+        assert!(!allows("redis-plain-del", ClientBug::ExtendedAnothersTenure));
+        assert!(!allows("redis-plain-del", ClientBug::NoCheck));
+        assert!(!allows("redis", ClientBug::EndedAnothersTenure));
+        assert!(allows("curator", ClientBug::NoCheck));
+        assert!(!allows("curator", ClientBug::WrongConclusion));
+    }
+
+    #[test]
+    fn a_server_is_blamed_only_after_a_fault_that_can_cause_it() {
+        let forgot = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
+        for blame in [forgot, Blame::Token(TokenFault::Repeated)] {
+            assert!(allows("redis", &[(Server, Crash)], blame));
+            assert!(!allows("redis", &[(Client, Crash), (Server, Pause)], blame));
+            assert!(allows("redis-sentinel", &[(Server, Pause)], blame));
+            assert!(!allows("etcd", &[(Server, Crash)], blame));
+            assert!(allows("etcd", &[(Server, DiskLoss), (Server, Crash)], blame));
+        }
+        assert!(!allows(
+            "redis",
+            &[(Server, Crash), (Server, Clock)],
+            Blame::Service(ServiceFault::DoubleGrant)
+        ));
+        let lost = Blame::Resource(ResourceFault::LostWrite);
+        assert!(allows("redis", &[(Resource, DiskLoss), (Resource, Crash)], lost));
+        assert!(!allows("redis", &[(Server, DiskLoss), (Resource, Crash)], lost));
+    }
+
+    #[test]
+    fn without_a_fault_no_lock_has_a_delayed_holder_or_a_forgetful_server() {
+        for lock in catalogue::locks() {
+            let forgot = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
+            for blame in
+                [Blame::Holder, forgot, Blame::Resource(ResourceFault::LostWrite), Blame::Unexplained]
+            {
+                assert!(!allows(lock.name, &[], blame), "{}: {blame:?}", lock.name);
+            }
+        }
+    }
+}

@@ -195,6 +195,10 @@ impl Checker {
             return;
         };
         let Some(slot) = self.grant_of(lock, hold, at) else { return };
+        // A worker that has already left the lock concludes nothing from a late response.
+        if is_concluded && op.f == F::Renew && !self.grants[slot].is_believed() {
+            return;
+        }
         let config = &self.header.locks[lock.0 as usize];
         let ttl_ns = op.ttl_ns.or(operation.ttl_ns);
         let lease_ns = ttl_ns.unwrap_or(config.ttl_ns);

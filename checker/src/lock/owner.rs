@@ -215,7 +215,8 @@ impl Owners {
     /// Records a renewal. An extension by another client counts as tampering.
     pub(crate) fn renew(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, by: Cause, at: Moment) {
         self.add_authority(grants, slot, server, at);
-        if let Some(by) = by.worker.filter(|_| !by.is_own) {
+        // A late renewal of a worker's earlier grant does no harm to its next one.
+        if let Some(by) = by.worker.filter(|worker| !by.is_own && grants[slot].worker != Some(*worker)) {
             grants[slot].tampering =
                 Some(Tampering { by, bug: ClientBug::ExtendedAnothersTenure, by_fast_clock: false });
         }

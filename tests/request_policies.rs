@@ -212,3 +212,14 @@ fn a_minimum_hold_above_the_lease_is_refused() {
     }
     assert_eq!(run("scenario tick-skew --seeds 1", "8s").code, 0);
 }
+
+#[test]
+fn a_jdbc_client_waits_out_a_partition_instead_of_orphaning_its_transaction() {
+    let body = r#"
+        parameters = { clients = 2, jobs = 2, lease = "10min", tick_every = "1h", give_up_after = "24h" }
+        faults = [{ kind = "isolate", target = "postgres", at = "first-grant", duration = "1min" }]
+    "#;
+    for run in runs(body, "shedlock-jdbc", "tick") {
+        assert_eq!((run.counts.jobs_finished, run.contract.broken().len()), (2, 0));
+    }
+}

@@ -23,12 +23,25 @@ pub(super) struct Link {
     /// Candidate servers, tried as with `target_session_attrs=read-write load_balance_hosts=random`.
     servers: Rc<[NodeId]>,
     timeout: Duration,
+    /// Whether a long wait ends after [`SILENCE_MAX`] without a sign of the server.
+    detects_silence: bool,
     connection: RefCell<Option<Connection<Traced<Command>, Reply>>>,
 }
 
 impl Link {
     pub(super) fn new(node: &Node, servers: &[NodeId], timeout: Duration) -> Self {
-        Link { node: node.clone(), servers: servers.into(), timeout, connection: RefCell::default() }
+        Link {
+            node: node.clone(),
+            servers: servers.into(),
+            timeout,
+            detects_silence: true,
+            connection: RefCell::default(),
+        }
+    }
+
+    /// Leaves the socket at the kernel's defaults, so that it survives a partition of several minutes.
+    pub(super) fn without_socket_timeouts(self) -> Self {
+        Link { detects_silence: false, ..self }
     }
 
     /// Returns whether the client's kernel considers the connection open.
@@ -112,7 +125,7 @@ impl Link {
         let connection = self.connection.take().filter(|connection| !connection.is_reset());
         let connection = connection.ok_or(NoReply::NotSent)?;
         let detect_silence = |on: bool| {
-            if timeout > SILENCE_MAX {
+            if self.detects_silence && timeout > SILENCE_MAX {
                 connection.set_keepalive(on.then_some(KEEPALIVE));
                 connection.set_user_timeout(on.then_some(SILENCE_MAX));
             }

@@ -17,7 +17,7 @@ use fencepost_sim::{Node, NodeId};
 
 use super::key;
 use super::way::{PostgresWay, Route};
-use crate::base::policy::Variation;
+use crate::base::policy::{Timeout, Variation};
 use crate::base::rpc::NoReply;
 use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::owner::OwnerId;
@@ -176,12 +176,16 @@ impl LeaseLock {
         variant: LeaseVariant,
         config: &RunConfig,
     ) -> Self {
-        let link = |timeout| Rc::new(Link::new(node, servers, timeout));
+        let link = |timeout| Link::new(node, servers, timeout);
+        let lock_link = || match config.request_policy().timeout {
+            Timeout::Never => Rc::new(link(config.request_timeout()).without_socket_timeouts()),
+            _ => Rc::new(link(config.request_timeout())),
+        };
         LeaseLock {
             node: node.clone(),
-            link: link(config.request_timeout()),
-            renewals: link(config.request_timeout()),
-            data: (config.lock.data == DataPlacement::WithLock).then(|| link(config.timeout)),
+            link: lock_link(),
+            renewals: lock_link(),
+            data: (config.lock.data == DataPlacement::WithLock).then(|| Rc::new(link(config.timeout))),
             key: key(lock),
             variant: variant.with(config.variation()),
             owner: OwnerId::new(node, config.request_policy().owner),

@@ -261,8 +261,10 @@ impl<C: Clone> Raft<C> {
     fn reject_stale_request(&mut self, from: MemberId, rpc: &Rpc<C>) {
         match *rpc {
             Rpc::RequestVote { pre, .. } => self.send(from, Rpc::Vote { granted: false, pre }),
-            Rpc::AppendEntries { round, .. } | Rpc::InstallSnapshot { round, .. } => {
-                self.send(from, Rpc::Appended { outcome: Err(self.log.start()), round });
+            // The response carries the current term, in which the sender may lead again. It must not confirm that
+            // term's reads, so it names no round, just as etcd's raft omits the read context.
+            Rpc::AppendEntries { .. } | Rpc::InstallSnapshot { .. } => {
+                self.send(from, Rpc::Appended { outcome: Err(self.log.start()), round: 0 });
             }
             _ => {}
         }

@@ -64,7 +64,7 @@ pub enum Rpc<C> {
     Appended {
         /// The follower's match index or, on rejection, the last position at which the logs can match.
         outcome: Result<u64, LogPosition>,
-        /// The ReadIndex round of the request.
+        /// The ReadIndex round of the request, or 0 if that was from an earlier term.
         round: u64,
     },
     /// A proposal that a follower forwards to the leader.

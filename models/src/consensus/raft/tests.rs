@@ -178,3 +178,31 @@ fn torn_term_and_vote_can_elect_a_stale_candidate() {
     assert_eq!(elects(Some(Flaw::StoresVoteApart)), Some(Invariant::LeaderCompleteness));
     assert_eq!(elects(None), None);
 }
+
+#[test]
+fn a_response_to_an_earlier_term_does_not_confirm_a_read() {
+    let mut network = Network::new(3, None);
+    let lead = |network: &mut Network, leader: u8, follower: u8| {
+        network.elect(leader, &[follower]);
+        network.members[usize::from(leader)].tick();
+        network.deliver(&[leader, follower], |_, _| true);
+    };
+    // S1 starts a round of heartbeats for a read. The one to S2 is delayed until S1 leads in a later term.
+    lead(&mut network, 0, 1);
+    assert!(network.members[0].read(1));
+    network.settle();
+    let delayed = network.in_flight.remove(0);
+    assert!(matches!(delayed, (_, MemberId(1), Message { rpc: Rpc::AppendEntries { round: 1, .. }, .. })));
+    lead(&mut network, 0, 1);
+    network.in_flight.push(delayed);
+    network.deliver(&[0, 1], |_, _| true);
+    // S2 takes over and commits an entry without S1.
+    lead(&mut network, 1, 2);
+    network.propose(1, 1, "new");
+    network.deliver(&[1, 2], |_, _| true);
+    assert_eq!((network.committed(0), network.committed(1)), (vec![], vec!["new"]));
+
+    let deposed = &mut network.members[0];
+    assert!(deposed.is_leader() && deposed.read(2));
+    assert_eq!(deposed.ready().expect("it sends heartbeats").reads, [], "the read would miss the entry");
+}

@@ -177,6 +177,14 @@ fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
 
 #[test]
 #[ignore = "slow: .ci/full runs it"]
+fn a_library_does_not_inherit_the_explanation_of_another_client() {
+    // No job lasts until a keepalive is due, so the search finds nothing.
+    let java = review("jetcd", "off", "lease=1h work=10ms").original;
+    assert_eq!((&java.faults[1].outcome, java.faults[1].claim()), (&Outcome::NoneSeen, Claim::NoneSeen));
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
 fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
     // The lease outlasts any failover, so only the promotion of a replica without the grant can break it.
     let original = review("redisson-sentinel", "off", "lease=10min sentinel_down_after=2s").original;

@@ -118,11 +118,11 @@ impl FaultTest {
     }
 
     /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers a lock and
-    /// its libraries, but not its buggy variants or other server settings.
+    /// the libraries that it models, but not a variant, the libraries of a variant, or other server settings.
     pub(crate) fn record_clean_search(&mut self, design: &Design) {
         let lock = design.row().lock;
         let is_explained = explanation(&self.scenario, lock)
-            .is_some_and(|(it, why)| why.withstands && (*it == lock || base_lock(lock) != lock));
+            .is_some_and(|(it, why)| why.withstands && *it == base_lock(lock));
         let has_defaults = !lock.family.settings.iter().any(|it| design.sets(it.name));
         if self.outcome == Outcome::NoneSeen && is_explained && has_defaults {
             self.outcome = Outcome::Held;

@@ -237,6 +237,7 @@ fn the_command_line_states_or_refuses_each_setting() {
         ("--library redisson --library pottery", 0, "lease=10s instead of its default 30s"),
         ("--library pottery", 0, "--seed 0 --library pottery"),
         ("--lock redis --lock zookeeper --set renew=off", 0, "renew=off does not apply to zookeeper"),
+        ("--library curator --set lease=3min", 0, "curator grant a lease of at most 40 s"),
         ("--library pottery --set renewals=2", 0, "renewals=2 does not apply to pottery"),
         ("--lock postgres-advisory --set renew=on", 2, "the lock has no lease"),
         ("--library redisson --set tokens=on", 2, "a grant has no token"),

@@ -1,4 +1,4 @@
-//! ZooKeeper, Consul, Chubby and Kubernetes clients under pauses and missing responses.
+//! etcd, ZooKeeper, Consul, Chubby and Kubernetes clients under pauses and missing responses.
 
 use std::time::Duration;
 
@@ -91,7 +91,8 @@ fn an_isolated_zookeeper_client_expires_its_session_after_four_thirds_of_the_tim
     config.faults = vec![after_grant(FaultKind::Isolate, role("holder"), 1, 40)];
     let (output, _) = judged(&config);
     let stopped = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_))).unwrap();
-    assert_eq!(stopped.time_ns / SECOND.unsigned_abs(), 12);
+    // The client checks for expiry between two attempts to connect, each of which takes 3 s and a random delay.
+    assert!((12..15).contains(&(stopped.time_ns / SECOND.unsigned_abs())), "{stopped:?}");
 }
 
 /// Chubby has no master for 20 s, and the lease is 12 s.
@@ -221,4 +222,44 @@ fn a_release_survives_a_master_failover() {
     let (output, _) = judged(&config);
     assert!(ends(&output).all(|end| end.cause == EndCause::Released));
     assert_eq!((grants(&output), refused(&output, F::Release)), (2, 0));
+}
+
+/// The library polls every 500 ms for a keepalive that is due after a third of the TTL.
+#[test]
+fn an_etcd_holder_sends_only_the_keepalives_of_its_library() {
+    let mut config = two_clients("etcd", 2, 10);
+    (config.clients, config.renewals) = (1, 3);
+    let (output, _) = judged(&config);
+    let renewals = output.entries.iter().filter(|entry| matches!(entry.event, Event::Renew(_)));
+    let times_ms: Vec<u64> = renewals.map(|entry| entry.time_ns / 1_000_000).collect();
+    let is_second = |pair: &[u64]| (990..1010).contains(&(pair[1] - pair[0]));
+    assert!(times_ms.len() >= 9 && times_ms.windows(2).all(is_second), "{times_ms:?}");
+}
+
+/// A follower that cannot reach the leader returns an error, without waiting for the election.
+#[test]
+fn a_consul_monitor_gives_up_as_soon_as_the_leader_dies() {
+    for seed in 0..10 {
+        let mut config = RunConfig { seed, ..two_clients("consul-monitor-only", 15, 3) };
+        config.faults = vec![after_grant(FaultKind::Kill, role("leader"), 1, 1)];
+        let (output, _) = judged(&config);
+        let stopped = output.entries.iter().find(|entry| matches!(entry.event, Event::Cease(_)));
+        assert_eq!(stopped.map(|it| it.time_ns / SECOND.unsigned_abs()), Some(3), "seed {seed}");
+    }
+}
+
+/// The TTL is 10 s, and the servers keep a session for 20 s. The first renewal is due 5 s after the grant.
+#[test]
+fn a_consul_holder_retries_a_renewal_each_second_but_only_for_one_ttl() {
+    for (cut_s, first_renewal_s) in [(4, Some(7)), (12, None)] {
+        let mut config = RunConfig { clients: 1, ..two_clients("consul-monitor-only", 10, 18) };
+        config.faults = vec![after_grant(FaultKind::Isolate, role("holder"), 2, cut_s)];
+        let (output, _) = judged(&config);
+        let renewed = output.entries.iter().find(|it| matches!(&it.event, Event::Ok(op) if op.f == F::Renew));
+        assert_eq!(
+            renewed.map(|it| it.time_ns / SECOND.unsigned_abs()),
+            first_renewal_s,
+            "cut for {cut_s} s"
+        );
+    }
 }

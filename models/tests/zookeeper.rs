@@ -1,13 +1,14 @@
-//! ZooKeeper session expiry and leader failover times.
+//! ZooKeeper session expiry, leader failover and reconnection.
 
 use std::time::Duration;
 
-use fencepost_checker::history::{End, EndCause, Event, FenceMode};
+use fencepost_checker::analyse;
+use fencepost_checker::history::{End, EndCause, Entry, Event, F, FenceMode, WorkerId};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
+use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger};
 
 const SEEDS: std::ops::Range<u64> = 0..10;
 
@@ -97,4 +98,75 @@ fn a_new_leader_restarts_all_session_timeouts() {
         let ended_s = times(&config(seed, faults), is_expiry)[0];
         assert!((38.0..41.5).contains(&ended_s), "seed {seed}: {ended_s}");
     }
+}
+
+/// Returns the time in seconds and the worker of each start or forced end of a holder's work.
+fn terms(config: &RunConfig) -> Vec<(f64, WorkerId)> {
+    let change = |entry: &Entry| match &entry.event {
+        Event::Ok(op) if op.f == F::Acquire => Some((entry.time_ns as f64 / 1e9, op.worker)),
+        Event::Cease(it) => Some((entry.time_ns as f64 / 1e9, it.worker)),
+        _ => None,
+    };
+    run(config).entries.iter().filter_map(change).collect()
+}
+
+/// Both a restart and an election close every connection. The session survives.
+#[test]
+fn a_holder_stops_at_once_and_only_a_latch_resumes_after_reconnecting() {
+    for (lock, resumes) in [("zookeeper", false), ("curator-leader-latch", true)] {
+        for (role, back_s) in [("server", 23.0), ("leader", 20.0)] {
+            for seed in SEEDS {
+                let target = Target::Some { role: role.to_owned(), share: Share::All };
+                let kill =
+                    Fault { target, lasts_ns: Some(3_000_000_000), ..fault(FaultKind::Kill, role, 20) };
+                let config = RunConfig {
+                    lock: catalogue::lock(lock).unwrap(),
+                    workload: catalogue::workload("leader").unwrap(),
+                    lease: Duration::from_secs(30),
+                    ..config(seed, vec![kill])
+                };
+                let (terms, case) = (terms(&config), format!("{lock}, {role}, seed {seed}"));
+                let [(_, leader), (stops_s, _), (leads_s, successor), ..] = terms[..] else {
+                    panic!("{case}")
+                };
+                assert!((20.0..20.3).contains(&stops_s), "{case}: {terms:?}");
+                assert!((back_s..back_s + 5.0).contains(&leads_s), "{case}: {terms:?}");
+                assert_eq!(successor == leader, resumes, "{case}");
+                assert!(times(&config, is_expiry).is_empty(), "{case}");
+                let output = run(&config);
+                let analysis = analyse(&output.header, &output.entries).unwrap();
+                assert!(analysis.findings.is_empty() && analysis.contract.broken().is_empty(), "{case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_client_pings_by_the_negotiated_session_timeout() {
+    for (requested_s, negotiated_s) in [(1, 4), (10, 10), (180, 40)] {
+        for lock in ["zookeeper", "curator", "curator-leader-latch"] {
+            let (lock, lease) = (catalogue::lock(lock).unwrap(), Duration::from_secs(requested_s));
+            let config = RunConfig { lock, lease, clients: 1, ..config(0, Vec::new()) };
+            let pings = times(&config, |event| matches!(event, Event::Ok(op) if op.f == F::Renew));
+            let is_third = |pair: &[f64]| (pair[1] - pair[0] - f64::from(negotiated_s) / 3.0).abs() < 0.02;
+            assert!(pings.len() >= 4 && pings.windows(2).all(is_third), "{}: {pings:?}", lock.name);
+            assert_eq!(terms(&config).len(), 1, "{}", lock.name);
+        }
+    }
+}
+
+/// The leader is SUSPENDED during its last write, so it never campaigns again.
+#[test]
+fn a_latch_is_closed_when_its_worker_is_done() {
+    let pause = fault(FaultKind::Pause { cause: PauseCause::Sigstop }, "ledger", 60);
+    let faults = vec![
+        Fault { target: Target::Node("ledger".to_owned()), lasts_ns: Some(800_000_000), ..pause },
+        Fault { when: Trigger::Time { ns: 60_400_000_000 }, ..fault(FaultKind::Kill, "leader", 0) },
+    ];
+    let (lock, workload) =
+        (catalogue::lock("zookeeper-latch").unwrap(), catalogue::workload("leader").unwrap());
+    let config = RunConfig { lock, workload, ..config(0, faults) };
+    let terms = terms(&config);
+    assert!(matches!(terms[..], [(_, a), (_, b), (_, c)] if a == b && b != c), "{terms:?}");
+    assert_eq!(run(&config).end, RunEnd::Quiescent);
 }

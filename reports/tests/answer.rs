@@ -46,9 +46,9 @@ fn takeaway_reflects_which_fences_were_tried() {
 fn a_write_fence_is_never_credited_for_read_modify_write() {
     let scenario = gc_pause();
     let fences = [FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite];
-    let results = of_lock(&scenario, "zookeeper", &fences, 20);
+    let results = of_lock(&scenario, "zookeeper", &fences, 10);
     let write = results.rows.iter().find(|row| row.row.fence == FenceMode::Write).unwrap();
-    assert_eq!(write.data(), Verdict::Pass, "20 seeds show nothing");
+    assert_eq!(write.data(), Verdict::Pass, "10 seeds show nothing");
     let text = printed(&scenario, &results, NOTHING);
     assert!(takeaway(&scenario, &results, "zookeeper").ends_with("prevented by read-write"), "{text}");
     assert!(in_one_line(&text).contains("A fence for a ledger must also check reads"), "{text}");

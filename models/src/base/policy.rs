@@ -47,6 +47,8 @@ pub enum Resends {
     All(u32, Backoff),
     /// Renewals, and other requests only if the server cannot have executed them.
     Renewals(u32, Backoff),
+    /// Those that the application's retry policy allows. The model retries an acquire until `give_up_after`.
+    Application,
 }
 
 /// A random delay whose upper bound doubles with each failure.
@@ -142,6 +144,7 @@ impl RequestPolicy {
         };
         let resends = match self.resends {
             Resends::Never => "does not resend after a timeout".to_owned(),
+            Resends::Application => "resends by the application's retry policy".to_owned(),
             Resends::All(count, backoff) => format!("resends a request {}", times(count, backoff)),
             Resends::Renewals(count, backoff) => format!("resends a renewal {}", times(count, backoff)),
         };

@@ -118,7 +118,7 @@ impl Driver {
     fn resend_delay(&self, no_reply: NoReply, resent: u32) -> Option<Duration> {
         let (count, backoff) = match self.policy.resends {
             _ if matches!(no_reply, NoReply::Error(error) if !(self.is_transient)(error)) => return None,
-            Resends::Never => return None,
+            Resends::Never | Resends::Application => return None,
             Resends::Renewals(..) if self.traffic != Traffic::Renewals && !no_reply.is_certain() => {
                 return None;
             }

@@ -84,11 +84,6 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
         no_reply.map_or(Ok(replied), Err)
     }
 
-    /// Returns the current server.
-    pub(crate) fn server(&self) -> NodeId {
-        self.servers[self.current.get()]
-    }
-
     /// Returns the number of servers.
     pub(crate) fn count(&self) -> usize {
         self.servers.len()

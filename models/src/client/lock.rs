@@ -243,6 +243,18 @@ pub trait Lock: 'static {
     /// it.
     fn abandon(&self) {}
 
+    /// Cleans up after a holder that stops because it has lost the lock, or may have. By default, the lock is
+    /// [abandoned](Lock::abandon).
+    fn step_down(&self) {
+        self.abandon();
+    }
+
+    /// Returns a future that completes when the library's own schedule calls for a renewal, or `None` to renew after
+    /// the configured interval.
+    fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
+        None::<Pending<()>>
+    }
+
     /// Returns `true` if [`renew`](Lock::renew) can succeed after the lease has expired on the client's
     /// clock. A holder that checks before writing then renews once more before it gives up.
     fn has_grace(&self) -> bool {

@@ -4,6 +4,7 @@
 //! lock that it lists, and the layers below it read the profile here without depending on the catalogue.
 
 use std::sync::{PoisonError, RwLock};
+use std::time::Duration;
 
 use super::lock::LockInfo;
 use crate::base::policy::{RequestPolicy, Variation};
@@ -44,6 +45,8 @@ pub struct Profile {
     pub lifetime: Lifetime,
     /// The client's own renewal interval as a fraction of the lease, or `None` for the usual third.
     pub renewal_interval: Option<(u32, u32)>,
+    /// The shortest and the longest lease that the service grants, whatever the client requests.
+    pub lease_limits: (Duration, Duration),
     /// Whether renewals start with a session that spans many grants, instead of with each grant.
     pub renews_session: bool,
     /// Whether the client ignores the `retry` parameter while it waits for the lock.
@@ -74,6 +77,7 @@ impl Profile {
         Profile {
             lifetime,
             renewal_interval: None,
+            lease_limits: (Duration::ZERO, Duration::MAX),
             renews_session: false,
             has_own_retry_delay: false,
             is_reentrant: false,

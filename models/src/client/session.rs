@@ -355,7 +355,10 @@ impl<L: Lock> Held<L> {
             let (worker, hold) = (self.session.scribe.worker(), self.hold);
             self.session.scribe.record(Event::Cease(Cease { worker, lock: self.session.id, hold, reason }));
             self.leave();
-            self.session.lock.abandon();
+            match reason {
+                CeaseReason::Lost | CeaseReason::DeadlinePassed => self.session.lock.step_down(),
+                _ => self.session.lock.abandon(),
+            }
         }
     }
 

@@ -27,6 +27,8 @@ const PORT: &str = "raft";
 const LINK: &str = "raft-link";
 /// Delay before the first member of a new group campaigns.
 const BOOTSTRAP_DELAY: Duration = Duration::from_millis(20);
+/// The least time that a connection-based member waits for a leader to appear before it campaigns.
+const LOOKING_TICKS: u32 = 2;
 /// Timeout after which a ReadIndex request is retried.
 const READ_RETRY: Duration = Duration::from_millis(500);
 
@@ -156,6 +158,7 @@ impl<M: Machine> Member<M> {
     async fn watch_leader(&self) {
         let _links: Inbox<Link, Link> = self.node.bind(LINK).ignoring_endings();
         loop {
+            self.look_for_leader().await;
             let change = self.changed.next();
             let Some(leader) = self.standing.get().leader.filter(|leader| *leader != self.node.id()) else {
                 change.await;
@@ -170,13 +173,39 @@ impl<M: Machine> Member<M> {
                 if let Either::Left((ended, _)) = select(pin!(link.closed()), pin!(leader_changed)).await
                     && ended != Disconnected::TimedOut
                 {
-                    // Stagger the campaigns so that the member with the highest ID goes first and wins.
-                    let delay_ticks = (self.nodes.len() - 1) as u32 - u32::from(self.me.0);
-                    self.step(|raft| raft.lose_leader(delay_ticks));
+                    self.step(|raft| raft.lose_leader(self.campaign_delay_ticks()));
                 }
             }
             self.node.idle(self.group.rules.tick).await;
         }
+    }
+
+    /// Campaigns until there is a leader, without waiting for the election timeout. Like ZooKeeper's
+    /// `FastLeaderElection`, it doubles the interval after each attempt.
+    async fn look_for_leader(&self) {
+        let rules = self.group.rules;
+        let mut ticks = LOOKING_TICKS + self.campaign_delay_ticks();
+        let mut found = pin!(async {
+            while self.standing.get().leader.is_none() {
+                self.changed.next().await;
+            }
+        });
+        while ticks < rules.election {
+            if let Either::Left(_) = select(found.as_mut(), pin!(self.node.idle(rules.tick * ticks))).await {
+                return;
+            }
+            // The status lags behind Raft while the driver waits for the disk.
+            if self.raft.borrow().leader().is_none() && self.is_on_time() {
+                self.step(Raft::campaign);
+            }
+            ticks *= 2;
+        }
+        found.await;
+    }
+
+    /// Staggers campaigns, so that the member with the highest ID goes first and wins.
+    fn campaign_delay_ticks(&self) -> u32 {
+        (self.nodes.len() - 1) as u32 - u32::from(self.me.0)
     }
 
     async fn listen(&self) {

@@ -1,10 +1,12 @@
 //! A server process: a Raft member with a client-facing request handler.
 
-use std::future::Future;
+use std::future::{Future, pending};
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_sim::{Inbox, Incoming, Message, Node, Peer};
+use futures_util::future::select;
 
 use super::{Group, Machine, Member};
 use crate::base::rpc::{Rpc, Traced};
@@ -22,6 +24,11 @@ pub(crate) trait RequestHandler: 'static {
         header: Traced<()>,
         request: Self::Request,
     ) -> impl Future<Output = Self::Response>;
+
+    /// Waits until the server must close all client connections. Most servers never do.
+    fn drops_clients(&self) -> impl Future<Output = ()> {
+        pending()
+    }
 
     /// Runs background work, such as lease expiry. Spawned once per process.
     fn run_background(self: Rc<Self>) -> impl Future<Output = ()>;
@@ -47,10 +54,16 @@ pub(crate) async fn run<S: RequestHandler>(
 
 async fn serve<S: RequestHandler>(node: Node, service: &'static str, server: Rc<S>) {
     let inbox: Inbox<Traced<S::Request>, S::Response> = node.bind(service).ignoring_endings();
-    loop {
-        if let (client, Incoming::Message(traced)) = inbox.recv().await {
-            node.spawn(handle(node.clone(), server.clone(), client, traced));
+    let mut receive = pin!(async {
+        loop {
+            if let (client, Incoming::Message(traced)) = inbox.recv().await {
+                node.spawn(handle(node.clone(), server.clone(), client, traced));
+            }
         }
+    });
+    loop {
+        select(pin!(server.drops_clients()), receive.as_mut()).await;
+        inbox.disconnect_all();
     }
 }
 

@@ -87,7 +87,9 @@ impl RunConfig {
             0 => self.profile().renewal_interval.unwrap_or((1, 3)),
             renewals => (1, renewals),
         };
-        renews.then(|| self.chosen_renewal_interval().unwrap_or(self.lease * numerator / denominator))
+        let (shortest, longest) = self.profile().lease_limits;
+        let lease = self.lease.clamp(shortest, longest);
+        renews.then(|| self.chosen_renewal_interval().unwrap_or(lease * numerator / denominator))
     }
 
     /// Returns the holder's deadline check.

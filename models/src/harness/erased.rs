@@ -53,6 +53,8 @@ trait DynLock {
     fn release<'a>(&'a self, ask: &'a RequestContext) -> Call<'a, bool, NoReply>;
     fn monitor(&self, ask: &RequestContext) -> Option<LocalBoxFuture<'static, ()>>;
     fn abandon(&self);
+    fn step_down(&self);
+    fn renewal_due(&self) -> Option<LocalBoxFuture<'_, ()>>;
     fn has_grace(&self) -> bool;
     fn is_lost(&self) -> bool;
     fn lease(&self, requested: Duration) -> Duration;
@@ -88,6 +90,14 @@ impl<L: Lock> DynLock for L {
 
     fn abandon(&self) {
         Lock::abandon(self);
+    }
+
+    fn step_down(&self) {
+        Lock::step_down(self);
+    }
+
+    fn renewal_due(&self) -> Option<LocalBoxFuture<'_, ()>> {
+        Some(Box::pin(Lock::renewal_due(self)?))
     }
 
     fn has_grace(&self) -> bool {
@@ -146,6 +156,14 @@ impl Lock for AnyLock {
 
     fn abandon(&self) {
         self.0.abandon();
+    }
+
+    fn step_down(&self) {
+        self.0.step_down();
+    }
+
+    fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
+        self.0.renewal_due()
     }
 
     fn has_grace(&self) -> bool {

@@ -1,5 +1,6 @@
 //! Consensus cluster setup shared by etcd, ZooKeeper, Consul, Chubby and Kubernetes.
 
+pub(super) mod heartbeats;
 pub(super) mod lock_delay;
 pub(super) mod registry;
 mod tenures;

@@ -102,6 +102,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
     Profile {
         // `RenewPeriodic` in `api/session.go`.
         renewal_interval: Some((1, 2)),
+        lease_limits: SESSION_TTLS,
         has_own_retry_delay: true,
         ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)
     }
@@ -136,9 +137,11 @@ const AIMS: FaultTargets = FaultTargets {
     }])
 };
 
-/// Clamps `lease` to the session TTLs that Consul allows.
+/// The shortest and the longest session TTL that Consul allows.
+const SESSION_TTLS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(86_400));
+
 fn session_ttl(lease: Duration) -> Duration {
-    lease.clamp(Duration::from_secs(10), Duration::from_secs(86_400))
+    lease.clamp(SESSION_TTLS.0, SESSION_TTLS.1)
 }
 
 fn lock_delay(config: &RunConfig) -> Duration {

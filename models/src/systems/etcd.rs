@@ -82,6 +82,11 @@ const FAMILY: Family =
 /// The etcd lock variants.
 pub const LOCKS: &[LockInfo] = &client::infos();
 
+/// Returns the TTL that a server grants for `lease`, in whole seconds.
+fn granted_ttl(lease: Duration) -> Duration {
+    Duration::from_secs((lease.as_millis().div_ceil(1000) as u64).max(server::MIN_TTL_S))
+}
+
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     let corrected = match lock.name {
@@ -89,7 +94,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         "etcd-jetcd" => Some("etcd-unchecked"),
         _ => None,
     };
-    Profile { corrected, ..Profile::session(Lifetime::Renewable) }
+    let lease_limits = (granted_ttl(Duration::ZERO), Duration::MAX);
+    Profile { corrected, lease_limits, ..Profile::session(Lifetime::Renewable) }
 }
 
 /// Fault targets.
@@ -176,7 +182,7 @@ impl Service for Etcd {
         history::Lock {
             // A waiter whose lease has just expired is granted the lock for 1 ns, the shortest valid lease.
             granularity_ns: 1,
-            ..lease_declaration(&names::lock_name(lock), config.lease)
+            ..lease_declaration(&names::lock_name(lock), granted_ttl(config.lease))
         }
     }
 

@@ -1,6 +1,6 @@
-//! ZooKeeper: a replicated tree of znodes with sessions, and Curator's lock recipe.
+//! ZooKeeper: a replicated tree of znodes with sessions, and Curator's lock and leader latch.
 //!
-//! `zookeeper/client/lock.rs` implements the lock and `zookeeper/client/session.rs` its session.
+//! `zookeeper/client/lock.rs` implements the recipes and `zookeeper/client/connection.rs` the session.
 //! `zookeeper/variants.rs` lists the variants. `zookeeper/server.rs` is the server and `zookeeper/tree.rs`
 //! the replicated state.
 //!
@@ -18,16 +18,11 @@ mod variants;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, LockId};
+use fencepost_checker::history::{self, LockId, TokenOrigin};
 use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ZooKeeperLock;
 pub use variants::LOCKS;
-
-/// Returns the profile of one of the [`LOCKS`].
-pub(crate) fn profile(lock: &LockInfo) -> Profile {
-    Profile { is_reentrant: true, ..Profile::session(Lifetime::Heartbeats).corrected_by("zookeeper", lock) }
-}
 
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
@@ -40,11 +35,15 @@ use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
 use crate::systems::cluster::{Cluster, ClusterConfig, aims};
 use server::Server;
+use variants::Recipe;
 
 const SERVICE: &str = "zookeeper";
 
 /// `tickTime` of the sample configuration.
 const TICK: Duration = Duration::from_secs(2);
+
+/// `minSessionTimeout` and `maxSessionTimeout`, which default to 2 and 20 ticks.
+const SESSION_TIMEOUTS: (Duration, Duration) = (TICK.saturating_mul(2), TICK.saturating_mul(20));
 
 /// Peers time out after `syncLimit`, which is 5 × `tickTime`. The leader sends two heartbeats per `tickTime`.
 const RULES: Config = Config {
@@ -67,6 +66,15 @@ const FSYNC: Setting = Setting::fsync("zookeeper_fsync", "fsync latency of a Zoo
 const FAMILY: Family =
     Family { name: "zookeeper", aims: &AIMS, settings: &[COUNT, FSYNC], run: run_with::<ZooKeeper> };
 
+/// Returns the profile of one of the [`LOCKS`].
+pub(crate) fn profile(lock: &LockInfo) -> Profile {
+    let session = Profile { lease_limits: SESSION_TIMEOUTS, ..Profile::session(Lifetime::Heartbeats) };
+    match variants::behaviour(lock).0 {
+        Recipe::Mutex => Profile { is_reentrant: true, ..session.corrected_by("zookeeper", lock) },
+        Recipe::Latch => session.corrected_by(variants::LATCH, lock),
+    }
+}
+
 /// Fault targets.
 const AIMS: FaultTargets = aims(&[NodeInfo {
     name: "zookeeper",
@@ -85,6 +93,9 @@ impl Service for ZooKeeper {
     type Client = ZooKeeperLock;
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
+        if !config.lock.tokens {
+            recorder.discard_tokens();
+        }
         let fsync = config.settings.durations(&FSYNC);
         let plan = ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
         ZooKeeper { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
@@ -95,7 +106,11 @@ impl Service for ZooKeeper {
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
-        lease_declaration(&names::lock_path(lock), server::negotiated(config.lease))
+        let tokens = if config.lock.tokens { TokenOrigin::WithGrant } else { TokenOrigin::None };
+        history::Lock {
+            tokens,
+            ..lease_declaration(&names::lock_path(lock), server::negotiated(config.lease))
+        }
     }
 
     fn on_fault(&self, notice: &FaultEvent) {

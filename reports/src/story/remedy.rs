@@ -173,7 +173,8 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
 fn avoid(plot: &Plot<'_>, misuse: ClientMisuse) -> &'static str {
     match misuse {
         ClientMisuse::OnlyListens if plot.case.is_family("zookeeper") => {
-            "Stop working when the connection is SUSPENDED. By the time it is LOST, another client may hold the lock."
+            "Stop working when the connection is SUSPENDED, or at a deadline of your own if that comes first. \
+             By the time it is LOST, another client may hold the lock."
         }
         ClientMisuse::OnlyListens => {
             "Stop at the deadline: a notification cannot reach a partitioned client."

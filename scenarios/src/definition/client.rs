@@ -95,6 +95,7 @@ impl Scenario {
                 ));
             }
         }
+        notes.extend(locks.iter().filter_map(|lock| self.limited_lease(lock)));
         let ineffective: Vec<_> = locks.iter().map(|lock| (lock.name, self.ineffective(lock))).collect();
         for entry @ (flag, reason) in distinct(ineffective.iter().flat_map(|(_, entries)| entries)) {
             let affected = ineffective.iter().filter(|(_, entries)| entries.contains(entry));
@@ -162,6 +163,18 @@ impl Scenario {
         parts.extend((own.resends != Resends::Never).then_some(resends));
         parts.extend((own.owner != policy.owner).then_some(owner));
         format!("{} runs with: {}. Not modelled: {}.", library.lock.name, parts.join(", "), library.omits)
+    }
+
+    /// States the lease that the service grants, if it refuses the requested one.
+    fn limited_lease(&self, lock: &'static LockInfo) -> Option<String> {
+        let (requested, (shortest, longest)) = (self.client_config(lock).lease, lock.profile().lease_limits);
+        let (bound, limit) = match requested {
+            _ if requested < shortest => ("at least", shortest),
+            _ if requested > longest => ("at most", longest),
+            _ => return None,
+        };
+        let limit = Span::exactly(limit.as_nanos() as i64).in_prose(Kind::Duration);
+        Some(format!("The servers of {} grant a lease of {bound} {limit}, which these runs use.", lock.name))
     }
 
     /// Returns each `key=value` that does not have its usual effect on a lock, with the reason.

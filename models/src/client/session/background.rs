@@ -17,7 +17,12 @@ impl<L: Lock> Held<L> {
         let age = Duration::from_nanos(self.session.node.monotonic_ns().saturating_sub(self.grant.sent_ns));
         let first = if self.session.lock.continues_renewals() { every.saturating_sub(age) } else { every };
         for delay in std::iter::once(first).chain(std::iter::repeat(every)) {
-            self.session.node.sleep(delay).await;
+            match self.session.lock.renewal_due() {
+                // The library may already serve the next grant.
+                Some(_) if self.ended.get() => return,
+                Some(due) => due.await,
+                None => self.session.node.sleep(delay).await,
+            }
             let has_lapsed = self.session.failed_renewal == FailedRenewal::Stops
                 && self.wall_deadline_ns.get() < self.session.node.wall_ns();
             if self.ended.get() || has_lapsed {

@@ -218,6 +218,10 @@ impl Lock for ConsulLock {
         self.session.abandon();
     }
 
+    fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
+        self.session.retry_delay().map(|delay| self.node.sleep(delay))
+    }
+
     fn continues_renewals(&self) -> bool {
         true
     }

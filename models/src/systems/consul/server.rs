@@ -72,16 +72,16 @@ impl RequestHandler for Server {
         let respond = async {
             while !self.member.standing().leads {
                 let (change, forwarded) = (self.member.change(), header.before(request.clone()));
-                match forward_to_leader::<Server>(&self.node, &self.member, SERVICE, timeout, forwarded).await
-                {
-                    Some(response) => return response,
-                    // `canRetry`: a request older than the hold timeout fails instead of being retried.
-                    None if self.node.monotonic_ns() - begun_ns > HOLD_TIMEOUT.as_nanos() as u64 => break,
-                    None => change.await,
+                // `canRetry`: only the lack of a leader is worth a wait. An unreachable leader is an error.
+                if self.member.standing().leader.is_some_and(|leader| leader != self.node.id()) {
+                    let response =
+                        forward_to_leader::<Server>(&self.node, &self.member, SERVICE, timeout, forwarded);
+                    return response.await.unwrap_or(Response::Unknown);
                 }
-            }
-            if !self.member.standing().leads {
-                return Response::Unknown;
+                let held = Duration::from_nanos(self.node.monotonic_ns() - begun_ns);
+                if self.node.timeout(HOLD_TIMEOUT.saturating_sub(held), change).await.is_err() {
+                    return Response::Unknown;
+                }
             }
             self.handle_as_leader(&header, request.clone()).await
         };

@@ -21,7 +21,7 @@ use fencepost_sim::{Node, NodeId};
 use super::api::{LEASE_NOT_FOUND, Request, Response};
 use super::names::lock_name;
 use super::store::{KeyValue, Text};
-use super::{SERVICE, Version};
+use super::{SERVICE, Version, granted_ttl};
 use crate::base::rpc::{NoReply, Traced};
 use crate::client::endpoints::{Endpoints, PROGRESS};
 use crate::client::lock::{DataPlacement, Grant, Lock, NotGranted, Renewed, RequestContext};
@@ -104,6 +104,7 @@ impl EtcdLock {
             Ok(Some(key_value)) => {
                 // The key may come from an earlier attempt whose response was lost.
                 ask.hold = key_value.by.hold.unwrap_or(ask.hold);
+                self.session.heartbeats.hold();
                 let (token, sent_ns) = (Some(key_value.create_revision), self.session.sent_ns());
                 let decided_by = if by_server { Decider::Server } else { Decider::Client };
                 let way = self
@@ -173,7 +174,12 @@ impl Lock for EtcdLock {
         })
     }
 
+    fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
+        self.session.keep_alive_due()
+    }
+
     async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
+        self.session.heartbeats.release();
         let Some(lease) = self.session.lease() else { return Ok(false) };
         let mut unlocked = self.mutex.unlock(&ask.header(), lease).await;
         if unlocked.is_err() && self.deviation == Some(Deviation::UnlockRetry) {
@@ -188,6 +194,10 @@ impl Lock for EtcdLock {
 
     fn abandon(&self) {
         self.session.abandon();
+    }
+
+    fn lease(&self, requested: Duration) -> Duration {
+        granted_ttl(requested)
     }
 
     /// The lease may start before the grant, and the client knows how much remains.

@@ -23,7 +23,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 /// Delay between attempts to forward a keepalive.
 const FORWARD_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// One and a half election timeouts, rounded up to whole seconds.
-const MIN_TTL_S: u64 = 2;
+pub(super) const MIN_TTL_S: u64 = 2;
 
 /// The in-memory state of a server process.
 #[derive(Debug)]

@@ -8,7 +8,8 @@
 //! 3. Writes itself as holder, provided that the version is unchanged.
 //!
 //! The holder renews every *RetryPeriod*. On failure it retries until *RenewDeadline* and then steps down.
-//! The three durations default to 15, 2 and 10 s. Unless `renew_every` or `renew_deadline` is set, the model scales
+//! client-go has no defaults for these durations. Kubernetes' own components use 15, 2 and 10 s.
+//! Unless `renew_every` or `renew_deadline` is set, the model scales
 //! them with the lease. A holder thus steps down 12 s after its last renewal, 3 s before it can be replaced. The model
 //! omits the optimistic update with which recent versions skip the read before a renewal.
 //!

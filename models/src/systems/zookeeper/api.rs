@@ -6,8 +6,6 @@ use fencepost_checker::history::Hold;
 use fencepost_sim::Message;
 
 use super::tree::{Output, SessionId, Text, Token, Znode};
-use crate::base::rpc::NoReply;
-use crate::client::endpoints::ServerResponse;
 
 /// A request.
 #[derive(Clone, Debug)]
@@ -30,7 +28,16 @@ pub enum Request {
 pub(super) struct Packet {
     /// The connection's sequence number at the client.
     pub(super) connection: u32,
+    /// The ID that the reply repeats.
+    pub(super) xid: u64,
     pub(super) request: Request,
+}
+
+/// The response to the [`Packet`] with this `xid`.
+#[derive(Clone, Debug)]
+pub(super) struct Reply {
+    pub(super) xid: u64,
+    pub(super) response: Response,
 }
 
 /// An operation within a session.
@@ -82,11 +89,5 @@ pub enum Response {
 
 impl Message for Packet {}
 impl Message for Request {}
-
+impl Message for Reply {}
 impl Message for Response {}
-
-impl ServerResponse for Response {
-    fn no_reply(&self) -> Option<NoReply> {
-        (*self == Response::ConnectionLoss).then_some(NoReply::Disconnected)
-    }
-}

@@ -1,8 +1,9 @@
-//! ZooKeeper's Java client with Curator's lock.
+//! ZooKeeper's Java client with Curator's recipes.
 //!
-//! Unlike Curator, the model does not report SUSPENDED to the holder if a broken connection is re-established
-//! immediately.
+//! A holder that listens to the connection state stops at SUSPENDED. The holder of a mutex then releases it, which
+//! takes effect once the client has reconnected. A latch stays in the queue, and leads again if it is still first.
 
+mod connection;
 mod lock;
 mod session;
 
@@ -11,18 +12,20 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{Decider, LockId};
+use fencepost_checker::history::{CheckDepth, Decider, LockId};
 use fencepost_sim::{Node, NodeId};
+use futures_channel::oneshot;
 
 use super::names::lock_path;
 use super::server::negotiated;
-use super::variants::deviation;
+use super::variants::{Recipe, behaviour};
 use crate::base::rpc::NoReply;
-use crate::client::lock::{Grant, Lock, NotGranted, Renewed, RequestContext};
+use crate::client::lock::{ClientMisuse, Grant, Lock, NotGranted, Renewed, RequestContext};
 use crate::client::retry::Attempts;
 use crate::harness::config::RunConfig;
 use crate::resources::access::OwnConnection;
-use lock::{Acquired, InterProcessMutex, NotLocked};
+use connection::State;
+use lock::{Acquired, Contender, NotLocked};
 use session::Session;
 
 /// A client's handle to a ZooKeeper lock.
@@ -30,19 +33,38 @@ use session::Session;
 pub struct ZooKeeperLock {
     node: Node,
     session: Rc<Session>,
-    mutex: Rc<InterProcessMutex>,
+    contender: Rc<Contender>,
+    /// The states in which the holder stops, or `None` if it has no listener.
+    stops_in: Option<fn(State) -> bool>,
+    /// Set for a latch that stays open between terms. Dropping it closes the latch.
+    open_latch: Option<Rc<oneshot::Sender<()>>>,
+    has_tokens: bool,
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
 }
 
 impl ZooKeeperLock {
     pub(super) fn new(node: &Node, servers: &[NodeId], lock: LockId, config: &RunConfig) -> Self {
-        let session = Session::new(node, servers, config);
-        let mutex = InterProcessMutex::new(&session, lock_path(lock), deviation(config.lock));
+        let (session, (recipe, deviation)) = (Session::new(node, servers, config), behaviour(config.lock));
+        let contender = Contender::new(&session, lock_path(lock), recipe, deviation);
+        let ignores_suspended = recipe == Recipe::Mutex && config.misuse() == Some(ClientMisuse::OnlyListens);
+        let stops_in = if ignores_suspended { State::is_final } else { |state| state != State::Connected };
+        // Other workloads use a latch for one job, and close it afterwards.
+        let open_latch = (recipe == Recipe::Latch && config.workload.elects_leader()).then(|| {
+            let ((open, closed), contender) = (oneshot::channel(), contender.clone());
+            node.spawn(async move {
+                let _ = closed.await;
+                contender.delete_in_background();
+            });
+            Rc::new(open)
+        });
         ZooKeeperLock {
             node: node.clone(),
             session,
-            mutex: Rc::new(mutex),
+            contender,
+            stops_in: (config.check() != CheckDepth::None).then_some(stops_in),
+            open_latch,
+            has_tokens: config.lock.tokens,
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
         }
@@ -53,21 +75,26 @@ impl ZooKeeperLock {
         ask: &mut RequestContext,
         waits: bool,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        match self.mutex.acquire(&ask.header(), waits).await {
-            Ok(Some(Acquired { protection, node, checks })) => {
+        match self.contender.acquire(&ask.header(), waits).await {
+            Ok(Some(Acquired { protection, node, checks, sent_ns })) => {
                 if Some(node.session) == self.session.id() {
-                    // The znode may come from an earlier attempt whose response was lost.
+                    // The znode may come from an earlier attempt or, for a latch, an earlier term.
                     ask.hold = protection;
                 } else {
                     // The grant belongs to the previous session, which this client no longer keeps alive.
                     ask.use_another_hold();
                 }
-                self.session.hold(true);
-                let (token, sent_ns) = (Some(node.fencing_token()), self.session.last_acked_ns());
+                self.session.heartbeats().hold();
+                let token = self.has_tokens.then(|| node.fencing_token());
                 let (decided_by, way) = (Decider::Client, OwnConnection);
                 Ok(Some(Grant { token, sent_ns, attempts: checks, decided_by, way }))
             }
-            Ok(None) | Err(NotLocked::SessionExpired) => Ok(None),
+            Ok(None) => Ok(None),
+            Err(NotLocked::SessionExpired) => {
+                // The next znode needs a prefix of its own.
+                ask.use_another_hold();
+                Ok(None)
+            }
             Err(NotLocked::NoReply(no_reply)) => Err(no_reply.into()),
         }
     }
@@ -77,52 +104,66 @@ impl Lock for ZooKeeperLock {
     type Way = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
-        ZooKeeperLock { mutex: Rc::new(self.mutex.for_path(lock_path(lock))), ..self.clone() }
+        ZooKeeperLock {
+            contender: self.contender.for_path(lock_path(lock)),
+            open_latch: None,
+            ..self.clone()
+        }
     }
 
     async fn try_acquire(
         &self,
         ask: &mut RequestContext,
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
-        let outcome = self.lock(ask, false).await;
-        outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
+        self.lock(ask, false).await.inspect_err(|_| self.contender.leave())
     }
 
     async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<OwnConnection>, NotGranted> {
-        let attempts = Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after);
+        // Each request waits for the connection, so there is no need to back off.
+        let attempts =
+            Attempts::new(&self.node, self.retry_delay.clone(), self.give_up_after).without_backoff();
         let outcome = attempts.until(ask, async |ask| self.lock(ask, true).await).await;
-        outcome.inspect_err(|_| self.mutex.give_up(&ask.header()))
+        outcome.inspect_err(|_| self.contender.leave())
     }
 
-    /// Pings to check the connection. ZooKeeper has no explicit renewal: pings keep the session alive.
+    /// ZooKeeper has no explicit renewal: pings keep the session alive.
     async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        if !self.session.ping(&ask.header()).await? {
-            return Ok(Renewed::NotOwner);
-        }
-        if !self.session.is_held() {
-            // Curator reported LOST in the meantime, so the ping belonged to another session.
-            return Err(NoReply::NotSent);
-        }
-        Ok(Renewed::Extended { sent_ns: self.session.last_acked_ns() })
+        self.session.ping(&ask.header()).await
+    }
+
+    fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
+        Some(self.session.heartbeats().due())
     }
 
     async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.session.hold(false);
-        self.mutex.release(&ask.header()).await
+        self.session.heartbeats().release();
+        self.contender.release(&ask.header()).await
     }
 
-    /// Listens for the LOST state.
+    /// Listens to the connection state.
     fn monitor(&self, _ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
-        Some(self.session.ended())
+        self.stops_in.map(|states| self.session.until(states))
+    }
+
+    fn step_down(&self) {
+        self.session.heartbeats().release();
+        if self.open_latch.is_none() {
+            self.contender.delete_in_background();
+        }
     }
 
     fn abandon(&self) {
-        self.mutex.abandon();
+        self.session.heartbeats().release();
+        self.contender.forget();
         self.session.abandon();
+    }
+
+    fn lease(&self, requested: Duration) -> Duration {
+        negotiated(requested)
     }
 
     /// The connection is SUSPENDED after two thirds of the session timeout without a response.
     fn margin(&self, lease: Duration) -> Option<Duration> {
-        Some(lease.saturating_sub(negotiated(lease) * 2 / 3))
+        Some(lease - lease * 2 / 3)
     }
 }

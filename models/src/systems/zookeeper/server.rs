@@ -3,18 +3,19 @@
 //! Sources: `LearnerSessionTracker.java`, `SessionTrackerImpl.java`, `FinalRequestProcessor.java` and
 //! `ContainerManager.java` of apache/zookeeper. A server serves reads locally, forwards writes, and reports
 //! active sessions to the leader twice per tick. A follower partitioned from the leader keeps serving its
-//! clients for `syncLimit` ticks, during which their sessions can expire.
+//! clients for `syncLimit` ticks, during which their sessions can expire. Every election closes all client
+//! connections.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Datagrams, Message, Node};
+use fencepost_sim::{Datagrams, Message, Node, NodeId};
 
-use super::api::{Call, Packet, Request, Response};
+use super::api::{Call, Packet, Reply, Request, Response};
 use super::tree::{Command, Origin, Output, SessionId, Tree};
-use super::{SERVICE, TICK};
+use super::{RULES, SERVICE, SESSION_TIMEOUTS, TICK};
 use crate::base::rpc::Traced;
 use crate::client::endpoints::PROGRESS;
 use crate::consensus::server::{RequestHandler, forward_to_leader};
@@ -34,9 +35,9 @@ struct Touched(Vec<SessionId>);
 
 impl Message for Touched {}
 
-/// Returns the negotiated session timeout: between 2 and 20 ticks.
+/// Returns the negotiated session timeout.
 pub(super) fn negotiated(timeout: Duration) -> Duration {
-    timeout.clamp(2 * TICK, 20 * TICK)
+    timeout.clamp(SESSION_TIMEOUTS.0, SESSION_TIMEOUTS.1)
 }
 
 /// The in-memory state of a server process.
@@ -78,13 +79,14 @@ impl Server {
 impl RequestHandler for Server {
     type State = Tree;
     type Request = Packet;
-    type Response = Response;
+    type Response = Reply;
 
-    async fn handle(self: Rc<Self>, header: Traced<()>, packet: Packet) -> Response {
-        let Packet { connection, request } = packet;
-        // A server without a leader rejects all clients.
-        if self.member.standing().leader.is_none() {
-            return Response::ConnectionLoss;
+    async fn handle(self: Rc<Self>, header: Traced<()>, packet: Packet) -> Reply {
+        let Packet { connection, xid, request } = packet;
+        // A server without a leader rejects all clients. The short wait covers the election at the start of a run,
+        // which models an ensemble that is already up.
+        if self.leadership().is_none() && self.node.timeout(RULES.tick, self.has_leader()).await.is_err() {
+            return Reply { xid, response: Response::ConnectionLoss };
         }
         let response = async {
             match request {
@@ -105,7 +107,16 @@ impl RequestHandler for Server {
                 Request::In(..) => Response::Expired,
             }
         };
-        self.node.timeout(SYNC_LIMIT, response).await.unwrap_or(Response::ConnectionLoss)
+        let response = self.node.timeout(SYNC_LIMIT, response).await.unwrap_or(Response::ConnectionLoss);
+        Reply { xid, response }
+    }
+
+    async fn drops_clients(&self) {
+        self.has_leader().await;
+        let leadership = self.leadership();
+        while self.leadership() == leadership {
+            self.member.change().await;
+        }
     }
 
     async fn run_background(self: Rc<Self>) {
@@ -123,13 +134,27 @@ impl RequestHandler for Server {
 }
 
 impl Server {
+    /// Returns the leader and its term, or `None` during an election.
+    fn leadership(&self) -> Option<(NodeId, u64)> {
+        let standing = self.member.standing();
+        Some((standing.leader?, standing.term))
+    }
+
+    async fn has_leader(&self) {
+        while self.leadership().is_none() {
+            self.member.change().await;
+        }
+    }
+
     /// Moves a session to a new connection. Writes still in flight on an old one are then rejected, and
     /// the client reads nothing older than it has already seen.
     async fn reconnect(&self, header: &Traced<()>, id: SessionId, connection: u32) -> Response {
         let response = match self.revalidate(header, id).await {
             Response::ConnectionLoss => {
-                let request = header.before(Packet { connection, request: Request::Revalidate(id) });
-                forward_to_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request).await
+                let request = header.before(Packet { connection, xid: 0, request: Request::Revalidate(id) });
+                let reply =
+                    forward_to_leader::<Server>(&self.node, &self.member, SERVICE, SYNC_LIMIT, request);
+                reply.await.map(|reply| reply.response)
             }
             response => Some(response),
         };

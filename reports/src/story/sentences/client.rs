@@ -88,6 +88,9 @@ impl Narrator<'_> {
         let (knew, is_wrong) = (status.knew_before(entry), status.ended.is_none());
         let service = self.plot.cast.service(Some(lost.lock));
         let how = match lost.reason {
+            LossReason::NotOwner if is_wrong => {
+                format!("learns from its library that it can no longer rely on its lock from {service}")
+            }
             LossReason::NotOwner => format!("learns from {service} that it no longer holds the lock"),
             LossReason::StaleToken if is_wrong => {
                 "concludes from the rejection that it lost the lock".to_owned()
@@ -99,7 +102,7 @@ impl Narrator<'_> {
         };
         let line = self.push_line(entry, self.plot.cast.worker(lost.worker), format!("{how}, and stops"));
         line.about(Some(lost.hold)).action(Action::GaveUp);
-        if is_wrong && lost.reason == LossReason::StaleToken {
+        if is_wrong && lost.reason != LossReason::SessionLost {
             line.note(Emphasis::Turn, "in fact it still holds the lock");
         } else if !knew {
             line.note(Emphasis::Turn, "it did not know until now");

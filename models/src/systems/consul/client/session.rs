@@ -1,8 +1,8 @@
 //! The client side of a Consul session.
 //!
-//! Source: `api/session.go` of hashicorp/consul. While the client waits for a lock, a background task renews
-//! the session every half TTL, and after an error every second until a full TTL has passed. Once the lock is
-//! acquired, the holder takes over renewal.
+//! Source: `RenewPeriodic` in `api/session.go` of hashicorp/consul. The library renews the session every half TTL.
+//! After an error it retries every second, and stops for good once a full TTL has passed. A background task does this
+//! while the client waits for a lock, and the holder afterwards.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -17,6 +17,12 @@ use crate::harness::config::RunConfig;
 use crate::systems::consul::api::{Request, Response};
 use crate::systems::consul::catalog::{self, Index, SessionId};
 use crate::systems::consul::{check_fails_after, lock_delay, session_ttl};
+
+/// The delay after a failed renewal.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// The renewal error after the library has given up.
+const STOPPED: &str = "the library has stopped renewing the session";
 
 /// A client's session.
 #[derive(Debug)]
@@ -35,6 +41,15 @@ struct OpenSession {
     sent_ns: u64,
     /// Whether the session holds a lock.
     is_held: bool,
+    renewal: Renewal,
+}
+
+/// The state of `RenewPeriodic`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Renewal {
+    OnSchedule,
+    Retrying,
+    Stopped,
 }
 
 impl Session {
@@ -64,39 +79,48 @@ impl Session {
         let create = Request::CreateSession(self.entry);
         let Replied { reply, sent_ns } = self.endpoints.ask(header, create).await?;
         let Response::Session(id) = reply else { return Err(NoReply::TimedOut) };
-        self.open.set(Some(OpenSession { id, sent_ns, is_held: false }));
+        self.open.set(Some(OpenSession { id, sent_ns, is_held: false, renewal: Renewal::OnSchedule }));
         self.node.spawn(self.clone().renew_periodic(id, header.clone()));
         Ok(id)
     }
 
-    /// `RenewPeriodic`.
     async fn renew_periodic(self: Rc<Self>, id: SessionId, header: Traced<()>) {
-        let (mut wait, mut last_renew_ns) = (self.entry.ttl / 2, self.node.monotonic_ns());
-        while Duration::from_nanos(self.node.monotonic_ns() - last_renew_ns) <= self.entry.ttl {
-            self.node.idle(wait).await;
-            if self.open.get().is_none_or(|open| open.id != id || open.is_held) {
+        loop {
+            self.node.idle(self.retry_delay().unwrap_or(self.entry.ttl / 2)).await;
+            let is_over =
+                |open: OpenSession| open.id != id || open.is_held || open.renewal == Renewal::Stopped;
+            if self.open.get().is_none_or(is_over) || self.renew(&header).await == Ok(Renewed::NotOwner) {
                 return;
-            }
-            match self.renew(&header).await {
-                Ok(Renewed::Extended { .. }) => {
-                    (wait, last_renew_ns) = (self.entry.ttl / 2, self.node.monotonic_ns());
-                }
-                Ok(Renewed::NotOwner) => return,
-                Err(_) => wait = Duration::from_secs(1),
             }
         }
     }
 
+    /// Returns the delay before the next renewal if the last one failed and will be retried.
+    pub(super) fn retry_delay(&self) -> Option<Duration> {
+        (self.open.get()?.renewal == Renewal::Retrying).then_some(RETRY_DELAY)
+    }
+
     pub(super) async fn renew(&self, header: &Traced<()>) -> Result<Renewed, NoReply> {
-        let Some(OpenSession { id, .. }) = self.open.get() else { return Ok(Renewed::NotOwner) };
-        let Replied { reply, sent_ns } = self.endpoints.ask(header, Request::RenewSession(id)).await?;
-        if reply == Response::NoSession {
-            return Ok(Renewed::NotOwner);
+        let Some(OpenSession { id, renewal, .. }) = self.open.get() else { return Ok(Renewed::NotOwner) };
+        if renewal == Renewal::Stopped {
+            return Err(NoReply::Error(STOPPED));
         }
+        let renewed =
+            self.endpoints.ask(header, Request::RenewSession(id)).await.map(|replied| match replied {
+                Replied { reply: Response::NoSession, .. } => Renewed::NotOwner,
+                Replied { sent_ns, .. } => Renewed::Extended { sent_ns },
+            });
         if let Some(open) = self.open.get().filter(|open| open.id == id) {
-            self.open.set(Some(OpenSession { sent_ns, ..open }));
+            let has_lapsed = Duration::from_nanos(self.node.monotonic_ns() - open.sent_ns) > self.entry.ttl;
+            self.open.set(Some(match renewed {
+                Ok(Renewed::Extended { sent_ns }) => {
+                    OpenSession { sent_ns, renewal: Renewal::OnSchedule, ..open }
+                }
+                Err(_) if !has_lapsed => OpenSession { renewal: Renewal::Retrying, ..open },
+                _ => OpenSession { renewal: Renewal::Stopped, ..open },
+            }));
         }
-        Ok(Renewed::Extended { sent_ns })
+        renewed
     }
 
     /// Marks the session as holding a lock and returns the send time of its last renewal.

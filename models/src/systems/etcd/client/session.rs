@@ -4,27 +4,29 @@
 //! etcd-io/jetcd. The library sends a keepalive after a third of the TTL, and abandons the lease after a full
 //! TTL without a response. The Go library uses the monotonic clock for this, and jetcd the wall clock.
 //!
-//! A holder also sends its own keepalives, to learn its deadline.
+//! The model sends one keepalive at a time. The libraries send another every 500 ms until a response arrives.
 
 use std::cell::Cell;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_sim::Node;
+use futures_util::future::select;
 
 use crate::base::rpc::{NoReply, Replied, Traced};
 use crate::client::endpoints::Endpoints;
 use crate::consensus::LeaseId;
 use crate::harness::config::RunConfig;
+use crate::systems::cluster::heartbeats::Heartbeats;
 use crate::systems::etcd::api::{Request, Response};
+use crate::systems::etcd::granted_ttl;
 
 /// Interval between checks for a due keepalive.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The renewal error after the library has abandoned the lease.
 const OVER: &str = "the session is over";
-/// The renewal error when the wall clock, which may be wrong, shows that no keepalive is due.
-const NOT_DUE: &str = "no keepalive is due";
 
 #[derive(Debug)]
 pub(super) struct Session {
@@ -32,9 +34,9 @@ pub(super) struct Session {
     endpoints: Endpoints<Request, Response>,
     /// The TTL to request.
     ttl_s: u64,
-    is_kept_alive: bool,
-    /// The keepalive interval, or `None` for a third of the TTL.
+    /// The keepalive interval, or `None` if the lease is not kept alive.
     interval_ns: Option<i64>,
+    pub(super) heartbeats: Heartbeats,
     uses_wall_clock: bool,
     lease: Cell<Option<Lease>>,
     /// Whether an indeterminate request under this lease may still take effect.
@@ -73,9 +75,9 @@ impl Session {
         Rc::new(Session {
             node: node.clone(),
             endpoints,
-            ttl_s: config.lease.as_millis().div_ceil(1000) as u64,
-            is_kept_alive: config.renew_every().is_some(),
-            interval_ns: config.chosen_renewal_interval().map(|every| every.as_nanos() as i64),
+            ttl_s: granted_ttl(config.lease).as_secs(),
+            interval_ns: config.renew_every().map(|every| every.as_nanos() as i64),
+            heartbeats: Heartbeats::default(),
             uses_wall_clock,
             lease: Cell::new(None),
             is_in_doubt: Cell::new(false),
@@ -90,7 +92,7 @@ impl Session {
     /// Returns the current lease if it is still being renewed, or else requests a new one.
     pub(super) async fn open(self: &Rc<Self>, header: &Traced<()>) -> Result<LeaseId, NoReply> {
         let is_alive =
-            |lease: &Lease| self.is_kept_alive && self.next_action(lease, Duration::ZERO) != LeaseAction::End;
+            |lease: &Lease| self.interval_ns.is_some() && self.next_action(lease) != LeaseAction::End;
         if let Some(lease) = self.lease.get().filter(is_alive) {
             return Ok(lease.id);
         }
@@ -101,7 +103,7 @@ impl Session {
         let (ttl_ns, acked_ns) = (Duration::from_secs(ttl_s).as_nanos() as i64, self.clock_ns());
         self.lease.set(Some(Lease { id, ttl_ns, sent_ns, acked_ns, is_over: false }));
         self.is_in_doubt.set(false);
-        if self.is_kept_alive {
+        if self.interval_ns.is_some() {
             // These keepalives name no grant, because the lease outlives the current one.
             self.node.spawn(self.clone().keep_alive(id, Traced { hold: None, ..header.clone() }));
         }
@@ -128,6 +130,7 @@ impl Session {
 
     /// Stops renewing the lease, so that it expires.
     pub(super) fn abandon(&self) {
+        self.heartbeats.release();
         self.lease.set(self.lease.get().map(|lease| Lease { is_over: true, ..lease }));
     }
 
@@ -142,12 +145,23 @@ impl Session {
         self.lease.get().is_none_or(is_over)
     }
 
-    /// Returns the action that is due, including a renewal that falls due within `lookahead`.
-    fn next_action(&self, lease: &Lease, lookahead: Duration) -> LeaseAction {
+    /// Waits until the holder must send a keepalive, or until the library gives the lease up, so that the renewal
+    /// fails. Returns `None` if it already has.
+    pub(super) fn keep_alive_due(&self) -> Option<impl Future<Output = ()>> {
+        let live = || self.lease.get().filter(|lease| self.next_action(lease) != LeaseAction::End);
+        let deadline = async move {
+            while let Some(Lease { acked_ns, ttl_ns, .. }) = live() {
+                self.node.idle(Duration::from_nanos((acked_ns + ttl_ns - self.clock_ns()) as u64)).await;
+            }
+        };
+        live().map(|_| async { drop(select(pin!(self.heartbeats.due()), pin!(deadline)).await) })
+    }
+
+    fn next_action(&self, lease: &Lease) -> LeaseAction {
         let age_ns = self.clock_ns() - lease.acked_ns;
         if lease.is_over || age_ns >= lease.ttl_ns {
             LeaseAction::End
-        } else if age_ns + lookahead.as_nanos() as i64 >= self.interval_ns.unwrap_or(lease.ttl_ns / 3) {
+        } else if self.interval_ns.is_some_and(|interval_ns| age_ns >= interval_ns) {
             LeaseAction::Renew
         } else {
             LeaseAction::Nothing
@@ -156,27 +170,28 @@ impl Session {
 
     async fn keep_alive(self: Rc<Self>, id: LeaseId, header: Traced<()>) {
         while let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
-            match self.next_action(&lease, Duration::ZERO) {
+            match self.next_action(&lease) {
                 LeaseAction::Nothing => {}
-                LeaseAction::Renew => drop(self.send_keep_alive(&header).await),
+                LeaseAction::Renew if self.heartbeats.delegate() => {}
+                LeaseAction::Renew => {
+                    let _ = self.send_keep_alive(&header).await;
+                    // A client that has acquired the lock in the meantime does not know the new deadline.
+                    self.heartbeats.delegate();
+                }
                 LeaseAction::End => return self.end(id),
             }
             self.node.idle(POLL_INTERVAL).await;
         }
     }
 
-    /// Renews the lease for a holder. Returns the keepalive's send time, or `None` if the lease no longer
-    /// exists.
+    /// Sends the library's keepalive for a holder. Returns its send time, or `None` if the lease no longer exists.
     pub(super) async fn renew(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
         let Some(lease) = self.lease.get() else { return Ok(None) };
-        match self.next_action(&lease, POLL_INTERVAL) {
-            LeaseAction::Nothing if self.uses_wall_clock => Err(NoReply::Error(NOT_DUE)),
-            LeaseAction::Nothing | LeaseAction::Renew => self.send_keep_alive(header).await,
-            LeaseAction::End => {
-                self.end(lease.id);
-                Err(NoReply::Error(OVER))
-            }
+        if self.next_action(&lease) == LeaseAction::End {
+            self.end(lease.id);
+            return Err(NoReply::Error(OVER));
         }
+        self.send_keep_alive(header).await
     }
 
     async fn send_keep_alive(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {

@@ -1,7 +1,7 @@
-//! Curator's lock.
+//! Curator's `InterProcessMutex` and `LeaderLatch`, which share one algorithm.
 //!
-//! Sources: `InterProcessMutex.java`, `LockInternals.java`, `ProtectedMode.java` of apache/curator;
-//! ZooKeeper's *Recipes*, "Locks". To acquire the lock, a client:
+//! Sources: `InterProcessMutex.java`, `LockInternals.java`, `LeaderLatch.java` and `ProtectedMode.java` of
+//! apache/curator; ZooKeeper's *Recipes*, "Locks". To acquire the lock, a client:
 //!
 //! 1. Creates an ephemeral sequential znode in the lock's directory. A unique name prefix lets it find the
 //!    znode if the response is lost.
@@ -10,26 +10,29 @@
 //!
 //! To release the lock, the client deletes its znode, retrying in the background on failure (a *guaranteed*
 //! delete). The fencing token is the zxid at which the znode was created.
+//!
+//! A latch keeps its znode while it is disconnected, even if it was the leader, and then continues at step 2. If the
+//! znode turns out to belong to an earlier session, the latch deletes it and starts again.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::Hold;
 
 use super::session::Session;
-use crate::base::rpc::{NoReply, Traced};
+use crate::base::rpc::{NoReply, Replied, Traced};
 use crate::systems::zookeeper::api::{Call, Response};
 use crate::systems::zookeeper::names::protected;
 use crate::systems::zookeeper::tree::{Output, Text, Token, Znode};
-use crate::systems::zookeeper::variants::Deviation;
+use crate::systems::zookeeper::variants::{Deviation, Recipe};
 
 const DELETE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The reason that an acquire failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NotLocked {
-    /// The session expired during the wait, which deleted the client's znode.
+    /// The session that owned the client's znode has ended.
     SessionExpired,
     /// A request failed.
     NoReply(NoReply),
@@ -41,15 +44,17 @@ impl From<NoReply> for NotLocked {
     }
 }
 
+/// A client's place in the queue of one lock.
 #[derive(Debug)]
-pub(super) struct InterProcessMutex {
+pub(super) struct Contender {
     session: Rc<Session>,
     directory: Text,
+    recipe: Recipe,
     deviation: Option<Deviation>,
-    /// The unique prefix of the client's znode, set before the create is sent.
-    protection: Cell<Option<Hold>>,
-    /// The path of the client's znode, once known.
-    path: RefCell<Option<Text>>,
+    /// The header of the acquire that sent the create. Its grant ID is the unique prefix of the znode.
+    created_by: RefCell<Option<Traced<()>>>,
+    /// The client's znode, once known.
+    node: RefCell<Option<Znode>>,
 }
 
 /// A successful acquire.
@@ -60,17 +65,24 @@ pub(super) struct Acquired {
     pub(super) node: Znode,
     /// The number of times that the client listed the children.
     pub(super) checks: u32,
+    /// The monotonic time at which it sent the last of those requests.
+    pub(super) sent_ns: u64,
 }
 
-impl InterProcessMutex {
-    pub(super) fn new(session: &Rc<Session>, directory: Text, deviation: Option<Deviation>) -> Self {
-        let (protection, path) = (Cell::new(None), RefCell::new(None));
-        InterProcessMutex { session: session.clone(), directory, deviation, protection, path }
+impl Contender {
+    pub(super) fn new(
+        session: &Rc<Session>,
+        directory: Text,
+        recipe: Recipe,
+        deviation: Option<Deviation>,
+    ) -> Rc<Self> {
+        let (created_by, node) = Default::default();
+        Rc::new(Contender { session: session.clone(), directory, recipe, deviation, created_by, node })
     }
 
-    /// Returns a mutex for another directory that shares this session.
-    pub(super) fn for_path(&self, directory: Text) -> Self {
-        InterProcessMutex::new(&self.session, directory, self.deviation)
+    /// Returns a contender for another directory that shares this session.
+    pub(super) fn for_path(&self, directory: Text) -> Rc<Self> {
+        Contender::new(&self.session, directory, self.recipe, self.deviation)
     }
 
     /// Acquires the lock. Returns `None` if it is taken and `waits` is false.
@@ -79,45 +91,64 @@ impl InterProcessMutex {
         header: &Traced<()>,
         waits: bool,
     ) -> Result<Option<Acquired>, NotLocked> {
-        let (protection, node) = self.create(header).await?;
+        let kept = self.node.borrow().clone().filter(|_| self.recipe == Recipe::Latch);
+        let node = match kept {
+            Some(node) => node,
+            None => self.create(header).await?,
+        };
+        let protection = self.protection().expect("a znode has a prefix");
+        // The znode may come from an earlier attempt, whose grant these requests then renew.
+        let header = &Traced { hold: Some(protection), ..header.clone() };
         for checks in 1.. {
-            let children = self.children(header).await?;
-            let position = children.iter().position(|child| child.path == node.path);
-            match position.ok_or(NotLocked::SessionExpired)? {
-                0 => return Ok(Some(Acquired { protection, node, checks })),
-                _ if !waits => {
+            let (children, sent_ns) = self.children(header).await?;
+            match children.iter().position(|child| child.path == node.path) {
+                Some(0) if self.accepts(&node) => {
+                    return Ok(Some(Acquired { protection, node, checks, sent_ns }));
+                }
+                // `reset`.
+                Some(0) | None => break,
+                Some(_) if !waits => {
                     self.release(header).await?;
                     return Ok(None);
                 }
-                position => self.wait(header, children, position).await?,
+                Some(position) => self.wait(header, children, position).await?,
             }
         }
-        unreachable!("the loop exits only by returning")
+        self.leave();
+        Err(NotLocked::SessionExpired)
+    }
+
+    /// Returns `false` for a znode of an earlier session, which is about to be deleted (CURATOR-498, CURATOR-696).
+    fn accepts(&self, node: &Znode) -> bool {
+        Some(node.session) == self.session.id() || self.deviation == Some(Deviation::OldSession)
+    }
+
+    fn protection(&self) -> Option<Hold> {
+        self.created_by.borrow().as_ref()?.hold
     }
 
     /// Creates the client's znode, or recovers it from an attempt whose response was lost.
-    async fn create(self: &Rc<Self>, header: &Traced<()>) -> Result<(Hold, Znode), NotLocked> {
-        if let Some(protection) = self.protection.get()
+    async fn create(self: &Rc<Self>, header: &Traced<()>) -> Result<Znode, NotLocked> {
+        if let Some(protection) = self.protection()
             && let Some(mine) = self.find(header, protection).await?
         {
-            // A znode from an earlier session is about to be deleted and must not be reused (CURATOR-498).
-            if Some(mine.session) == self.session.id() || self.deviation == Some(Deviation::OldSession) {
-                self.path.replace(Some(mine.path.clone()));
-                return Ok((protection, mine));
+            if self.accepts(&mine) {
+                self.node.replace(Some(mine.clone()));
+                return Ok(mine);
             }
-            self.session.node().spawn(self.clone().clean_up(protection, header.clone()));
+            self.delete_in_background();
         }
         let protection = header.hold.expect("an acquire carries a grant ID");
-        self.protection.set(Some(protection));
-        self.path.replace(None);
+        self.created_by.replace(Some(header.clone()));
+        self.node.replace(None);
         let takes_sequence = self.deviation == Some(Deviation::SequenceToken);
         let token = if takes_sequence { Token::Sequence } else { Token::Czxid };
         let create = Call::Create { directory: self.directory.clone(), protection, token };
-        let Some(Response::Output(Output::Created(mine))) = self.session.ask(header, create).await? else {
+        let Some(Response::Output(Output::Created(mine))) = self.ask(header, create).await? else {
             return Err(NotLocked::SessionExpired);
         };
-        self.path.replace(Some(mine.path.clone()));
-        Ok((protection, mine))
+        self.node.replace(Some(mine.clone()));
+        Ok(mine)
     }
 
     /// Waits until the predecessor is deleted or, in the herd variant, any child changes.
@@ -131,13 +162,18 @@ impl InterProcessMutex {
             Some(Deviation::Herd) => Call::WatchChildren(self.directory.clone(), children),
             _ => Call::WatchDelete(children[position - 1].path.clone()),
         };
-        while self.session.ask(header, watch.clone()).await? == Some(Response::Progress) {}
+        while self.ask(header, watch.clone()).await? == Some(Response::Progress) {}
         Ok(())
     }
 
-    async fn children(&self, header: &Traced<()>) -> Result<Vec<Znode>, NotLocked> {
+    async fn ask(&self, header: &Traced<()>, call: Call) -> Result<Option<Response>, NoReply> {
+        Ok(self.session.ask(header, call).await?.map(|replied| replied.reply))
+    }
+
+    /// Returns the children, and the monotonic send time of the request.
+    async fn children(&self, header: &Traced<()>) -> Result<(Vec<Znode>, u64), NotLocked> {
         match self.session.ask(header, Call::GetChildren(self.directory.clone())).await? {
-            Some(Response::Children(children)) => Ok(children),
+            Some(Replied { reply: Response::Children(children), sent_ns }) => Ok((children, sent_ns)),
             _ => Err(NotLocked::SessionExpired),
         }
     }
@@ -145,44 +181,47 @@ impl InterProcessMutex {
     /// `findProtectedNode`: finds the znode with the prefix `protection`.
     async fn find(&self, header: &Traced<()>, protection: Hold) -> Result<Option<Znode>, NotLocked> {
         let prefix = protected(&self.directory, protection);
-        Ok(self.children(header).await?.into_iter().find(|child| child.path.starts_with(&prefix)))
+        Ok(self.children(header).await?.0.into_iter().find(|child| child.path.starts_with(&prefix)))
     }
 
     /// Releases the lock or leaves the queue. Returns `true` if the znode existed.
     pub(super) async fn release(self: &Rc<Self>, header: &Traced<()>) -> Result<bool, NoReply> {
-        let Some(protection) = self.protection.take() else { return Ok(false) };
-        let deleted = match self.path.take() {
-            Some(path) => self.session.ask(header, Call::Delete(path)).await,
-            // The create is indeterminate.
-            None => Err(NoReply::TimedOut),
-        };
-        if deleted.is_err() && self.deviation != Some(Deviation::NoCleanup) {
-            self.session.node().spawn(self.clone().clean_up(protection, header.clone()));
+        let Some(node) = self.node.take() else { return Ok(false) };
+        let deleted = self.ask(header, Call::Delete(node.path)).await;
+        match deleted {
+            Ok(_) => self.forget(),
+            Err(_) => self.leave(),
         }
         Ok(deleted? == Some(Response::Output(Output::Done)))
     }
 
-    /// Leaves the queue in the background after a failed acquire.
-    pub(super) fn give_up(self: &Rc<Self>, header: &Traced<()>) {
-        let protection = self.protection.take().filter(|_| self.deviation != Some(Deviation::NoCleanup));
-        self.path.replace(None);
-        if let Some(protection) = protection {
-            self.session.node().spawn(self.clone().clean_up(protection, header.clone()));
+    /// Leaves the queue in the background, after a request has failed.
+    pub(super) fn leave(self: &Rc<Self>) {
+        match self.deviation {
+            Some(Deviation::NoCleanup) => self.forget(),
+            _ => self.delete_in_background(),
         }
     }
 
     /// Forgets the znode, which remains until the session expires.
-    pub(super) fn abandon(&self) {
-        self.protection.set(None);
-        self.path.replace(None);
+    pub(super) fn forget(&self) {
+        self.created_by.take();
+        self.node.take();
+    }
+
+    pub(super) fn delete_in_background(self: &Rc<Self>) {
+        if let Some((protection, header)) = self.protection().zip(self.created_by.take()) {
+            self.session.node().spawn(self.clone().guaranteed_delete(protection, header));
+        }
+        self.forget();
     }
 
     /// Deletes a znode if it exists, retrying until a server responds or the session ends.
-    async fn clean_up(self: Rc<Self>, protection: Hold, header: Traced<()>) {
+    async fn guaranteed_delete(self: Rc<Self>, protection: Hold, header: Traced<()>) {
         let session = self.session.id();
         let delete = async || {
             if let Some(node) = self.find(&header, protection).await? {
-                self.session.ask(&header, Call::Delete(node.path)).await?;
+                self.ask(&header, Call::Delete(node.path)).await?;
             }
             Ok(())
         };

@@ -2,6 +2,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod consensus;
 mod own_service;
 mod refusals;
 mod servers;

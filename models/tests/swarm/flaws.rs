@@ -76,6 +76,8 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("zookeeper-sequence", &[TokensRestart]),
     ("zookeeper-old-session", &[UnverifiedGrant]),
     ("zookeeper-no-cleanup", &[Blocks]),
+    ("zookeeper-latch", &[OutlivesDeadline]),
+    ("zookeeper-latch-old-session", &[OutlivesDeadline, UnverifiedGrant]),
     ("consul-lock-index", &[TokensRestart]),
     ("consul-late-index", &[ClientTokens(TokenOrigin::Apart)]),
     ("kubernetes-2017", &[Blocks]),

@@ -154,7 +154,7 @@ impl Session {
                 self.node.idle(Duration::from_nanos((acked_ns + ttl_ns - self.clock_ns()) as u64)).await;
             }
         };
-        live().map(|_| async { drop(select(pin!(self.heartbeats.due()), pin!(deadline)).await) })
+        live().map(|_| async { _ = select(pin!(self.heartbeats.due()), pin!(deadline)).await })
     }
 
     fn next_action(&self, lease: &Lease) -> LeaseAction {

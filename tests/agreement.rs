@@ -209,9 +209,7 @@ fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
     let (mut claims, mut refuted) = (0, Vec::new());
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        // A review applies a lock's explanation to the libraries that it models.
-        let withstands =
-            |lock: &&_| scenario.explanation_of(catalogue::base_lock(lock)).is_some_and(|it| it.withstands);
+        let withstands = |lock: &&_| scenario.explanation_of(lock).is_some_and(|it| it.withstands);
         let libraries = catalogue::libraries().iter().map(|it| &it.lock);
         for lock in catalogue::LOCKS.iter().chain(libraries).filter(withstands) {
             let faults =

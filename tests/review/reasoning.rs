@@ -179,7 +179,7 @@ fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
 #[ignore = "slow: .ci/full runs it"]
 fn a_library_does_not_inherit_the_explanation_of_another_client() {
     // No job lasts until a keepalive is due, so the search finds nothing.
-    let java = review("jetcd", "off", "lease=1h work=10ms").original;
+    let java = review("jetcd", "off", "lease=30s work=10ms").original;
     assert_eq!((&java.faults[1].outcome, java.faults[1].claim()), (&Outcome::NoneSeen, Claim::NoneSeen));
 }
 

@@ -117,12 +117,11 @@ impl FaultTest {
         }
     }
 
-    /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers a lock and
-    /// the libraries that it models, but not a variant, the libraries of a variant, or other server settings.
+    /// Accepts the scenario's explanation once a search has failed to refute it. An explanation covers only the
+    /// locks and libraries that it names, and not other server settings.
     pub(crate) fn record_clean_search(&mut self, design: &Design) {
         let lock = design.row().lock;
-        let is_explained = explanation(&self.scenario, lock)
-            .is_some_and(|(it, why)| why.withstands && *it == base_lock(lock));
+        let is_explained = self.scenario.explanations.iter().any(|(it, why)| *it == lock && why.withstands);
         let has_defaults = !lock.family.settings.iter().any(|it| design.sets(it.name));
         if self.outcome == Outcome::NoneSeen && is_explained && has_defaults {
             self.outcome = Outcome::Held;

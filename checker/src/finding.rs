@@ -89,7 +89,7 @@ pub enum ClientBug {
     EndedAnothersTenure,
     /// The client extended a tenure that it did not own.
     ExtendedAnothersTenure,
-    /// The client library reported holding a lock that it never held.
+    /// The client or its library concluded that it held a lock that it never held.
     WrongConclusion,
     /// The client library assumed a longer lease than the service granted.
     OverstatedLease,
@@ -210,7 +210,7 @@ impl ClientBug {
             ClientBug::EndedAnothersTenure => "ended another holder's tenure",
             ClientBug::ExtendedAnothersTenure => "extended or took over another holder's tenure",
             ClientBug::OverstatedLease => "its library assumes a longer lease than it acquired",
-            ClientBug::WrongConclusion => "its library wrongly concluded that it holds the lock",
+            ClientBug::WrongConclusion => "wrongly concluded that it holds the lock",
             ClientBug::Token(TokenOrigin::Clock) => "takes its tokens from a clock",
             ClientBug::Token(TokenOrigin::Shared) => "shares one token between several grants",
             ClientBug::Token(TokenOrigin::None) => "sends no fencing token",

@@ -24,6 +24,7 @@ use std::{env, fs};
 
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::Selection;
+use fencepost_scenarios::verdict::Phase;
 use fencepost_scenarios::{Exit, Scenario, judge};
 
 /// A lock service, with its section of the page.
@@ -160,6 +161,30 @@ fn postgres_bugs_reproduce_and_their_fixes_work() {
     assert_reproduced("postgres");
 }
 
+/// Returns the scenario of a bug in the application, with that bug corrected.
+fn without_mistake(bug: &Bug) -> Option<Scenario> {
+    let has_mistake = |row| bug.scenario.run_config(row, 0).mistake().is_some();
+    bug.scenario.rows().into_iter().any(has_mistake).then(|| {
+        let mut corrected = bug.scenario.clone();
+        corrected.set("mistake=none").unwrap();
+        corrected
+    })
+}
+
+#[test]
+fn correcting_a_mistake_removes_its_bug() {
+    let all = SYSTEMS.iter().flat_map(|system| bugs(system).into_values());
+    let corrected = Vec::from_iter(all.filter_map(|bug| without_mistake(&bug)));
+    assert_eq!(corrected.len(), 4);
+    for scenario in corrected {
+        let results =
+            run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
+        for row in &results.rows {
+            assert_eq!(Phase::of(row), (Phase::NoAnomaly, 0), "{}", scenario.name);
+        }
+    }
+}
+
 #[test]
 fn each_bug_is_compared_with_its_fix_if_it_has_one() {
     for bug in SYSTEMS.iter().flat_map(|system| bugs(system).into_values()) {
@@ -167,7 +192,8 @@ fn each_bug_is_compared_with_its_fix_if_it_has_one() {
         // The fix may be a fence instead of a second client.
         let is_fenced = bug.scenario.fences.as_ref().is_some_and(|fences| fences.len() > 1);
         let has_no_fix = bug.scenario.story().contains("There is no fix");
-        assert!(names.len() > 1 || is_fenced || has_no_fix, "{}: {names:?}", bug.file);
+        let is_corrected = without_mistake(&bug).is_some();
+        assert!(names.len() > 1 || is_fenced || is_corrected || has_no_fix, "{}: {names:?}", bug.file);
     }
 }
 

@@ -9,6 +9,7 @@ use crate::client::profile::{self, Profile};
 pub use crate::harness::behaviour::{
     DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_DEADLINE, RENEW_EVERY, SETTINGS, TOKENS,
 };
+pub use crate::harness::mistake::{MISTAKE, Mistake};
 
 impl LockInfo {
     /// Returns the properties that the lock declares. A custom lock declares them with

@@ -3,6 +3,7 @@
 //! All locks share this code. [`CheckDepth`], the renewal interval and [`ClientMisuse`] determine how careful it is.
 
 mod background;
+mod mistakes;
 
 use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
@@ -53,6 +54,8 @@ pub struct Held<L: Lock> {
     deadline_ns: Cell<u64>,
     /// The lease deadline on the worker's wall clock, for [`ClientMisuse::WallClock`].
     wall_deadline_ns: Cell<i64>,
+    /// Whether the library returned the grant. An application can also ignore a refusal.
+    is_granted: Cell<bool>,
     /// Whether a renewal or the library has reported the lock lost. The worker may not have checked yet.
     not_owner: Cell<bool>,
     /// Whether the library watches for the loss of the lock.
@@ -145,24 +148,7 @@ impl<L: Lock> Session<L> {
         context: &RequestContext,
         grant: Grant<L::Way>,
     ) -> Rc<Held<L>> {
-        let held = Rc::new(Held {
-            session: self.clone(),
-            hold: context.hold,
-            serial: Cell::new(0),
-            deadline_ns: Cell::new(self.deadline_ns(grant.sent_ns)),
-            wall_deadline_ns: Cell::new(self.wall_deadline_ns(grant.sent_ns)),
-            grant,
-            not_owner: Cell::new(false),
-            is_monitored: Cell::new(false),
-            is_renewing: Cell::new(false),
-            renewal_done: Signal::default(),
-            timer_fired: Cell::new(false),
-            ended: Cell::new(false),
-            waker: RefCell::new(None),
-        });
-        held.record_ok(op, held.grant.sent_ns, false);
-        self.node.enter_role("holder");
-        self.node.mark("grant");
+        let held = self.believe(op, context, grant);
         let is_renewed =
             !(self.slip == Some(ClientMisuse::ErrorEndsAllRenewals) && self.has_failed_to_renew.get());
         if let Some(every) = self.renew_every.filter(|_| is_renewed) {
@@ -176,6 +162,30 @@ impl<L: Lock> Session<L> {
         if let Some(monitor) = self.lock.monitor(context) {
             self.node.spawn(held.clone().listen(monitor));
         }
+        held
+    }
+
+    /// Records the success of an acquire, from which the worker acts as the holder.
+    fn believe(self: &Rc<Self>, op: &Op, context: &RequestContext, grant: Grant<L::Way>) -> Rc<Held<L>> {
+        let held = Rc::new(Held {
+            session: self.clone(),
+            hold: context.hold,
+            serial: Cell::new(0),
+            deadline_ns: Cell::new(self.deadline_ns(grant.sent_ns)),
+            wall_deadline_ns: Cell::new(self.wall_deadline_ns(grant.sent_ns)),
+            grant,
+            is_granted: Cell::new(true),
+            not_owner: Cell::new(false),
+            is_monitored: Cell::new(false),
+            is_renewing: Cell::new(false),
+            renewal_done: Signal::default(),
+            timer_fired: Cell::new(false),
+            ended: Cell::new(false),
+            waker: RefCell::new(None),
+        });
+        held.record_ok(op, held.grant.sent_ns, false);
+        self.node.enter_role("holder");
+        self.node.mark("grant");
         held
     }
 
@@ -248,6 +258,7 @@ impl<L: Lock> Held<L> {
     /// must stop.
     pub async fn check(&self) -> bool {
         match self.session.check {
+            _ if !self.is_granted() => return true,
             CheckDepth::None => return true,
             CheckDepth::Timer => return !self.stopped_by_timer(),
             CheckDepth::BeforeWrite => {}

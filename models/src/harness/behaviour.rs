@@ -11,6 +11,7 @@ use crate::base::setting::Setting;
 use crate::client::lock::ClientMisuse;
 use crate::client::profile::{self, Lifetime, Profile};
 use crate::harness::config::RunConfig;
+use crate::harness::mistake::MISTAKE;
 use crate::workload::Pace;
 
 const SWITCH: &[&str] = &["default", "on", "off"];
@@ -56,7 +57,8 @@ pub const ON_SIGTERM: Setting =
         );
 
 /// The settings that all lock families share.
-pub const SETTINGS: &[Setting] = &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS];
+pub const SETTINGS: &[Setting] =
+    &[RENEW, RENEW_EVERY, DEADLINE_CHECK, RENEW_DEADLINE, ON_SIGTERM, TOKENS, MISTAKE];
 
 const NO_LEASE: &str = "the lock has no lease";
 
@@ -154,7 +156,7 @@ impl RunConfig {
                 "lock_at_least exceeds the lease, which ShedLock refuses because the lease would end the hold first. \
                  Lengthen lease or shorten lock_at_least"
             }
-            _ => return None,
+            _ => return self.mistake_conflict(),
         })
     }
 
@@ -168,6 +170,7 @@ impl RunConfig {
         let renewal = fixes_renewal(self.profile().lifetime).unwrap_or("renew=off takes precedence");
         let (every, wanted) = (self.renew_every(), self.settings.duration(&RENEW_EVERY));
         let has_check = self.settings.choice(&DEADLINE_CHECK) == "default" || self.chosen_check().is_some();
+        let precluded = self.precludes_mistake();
         let verdicts = [
             (
                 RENEW_DEADLINE.name,
@@ -177,6 +180,7 @@ impl RunConfig {
             (RENEW.name, self.switch(&RENEW).is_none_or(|on| on == every.is_some()), renewal),
             (RENEW_EVERY.name, wanted.is_zero() || every == Some(wanted), renewal),
             (DEADLINE_CHECK.name, has_check, NO_LEASE),
+            (MISTAKE.name, precluded.is_none(), precluded.unwrap_or_default()),
             (
                 TOKENS.name,
                 self.switch(&TOKENS).is_none_or(|on| on == self.has_tokens()),
@@ -199,6 +203,9 @@ impl RunConfig {
             let every_ns = self.renew_every().map_or(0, |every| every.as_nanos() as i64);
             config.settings.choose(&RENEW, if every_ns == 0 { "off" } else { "on" });
             config.settings.set(&RENEW_EVERY, every_ns, every_ns);
+        }
+        if self.mistake().is_none() {
+            config.settings.choose(&MISTAKE, "none");
         }
         // A library has either the check of its base lock, or none.
         if config.check() != self.check() {

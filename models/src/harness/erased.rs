@@ -28,7 +28,7 @@ pub(super) trait DynService {
 
 impl<S: Service> DynService for S {
     fn client(&self, node: &Node, lock: LockId, config: &RunConfig) -> AnyLock {
-        AnyLock(Box::new(Service::client(self, node, lock, config)))
+        AnyLock::new(Service::client(self, node, lock, config))
     }
 
     fn declaration(&self, lock: LockId, config: &RunConfig) -> history::Lock {
@@ -43,7 +43,22 @@ impl<S: Service> DynService for S {
 }
 
 /// A [`Lock`] of any type.
-pub(super) struct AnyLock(Box<dyn DynLock>);
+pub(super) struct AnyLock {
+    lock: Box<dyn DynLock>,
+    /// A second client, through which a mistaken application releases.
+    releaser: Option<Box<dyn DynLock>>,
+}
+
+impl AnyLock {
+    fn new(lock: impl Lock) -> AnyLock {
+        AnyLock { lock: Box::new(lock), releaser: None }
+    }
+
+    /// Sends each release through `other`, which has its own connection.
+    pub(super) fn releasing_through(self, other: AnyLock) -> AnyLock {
+        AnyLock { releaser: Some(other.lock), ..self }
+    }
+}
 
 trait DynLock {
     fn for_lock(&self, lock: LockId) -> AnyLock;
@@ -65,7 +80,7 @@ trait DynLock {
 
 impl<L: Lock> DynLock for L {
     fn for_lock(&self, lock: LockId) -> AnyLock {
-        AnyLock(Box::new(Lock::for_lock(self, lock)))
+        AnyLock::new(Lock::for_lock(self, lock))
     }
 
     fn try_acquire<'a>(&'a self, ask: &'a mut RequestContext) -> Call<'a, Option<Grant<AnyWay>>, NotGranted> {
@@ -131,68 +146,74 @@ impl Lock for AnyLock {
     type Way = AnyWay;
 
     fn for_lock(&self, lock: LockId) -> AnyLock {
-        self.0.for_lock(lock)
+        self.lock.for_lock(lock)
     }
 
     async fn try_acquire(&self, ask: &mut RequestContext) -> Result<Option<Grant<AnyWay>>, NotGranted> {
-        self.0.try_acquire(ask).await
+        self.lock.try_acquire(ask).await
     }
 
     async fn acquire(&self, ask: &mut RequestContext) -> Result<Grant<AnyWay>, NotGranted> {
-        self.0.acquire(ask).await
+        self.lock.acquire(ask).await
     }
 
     async fn renew(&self, ask: &RequestContext) -> Result<Renewed, NoReply> {
-        self.0.renew(ask).await
+        self.lock.renew(ask).await
     }
 
     async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
-        self.0.release(ask).await
+        self.releaser.as_ref().unwrap_or(&self.lock).release(ask).await
     }
 
     fn monitor(&self, ask: &RequestContext) -> Option<impl Future<Output = ()> + 'static> {
-        self.0.monitor(ask)
+        self.lock.monitor(ask)
     }
 
     fn abandon(&self) {
-        self.0.abandon();
+        self.lock.abandon();
     }
 
     fn step_down(&self) {
-        self.0.step_down();
+        self.lock.step_down();
     }
 
     fn renewal_due(&self) -> Option<impl Future<Output = ()>> {
-        self.0.renewal_due()
+        self.lock.renewal_due()
     }
 
     fn has_grace(&self) -> bool {
-        self.0.has_grace()
+        self.lock.has_grace()
     }
 
     fn is_lost(&self) -> bool {
-        self.0.is_lost()
+        self.lock.is_lost()
     }
 
     fn lease(&self, requested: Duration) -> Duration {
-        self.0.lease(requested)
+        self.lock.lease(requested)
     }
 
     fn renew_deadline(&self) -> Option<Duration> {
-        self.0.renew_deadline()
+        self.lock.renew_deadline()
     }
 
     fn continues_renewals(&self) -> bool {
-        self.0.continues_renewals()
+        self.lock.continues_renewals()
     }
 
     fn margin(&self, lease: Duration) -> Option<Duration> {
-        self.0.margin(lease)
+        self.lock.margin(lease)
     }
 }
 
 /// A [`ResourceAccess`] of any type.
 pub(super) struct AnyWay(Box<dyn DynWay>);
+
+impl AnyWay {
+    pub(super) fn new(way: impl ResourceAccess) -> AnyWay {
+        AnyWay(Box::new(way))
+    }
+}
 
 trait DynWay {
     fn call<'a>(
@@ -230,5 +251,5 @@ impl ResourceAccess for AnyWay {
 
 fn erase(grant: Grant<impl ResourceAccess>) -> Grant<AnyWay> {
     let Grant { token, sent_ns, attempts, decided_by, way } = grant;
-    Grant { token, sent_ns, attempts, decided_by, way: AnyWay(Box::new(way)) }
+    Grant { token, sent_ns, attempts, decided_by, way: AnyWay::new(way) }
 }

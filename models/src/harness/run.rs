@@ -14,6 +14,7 @@ use crate::client::lock::{ClientMisuse, DataPlacement, Service};
 use crate::client::session::Session;
 use crate::harness::config::{Reseed, RunConfig};
 use crate::harness::erased::DynService;
+use crate::harness::mistake::Mistake;
 use crate::harness::worker::{Backlog, Worker};
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::{downstream, ledger};
@@ -243,7 +244,10 @@ fn add_client(
         let worker = WorkerId(client);
         let scribe = WorkerRecorder::new(&recorder, &node, worker);
         let id = if client == 0 && has_misnamed_lock(&config) { LockId(locks(&config) - 1) } else { LOCK };
-        let lock = service.client(&node, id, &config);
+        let mut lock = service.client(&node, id, &config);
+        if config.chosen_mistake() == Some(Mistake::ReleaseOnOtherConnection) {
+            lock = lock.releasing_through(service.client(&node, id, &config));
+        }
         let session = Session::new(&node, &scribe, id, lock, &config);
         Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone())).run()
     })

@@ -13,6 +13,7 @@
 mod backlog;
 mod batch;
 mod leader;
+mod mistakes;
 mod retry;
 mod schedule;
 
@@ -38,6 +39,7 @@ use crate::client::retry::RetryBudget;
 use crate::client::session::{Held, Session};
 use crate::harness::config::RunConfig;
 use crate::harness::erased::AnyLock;
+use crate::harness::mistake::Mistake;
 use crate::recording::recorder::WorkerRecorder;
 use crate::resources::downstream::{self, Finished, Task};
 use crate::workload::Pace;
@@ -67,6 +69,9 @@ pub(crate) struct Worker {
     backlog: Rc<Backlog>,
     /// The grant that the SIGTERM handler releases.
     to_release: Cell<Option<Rc<Held<AnyLock>>>>,
+    mistake: Option<Mistake>,
+    /// The grant that [`Mistake::UnbalancedReentry`] keeps between jobs.
+    reentered: Cell<Option<Rc<Held<AnyLock>>>>,
     // Connections are closed in this order when the worker is done.
     ledger: LedgerClient,
     downstream: Rpc<Traced<Task>, Finished>,
@@ -87,6 +92,8 @@ impl Worker {
         Worker {
             node,
             scribe,
+            mistake: config.chosen_mistake(),
+            reentered: Cell::new(None),
             config,
             journal,
             backlog,
@@ -119,6 +126,7 @@ impl Worker {
             Pace::AtEachTick => self.run_scheduled().await,
             Pace::FromAList => self.run_batch().await,
         }
+        self.linger().await;
     }
 
     async fn run_sequential(&self) {
@@ -158,7 +166,11 @@ impl Worker {
 
     /// Acquires the lock, performs the job and leaves the lock.
     async fn attempt(&self, job: JobId, early: Option<Value>) -> Result<Result<(), JobError>, GiveUpReason> {
-        let held = self.session.acquire(job).await.map_err(|not_granted| match not_granted {
+        let acquired = match self.acquire_mistakenly(job).await {
+            Some(acquired) => acquired,
+            None => self.session.acquire(job).await,
+        };
+        let held = acquired.map_err(|not_granted| match not_granted {
             NotGranted::NoReply(_) => GiveUpReason::NoAnswer,
             NotGranted::Refused(_) => GiveUpReason::Refused,
         })?;
@@ -172,8 +184,9 @@ impl Worker {
     }
 
     /// Releases or abandons the lock, unless the worker has already stopped acting on it.
-    async fn leave(&self, held: &Held<AnyLock>, outcome: Result<(), JobError>) {
+    async fn leave(&self, held: &Rc<Held<AnyLock>>, outcome: Result<(), JobError>) {
         match outcome {
+            _ if self.leave_mistakenly(held) => {}
             // The write may still arrive, so let the lock expire.
             Err(JobError::Unknown) => held.cease(CeaseReason::UnknownOutcome),
             _ if held.is_over() => {}
@@ -230,6 +243,7 @@ impl Worker {
             self.journal.clear_pending();
         }
         let change = self.change(job, response.as_ref());
+        self.release_before_commit(held).await;
         match self.ledger.change(held, job, change.clone(), redo_of).await {
             Ok(()) => Ok(()),
             Err(refusal) if self.should_resend(refusal) => self.resend(held, job, change).await,
@@ -304,7 +318,9 @@ impl Worker {
 fn handle_failure(held: &Held<AnyLock>, refusal: Refusal, is_write: bool) -> Result<(), JobError> {
     Err(match refusal {
         Refusal::Refused(RefuseReason::StaleToken) => {
-            held.learn_loss(LossReason::StaleToken);
+            if !held.is_over() {
+                held.learn_loss(LossReason::StaleToken);
+            }
             JobError::Retryable
         }
         Refusal::Refused(RefuseReason::DuplicateKey) => return Ok(()),

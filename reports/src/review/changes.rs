@@ -60,6 +60,7 @@ fn setting(name: &str, value: &str) -> String {
     let time = quantity::parse(Kind::Duration, value).map_or(value.to_owned(), |it| exact(it.high));
     match (name, value) {
         ("renew", "on") => "renew the lease while the job runs".to_owned(),
+        ("mistake", "none") => "correct the way in which the application uses the lock".to_owned(),
         ("lease", _) => format!("set the lease to {time}"),
         ("lock_at_least", _) => format!("hold the lock for at least {time}, even if the job ends sooner"),
         ("deadline_check", "before-write") => "check the lease just before each write".to_owned(),

@@ -10,9 +10,10 @@ use crate::definition::keys;
 use crate::definition::parameters::Parameters;
 
 /// The predefined parameters whose names were free in a release.
-const ADDED: [&str; 10] = [
+const ADDED: &[&str] = &[
     "deadline_check",
     "driver_resends",
+    "mistake",
     "on_sigterm",
     "pgbouncer_tcp_keepidle",
     "owner_scope",
@@ -27,7 +28,7 @@ const PREFIX: &str = "custom-";
 /// Prefixes the name of each such custom parameter, in its definition and in all references.
 pub(super) fn rename_collisions(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for name in ADDED {
+    for &name in ADDED {
         let Some(defined_at) = custom_definition(&text, name) else { continue };
         let mut positions: Vec<usize> =
             ['$', '{'].iter().flat_map(|sigil| references(&text, *sigil, name)).collect();

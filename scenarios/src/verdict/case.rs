@@ -5,6 +5,7 @@ use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis};
 use fencepost_checker::{Analysis, Chronicle, Finding};
 use fencepost_models::catalogue;
+use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
@@ -98,6 +99,11 @@ impl<'a> Case<'a> {
     /// Returns the application's misuse of its library, if it is known.
     pub fn misuse(&self) -> Option<ClientMisuse> {
         self.run?.config.misuse()
+    }
+
+    /// Returns the application's mistake, if it is known.
+    pub fn mistake(&self) -> Option<Mistake> {
+        self.run?.config.mistake()
     }
 
     /// Returns the faults up to and including `time_ns`, latest first.

@@ -54,11 +54,18 @@ impl Remedy {
     /// Diagnoses `finding`, or the stall if there is none, and runs the seed again with each candidate. Returns
     /// `None` if nothing went wrong or the cause is unknown.
     pub fn of(case: &Case<'_>, finding: Option<&Finding>) -> Option<Remedy> {
-        let (Diagnosis { cause, candidates }, stall) = match finding {
+        let (diagnosis, stall) = match finding {
             Some(finding) => (diagnose(case, finding)?, None),
             None => stall::diagnose(case)?,
         };
-        let goal = goal(finding);
+        // An application's mistake is the cause if the same seed is sound without it.
+        let mistake = case.mistake().map(|it| Diagnosis::new(Cause::Mistake(it)).set("mistake", "none"));
+        let corrected = mistake.map(|it| Remedy::tested(case, it, goal(finding), stall.clone()));
+        let corrected = corrected.filter(|it| !it.fixes.is_empty());
+        Some(corrected.unwrap_or_else(|| Remedy::tested(case, diagnosis, goal(finding), stall)))
+    }
+
+    fn tested(case: &Case<'_>, Diagnosis { cause, candidates }: Diagnosis, goal: Goal, stall: Option<Stall>) -> Remedy {
         let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
         for change in &candidates {
             match case.run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
@@ -70,7 +77,7 @@ impl Remedy {
         // Removing the cause of an outage beats shortening it.
         fixes.sort_by_key(|(change, ns)| (stall.as_ref().map(|_| ns / 1_000_000_000), change.size()));
         let (fixes, outages_ns) = fixes.into_iter().unzip();
-        Some(Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall })
+        Remedy { cause, goal, candidates, fixes, failures, outages_ns, stall }
     }
 }
 

@@ -32,11 +32,15 @@ impl Worker {
 
     /// Runs the task if the lock is free. A failed tick is not retried.
     async fn run_once(&self, tick: JobId) {
-        let Ok(Some(held)) = self.session.try_acquire(tick).await else { return };
+        let acquired = match self.acquire_mistakenly(tick).await {
+            Some(acquired) => acquired.map(Some),
+            None => self.session.try_acquire(tick).await,
+        };
+        let Ok(Some(held)) = acquired else { return };
         let kept_until_ns = self.node.monotonic_ns() + self.config.lock_at_least.as_nanos() as u64;
         let outcome = self.perform(&held, tick, None).await;
         let left_ns = kept_until_ns.saturating_sub(self.node.monotonic_ns());
-        if left_ns == 0 || held.is_over() || outcome == Err(JobError::Unknown) {
+        if left_ns == 0 || held.is_over() || !held.is_granted() || outcome == Err(JobError::Unknown) {
             return self.leave(&held, outcome).await;
         }
         self.to_release.set(None);

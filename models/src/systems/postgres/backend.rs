@@ -211,8 +211,10 @@ impl Backend {
                 return Err(error);
             }
         }
-        if let Some(header) = self.header.borrow().as_ref().filter(|_| !had_it) {
-            self.database.observer.locked(what, header);
+        match self.header.borrow().as_ref() {
+            Some(header) if had_it => self.database.observer.reentered(what, header),
+            Some(header) => self.database.observer.locked(what, header),
+            None => {}
         }
         Ok(true)
     }

@@ -13,6 +13,9 @@ pub(super) trait Observer {
     /// Called when a session acquires a lock that it did not already hold.
     fn locked(&self, what: Lockable, by: &Traced<()>);
 
+    /// Called when a session acquires a lock that it already holds.
+    fn reentered(&self, _: Lockable, _: &Traced<()>) {}
+
     /// Called for each lock of a session that responds to a ping.
     fn confirmed(&self, what: Lockable, by: &Traced<()>);
 

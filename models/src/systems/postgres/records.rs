@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure};
+use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure, WorkerId};
 use fencepost_sim::{FaultEvent, NodeId};
 
 use super::locks::{Lockable, RowId};
@@ -41,6 +41,8 @@ pub(super) struct Records {
     leases: RefCell<BTreeMap<LockId, Lease>>,
     /// The row and advisory locks that were granted since the pooler last died, or at any time if it has not.
     connected: RefCell<BTreeSet<LockId>>,
+    /// The latest client to take each row lock or advisory lock.
+    lockers: RefCell<BTreeMap<LockId, WorkerId>>,
 }
 
 /// The contents of a lease row.
@@ -70,7 +72,7 @@ impl Lease {
 
 impl Records {
     pub(super) fn new(tenures: Rc<Tenures>, server: NodeId, ttl_ns: u64) -> Self {
-        Records { tenures, server, ttl_ns, leases: RefCell::default(), connected: RefCell::default() }
+        Records { tenures, server, ttl_ns, leases: RefCell::default(), connected: RefCell::default(), lockers: RefCell::default() }
     }
 
     fn server(&self) -> history::NodeId {
@@ -171,6 +173,18 @@ impl Observer for Records {
             let (server, ttl_ns) = (self.server(), Some(self.ttl_ns));
             self.connected.borrow_mut().insert(lock);
             self.tenures.grant(Tenure { server, lock, hold, token: None, ttl_ns, by: traced.by() }, None);
+            self.lockers.borrow_mut().insert(lock, traced.worker);
+        }
+    }
+
+    /// Passes the tenure to the client's new hold. Another client that shares the session gets no tenure.
+    fn reentered(&self, what: Lockable, traced: &Traced<()>) {
+        let Some(lock) = lock_of(what) else { return };
+        let is_own = self.lockers.borrow().get(&lock) == Some(&traced.worker);
+        let is_new = traced.hold.is_some() && traced.hold != self.tenures.owner(self.server(), lock);
+        if is_own && is_new {
+            self.freed(what, EndCause::Extended, Some(traced));
+            self.locked(what, traced);
         }
     }
 

@@ -1,6 +1,6 @@
 //! Lines for ordinary reads, writes and charges. See `fence` for stale and rejected ones.
 
-use fencepost_checker::history::{Apply, Entry, F, Op, OpId, Record, Recover, ResourceId, Value};
+use fencepost_checker::history::{Apply, EndCause, Entry, F, Op, OpId, Record, Recover, ResourceId, Value};
 use fencepost_models::workload::Words;
 
 use crate::story::Emphasis;
@@ -131,6 +131,9 @@ impl Narrator<'_> {
             status.lock.and_then(|lock| self.state.owner(lock)).filter(|&owner| Some(owner) != op.hold);
         let name = |hold| self.state.of(hold).worker.map(|worker| self.plot.cast.worker(worker));
         match (newer, owner) {
+            (None, None) if matches!(status.ended, Some((_, EndCause::Released))) => {
+                Some(format!("this {kind} is late: the lock has been released"))
+            }
             (None, None) => status
                 .ended
                 .map(|_| format!("this {kind} is late: its {} has ended", self.plot.cast.term(status.lock))),

@@ -1,7 +1,8 @@
 //! Lines for a client's acquire, renew and release operations.
 
-use fencepost_checker::history::{Decider, EndCause, Entry, F, Hold, LockId, Op, WorkerId};
+use fencepost_checker::history::{Decider, EndCause, Entry, Event, F, Hold, LockId, Op, WorkerId};
 use fencepost_models::base::rpc::NoReply;
+use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
 
 use crate::story::Emphasis;
@@ -56,6 +57,8 @@ impl Narrator<'_> {
         let (name, from) = (cast.lock_name(op.lock), self.granting_server(op));
         let text = if !cast.has_service(op.lock) {
             "starts work without a lock".to_owned()
+        } else if self.ignored_refusal(op) {
+            format!("tries {name} and is refused, but ignores that and starts work")
         } else {
             let mut text = match op.decided_by {
                 Some(Decider::Client) => format!("concludes from the responses that it holds {name}"),
@@ -94,6 +97,13 @@ impl Narrator<'_> {
         if let Some(token_disorder) = token_disorder {
             line.note(Emphasis::Turn, token_disorder);
         }
+    }
+
+    /// Returns `true` if `op` belongs to a hold that the application assumed after a failed `tryLock`.
+    fn ignored_refusal(&self, op: &Op) -> bool {
+        let is_granted = |entry: &Entry| matches!(&entry.event, Event::Grant(it) if Some(it.hold) == op.hold);
+        self.plot.case.mistake() == Some(Mistake::IgnoreFailedTry)
+            && !self.plot.case.entries.iter().any(is_granted)
     }
 
     /// Returns `true` if the client's deadline is well before the expiry at the service.
@@ -208,11 +218,18 @@ impl Narrator<'_> {
             return;
         }
         let name = cast.lock_name(op.lock);
-        let mut note = None;
+        let (mut note, mistake) = (None, self.plot.case.mistake());
         let text = match lifecycle.outcome.filter(|_| is_prompt) {
             _ if !cast.has_service(op.lock) => "finishes this job".to_owned(),
             _ if commits => "sends COMMIT to apply its write and release the lock".to_owned(),
             Some(Outcome::Done) => format!("releases {name}"),
+            _ if self.ignored_refusal(op) => format!("finishes this job, without ever having held {name}"),
+            Some(Outcome::Failed) if mistake == Some(Mistake::ReleaseOnOtherConnection) => {
+                format!("sends its unlock on another connection, whose session does not hold {name}")
+            }
+            Some(Outcome::Failed) if mistake == Some(Mistake::UnbalancedReentry) => {
+                format!("finishes its work, but has released {name} less often than it acquired it")
+            }
             Some(Outcome::Failed) => {
                 note = self.first_sign(entry, op);
                 format!(

@@ -1,6 +1,7 @@
 //! The causes that a diagnosis distinguishes.
 
 use fencepost_checker::finding::Blame;
+use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
 
 /// The cause of a finding or a stall, in as much detail as its remedy needs.
@@ -25,6 +26,8 @@ pub enum Cause {
     SessionEnded,
     /// The application misuses its library in a way that concerns the deadline.
     Misuse(ClientMisuse),
+    /// The application calls its library wrongly, and the same seed is sound without that mistake.
+    Mistake(Mistake),
     /// A connection pooler passed the session that holds the lock to other clients.
     PooledSession,
     /// A client took over a lock that had not expired.

@@ -10,6 +10,7 @@
 //! holder's deadline is merely the earliest time at which that can happen. It runs from the grant, because a session
 //! that waits for a lock is not idle. Past the deadline, the holder pings its session before it writes.
 
+use std::cell::Cell;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
@@ -60,6 +61,7 @@ pub struct KeptLock {
     retry_delay: RangeInclusive<Duration>,
     give_up_after: Duration,
     session_lifetime: Duration,
+    has_acquired: Cell<bool>,
 }
 
 impl KeptLock {
@@ -97,6 +99,7 @@ impl KeptLock {
             retry_delay: config.retry.clone(),
             give_up_after: config.give_up_after,
             session_lifetime: min_session_lifetime(config),
+            has_acquired: Cell::new(false),
         }
     }
 
@@ -113,6 +116,7 @@ impl KeptLock {
             response => response?,
         };
         if rows.count == 1 && rows.rows[0][0] != Value::Bool(false) {
+            self.has_acquired.set(true);
             let (token, decided_by, way) = (None, self.decided_by, self.way.clone());
             return Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }));
         }
@@ -199,6 +203,10 @@ impl Lock for KeptLock {
     /// Unlocks a session lock. A transaction lock is released by either commit or rollback.
     async fn release(&self, ask: &RequestContext) -> Result<bool, NoReply> {
         let header = ask.header();
+        // A client that releases without ever having acquired stands for another connection of a pool.
+        if !self.has_acquired.get() {
+            self.link.open(&header).await?;
+        }
         let outcome = match self.kind {
             LockKind::Session => self.unlock(&header).await,
             LockKind::SessionAroundTransaction => match self.unlock(&header).await {

@@ -1,0 +1,66 @@
+//! The places at which the worker loop makes a [`Mistake`].
+
+use std::future::pending;
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fencepost_checker::history::JobId;
+
+use super::Worker;
+use crate::client::lock::NotGranted;
+use crate::client::session::Held;
+use crate::harness::erased::{AnyLock, AnyWay};
+use crate::harness::mistake::Mistake;
+use crate::resources::access::OwnConnection;
+
+/// The time in which a framework flushes its statements after the method has returned. It is an assumption.
+const FLUSH: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(20);
+
+impl Worker {
+    /// Returns the hold that a mistake takes in place of an ordinary acquire, or `None` if there is none.
+    pub(super) async fn acquire_mistakenly(
+        &self,
+        job: JobId,
+    ) -> Option<Result<Rc<Held<AnyLock>>, NotGranted>> {
+        match self.mistake? {
+            Mistake::IgnoreFailedTry => {
+                Some(self.session.try_and_proceed(job, AnyWay::new(OwnConnection)).await)
+            }
+            // The thread enters the lock that it still holds.
+            Mistake::UnbalancedReentry => self.reentered.take().filter(|held| !held.is_over()).map(Ok),
+            _ => None,
+        }
+    }
+
+    /// Leaves the lock in the way of a mistake. Returns `false` if the ordinary way applies.
+    pub(super) fn leave_mistakenly(&self, held: &Rc<Held<AnyLock>>) -> bool {
+        match self.mistake {
+            _ if held.is_over() => return false,
+            _ if !held.is_granted() => held.release_in_vain("not the owner"),
+            Some(Mistake::UnbalancedReentry) => self.reentered.set(Some(held.clone())),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Releases the lock before the write takes effect, if that is the application's mistake.
+    pub(super) async fn release_before_commit(&self, held: &Held<AnyLock>) {
+        if self.mistake == Some(Mistake::ReleaseBeforeCommit) {
+            // The outcome is already in the history.
+            _ = held.release().await;
+            self.node.sleep(self.node.draw_duration(FLUSH)).await;
+        }
+    }
+
+    /// Keeps the process and its connections alive after the last job, if a mistake has left it with the lock.
+    pub(super) async fn linger(&self) {
+        if let Some(held) = self.reentered.take().filter(|held| !held.is_over()) {
+            held.release_in_vain("the lock was acquired twice and released once");
+            held.renew_unused().await;
+        }
+        if matches!(self.mistake, Some(Mistake::ReleaseOnOtherConnection | Mistake::UnbalancedReentry)) {
+            pending().await
+        }
+    }
+}

@@ -17,6 +17,7 @@ mod hunt;
 mod injected;
 pub mod junit;
 pub mod lesson;
+mod mistake;
 pub mod numbers;
 pub mod page;
 pub mod perfetto;

@@ -92,8 +92,12 @@ fn part<'a>(review: &'a Review, number: usize, program: &Program) -> Part<'a> {
     let pair = Simulation::of(&case).map(|it| it.pair(fix, |_| false, &format!("r{number}"), program));
     Part {
         review,
-        pair: pair
-            .map(|it| Pair { remedy: Vec::from_iter(review.fix.iter().map(changes::instructions)), ..it }),
+        pair: pair.map(|it| Pair {
+            remedy: Vec::from_iter(
+                review.fix.iter().map(|fix| changes::instructions(&review.original.design, fix)),
+            ),
+            ..it
+        }),
         file,
     }
 }

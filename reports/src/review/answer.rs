@@ -13,6 +13,7 @@ use fencepost_scenarios::verdict::Cause;
 use super::{Summary, changes, exact, listed, names, table};
 use crate::conclusion::either;
 use crate::grouping::group;
+use crate::mistake;
 use crate::numbers::counted;
 use crate::signal::{Label, Signal};
 
@@ -127,6 +128,7 @@ fn without_fault(it: &Assessment) -> String {
         (true, false) => "two clients hold the lock at once, although the data stayed correct".to_owned(),
     };
     let cause = match it.cause_at_rest {
+        Some(Cause::Mistake(it)) => mistake::cause(it).to_owned(),
         _ if it.is_outlasted => "A job can take longer than the lease, which is not renewed.".to_owned(),
         Some(Cause::NotRenewed { .. }) => "The lease expires during a job, and is not renewed.".to_owned(),
         Some(Cause::PooledSession) => {
@@ -201,20 +203,20 @@ fn conditions(it: &Assessment) -> String {
 }
 
 /// States a tested change, and how far the tests support it.
-pub(crate) fn change(candidate: &Candidate) -> String {
+pub(crate) fn change(review: &Review, candidate: &Candidate) -> String {
     let it = &candidate.assessment;
     let evidence = match it.exit() {
         Exit::AsExpected => format!("With that, the design passed.{}", conditions(it)),
         _ => format!("With that, no test failed, but the result is inconclusive. {}", gaps(it).join(" ")),
     };
-    format!("{} {evidence}", changes::instructions(candidate))
+    format!("{} {evidence}", changes::instructions(&review.original.design, candidate))
 }
 
 /// States what to change, or `None` if the design needs no change.
 pub(crate) fn fix(review: &Review) -> Option<String> {
     let (design, tried) = (&review.original.design, review.rejected.len() as u64);
     match (&review.fix, design.storage()) {
-        (Some(fix), _) => Some(change(fix)),
+        (Some(fix), _) => Some(change(review, fix)),
         _ if !review.original.needs_fix() => None,
         (None, Some(storage)) if design.available_fences().is_empty() => Some(format!(
             "None was found, because {} offers no check that protects a read followed by a write. If yours accepts \

@@ -5,11 +5,12 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind};
-use fencepost_scenarios::review::{Candidate, Review};
+use fencepost_scenarios::review::{Candidate, Design, Review};
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::trial::Change;
 
 use super::{exact, unbroken};
+use crate::mistake;
 use crate::recipe::Recipe;
 
 /// Returns the changes as flags.
@@ -17,16 +18,17 @@ pub(crate) fn flags(changes: &[Change]) -> String {
     Vec::from_iter(changes.iter().map(|it| unbroken(&it.to_string()))).join(" ")
 }
 
-/// Returns an imperative sentence for each change of a candidate.
-pub(crate) fn instructions(candidate: &Candidate) -> String {
+/// Returns an imperative sentence for each change that a candidate makes to the `original` design.
+pub(crate) fn instructions(original: &Design, candidate: &Candidate) -> String {
     let storage = candidate.assessment.design.storage();
     // Another lock makes the old fence unnecessary, not harmful.
     let mut changes =
         Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
     changes.sort_by_key(|it| matches!(it, Change::Fence(_)));
-    let sentence = |change: &Change| match recipe(change, storage) {
-        Some(recipe) => recipe.change.to_owned(),
-        None => {
+    let sentence = |change: &Change| match (recipe(change, storage), original.mistake()) {
+        (Some(recipe), _) => recipe.change.to_owned(),
+        (_, Some(it)) if matches!(change, Change::Set("mistake", _)) => mistake::correction(it).to_owned(),
+        _ => {
             let action = action(change);
             format!("{}{}.", action[..1].to_uppercase(), &action[1..])
         }

@@ -21,7 +21,7 @@ pub(crate) fn alternatives(review: &Review) -> Paragraph {
             "Keep the version check and remove the lock. That passed too, at the price of a retry after each conflict."
                 .to_owned()
         } else {
-            answer::change(it)
+            answer::change(review, it)
         }
     };
     ("Or instead", review.alternatives.iter().map(describe).collect())

@@ -4,6 +4,7 @@ use fencepost_scenarios::review::{Assessment, Condition, StallSource};
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
 use super::{changes, exact, listed, table};
+use crate::mistake;
 use crate::numbers::counted;
 use crate::story::stall::wait;
 
@@ -37,6 +38,7 @@ pub(super) fn cause(it: &Assessment) -> String {
         (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
             return format!(" The other clients must wait for a lease of {} to expire.", exact(ns as i64));
         }
+        (Cause::Mistake(it), _) => mistake::cause(it),
         (Cause::AwaitedExpiry, _) => "The service keeps an unused grant for longer than its lease.",
         (Cause::NoExpiry, _) => "A grant that is not released has no expiry, or one far beyond the lease.",
         (Cause::OrphanRenewal, Some((Lapse::Unclaimed, _))) => {

@@ -6,7 +6,6 @@ mod holder;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, ResourceFault};
 use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
-use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::workload::Words;
 use fencepost_scenarios::trial::Change;
@@ -15,6 +14,7 @@ use fencepost_scenarios::verdict::{Cause, Remedy};
 use super::narrator::Narrator;
 use super::plot::Plot;
 use super::wording::span;
+use crate::mistake;
 
 /// Explains a remedy for `finding`, or for the stall if there is none. It names no flag.
 pub(super) fn text(
@@ -99,7 +99,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "The lock ends with its session. Ping the connection while working, or use an idle timeout that \
              outlasts the work."
         }
-        Cause::Mistake(mistake) => correct(mistake),
+        Cause::Mistake(it) => return format!("{} {}", mistake::cause(it), mistake::correction(it)),
         Cause::Misuse(misuse) => avoid(plot, misuse),
         Cause::PooledSession => {
             "A session lock belongs to a server connection, which transaction pooling passes on to other clients. \
@@ -170,30 +170,6 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
         _ => "Remove the cause that is described above.",
     };
     text.replace("{item}", item)
-}
-
-/// Explains an application's mistake and its correction.
-pub(crate) fn correct(mistake: Mistake) -> &'static str {
-    match mistake {
-        Mistake::ReleaseBeforeCommit => {
-            "The application releases the lock before its transaction commits, so the next holder reads old data. \
-             Acquire the lock before the transaction begins and release it after the commit, outside any \
-             @Transactional method."
-        }
-        Mistake::IgnoreFailedTry => {
-            "The application proceeds although tryLock returned false. Test the result, and wait or skip the job \
-             if the lock is taken."
-        }
-        Mistake::ReleaseOnOtherConnection => {
-            "The unlock runs on another pooled connection, whose session does not hold the lock. Pin one \
-             connection from the lock to the unlock, or take a transaction-level lock."
-        }
-        Mistake::UnbalancedReentry => {
-            "The application acquires a re-entrant lock twice and releases it once, so its library keeps the lock \
-             for as long as the process lives. Pair every acquire with a release in a finally block."
-        }
-        _ => "Correct the application's use of the lock.",
-    }
 }
 
 fn avoid(plot: &Plot<'_>, misuse: ClientMisuse) -> &'static str {

@@ -87,6 +87,9 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
         Lapse::ReleaseLost => {
             format!("At {at}, {who} tried to release {lock}, but the release did not take effect.")
         }
+        Lapse::Unbalanced => format!(
+            "At {at}, {who} finished its work, but had released {lock} less often than it had acquired it."
+        ),
         Lapse::ReleasedElsewhere => released(
             "on a different pooled connection from the one that holds it, so the release had no effect",
         ),

@@ -1,6 +1,6 @@
 //! The subject of a review: a lock, the storage that it protects, a fence, a workload and their settings.
 
-use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -84,6 +84,11 @@ impl Design {
     /// Returns `false` if the clients take no lock, so that overlaps are intended.
     pub fn has_lock(&self) -> bool {
         !self.row.lock.family.aims.nodes.is_empty()
+    }
+
+    /// Returns the application's mistake, if it makes one.
+    pub fn mistake(&self) -> Option<Mistake> {
+        self.scenario.run_config(self.row, 0).mistake()
     }
 
     /// Returns `true` if the client renews its lease.

@@ -65,7 +65,12 @@ impl Remedy {
         Some(corrected.unwrap_or_else(|| Remedy::tested(case, diagnosis, goal(finding), stall)))
     }
 
-    fn tested(case: &Case<'_>, Diagnosis { cause, candidates }: Diagnosis, goal: Goal, stall: Option<Stall>) -> Remedy {
+    fn tested(
+        case: &Case<'_>,
+        Diagnosis { cause, candidates }: Diagnosis,
+        goal: Goal,
+        stall: Option<Stall>,
+    ) -> Remedy {
         let (candidates, mut fixes, mut failures) = (distinct(candidates), Vec::new(), 0);
         for change in &candidates {
             match case.run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {

@@ -6,6 +6,7 @@ use fencepost_checker::chronicle::{BeliefEnd, GrantFate};
 use fencepost_checker::history::{
     CeaseReason, EndCause, Entry, Event, F, Hold, LockId, Nemesis, NodeId, Op, Tenure, WorkerId,
 };
+use fencepost_models::catalogue::behaviour::Mistake;
 
 use super::Case;
 
@@ -74,6 +75,8 @@ pub enum Lapse {
     ReleaseIgnored,
     /// The release ran in another session than the one that holds the lock.
     ReleasedElsewhere,
+    /// The application acquired a re-entrant lock more often than it released it.
+    Unbalanced,
 }
 
 /// The reason why a service kept an unused grant.
@@ -189,6 +192,7 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
             let is_owned =
                 |ns| grant.owned.last().is_some_and(|it| it.to.is_none_or(|(at, _)| at.time_ns > ns));
             match response {
+                _ if case.mistake() == Some(Mistake::UnbalancedReentry) => Lapse::Unbalanced,
                 Some((ns, true)) if is_owned(ns) && case.lock(Some(grant.lock))?.by_session => {
                     Lapse::ReleasedElsewhere
                 }

@@ -183,7 +183,7 @@ impl Observer for Records {
         let is_own = self.lockers.borrow().get(&lock) == Some(&traced.worker);
         let is_new = traced.hold.is_some() && traced.hold != self.tenures.owner(self.server(), lock);
         if is_own && is_new {
-            self.freed(what, EndCause::Extended, Some(traced));
+            self.freed(what, EndCause::Released, None);
             self.locked(what, traced);
         }
     }

@@ -1,6 +1,6 @@
 //! Lines for the lock service's grants, renewals and expiries.
 
-use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Hold, Tenure};
+use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Event, Hold, Tenure};
 use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;
@@ -97,6 +97,9 @@ impl Narrator<'_> {
         let lifecycle = end.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = end.by.hold == Some(end.hold);
         if end.cause == EndCause::Released && is_own && lifecycle.was_prompt() {
+            return;
+        }
+        if end.cause == EndCause::Released && end.by.op.is_none() && self.is_reentered(entry, &status) {
             return;
         }
         let whose = self.owner_name(&status);
@@ -265,6 +268,14 @@ impl Narrator<'_> {
     /// Returns the explanation of the run's long outage, if this grant caused it.
     fn blocker(&self, hold: Hold) -> Option<Blocker> {
         self.plot.stall.as_ref()?.blocker.filter(|it| it.hold == hold)
+    }
+
+    /// Returns `true` if an end only passes the lock to the same client's next grant, as in a re-entrant session.
+    fn is_reentered(&self, end: &Entry, status: &GrantState) -> bool {
+        let next = self.plot.case.entries.get(end.index as usize + 1).filter(|it| it.time_ns == end.time_ns);
+        next.is_some_and(
+            |it| matches!(&it.event, Event::Grant(it) if self.plot.worker_of(it.hold) == status.worker),
+        )
     }
 
     fn owner_name(&self, status: &GrantState) -> String {

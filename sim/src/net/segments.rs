@@ -306,7 +306,9 @@ impl Network {
         let pipe = &self.end(to).incoming;
         let waits_for_room = pipe.is_window_closed && pipe.missing_since >= NEVER;
         if waits_for_room || now >= self.retransmit_deadline(to) {
-            return self.close_locally(agenda, peer(to), Disconnected::TimedOut);
+            self.close_locally(agenda, peer(to), Disconnected::TimedOut);
+            // The sender gives up silently, perhaps after the path has healed. Only a probe tells its peer.
+            return self.arm_keepalive(agenda, to);
         }
         if self.end(to).incoming.due >= NEVER {
             self.trace_packet(agenda, to, PacketStep::SentAgain, None);

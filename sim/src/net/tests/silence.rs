@@ -65,6 +65,20 @@ fn a_probe_detects_a_rebooted_peer() {
 }
 
 #[test]
+fn a_probe_detects_a_peer_that_gave_up_after_the_cut_had_healed() {
+    let mut rig = Rig::new(2);
+    let [client, server] = rig.pair();
+    rig.with_net(|net, agenda| net.set_keepalive(agenda, client, keepalive(60, 10, 3)));
+    rig.with_net(|net, agenda| net.cut(agenda, SERVERS, CLIENTS));
+    rig.send(server).unwrap();
+    rig.with_net(|net, agenda| net.release(agenda, server));
+    rig.until(secs(65));
+    rig.with_net(|net, agenda| net.heal(agenda, SERVERS, CLIENTS));
+    let (at, end) = rig.next_at(client);
+    assert_eq!((at.as_secs(), end), (130, Some(Err(Disconnected::Reset))));
+}
+
+#[test]
 fn a_cut_that_is_healed_in_time_changes_nothing() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();

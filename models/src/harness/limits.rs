@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fencepost_checker::history::{Entry, Event, F, Op, Value};
+use fencepost_sim::fault::FaultKind;
 
 use super::config::RunConfig;
 use crate::base::setting::Setting;
@@ -59,6 +60,18 @@ impl RunConfig {
         self.limit.min(Duration::from_secs(end.as_secs().next_multiple_of(60)))
     }
 
+    /// Returns how far a scheduled client's clock can be behind another's. Such a client may find the lock taken for that
+    /// long, because the others have already run its ticks.
+    pub fn lateness(&self) -> Duration {
+        let steps = self.faults.iter().filter_map(|it| match it.what {
+            FaultKind::ClockStep { by_ns } => Some(by_ns.unsigned_abs()),
+            _ => None,
+        });
+        let offset_ns = self.clock_offset_ns.start().abs_diff(*self.clock_offset_ns.end());
+        let is_scheduled = self.workload.pace == Pace::AtEachTick;
+        Duration::from_nanos(if is_scheduled { steps.fold(offset_ns, u64::saturating_add) } else { 0 })
+    }
+
     /// Returns a time within which work resumes if the lock recovers at all.
     fn longest_stall(&self) -> Duration {
         let idle = match self.workload.pace {
@@ -66,7 +79,7 @@ impl RunConfig {
             Pace::OneAfterTheOther | Pace::FromAList => *self.retry.end(),
         };
         let fault_ns = self.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
-        MIN_STALL + (self.lease + idle) * 3 + Duration::from_nanos(fault_ns.unsigned_abs())
+        MIN_STALL + (self.lease + idle) * 3 + self.lateness() + Duration::from_nanos(fault_ns.unsigned_abs())
     }
 }
 

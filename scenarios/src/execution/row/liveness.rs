@@ -213,6 +213,7 @@ pub(crate) fn allowance_ns(config: &RunConfig, output: &RunOutput) -> u64 {
         2 * (ttl.max(silence(config, output)).max(config.lock_at_least) + config.timeout)
             + lock_delay
             + 32 * *config.retry.end()
+            + config.lateness()
             + SETTLING,
     )
 }

@@ -81,6 +81,7 @@ fn setting(name: &str, value: &str) -> String {
         ("postgres_keepalives_idle", _) => format!("set tcp_keepalives_idle to {time} in PostgreSQL"),
         ("postgres_user_timeout", _) => format!("set tcp_user_timeout to {time} in PostgreSQL"),
         ("pgbouncer_tcp_keepidle", _) => format!("set tcp_keepidle to {time} in PgBouncer"),
+        ("request_timeout", _) => format!("have the client give up a request after {time}"),
         ("renew_every", _) => format!("renew the lease every {time}"),
         ("on_sigterm", "release") => "release the lock on SIGTERM".to_owned(),
         ("pgbouncer_pool_mode", _) => format!("set pool_mode to {value} in PgBouncer"),

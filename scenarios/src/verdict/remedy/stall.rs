@@ -60,9 +60,15 @@ fn unused(case: &Case<'_>, Blocker { lapse, keeper, .. }: Blocker) -> Diagnosis 
     diagnosis.with((lapse == Lapse::Exited).then(|| Change::Set("on_sigterm", "release".to_owned())))
 }
 
-/// Diagnoses a service that did not grant a free lock. If it waited for a failover, that can start sooner.
+/// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and
+/// transactions that a broken connection has left behind.
 fn unavailable() -> Diagnosis {
-    Diagnosis::new(Cause::Unavailable).set("sentinel_down_after", "5s").set("patroni_ttl", "20s")
+    let set = |name, value: &str| Change::Set(name, value.to_owned());
+    let timeouts = Change::All(vec![set("postgres_idle_timeout", "1min"), set("request_timeout", "30s")]);
+    Diagnosis::new(Cause::Unavailable)
+        .set("sentinel_down_after", "5s")
+        .set("patroni_ttl", "20s")
+        .with([timeouts])
 }
 
 /// Proposes a third of the lease at most, with renewal so that it need not outlast the work.

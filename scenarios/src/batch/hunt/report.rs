@@ -149,15 +149,18 @@ impl Report {
 
     /// Returns the JSON form, with a trailing newline.
     pub fn text(&self) -> String {
-        // The claim follows from the other fields, so reading a report ignores it.
+        serde_json::to_string_pretty(&self.document()).expect("plain data with string keys") + "\n"
+    }
+
+    /// Adds the claim. It follows from the other fields, so reading a report ignores it.
+    pub(crate) fn document(&self) -> impl Serialize {
         #[derive(Serialize)]
         struct Document<'a> {
             #[serde(flatten)]
             report: &'a Report,
             claim: &'static str,
         }
-        let document = Document { report: self, claim: self.claim().name() };
-        serde_json::to_string_pretty(&document).expect("plain data with string keys") + "\n"
+        Document { report: self, claim: self.claim().name() }
     }
 
     /// Returns the revision of the models that ran the hunt, or `None` if it is the current one.

@@ -1,9 +1,11 @@
 //! A review as JSON. `docs/review.schema.json` describes the fields, which are added, never renamed or reused.
 
+use fencepost_models::catalogue::behaviour::Mistake;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::{Assessment, Candidate, FaultTest, Outage, Outcome, Review, Witness};
+use crate::batch::hunt::Report;
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
@@ -54,8 +56,8 @@ fn assessment(it: &Assessment) -> Value {
         "faults": Value::from_iter(it.faults.iter().map(|test| fault(it, test))),
         "bad_tokens": it.has_bad_tokens(),
         "witnesses": Value::from_iter(it.witnesses.iter().map(witness)),
-        "hunt": it.hunt,
-        "liveness_hunt": it.liveness_hunt,
+        "hunt": it.hunt.as_ref().map(Report::document),
+        "liveness_hunt": it.liveness_hunt.as_ref().map(Report::document),
         "outage_cause": it.outage_remedy.as_ref().map(|it| outage_cause(it.cause)),
         "outage_fixes": Value::from_iter(it.outage_remedy.iter().flat_map(outage_fixes)),
     })
@@ -65,9 +67,11 @@ fn outage_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::AwaitedExpiry => "lease",
         Cause::NoExpiry => "no-expiry",
-        Cause::OrphanRenewal => "unused-renewal",
+        Cause::OrphanRenewal | Cause::Mistake(Mistake::UnbalancedReentry) => "unused-renewal",
         Cause::BrokenRelease => "broken-release",
-        Cause::PooledSession | Cause::OtherConnection => "other-connection",
+        Cause::PooledSession | Cause::OtherConnection | Cause::Mistake(Mistake::ReleaseOnOtherConnection) => {
+            "other-connection"
+        }
         Cause::IdleSession => "idle-session",
         Cause::SilentPeer => "dead-connection",
         Cause::NotRenewed { .. } => "job-outlasts-lease",

@@ -134,10 +134,14 @@ impl Space {
     }
 
     pub fn config(&self, trial: &Trial) -> RunConfig {
-        let config = match self.configs.get(trial.seed as usize) {
+        let mut config = match self.configs.get(trial.seed as usize) {
             Some(base) => trial.applied_to(base),
             None => trial.applied_to(&self.base.run_config(self.row, trial.seed)),
         };
+        // A saved trial states such a timeout, which makes it an explicit one.
+        if trial[Knob::Timeout] != self.default_of(Knob::Timeout) {
+            config.choose_timeout(config.timeout);
+        }
         RunConfig { limit: duration(self.limit_ns(trial)), ..config }
     }
 

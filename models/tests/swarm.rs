@@ -35,7 +35,9 @@ fn shrink(mut case: Case) -> Case {
 fn every_family_has_the_general_properties() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(0, |seed| seed.parse().unwrap());
     let mut failures = Vec::new();
-    for (family, index) in catalogue::families().zip(0..) {
+    // Other tests of this process install custom locks.
+    let is_built_in = |family: &&_| catalogue::LOCKS.iter().any(|lock| lock.family == *family);
+    for (family, index) in catalogue::families().filter(is_built_in).zip(0..) {
         let mut generator = Generator::new(seed, index);
         let all = (0..cases(30).cases).map(|_| generator.case(family));
         for case in all.filter(|case| violation(case).is_some()).take(5).map(shrink) {

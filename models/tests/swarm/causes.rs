@@ -334,7 +334,7 @@ mod tests {
 
     #[test]
     fn without_a_fault_no_lock_has_a_delayed_holder_or_a_forgetful_server() {
-        for lock in catalogue::locks() {
+        for lock in catalogue::LOCKS.iter() {
             let forgot = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
             for blame in
                 [Blame::Holder, forgot, Blame::Resource(ResourceFault::LostWrite), Blame::Unexplained]

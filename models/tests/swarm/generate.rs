@@ -45,7 +45,7 @@ impl Generator {
 
     pub fn case(&mut self, family: &'static Family) -> Case {
         // Correct clients are subject to more properties, and a library is a real program, so both get more cases.
-        let locks = catalogue::locks().into_iter().map(|lock| (lock, if is_correct(lock) { 3 } else { 1 }));
+        let locks = catalogue::LOCKS.iter().map(|lock| (lock, if is_correct(lock) { 3 } else { 1 }));
         let libraries = catalogue::libraries().iter().map(|library| (&library.lock, 4));
         let all = locks.chain(libraries).filter(|(lock, _)| lock.family == family);
         let lock = self.pick(all.flat_map(|(lock, weight)| vec![lock; weight]));

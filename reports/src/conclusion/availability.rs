@@ -48,10 +48,12 @@ pub(crate) fn has_notable_outage(row: &RowResult) -> bool {
         || row.measure(Measure::OutageMaxMs).is_some_and(is_long)
 }
 
-/// Double holders already show that a holder lost the lock.
+/// Double holders, or a wait for an unused lock, already show that a holder lost the lock.
 fn has_notable_losses(rows: &[&RowResult]) -> bool {
-    rows.iter().any(|row| row.is_about_availability())
-        || rows.iter().all(|row| row.tally(Count::DoubleHolders).total == 0 && row.stuck_seeds == 0)
+    let is_shown = |row: &&RowResult| {
+        row.stuck_seeds + row.tally(Count::DoubleHolders).total + row.tally(Count::StuckMs).total > 0
+    };
+    rows.iter().any(|row| row.is_about_availability()) || !rows.iter().any(is_shown)
 }
 
 fn share(rows: &[&RowResult], runs: fn(&RowResult) -> u64) -> Option<String> {

@@ -92,7 +92,7 @@ fn a_release_that_does_not_work_fails_although_every_job_finishes() {
 #[test]
 fn a_replay_explains_an_outage_and_tests_its_advice() {
     let unused = ["never learnt that its request had succeeded", "the lease expired", "--set lease=10s"];
-    assert_says("replay @outage-not-narrated --seed 0", &unused, &["no anomaly occurred"]);
+    assert_says("replay @outage-not-narrated", &unused, &["no anomaly occurred"]);
     let killed = ["was killed", "lease of 2 h", "--set lease=30s --set renew=on"];
     assert_says("replay @long-lease", &killed, &["no anomaly occurred"]);
     let pooled =

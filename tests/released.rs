@@ -116,8 +116,10 @@ fn shards_of_an_earlier_revision_report_their_findings_in_every_format() {
         }
     }
     let page = read("all.html");
-    assert_eq!(page.matches("do not reproduce this run").count(), 1);
-    assert!(!page.contains("id=\"f1-a") && page.contains("id=\"f2-a"));
+    // The models have changed since the shards were written, so another finding may be lost too.
+    let replayed = [1, 2, 3].map(|number| page.contains(&format!("id=\"f{number}-a")));
+    assert!(!replayed[0] && replayed.contains(&true), "{replayed:?}");
+    assert_eq!(page.matches("do not reproduce this run").count(), replayed.iter().filter(|it| !**it).count());
 }
 
 #[test]

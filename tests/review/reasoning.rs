@@ -21,7 +21,7 @@ fn a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
     let (ran, json) = run("review-at-rest", &words(flags));
     let broken = &json["reviews"][0];
     assert_eq!((ran.code, &json["ranking"]), (1, &json!([1, 0])));
-    assert_eq!(broken["original"]["defects"], json!(["fails-without-fault"]));
+    assert_eq!(broken["original"]["defects"], json!(["fails-without-fault", "stalls-without-fault"]));
     assert_eq!(broken["fix"]["changes"], json!(["--lock postgres-advisory-xact-pgbouncer"]));
     assert!(text(&ran).starts_with("Use postgres-advisory-xact-pgbouncer."), "{}", ran.stdout);
     assert!(text(&ran).contains("Even with no fault") && !text(&ran).contains(" 0.0 s"), "{}", ran.stdout);
@@ -39,8 +39,8 @@ fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
 
 #[test]
 fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
-    let flags =
-        "--library shedlock-jdbc --workload tick --fence idempotency --set lease=10min --set tick_every=1h";
+    let flags = "--library shedlock-jdbc-db-time --workload tick --fence idempotency --set lease=10min --set tick_every=1h \
+         --set request_timeout=30s --set postgres_idle_timeout=1min";
     let (ran, json) = run("review-hourly", &words(flags));
     let faults = &json["reviews"][0]["original"]["faults"];
     assert_eq!(

@@ -36,7 +36,7 @@ pub const SCHEMA: &str = "fencepost.run/1";
 
 /// The revision of the simulator and the built-in models. Within one revision, a scenario text, row and seed always
 /// produce the same history. `tests/revision.rs` fails if a history changes while this number does not.
-pub const MODEL_REVISION: u32 = 3;
+pub const MODEL_REVISION: u32 = 4;
 
 /// The contents of `run.json`.
 #[expect(missing_docs, reason = "the field names are self-explanatory")]

@@ -72,7 +72,14 @@ impl Lease {
 
 impl Records {
     pub(super) fn new(tenures: Rc<Tenures>, server: NodeId, ttl_ns: u64) -> Self {
-        Records { tenures, server, ttl_ns, leases: RefCell::default(), connected: RefCell::default(), lockers: RefCell::default() }
+        Records {
+            tenures,
+            server,
+            ttl_ns,
+            leases: RefCell::default(),
+            connected: RefCell::default(),
+            lockers: RefCell::default(),
+        }
     }
 
     fn server(&self) -> history::NodeId {

@@ -102,6 +102,27 @@ fn a_replay_explains_an_outage_and_tests_its_advice() {
 }
 
 #[test]
+fn a_schedule_that_is_over_is_no_livelock() {
+    for fault in [
+        "kind = 'power-off', target = 'waiter', at = 'first-grant'",
+        "kind = 'isolate', target = 'holder', at = { point = 'before-check', occurrence = 1 }",
+    ] {
+        let text = format!(
+            "format = 1\ntitle = 'Ticks'\ndescription = 'Ticks'\nlocks = ['shedlock-jdbc']\nworkloads = ['tick']\n\
+             fences = ['off']\nseeds = 1\nfaults = [{{ {fault}, duration = '100ms' }}]\n[parameters]\nclients = 2\n\
+             jobs = 2\nlease = '1min'\nrenew = 'on'\ntick_every = '1min'\nwork = '5min'\nlimit = '72min'\n"
+        );
+        let path = scratch("schedule-over").join("ticks.toml");
+        fs::write(&path, text).unwrap();
+        assert_says(
+            &format!("replay {} --seed 0", path.display()),
+            &["starts tick 1"],
+            &["LIVENESS FAILURE"],
+        );
+    }
+}
+
+#[test]
 fn each_way_to_keep_a_lock_has_its_own_advice() {
     let patient = "give_up_after = '3h', limit = '4h'";
     for (lock, parameters, kind, wanted, unwanted) in [

@@ -68,7 +68,7 @@ pub struct Liveness {
 impl Liveness {
     /// Judges a run, given the analysis from [`judge`](crate::runner::judge).
     pub fn of(config: &RunConfig, output: &RunOutput, analysis: &Analysis) -> Self {
-        let has_work = analysis.counts.jobs_unfinished > 0 || analysis.waiting_at_end > 0;
+        let has_work = jobs_outstanding(config, analysis) > 0 || analysis.waiting_at_end > 0;
         // A client that waits in a quiescent world would still be waiting at the limit.
         let reaches_limit = match output.end {
             RunEnd::TimeLimit => has_work,
@@ -95,10 +95,15 @@ impl Liveness {
         let healed_ns = availability.healed_ns.map_or(u64::MAX, |ns| ns.max(delivered_ns));
         let healthy_ns = |from_ns: u64, to_ns: u64| to_ns.saturating_sub(from_ns.max(healed_ns));
         let two_jobs_ns = nanos(2 * (*config.work.end() + config.tick_every));
+        // A failed tick is not retried, so a schedule can be over long before the run is.
+        let keeps_trying = config.workload.pace != Pace::AtEachTick
+            || last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
+                .is_some_and(|ns| ns > progress_ns.max(healed_ns));
         let recovery = match (availability.open, limit_ns.or(gave_up_ns)) {
             (Some(open), _) if healthy_ns(open.from_ns, open.to_ns) > allowance_ns => Recovery::Stuck,
             (_, Some(end_ns))
-                if healthy_ns(progress_ns, end_ns).saturating_sub(two_jobs_ns) > allowance_ns =>
+                if keeps_trying
+                    && healthy_ns(progress_ns, end_ns).saturating_sub(two_jobs_ns) > allowance_ns =>
             {
                 Recovery::Livelock
             }
@@ -132,9 +137,14 @@ fn until_shutdown(entries: &[Entry]) -> &[Entry] {
     entries.iter().rposition(is_work).map_or(entries, |last| &entries[..=last])
 }
 
+/// Returns the number of unfinished jobs, without the ticks that were skipped by design.
+fn jobs_outstanding(config: &RunConfig, analysis: &Analysis) -> u64 {
+    let skipped = if config.workload.pace == Pace::AtEachTick { analysis.counts.jobs_missed } else { 0 };
+    analysis.counts.jobs_unfinished.saturating_sub(skipped)
+}
+
 fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis) -> bool {
-    let counts = &analysis.counts;
-    let skipped = if config.workload.pace == Pace::AtEachTick { counts.jobs_missed } else { 0 };
+    let (counts, has_jobs) = (&analysis.counts, jobs_outstanding(config, analysis) > 0);
     let is_dead_at_end = |worker| {
         let is_dead = output.entries.iter().rev().find_map(|entry| match entry.event {
             Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
@@ -147,8 +157,8 @@ fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis) ->
     };
     counts.jobs_given_up > counts.jobs_unknown
         || analysis.waiting_at_end > 0
-        || counts.jobs_unfinished > 0 && output.end == RunEnd::TimeLimit
-        || counts.jobs_unfinished > skipped && !output.header.workers.iter().any(|it| is_dead_at_end(it.node))
+        || has_jobs && output.end == RunEnd::TimeLimit
+        || has_jobs && !output.header.workers.iter().any(|it| is_dead_at_end(it.node))
 }
 
 /// Returns `true` if the longest outage outlasted the faults before it by more than a recovery takes.

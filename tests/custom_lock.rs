@@ -7,12 +7,13 @@
 use std::path::Path;
 use std::time::Duration;
 
+use fencepost::models::base::policy::RequestPolicy;
 use fencepost::models::catalogue;
 use fencepost::models::harness::run::run;
 use fencepost::prelude::*;
 use fencepost::scenarios::command_line::Program;
 use fencepost::scenarios::matrix::{self, Cell};
-use fencepost::scenarios::parameters::KNOWN;
+use fencepost::scenarios::parameters::{KNOWN, known};
 use fencepost::scenarios::runner::{Options, run_scenario, run_seed};
 use fencepost::scenarios::saved::SavedRun;
 use fencepost::scenarios::selection::Selection;
@@ -141,7 +142,8 @@ fn with_setting(name: &'static str) -> LockInfo {
 fn it_cannot_shadow_a_parameter_or_an_alias() {
     assert!(Catalogue::builtin().with(with_setting("other_wait")).is_ok());
     for known in KNOWN.iter() {
-        assert!(Catalogue::builtin().with(with_setting(known.name)).is_err(), "{}", known.name);
+        let was_free = REUSED.iter().any(|it| it.name == known.name);
+        assert_eq!(Catalogue::builtin().with(with_setting(known.name)).is_ok(), was_free, "{}", known.name);
     }
     for (name, _) in catalogue::ALIASES {
         assert!(Catalogue::builtin().with(LockInfo { name, ..LOCK }).is_err(), "{name}");
@@ -153,4 +155,47 @@ fn a_family_that_is_not_installed_keeps_its_defaults() {
     let (scenario, lock) = (builtin::load("calm").unwrap(), Box::leak(Box::new(with_setting("other_wait"))));
     let config = scenario.run_config(Row { lock, ..scenario.rows()[0] }, 0);
     assert_eq!(config.settings.duration(&lock.family.settings[0]), Duration::from_secs(10));
+}
+
+/// Settings whose names were free in a release, and now belong to built-in ones of other types or ranges.
+const REUSED: &[Setting] = &[
+    Setting::duration("request_timeout", Duration::from_secs(7), "a delay")
+        .varying_up_to(Duration::from_secs(8)),
+    Setting::count("driver_resends", 5, (0, 9), "a count"),
+    Setting::choice("owner_scope", &["tenant", "shared"], "a choice"),
+];
+
+#[test]
+fn its_settings_keep_names_that_built_in_ones_have_since_taken() {
+    static FAMILY: Family = Family { name: "reuses", settings: REUSED, ..*LOCK.family };
+    static REUSES: LockInfo = LockInfo { name: "reuses", family: &FAMILY, ..LOCK };
+    let (secs, redis) = (Duration::from_secs, catalogue::lock("redis").unwrap());
+    let config = |scenario: &Scenario, lock| scenario.run_config(Row { lock, ..scenario.rows()[0] }, 0);
+    let values = |scenario: &Scenario| {
+        let settings = config(scenario, &REUSES).settings;
+        (settings.durations(&REUSED[0]), settings.count(&REUSED[1]), settings.choice(&REUSED[2]))
+    };
+    let (earlier, defaults) = (builtin::load("calm").unwrap(), (secs(7)..=secs(8), 5, "tenant"));
+    assert_eq!(values(&earlier), defaults);
+    Catalogue::builtin().with(REUSES).unwrap().install().unwrap();
+    assert_eq!(values(&earlier), defaults);
+    assert_eq!(values(&builtin::load("calm").unwrap()), defaults);
+
+    let text = "format = 1\ntitle = 't'\nstory = 's'\nlocks = ['reuses', 'redis']\n\
+                parameters = { request_timeout = '2s..3s', driver_resends = 9 }\n\
+                faults = [{ kind = 'pause', target = 'holder', at = { point = 'work', occurrence = '$driver_resends' }, \
+                duration = '1ms' }]";
+    let mut scenario = Scenario::parse("t", "t.toml", text).unwrap();
+    scenario.set("owner_scope=shared").unwrap();
+    assert_eq!(values(&scenario), (secs(2)..=secs(3), 9, "shared"));
+    assert!(scenario.set("driver_resends=off").is_err());
+    for lock in [&REUSES, redis] {
+        let config = config(&scenario, lock);
+        assert_eq!(config.request_policy(), RequestPolicy::DOCUMENTED, "{}", lock.name);
+        assert_eq!(run_seed(&config).unwrap().analysis.counts.jobs_finished, 12, "{}", lock.name);
+    }
+    assert_eq!(known("owner_scope").unwrap().belongs_to().unwrap(), "reuses locks only");
+
+    let rival = Catalogue::builtin().with(with_setting("owner_scope")).unwrap().install().unwrap_err();
+    assert!(rival.to_string().ends_with("a different setting already has this name"), "{rival}");
 }

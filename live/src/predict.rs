@@ -1,6 +1,6 @@
 //! Simulates the rows that were measured.
 
-use fencepost_models::catalogue::{Library, behaviour};
+use fencepost_models::catalogue::{self, Library, behaviour};
 use fencepost_scenarios::measurement::{Comparison, Measurement};
 use fencepost_scenarios::runner::{Options, RunError, run_scenario};
 use fencepost_scenarios::selection::Selection;
@@ -20,6 +20,12 @@ pub(crate) fn compare(
     measurement: &mut Measurement,
 ) -> Result<(), RunError> {
     let model = plan.subject.model();
+    if let Some((name, _)) = plan.subject.driver().iter().find(|(name, _)| catalogue::is_taken_over(name)) {
+        measurement.notes.push(format!(
+            "The model is not compared: it needs the built-in {name}, which a custom lock has replaced."
+        ));
+        return Ok(());
+    }
     let rows: Vec<_> = real.rows.iter().map(|it| (Row { lock: model, ..it.row }, SEEDS)).collect();
     let simulate = |scenario: &Scenario, rows: &[(Row, u64)]| {
         run_scenario(

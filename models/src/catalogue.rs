@@ -4,13 +4,15 @@ pub mod behaviour;
 mod custom;
 mod defaults;
 mod library;
+mod profiles;
+mod takeover;
 
 use std::sync::LazyLock;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 
 use crate::client::lock::{self, Family};
-use crate::client::profile::{self, Profile};
+use crate::client::profile::Profile;
 use crate::systems::{chubby, consul, etcd, kubernetes, none, postgres, redis, zookeeper};
 use crate::workload;
 
@@ -19,6 +21,7 @@ pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 pub use custom::{Catalogue, CatalogueError};
 pub use library::{Library, base_lock, libraries, library};
+pub use takeover::{is_addressable, is_taken_over};
 
 /// The locks of a built-in family, and the function that declares the profile of each.
 type Entry = (&'static [lock::LockInfo], fn(&lock::LockInfo) -> Profile);
@@ -38,18 +41,17 @@ const BUILT_IN: &[Entry] = &[
 ];
 
 /// The built-in locks, grouped by family, in display order. [`locks`] also returns the installed ones.
-pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
-    let mut all = Vec::new();
-    for (locks, profile_of) in BUILT_IN {
-        locks.iter().for_each(|lock| profile::declare(*lock, profile_of(lock)));
-        all.extend_from_slice(locks);
-    }
-    all
-});
+pub static LOCKS: LazyLock<Vec<lock::LockInfo>> =
+    LazyLock::new(|| built_in().map(|(lock, _)| *lock).collect());
+
+/// Returns the [`LOCKS`] with their profiles.
+fn built_in() -> impl Iterator<Item = (&'static lock::LockInfo, Profile)> {
+    BUILT_IN.iter().flat_map(|(locks, profile_of)| locks.iter().map(|lock| (lock, profile_of(lock))))
+}
 
 /// Returns the built-in locks, followed by the installed ones in order of installation.
 pub fn locks() -> Vec<&'static lock::LockInfo> {
-    LOCKS.iter().chain(custom::installed().iter().copied()).collect()
+    LOCKS.iter().chain(custom::installed_locks()).collect()
 }
 
 /// Returns the family of each of the [`locks`], once, in the same order.
@@ -78,7 +80,7 @@ pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     LOCKS
         .iter()
         .find(is_named)
-        .or_else(|| custom::installed().iter().copied().find(is_named))
+        .or_else(|| custom::installed_locks().find(is_named))
         .or_else(|| library(name).map(|it| &it.lock))
 }
 

@@ -1,9 +1,18 @@
 //! A lock behaves as its profile declares, whatever its name.
 
+use std::env;
+use std::process::Command;
+use std::time::Duration;
+
+use fencepost_checker::history::{RestartPolicy, RetryPolicy};
+use fencepost_models::base::setting::Settings;
 use fencepost_models::catalogue::{self, LOCKS, WORKLOADS, behaviour};
 use fencepost_models::harness::run::run;
 use fencepost_models::prelude::*;
+use fencepost_models::resources::fence;
 use fencepost_models::systems::none::NoService;
+use fencepost_models::systems::zookeeper;
+use fencepost_sim::EngineKind;
 
 fn built_in() -> impl Iterator<Item = &'static LockInfo> {
     LOCKS.iter().chain(catalogue::libraries().iter().map(|it| &it.lock))
@@ -67,4 +76,53 @@ fn a_profile_is_validated_and_cannot_be_replaced() {
     profile.renewal_interval = Some((1, 0));
     let error = Catalogue::builtin().with_profile(custom("declares-zero"), profile).unwrap_err();
     assert!(error.to_string().ends_with("a fraction between 0 and 1"), "{error}");
+}
+
+/// Runs a literal that no function of the catalogue has had a part in.
+#[test]
+#[ignore = "the next test runs it in a process of its own"]
+fn run_a_literal() {
+    let (ms, secs) = (Duration::from_millis, Duration::from_secs);
+    let config = RunConfig {
+        engine: EngineKind::Native,
+        seed: 0,
+        lock: &zookeeper::LOCKS[0],
+        fence: FenceMode::Off,
+        workload: &WORKLOADS[0],
+        clients: 1,
+        jobs: 1,
+        lease: secs(180),
+        renewals: 2,
+        work: ms(1)..=ms(1),
+        retry: ms(1)..=ms(1),
+        latency: ms(1)..=ms(1),
+        timeout: secs(1),
+        tick_every: secs(1),
+        lock_at_least: secs(0),
+        attempts: 1,
+        give_up_after: secs(9),
+        retry_writes: RetryPolicy::Never,
+        restart: RestartPolicy::Forget,
+        fsync: ms(1)..=ms(1),
+        drift_ppm: 0..=0,
+        clock_offset_ns: 0..=0,
+        amount: 1,
+        balance: 1,
+        limit: secs(60),
+        turn: None,
+        faults: Vec::new(),
+        settings: Settings::default(),
+        make_fence: fence::fence,
+    };
+    // Only the profile says that the servers cap a session at 40 s.
+    assert_eq!(config.renew_every(), Some(secs(20)));
+    assert_eq!(run(&config).header.workers[0].renew_every_ns, Some(20_000_000_000));
+}
+
+#[test]
+fn a_built_in_lock_has_its_profile_before_the_catalogue_is_used() {
+    let mut test = Command::new(env::current_exe().unwrap());
+    let output = test.args(["--ignored", "--exact", "profiles::run_a_literal"]).output().unwrap();
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.contains("ok. 1 passed"), "{report}");
 }

@@ -1,10 +1,7 @@
 //! The settings that compose with any lock, and the behaviour that a lock declares.
 
-use std::sync::LazyLock;
-
-use super::LOCKS;
 use crate::client::lock::LockInfo;
-use crate::client::profile::{self, Profile};
+use crate::client::profile::{HasProfile, Profile};
 
 pub use crate::harness::behaviour::{
     DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_DEADLINE, RENEW_EVERY, SETTINGS, TOKENS,
@@ -15,9 +12,7 @@ impl LockInfo {
     /// Returns the properties that the lock declares. A custom lock declares them with
     /// [`Catalogue::with_profile`](super::Catalogue::with_profile).
     pub fn profile(&self) -> Profile {
-        // Listing the built-in locks declares their profiles.
-        LazyLock::force(&LOCKS);
-        profile::of(self)
+        self.declared_profile()
     }
 }
 

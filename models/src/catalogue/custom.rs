@@ -1,12 +1,12 @@
 //! Validation and registration of locks defined outside this crate.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::{error, fmt, ptr};
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::{error, fmt, iter, ptr};
 
-use super::{LOCKS, behaviour};
+use super::{LOCKS, behaviour, takeover};
 use crate::base::setting::{Setting, SettingKind};
 use crate::client::lock::{Family, LockInfo};
-use crate::client::profile::{self, Profile};
+use crate::client::profile::Profile;
 
 /// `raft` is an alias on the command line, and `default` is a key of the `seeds` table.
 const RESERVED_NAMES: &[&str] = &["raft", "default"];
@@ -15,10 +15,23 @@ const RESERVED_NAMES: &[&str] = &["raft", "default"];
 const RESERVED_SETTINGS: &[&str] =
     &["clock_offset", "drift_ppm", "give_up_after", "lock_at_least", "retry_writes", "tick_every"];
 
-pub(super) fn installed() -> MutexGuard<'static, Vec<&'static LockInfo>> {
-    static INSTALLED: Mutex<Vec<&LockInfo>> = Mutex::new(Vec::new());
-    // The list is append-only, so a panic cannot leave it inconsistent.
-    INSTALLED.lock().unwrap_or_else(PoisonError::into_inner)
+/// The locks of one call to [`Catalogue::install`], in a list that grows without blocking its readers.
+struct Installation {
+    locks: Vec<(LockInfo, Profile)>,
+    next: OnceLock<Box<Installation>>,
+}
+
+fn installations() -> impl Iterator<Item = &'static Installation> {
+    static HEAD: Installation = Installation { locks: Vec::new(), next: OnceLock::new() };
+    iter::successors(Some(&HEAD), |it| it.next.get().map(Box::as_ref))
+}
+
+pub(super) fn installed() -> impl Iterator<Item = &'static (LockInfo, Profile)> {
+    installations().flat_map(|it| &it.locks)
+}
+
+pub(super) fn installed_locks() -> impl Iterator<Item = &'static LockInfo> {
+    installed().map(|(lock, _)| lock)
 }
 
 /// The built-in locks, plus custom locks to be installed.
@@ -72,17 +85,17 @@ impl Catalogue {
     /// # Errors
     /// Fails, and installs nothing, if a lock conflicts with a different one that was installed earlier.
     pub fn install(mut self) -> Result<(), CatalogueError> {
-        let mut installed = installed();
+        static INSTALLING: Mutex<()> = Mutex::new(());
+        let _installing = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
         self.custom.retain(|(lock, profile)| {
             let is_same = |it: &LockInfo| it == lock && is_identical(it.family, lock.family);
-            !installed.iter().any(|it| is_same(it) && it.profile() == *profile)
+            !installed().any(|(it, declared)| is_same(it) && declared == profile)
         });
         for (lock, _) in &self.custom {
-            installed.iter().try_for_each(|other| check_conflicts(lock, other))?;
+            installed_locks().try_for_each(|other| check_conflicts(lock, other))?;
         }
-        for (lock, profile) in self.custom {
-            profile::declare(lock, profile);
-            installed.push(Box::leak(Box::new(lock)));
+        if let Some(last) = installations().last().filter(|_| !self.custom.is_empty()) {
+            last.next.get_or_init(|| Box::new(Installation { locks: self.custom, next: OnceLock::new() }));
         }
         Ok(())
     }
@@ -160,8 +173,10 @@ fn check_conflicts(lock: &LockInfo, other: &LockInfo) -> Result<(), CatalogueErr
     // `--lock` accepts both lock names and family names.
     ensure(lock.name != other.family.name, "lock", lock.name, "another family already has this name")?;
     ensure(family.name != other.name, "family", family.name, "another lock already has this name")?;
-    family.settings.iter().try_for_each(|setting| {
-        let agrees = other.family.settings.iter().all(|it| it.name != setting.name || it == setting);
+    let keeps_its_name = |setting: &&Setting| !takeover::ADDED.contains(setting);
+    family.settings.iter().filter(keeps_its_name).try_for_each(|setting| {
+        let mut others = other.family.settings.iter().filter(keeps_its_name);
+        let agrees = others.all(|it| it.name != setting.name || it == setting);
         ensure(agrees, "setting", setting.name, "a different setting already has this name")
     })
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::base::policy::RequestPolicy;
 use crate::client::lock::LockInfo;
-use crate::client::profile::{self, Profile};
+use crate::client::profile::Profile;
 use crate::harness::config::RunConfig;
 
 /// A lock library, as it behaves out of the box.
@@ -29,16 +29,12 @@ pub struct Library {
     pub omits: &'static str,
     /// The behaviour that was measured on the real software, or `None` if only its source was read.
     pub measured: Option<&'static str>,
-    profile: Profile,
+    pub(super) profile: Profile,
 }
 
 /// Returns the libraries, grouped by system.
 pub fn libraries() -> &'static [Library] {
-    static LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(|| {
-        let all = table::all();
-        all.iter().for_each(|it| profile::declare(it.lock, it.profile));
-        all
-    });
+    static LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(table::all);
     &LIBRARIES
 }
 

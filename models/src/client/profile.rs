@@ -1,9 +1,8 @@
 //! The properties that a lock declares beyond its [`LockInfo`].
 //!
-//! `LockInfo` cannot gain fields, because programs construct it. The catalogue therefore declares a [`Profile`] for each
-//! lock that it lists, and the layers below it read the profile here without depending on the catalogue.
+//! `LockInfo` cannot gain fields, because programs construct it. The catalogue therefore keeps a [`Profile`] for each
+//! lock that it lists.
 
-use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
 use super::lock::LockInfo;
@@ -108,18 +107,10 @@ impl Profile {
     }
 }
 
-// The list is append-only, so a panic cannot leave it inconsistent.
-static DECLARED: RwLock<Vec<(LockInfo, Profile)>> = RwLock::new(Vec::new());
-
-pub(crate) fn declare(lock: LockInfo, profile: Profile) {
-    DECLARED.write().unwrap_or_else(PoisonError::into_inner).push((lock, profile));
-}
-
-/// Returns the profile of a lock. An altered copy of a lock keeps that of the original.
-pub(crate) fn of(lock: &LockInfo) -> Profile {
-    let declared = DECLARED.read().unwrap_or_else(PoisonError::into_inner);
-    let mut namesakes = declared.iter().filter(|(it, _)| it.name == lock.name && it.family == lock.family);
-    // A library can equal its base lock, and is declared after it.
-    let exact = namesakes.clone().rfind(|(it, _)| it == lock);
-    exact.or_else(|| namesakes.next()).map_or_else(|| Profile::assumed(lock), |(_, profile)| *profile)
+/// Access to a lock's profile for the layers below the catalogue, which implements it for [`LockInfo`].
+///
+/// Unlike a registry that the catalogue fills, this cannot be used too early.
+pub(crate) trait HasProfile {
+    /// Returns the profile. An altered copy of a lock keeps that of the original.
+    fn declared_profile(&self) -> Profile;
 }

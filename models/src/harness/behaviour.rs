@@ -9,7 +9,7 @@ use fencepost_checker::history::{CheckDepth, RestartPolicy};
 
 use crate::base::setting::Setting;
 use crate::client::lock::ClientMisuse;
-use crate::client::profile::{self, Lifetime, Profile};
+use crate::client::profile::{HasProfile, Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::mistake::MISTAKE;
 use crate::workload::Pace;
@@ -75,7 +75,7 @@ fn fixes_renewal(lifetime: Lifetime) -> Option<&'static str> {
 
 impl RunConfig {
     pub(crate) fn profile(&self) -> Profile {
-        profile::of(self.lock)
+        self.lock.declared_profile()
     }
 
     /// Returns the renewal interval, or `None` if the client does not renew.

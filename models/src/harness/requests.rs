@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::config::RunConfig;
 use crate::base::policy::{OwnerScope, RequestPolicy, Resends, Timeout, Variation};
-use crate::base::setting::Setting;
+use crate::base::setting::{Setting, Settings};
 
 /// The default of [`RunConfig::timeout`].
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -45,7 +45,11 @@ impl RunConfig {
     /// Returns the client's handling of its requests to the lock service.
     pub fn request_policy(&self) -> RequestPolicy {
         let mut policy = self.declared().0;
-        let chosen = self.settings.duration(&REQUEST_TIMEOUT);
+        // Values are stored by name, and a custom lock can have a different setting of the same name.
+        let defaults = Settings::default();
+        let values_for =
+            |setting| if self.lock.family.settings.contains(setting) { &self.settings } else { &defaults };
+        let chosen = values_for(&REQUEST_TIMEOUT).duration(&REQUEST_TIMEOUT);
         if !chosen.is_zero() {
             policy.timeout = Timeout::After(chosen);
         } else if matches!(policy.timeout, Timeout::After(_) | Timeout::Never)
@@ -53,10 +57,10 @@ impl RunConfig {
         {
             policy.timeout = Timeout::After(self.timeout);
         }
-        if self.settings.choice(&RESENDS) == "off" {
+        if values_for(&RESENDS).choice(&RESENDS) == "off" {
             policy.resends = Resends::Never;
         }
-        policy.owner = match self.settings.choice(&OWNER_SCOPE) {
+        policy.owner = match values_for(&OWNER_SCOPE).choice(&OWNER_SCOPE) {
             "grant" => OwnerScope::Grant,
             "process" => OwnerScope::Process,
             "host" => OwnerScope::Host,

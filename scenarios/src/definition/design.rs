@@ -1,6 +1,7 @@
 //! The subject of a review: a lock, the storage that it protects, a fence, a workload and their settings.
 
 use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
+use fencepost_models::catalogue::is_addressable;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -114,7 +115,7 @@ pub(crate) fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Opt
     if setting.name == "lease" && !has_lease(row.lock) {
         return Some("the lock has no lease".to_owned());
     }
-    if row.lock.family.settings.iter().any(|it| it.name == setting.name) {
+    if row.lock.family.settings.iter().any(|it| it.name == setting.name && is_addressable(it)) {
         return None;
     }
     let unsupported = scenario.run_config(row, 0).unsupported().into_iter().find(|it| it.0 == setting.name);

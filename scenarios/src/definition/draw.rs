@@ -7,12 +7,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use fencepost_models::base::setting::Setting;
-use fencepost_models::catalogue::{RESTARTS, RETRIES, behaviour};
+use fencepost_models::catalogue::{self, RESTARTS, RETRIES, behaviour};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::{RngDomain, RngStream};
 
 use crate::definition::fault::{self, Number, Template};
-use crate::definition::parameters::{Drawn, KNOWN, Parameters};
+use crate::definition::parameters::{Drawn, Origin, Parameters, builtin};
 use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
 
@@ -52,8 +52,7 @@ impl Scenario {
         config.drift_ppm = parameters.drift_ppm().low..=parameters.drift_ppm().high;
         config.clock_offset_ns = parameters.clock_offset().low..=parameters.clock_offset().high;
         for setting in row.lock.family.settings.iter().chain(behaviour::SETTINGS) {
-            // The settings of a family that is not installed keep their defaults.
-            let Some(written) = parameters.get(setting.name).map(|it| it.span) else { continue };
+            let Some(written) = span_of(setting, parameters) else { continue };
             let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));
             config.settings.set(setting, span.low, span.high);
         }
@@ -70,14 +69,24 @@ impl Scenario {
 
 fn drawn_parameters(parameters: &Parameters, settings: &[Setting], seed: u64) -> BTreeMap<String, i64> {
     let mut stream = RngStream::new(seed, RngDomain::Workload, PARAMETERS);
-    let once = KNOWN.iter().filter(|known| known.drawn == Drawn::OncePerRun);
+    let once = builtin().filter(|known| known.drawn == Drawn::OncePerRun);
     let spans = once.filter_map(|known| parameters.get(known.name));
     let mut drawn: BTreeMap<_, _> = spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect();
     // Custom settings come last and only for their own lock, so installing a lock changes no other run.
-    for parameter in settings.iter().filter(|it| !it.varies).filter_map(|it| parameters.get(it.name)) {
-        drawn.entry(parameter.name.clone()).or_insert_with(|| draw(&mut stream, parameter.span));
+    for setting in settings.iter().filter(|it| !it.varies) {
+        let Some(span) = span_of(setting, parameters) else { continue };
+        drawn.entry(setting.name.to_owned()).or_insert_with(|| draw(&mut stream, span));
     }
     drawn
+}
+
+/// Returns the values of a setting, or `None` if no parameter stands for it, as when its family is not installed.
+fn span_of(setting: &Setting, parameters: &Parameters) -> Option<Span> {
+    let parameter = parameters.get(setting.name).filter(|_| catalogue::is_addressable(setting))?;
+    // A scenario that was read before the takeover has the default of the built-in setting.
+    let has_own_default = parameter.origin == Origin::Default && catalogue::is_taken_over(setting.name);
+    let (low, high) = setting.default;
+    Some(if has_own_default { Span { low, high } } else { parameter.span })
 }
 
 /// Draws the fault schedule. All references to a parameter get the same value within a run.

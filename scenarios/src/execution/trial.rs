@@ -113,8 +113,7 @@ impl Change {
 
 fn parameter<'a>(scenario: &'a Scenario, lock: &LockInfo, name: &str) -> Option<&'a str> {
     let parameter = scenario.parameters_of(lock).get(name)?;
-    let is_general = parameter.known().is_none_or(|known| known.family.is_none());
-    (is_general || lock.family.settings.iter().any(|it| it.name == name)).then_some(&parameter.written)
+    parameter.known().is_none_or(|known| known.is_set_by(lock.family)).then_some(&parameter.written)
 }
 
 impl fmt::Display for Change {

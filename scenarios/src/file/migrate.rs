@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 
+use fencepost_models::catalogue;
 use toml::de::{DeTable, DeValue};
 
 use crate::definition::keys;
@@ -28,7 +29,8 @@ const PREFIX: &str = "custom-";
 /// Prefixes the name of each such custom parameter, in its definition and in all references.
 pub(super) fn rename_collisions(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for &name in ADDED {
+    // The setting of a custom lock had its name when the file was written.
+    for &name in ADDED.iter().filter(|name| !catalogue::is_taken_over(name)) {
         let Some(defined_at) = custom_definition(&text, name) else { continue };
         let mut positions: Vec<usize> =
             ['$', '{'].iter().flat_map(|sigil| references(&text, *sigil, name)).collect();

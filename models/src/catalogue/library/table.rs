@@ -12,7 +12,7 @@ use fencepost_checker::history::CheckDepth;
 
 use super::Library;
 use crate::base::policy::{FailedRenewal, OwnerScope, UnansweredAcquire, Variation};
-use crate::catalogue::LOCKS;
+use crate::catalogue::built_in;
 use crate::client::lock::LockInfo;
 use crate::client::profile::Profile;
 
@@ -29,10 +29,12 @@ pub(super) fn all() -> Vec<Library> {
 }
 
 fn on(base: &str, (source, version): Source) -> Library {
-    let base = LOCKS.iter().find(|lock| lock.name == base).expect("a library runs on a built-in lock");
+    // `LockInfo::profile` would look at the libraries, which do not exist yet.
+    let (base, inherited) =
+        built_in().find(|(lock, _)| lock.name == base).expect("a library runs on a built-in lock");
     let lock = LockInfo { tokens: false, check: CheckDepth::None, renews: false, ..*base };
     // The correction of the base lock is not one that the user of a library can apply.
-    let mut profile = Profile { base: Some(base), corrected: None, ..base.profile() };
+    let mut profile = Profile { base: Some(base), corrected: None, ..inherited };
     profile.requests.failed_renewal = FailedRenewal::Manual;
     Library { lock, base, defaults: Vec::new(), source, version, omits: "", measured: None, profile }
 }

@@ -206,7 +206,7 @@ fn given(scenario: &Scenario, row: Row) -> Result<Vec<&Parameter>, HuntError> {
         if parameter.span.high > START_MAX && Knob::ALL.iter().any(|knob| knob.name() == known.name) {
             return Err(invalid("a hunt takes durations of at most 24h"));
         }
-        if known.family.is_none() || row.lock.family.settings.iter().any(|it| it.name == known.name) {
+        if known.is_set_by(row.lock.family) {
             given.push(parameter);
         } else if parameter.origin == Origin::Override {
             let owners = known.belongs_to().unwrap_or_default();

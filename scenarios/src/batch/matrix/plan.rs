@@ -34,8 +34,7 @@ impl Family {
             let Some(known) = parameter.known().filter(|_| parameter.origin != Origin::Default) else {
                 return true;
             };
-            let is_foreign =
-                known.family.is_some() && lock.family.settings.iter().all(|it| it.name != known.name);
+            let is_foreign = !known.is_set_by(lock.family);
             // A duration that is zero by default turns a feature on.
             let is_timing = known.kind == Kind::Duration && known.default != "0s";
             let is_load = ["clients", "jobs", "renewals"].contains(&known.name);

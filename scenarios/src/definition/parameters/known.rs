@@ -39,8 +39,9 @@ impl KnownParameter {
     }
 
     /// Returns `true` if the parameter applies to this family.
-    pub(super) fn is_set_by(&self, family: &Family) -> bool {
-        self.family.is_none() || family.settings.iter().any(|setting| setting.name == self.name)
+    pub(crate) fn is_set_by(&self, family: &Family) -> bool {
+        let is_this = |setting: &Setting| setting.name == self.name && catalogue::is_addressable(setting);
+        self.family.is_none() || family.settings.iter().any(is_this)
     }
 
     /// Checks that `span` is within the allowed range.
@@ -85,23 +86,29 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
 
 /// Looks up a predefined parameter by name.
 pub fn known(name: &str) -> Option<&'static KnownParameter> {
-    let builtin = KNOWN.iter().find(|known| known.name == name);
+    let builtin = KNOWN.iter().find(|known| known.name == name).filter(|_| !catalogue::is_taken_over(name));
     builtin.or_else(|| all_known().into_iter().find(|known| known.name == name))
 }
 
-/// Returns the [`KNOWN`] parameters, followed by the settings of installed lock families.
+/// Returns the [`KNOWN`] parameters, followed by the settings of installed lock families. A parameter that one of those
+/// has [taken over](catalogue::is_taken_over) is left out.
 pub fn all_known() -> Vec<&'static KnownParameter> {
     // The catalogue only grows, so each setting is converted and leaked once.
     static INSTALLED: Mutex<Vec<&KnownParameter>> = Mutex::new(Vec::new());
     let mut installed = INSTALLED.lock().unwrap_or_else(PoisonError::into_inner);
     for family in catalogue::families().filter(|family| !is_builtin(family)) {
-        for setting in family.settings {
-            if KNOWN.iter().chain(installed.iter().copied()).all(|known| known.name != setting.name) {
+        for setting in family.settings.iter().filter(|it| catalogue::is_addressable(it)) {
+            if builtin().chain(installed.iter().copied()).all(|known| known.name != setting.name) {
                 installed.push(Box::leak(Box::new(of_family(family, setting))));
             }
         }
     }
-    KNOWN.iter().chain(installed.iter().copied()).collect()
+    builtin().chain(installed.iter().copied()).collect()
+}
+
+/// Returns the [`KNOWN`] parameters that still have their built-in meaning.
+pub(crate) fn builtin() -> impl Iterator<Item = &'static KnownParameter> {
+    KNOWN.iter().filter(|known| known.family.is_none() || !catalogue::is_taken_over(known.name))
 }
 
 fn is_builtin(family: &Family) -> bool {

@@ -1,0 +1,27 @@
+//! Looks up the profile of a lock. Runs do that often and in parallel, so it never blocks.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use super::{built_in, custom, libraries};
+use crate::client::lock::LockInfo;
+use crate::client::profile::{HasProfile, Profile};
+
+/// The built-in locks and the libraries. A library can equal its base lock, and then comes after it.
+static BY_NAME: LazyLock<BTreeMap<&str, Vec<(LockInfo, Profile)>>> = LazyLock::new(|| {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (lock, profile) in built_in().chain(libraries().iter().map(|it| (&it.lock, it.profile))) {
+        by_name.entry(lock.name).or_default().push((*lock, profile));
+    }
+    by_name
+});
+
+impl HasProfile for LockInfo {
+    fn declared_profile(&self) -> Profile {
+        let is_namesake = |(it, _): &&(LockInfo, Profile)| it.name == self.name && it.family == self.family;
+        let mut listed = BY_NAME.get(self.name).into_iter().flatten().filter(is_namesake);
+        let exact = listed.clone().rfind(|(it, _)| it == self);
+        let found = exact.or_else(|| listed.next()).or_else(|| custom::installed().find(is_namesake));
+        found.map_or_else(|| Profile::assumed(self), |(_, profile)| *profile)
+    }
+}

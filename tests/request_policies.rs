@@ -87,6 +87,18 @@ fn redsync_waits_for_a_silent_server_unless_its_context_applies() {
     assert_eq!(lost(&cut, "redsync-context-timeout", ""), 0);
 }
 
+/// Real runs show both outcomes: see `docs/validation.md`.
+#[test]
+fn holder_and_waiters_of_node_redlock_race_for_servers_that_return() {
+    let failover = builtin::load("failover").unwrap();
+    let loses_debit = |seed| {
+        let run = runner::run_seed(&failover.run_config(row("node-redlock"), seed)).unwrap();
+        run.analysis.counts.lost_debits > 0
+    };
+    let outcomes = Vec::from_iter((0..40).map(loses_debit));
+    assert!(outcomes.contains(&true) && outcomes.contains(&false), "{outcomes:?}");
+}
+
 #[test]
 fn an_unanswered_acquire_is_released_left_or_resumed() {
     let wait_s = |lock, settings| {
@@ -143,6 +155,15 @@ fn a_late_shedlock_unlock_frees_the_successor_only_without_a_distinct_owner() {
         let runs = runs(LATE_UNLOCK, lock, settings);
         assert_eq!(has_bug(&runs, ClientBug::EndedAnothersTenure), frees, "{lock} {settings}");
         assert!(runs.iter().all(|run| run.contract.broken().is_empty() != frees), "{lock} {settings}");
+    }
+}
+
+#[test]
+fn jdbc_libraries_update_their_row_without_locking_it_first() {
+    let body = r#"parameters = { clients = 1, jobs = 1, latency = "50ms" }"#;
+    let round_trips = |lock| runs(body, lock, "")[0].acquire_ns[0] / 100_000_000;
+    for library in ["shedlock-jdbc", "shedlock-jdbc-db-time", "spring-jdbc"] {
+        assert_eq!(round_trips(library) + 1, round_trips("postgres-lease-client-clock"), "{library}");
     }
 }
 

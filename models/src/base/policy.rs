@@ -58,6 +58,8 @@ pub struct Backoff {
     cap: Duration,
     /// The lower bound, as a percentage of the upper one.
     floor_percent: u32,
+    /// The most that is added to each delay at random.
+    extra: Duration,
 }
 
 /// A client's reaction to a broken connection.
@@ -184,6 +186,7 @@ impl Backoff {
             first: Duration::from_millis(first_ms),
             cap: Duration::from_millis(cap_ms),
             floor_percent: 100,
+            extra: Duration::ZERO,
         }
     }
 
@@ -193,10 +196,15 @@ impl Backoff {
         Backoff { floor_percent: percent, ..self }
     }
 
+    /// Adds up to `extra_ms` to each delay at random.
+    pub(crate) const fn plus_up_to_ms(self, extra_ms: u64) -> Backoff {
+        Backoff { extra: Duration::from_millis(extra_ms), ..self }
+    }
+
     /// Returns the range of the delay that follows `earlier` other delays.
     pub(crate) fn delay(self, earlier: u32) -> RangeInclusive<Duration> {
         let longest = self.first.saturating_mul(1 << earlier.min(31)).min(self.cap);
-        longest * self.floor_percent / 100..=longest
+        longest * self.floor_percent / 100..=longest + self.extra
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) fn all() -> Vec<Library> {
         curator("zookeeper")
             .named("curator", "Curator InterProcessMutex without a connection listener (Java)")
             .measured("version 5.4.0 with a listener, through a restart of ZooKeeper 3.8.0")
-            .omits("re-entrance and revocation"),
+            .omits("re-entrance other than mistake=unbalanced-reentry, and revocation"),
         curator("zookeeper-latch")
             .named("curator-leader-latch", "Curator LeaderLatch, whose leader stops at notLeader() (Java)")
             .listens()

@@ -36,9 +36,10 @@ pub(super) const GO_REDIS: Driver =
 pub(super) const LETTUCE: Driver =
     (seconds(60), Resends::Never, Reconnect::Replays(Backoff::doubling_ms(1, 30_000)));
 
-/// `RedisOptions.ts` of ioredis dfd5428.
+/// `RedisOptions.ts` of ioredis 6.0.0 (dfd5428). Its jitter decides whose queued request a restarted server gets first.
+/// Version 5 has none, but its clients all start to reconnect when the connection breaks, so their order is random too.
 pub(super) const IOREDIS: Driver =
-    (Timeout::Never, Resends::Never, Reconnect::Replays(Backoff::doubling_ms(50, 5_000)));
+    (Timeout::Never, Resends::Never, Reconnect::Replays(Backoff::doubling_ms(50, 5_000).plus_up_to_ms(200)));
 
 /// `SyncTimeout`, `BacklogPolicy` and `ReconnectRetryPolicy` of StackExchange.Redis. A request times out before the
 /// delay between connection attempts has grown.

@@ -9,20 +9,20 @@ pub(super) fn all() -> Vec<Library> {
         redisson("redis")
             .named("redisson", "Redisson RLock.lock() on one server (Java)")
             .replicated_as("redisson-sentinel")
-            .omits("re-entrance, waiting by pub/sub, and replicas (see redisson-sentinel)"),
+            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, and replicas (see redisson-sentinel)"),
         redisson("redis")
             .named("redisson-fenced", "Redisson RFencedLock.lockAndGetToken() on one server (Java)")
             .has_tokens()
-            .omits("re-entrance, waiting by pub/sub, and replicas"),
+            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, and replicas"),
         redisson("redis-token-apart")
             .named("redisson-get-token", "Redisson RFencedLock.lock(), then getToken(), which is a separate GET (Java)")
             .has_tokens()
             .varies(Variation::ReadsToken)
             .corrected_by("redisson-fenced")
-            .omits("re-entrance, waiting by pub/sub, and replicas"),
+            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, and replicas"),
         redisson("redis-sentinel-wait-connected")
             .named("redisson-sentinel", "Redisson RLock.lock() with Sentinel (Java)")
-            .omits("re-entrance, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release"),
+            .omits("re-entrance other than mistake=unbalanced-reentry, waiting by pub/sub, WAITAOF, and WAIT after a renewal or release"),
         redis_py("redis-command-retry")
             .named("redis-py", "redis-py Lock with a timeout, on a Redis() client (Python)")
             .measured("fencepost live, on Redis 7.0.15")

@@ -31,7 +31,7 @@ pub(super) fn all() -> Vec<Library> {
             .driver(IOREDIS)
             .failed_renewal(FailedRenewal::Continues)
             .measured(LIVE)
-            .omits("using(), which renews, and giving up after 10 retries"),
+            .omits("using(), which renews, and giving up after 10 retries or 20 reconnections"),
         // `redis-client` neither checks a connection nor resends.
         on("redlock", ("https://github.com/leandromoreira/redlock-rb", "f176e57, 2023-10-30"))
             .named("redlock-gem", "leandromoreira/redlock-rb (Ruby)")

@@ -4,13 +4,15 @@
 //! redis/redis. A replica connects and sends its offset, then receives either the rest of the stream or a
 //! snapshot that replaces its data. It acknowledges its offset once a second.
 //!
-//! Deviation: the one-minute `repl-timeout` is modelled as a TCP user timeout, so it does not detect a paused
-//! primary.
+//! Deviation: once the link is up, the one-minute `repl-timeout` is modelled as a TCP user timeout, so it does not
+//! detect a paused primary.
 
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use fencepost_sim::{Connection, NodeId, Task};
+use futures_util::future::{Either, select};
 
 use super::lineage::Lineage;
 use super::messages::{ToPrimary, ToReplica};
@@ -84,7 +86,7 @@ impl Member {
         let (id, offset) = self.position();
         connection.send(ToPrimary::Psync { id, offset });
         self.node.spawn(self.clone().acknowledge(Rc::downgrade(&connection)));
-        while let Ok(message) = connection.recv().await {
+        while let Some(message) = self.receive(&connection).await {
             match message {
                 ToReplica::Continue { id } => {
                     if id != self.position().0 {
@@ -103,6 +105,18 @@ impl Member {
                 }
                 ToReplica::GetAck => connection.send(self.ack()),
             }
+        }
+    }
+
+    /// Returns the primary's next message, or `None` if the connection has ended or the handshake has timed out.
+    async fn receive(&self, connection: &ToItsPrimary) -> Option<ToReplica> {
+        if self.is_linked() {
+            return connection.recv().await.ok();
+        }
+        // A replica sends nothing while it waits for a snapshot, so TCP would never notice a dead primary.
+        match select(pin!(connection.recv()), pin!(self.node.idle(TIMEOUT))).await {
+            Either::Left((message, _)) => message.ok(),
+            Either::Right(_) => None,
         }
     }
 

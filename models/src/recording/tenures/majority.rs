@@ -6,13 +6,14 @@
 //! as an authority.
 //!
 //! Any two majorities intersect, so there are never two owners at once. A violation therefore always appears
-//! as a tenure that ended early.
+//! as a tenure that ended early. If a server loses a key before the last vote of its majority is cast, the client
+//! still counts a majority, and the tenure ends the instant it begins.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use fencepost_checker::history::{Authority, Block, By, End, Event, Hold, LockId, NodeId, Tenure};
+use fencepost_checker::history::{Authority, Block, By, End, EndCause, Event, Hold, LockId, NodeId, Tenure};
 
 use super::TenureObserver;
 use crate::recording::recorder::Recorder;
@@ -29,6 +30,8 @@ pub(super) struct Majority {
 #[derive(Debug, Default)]
 struct Votes {
     keys: BTreeMap<NodeId, Key>,
+    /// The keys that servers have lost before their TTL had elapsed, while those keys had no majority.
+    lost: Vec<LostKey>,
     owner: Option<Hold>,
     /// The servers that had the latest owner's key during its tenure. Only they can revive it.
     supporters: BTreeSet<NodeId>,
@@ -44,6 +47,15 @@ struct Key {
     deadline_ms: Option<i64>,
     /// The operation that set the deadline.
     by: By,
+    /// The true time at which the key's TTL elapses.
+    promised_ns: u64,
+}
+
+/// A vote that its client may still count, although the server no longer honours it.
+#[derive(Debug)]
+struct LostKey {
+    end: End,
+    promised_ns: u64,
 }
 
 impl Majority {
@@ -65,6 +77,9 @@ impl Majority {
         }
         let servers: BTreeSet<NodeId> = votes.servers_of(hold).collect();
         if servers.len() < self.quorum() {
+            if !is_revival {
+                self.record_broken_majority(votes, tenure);
+            }
             return;
         }
         let tenure = Tenure { ttl_ns: self.remaining_ns(votes, hold), ..tenure };
@@ -78,6 +93,50 @@ impl Majority {
             self.record_authority(lock, hold, other, true);
         }
         (votes.owner, votes.supporters) = (Some(hold), servers);
+    }
+
+    /// Records a tenure of zero length if the key in `tenure` completes a majority only together with lost keys.
+    fn record_broken_majority(&self, votes: &Votes, tenure: Tenure) {
+        let Tenure { server, lock, hold, .. } = tenure;
+        let lost = || votes.lost.iter().filter(|it| it.end.hold == hold);
+        let kept = votes.keys.values().filter(|key| key.hold == hold).map(|key| key.promised_ns);
+        let promises: Vec<u64> = kept.chain(lost().map(|it| it.promised_ns)).collect();
+        let (Some(LostKey { end, .. }), true) = (lost().next(), promises.len() == self.quorum()) else {
+            return;
+        };
+        let now_ns = self.recorder.probe().now_ns();
+        let ttl_ns = promises.iter().min().map(|until_ns| until_ns.saturating_sub(now_ns).max(1));
+        self.recorder.push(Event::Grant(Tenure { ttl_ns, ..tenure }));
+        self.record_authority(lock, hold, end.server, true);
+        self.record_authority(lock, hold, server, false);
+        self.recorder.push(Event::End(end.clone()));
+    }
+
+    /// Applies one server's event to its key.
+    fn update_key(&self, votes: &mut Votes, server: NodeId, event: &Event, deadline_ms: Option<i64>) {
+        let now_ns = self.recorder.probe().now_ns();
+        votes.lost.retain(|it| now_ns < it.promised_ns);
+        match event {
+            Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) => {
+                let Tenure { hold, by, ttl_ns, .. } = *tenure;
+                let promised_ns = now_ns.saturating_add(ttl_ns.unwrap_or(0));
+                votes.keys.insert(server, Key { hold, deadline_ms, by, promised_ns });
+                votes.lost.retain(|it| (it.end.server, it.end.hold) != (server, hold));
+            }
+            Event::End(end) => {
+                let Some(Key { promised_ns, .. }) = votes.keys.remove(&server) else { return };
+                let cause = match end.cause {
+                    // Only a fast clock makes a key expire before its time.
+                    EndCause::Expired => EndCause::Clock,
+                    EndCause::Clock | EndCause::Forgotten | EndCause::Evicted => end.cause,
+                    EndCause::Released | EndCause::Deleted | EndCause::Extended => return,
+                };
+                if votes.owner != Some(end.hold) {
+                    votes.lost.push(LostKey { end: End { cause, ..*end }, promised_ns });
+                }
+            }
+            _ => {}
+        }
     }
 
     /// Handles a renewal at one server. The tenure is renewed once a majority has applied the same operation.
@@ -165,14 +224,7 @@ impl TenureObserver for Majority {
         };
         let mut locks = self.locks.borrow_mut();
         let votes = locks.entry(lock).or_default();
-        match &event {
-            Event::Grant(Tenure { hold, by, .. })
-            | Event::Renew(Tenure { hold, by, .. })
-            | Event::Revive(Tenure { hold, by, .. }) => {
-                votes.keys.insert(server, Key { hold: *hold, deadline_ms, by: *by });
-            }
-            _ => drop(votes.keys.remove(&server)),
-        }
+        self.update_key(votes, server, &event, deadline_ms);
         match event {
             Event::Grant(tenure) => self.on_grant(votes, tenure, false),
             Event::Revive(tenure) => self.on_grant(votes, tenure, true),

@@ -9,9 +9,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
+use std::time::Duration;
 
 use fencepost_checker::history::{Authority, By, End, EndCause, Event, Hold, LockId, NodeId, Tenure};
-use fencepost_sim::Probe;
+use fencepost_sim::{EPOCH_NS, Probe};
 
 use majority::Majority;
 
@@ -37,6 +38,8 @@ impl TenureObserver for Recorder {
 pub struct Tenures {
     probe: Probe,
     observer: Rc<dyn TenureObserver>,
+    /// Whether true time stands in for the servers' clocks.
+    is_in_true_time: bool,
     /// The latest tenure of each lock at each server.
     last: RefCell<BTreeMap<(NodeId, LockId), TenureState>>,
 }
@@ -52,16 +55,31 @@ struct TenureState {
 impl Tenures {
     /// Creates a tracker for a service in which a single server can grant a lock.
     pub fn new(recorder: &Rc<Recorder>) -> Rc<Self> {
-        Tenures::with_observer(recorder.clone(), recorder)
+        Tenures::with_observer(recorder.clone(), recorder, false)
+    }
+
+    /// Like [`new`](Self::new), for deadlines that only clients set and compare. The server's clock has no bearing
+    /// on these, so they pass in true time.
+    pub(crate) fn in_true_time(recorder: &Rc<Recorder>) -> Rc<Self> {
+        Tenures::with_observer(recorder.clone(), recorder, true)
     }
 
     /// Creates a tracker for a service in which a grant requires a majority of `servers`.
     pub fn of_majority(servers: usize, recorder: &Rc<Recorder>) -> Rc<Self> {
-        Tenures::with_observer(Majority::of(servers, recorder), recorder)
+        Tenures::with_observer(Majority::of(servers, recorder), recorder, false)
     }
 
-    fn with_observer(observer: Rc<dyn TenureObserver>, recorder: &Recorder) -> Rc<Self> {
-        Rc::new(Tenures { probe: recorder.probe().clone(), observer, last: RefCell::default() })
+    fn with_observer(
+        observer: Rc<dyn TenureObserver>,
+        recorder: &Recorder,
+        is_in_true_time: bool,
+    ) -> Rc<Self> {
+        Rc::new(Tenures {
+            probe: recorder.probe().clone(),
+            observer,
+            is_in_true_time,
+            last: RefCell::default(),
+        })
     }
 
     /// Records a grant. It expires once the server's wall clock exceeds `deadline_ms`, in Unix milliseconds,
@@ -87,10 +105,9 @@ impl Tenures {
             .borrow_mut()
             .insert((server, lock), TenureState { hold, ttl_ns, deadline_ms, has_ended: false });
         if let Some(deadline_ms) = deadline_ms {
-            let (this, probe) = (self.clone(), self.probe.clone());
+            let this = self.clone();
             self.probe.spawn(async move {
-                let node = fencepost_sim::NodeId(server.0);
-                probe.wall_reaches(node, (deadline_ms + 1).saturating_mul(1_000_000)).await;
+                this.wall_reaches(server, (deadline_ms + 1).saturating_mul(1_000_000)).await;
                 // The tenure may have been renewed or replaced in the meantime.
                 let last = this.last.borrow().get(&(server, lock)).copied();
                 if last.is_some_and(|last| last.hold == hold && last.deadline_ms == Some(deadline_ms)) {
@@ -169,7 +186,18 @@ impl Tenures {
 
     /// Returns a server's wall clock time in Unix nanoseconds.
     pub fn wall_ns(&self, server: NodeId) -> i64 {
+        if self.is_in_true_time {
+            return EPOCH_NS.saturating_add_unsigned(self.probe.now_ns());
+        }
         self.probe.wall_ns(fencepost_sim::NodeId(server.0))
+    }
+
+    async fn wall_reaches(&self, server: NodeId, wall_ns: i64) {
+        if self.is_in_true_time {
+            let left_ns = u64::try_from(wall_ns.saturating_sub(self.wall_ns(server))).unwrap_or(0);
+            return self.probe.sleep(Duration::from_nanos(left_ns)).await;
+        }
+        self.probe.wall_reaches(fencepost_sim::NodeId(server.0), wall_ns).await;
     }
 
     /// Returns the grant that currently owns `lock` at `server`, or `None` if the lock is free.

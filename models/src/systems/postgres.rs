@@ -339,11 +339,12 @@ impl Service for Postgres {
         let setup = Rc::new(ServerSetup::new(config, durable_ledger));
         let server = add_node(world, "postgres", &setup);
         world.set_fsync(server, config.settings.durations(&FSYNC));
-        let records = Rc::new(Records::new(
-            Tenures::new(recorder),
-            server,
-            min_session_lifetime(config).as_nanos() as u64,
-        ));
+        let tenures = if client::uses_client_clocks(config.lock) {
+            Tenures::in_true_time(recorder)
+        } else {
+            Tenures::new(recorder)
+        };
+        let records = Rc::new(Records::new(tenures, server, min_session_lifetime(config).as_nanos() as u64));
         setup.set_observer(records.clone());
         let endpoint = if client::has_pooler(config.lock) {
             let by_session = config.settings.choice(&POOL_MODE) == "session";

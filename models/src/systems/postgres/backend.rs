@@ -107,7 +107,11 @@ impl Backend {
             }
         };
         self.database.sessions.borrow_mut().remove(&self.id);
-        self.header.replace(None);
+        if let Some(last) = self.header.take().filter(|_| why == EndCause::Released) {
+            for what in self.database.locks.held_by(self.id) {
+                self.database.observer.disconnected(what, &last);
+            }
+        }
         self.abort(why);
         self.release_locks(|_| true, why);
     }

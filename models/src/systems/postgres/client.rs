@@ -18,7 +18,7 @@ pub use kept::KeptLock;
 pub use lease::LeaseLock;
 pub(crate) use profile::profile;
 use variants::{Algorithm, algorithm, is_lease};
-pub(super) use variants::{has_pooler, infos};
+pub(super) use variants::{has_pooler, infos, uses_client_clocks};
 pub use way::PostgresWay;
 
 use super::{Value, min_session_lifetime};

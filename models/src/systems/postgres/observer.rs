@@ -23,6 +23,9 @@ pub(super) trait Observer {
     /// session ended.
     fn freed(&self, what: Lockable, why: EndCause, by: Option<&Traced<()>>);
 
+    /// Called before `freed` for each lock of a session whose peer disconnects after the request `last`.
+    fn disconnected(&self, _: Lockable, _last: &Traced<()>) {}
+
     /// Called when a row change commits. `new` is `None` for a deletion.
     fn written(&self, at: RowId, new: Option<&Row>, by: Option<&Traced<()>>);
 

@@ -219,6 +219,15 @@ impl Observer for Records {
         }
     }
 
+    /// A pooler closes a session if its current client disconnects, even if another client took the lock in it.
+    fn disconnected(&self, what: Lockable, last: &Traced<()>) {
+        let Some(lock) = lock_of(what).filter(|lock| self.connected.borrow().contains(lock)) else { return };
+        let is_own = self.lockers.borrow().get(&lock) == Some(&last.worker);
+        if let Some(hold) = self.tenures.owner(self.server(), lock).filter(|_| !is_own) {
+            self.tenures.end(self.server(), lock, hold, EndCause::Released, By { op: None, hold: last.hold });
+        }
+    }
+
     fn written(&self, at: RowId, new: Option<&Row>, by: Option<&Traced<()>>) {
         if let (LEASE, Ok(lock)) = (at.table, u32::try_from(at.row - 1)) {
             let by = by.map_or(By::default(), Traced::by);

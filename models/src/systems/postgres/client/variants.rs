@@ -222,3 +222,8 @@ pub(in crate::systems::postgres) fn has_pooler(lock: &LockInfo) -> bool {
 pub(in crate::systems::postgres) fn is_lease(lock: &LockInfo) -> bool {
     matches!(algorithm(lock), Lease(_))
 }
+
+/// Returns `true` if the lock's SQL never reads the server's clock.
+pub(in crate::systems::postgres) fn uses_client_clocks(lock: &LockInfo) -> bool {
+    matches!(algorithm(lock), Lease(LeaseVariant::ClientClock))
+}

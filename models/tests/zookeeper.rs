@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fencepost_checker::analyse;
+use fencepost_checker::finding::{Blame, ClientBug, ServiceFault};
 use fencepost_checker::history::{End, EndCause, Entry, Event, F, FenceMode, WorkerId};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
@@ -169,4 +170,26 @@ fn a_latch_is_closed_when_its_worker_is_done() {
     let terms = terms(&config);
     assert!(matches!(terms[..], [(_, a), (_, b), (_, c)] if a == b && b != c), "{terms:?}");
     assert_eq!(run(&config).end, RunEnd::Quiescent);
+}
+
+#[test]
+fn a_follower_that_acknowledges_heartbeats_of_an_expired_session_is_blamed_instead_of_the_client() {
+    let node = |name: &str| Target::Node(name.to_owned());
+    let cut = |peer| Fault {
+        target: node("zookeeper-2"),
+        ..fault(FaultKind::Cut { to: node(peer), both_ways: true }, "server", 5)
+    };
+    let mut blames = Vec::new();
+    for seed in SEEDS {
+        let faults = vec![cut("zookeeper-1"), cut("zookeeper-3")];
+        let output = run(&RunConfig { lease: Duration::from_secs(4), ..config(seed, faults) });
+        for finding in analyse(&output.header, &output.entries).unwrap().findings {
+            blames.extend(finding.also.iter().map(|(_, blame)| *blame).chain([finding.blame]));
+        }
+    }
+    assert!(blames.contains(&Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired))), "{blames:?}");
+    assert!(blames.contains(&Blame::Service(ServiceFault::FalseOk)), "{blames:?}");
+    let accuses_the_library =
+        |blame: &Blame| matches!(blame, Blame::ClientBug { bug: ClientBug::WrongConclusion, .. });
+    assert!(!blames.iter().any(accuses_the_library), "{blames:?}");
 }

@@ -77,17 +77,19 @@ impl ZooKeeperLock {
     ) -> Result<Option<Grant<OwnConnection>>, NotGranted> {
         match self.contender.acquire(&ask.header(), waits).await {
             Ok(Some(Acquired { protection, node, checks, sent_ns })) => {
-                if Some(node.session) == self.session.id() {
+                let decided_by = if Some(node.session) == self.session.id() {
                     // The znode may come from an earlier attempt or, for a latch, an earlier term.
                     ask.hold = protection;
+                    // Curator relays what a server listed, and makes no claim about the time that has passed since.
+                    Decider::Server
                 } else {
                     // The grant belongs to the previous session, which this client no longer keeps alive.
                     ask.use_another_hold();
-                }
+                    Decider::Client
+                };
                 self.session.heartbeats().hold();
                 let token = self.has_tokens.then(|| node.fencing_token());
-                let (decided_by, way) = (Decider::Client, OwnConnection);
-                Ok(Some(Grant { token, sent_ns, attempts: checks, decided_by, way }))
+                Ok(Some(Grant { token, sent_ns, attempts: checks, decided_by, way: OwnConnection }))
             }
             Ok(None) => Ok(None),
             Err(NotLocked::SessionExpired) => {

@@ -8,10 +8,12 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Datagrams, Message, Node, NodeId};
+use fencepost_sim::{Connection, Incoming, Message, Node, NodeId};
+use futures_util::future::{Either, select};
 
 use super::api::{Call, Packet, Reply, Request, Response};
 use super::tree::{Command, Origin, Output, SessionId, Tree};
@@ -45,7 +47,6 @@ pub(super) struct Server {
     node: Node,
     member: Rc<Member<Tree>>,
     lessor: Rc<Lessor<Tree>>,
-    sessions: Datagrams<Touched>,
     ids: Ids,
     touched: RefCell<BTreeSet<SessionId>>,
     /// The latest connection that each session has established with this process.
@@ -67,7 +68,6 @@ impl Server {
             node: node.clone(),
             member: member.clone(),
             lessor: Lessor::new(node, member, terms),
-            sessions: node.datagrams(PORT),
             ids: Ids::of(node),
             touched: RefCell::default(),
             connections: RefCell::default(),
@@ -113,10 +113,7 @@ impl RequestHandler for Server {
 
     async fn drops_clients(&self) {
         self.has_leader().await;
-        let leadership = self.leadership();
-        while self.leadership() == leadership {
-            self.member.change().await;
-        }
+        self.loses_leader().await;
     }
 
     async fn run_background(self: Rc<Self>) {
@@ -124,11 +121,10 @@ impl RequestHandler for Server {
         self.node.spawn(self.clone().receive_touches());
         self.node.spawn(self.clone().delete_containers());
         loop {
-            self.node.idle(TICK / 2).await;
-            let touched: Vec<SessionId> = self.touched.take().into_iter().collect();
-            if let Some(leader) = self.member.standing().leader.filter(|_| !touched.is_empty()) {
-                self.sessions.send(leader, Touched(touched));
-            }
+            self.has_leader().await;
+            // A new leader restarts every session.
+            self.touched.take();
+            select(pin!(self.loses_leader()), pin!(self.report_touches())).await;
         }
     }
 }
@@ -142,6 +138,14 @@ impl Server {
 
     async fn has_leader(&self) {
         while self.leadership().is_none() {
+            self.member.change().await;
+        }
+    }
+
+    /// Waits until the current leader or its term changes.
+    async fn loses_leader(&self) {
+        let leadership = self.leadership();
+        while self.leadership() == leadership {
             self.member.change().await;
         }
     }
@@ -193,10 +197,32 @@ impl Server {
         true
     }
 
-    async fn receive_touches(self: Rc<Self>) {
+    /// Reports active sessions to the leader. A follower does so over TCP, which makes up for lost packets.
+    async fn report_touches(&self) {
+        let mut link: Option<Connection<Touched, Touched>> = None;
         loop {
-            let (_, Touched(sessions)) = self.sessions.recv().await;
-            sessions.into_iter().for_each(|session| self.lessor.touch(session));
+            let leader = self.member.standing().leader.filter(|leader| *leader != self.node.id());
+            if let Some(leader) = leader.filter(|_| link.as_ref().is_none_or(Connection::has_ended)) {
+                link = match select(pin!(self.node.connect_idly(leader, PORT)), pin!(self.node.idle(TICK)))
+                    .await
+                {
+                    Either::Left((link, _)) => link.ok().inspect(|it| it.set_user_timeout(Some(SYNC_LIMIT))),
+                    Either::Right(_) => None,
+                };
+            }
+            if let Some(link) = link.as_ref().filter(|_| !self.touched.borrow().is_empty()) {
+                link.send(Touched(self.touched.take().into_iter().collect()));
+            }
+            self.node.idle(TICK / 2).await;
+        }
+    }
+
+    async fn receive_touches(self: Rc<Self>) {
+        let inbox = self.node.bind::<Touched, Touched>(PORT).ignoring_endings();
+        loop {
+            if let (_, Incoming::Message(Touched(sessions))) = inbox.recv().await {
+                sessions.into_iter().for_each(|session| self.lessor.touch(session));
+            }
         }
     }
 

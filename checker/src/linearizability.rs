@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 
 use crate::analysis::{Analysis, Line};
 use crate::finding::Party;
-use crate::history::{Entry, Event, F, Header};
+use crate::history::{Entry, Event, F, Header, TokenOrigin};
 
 pub use export::lock_events;
 
@@ -41,6 +41,8 @@ pub struct Linearizability {
     all_writes_determinate: bool,
     /// Whether a renewal re-created a grant that had ended. The verdicts do not depend on this.
     renewal_reacquired: bool,
+    /// Whether such a grant kept its old token, and the lock is linearizable apart from its tokens.
+    kept_old_token: bool,
     /// Whether the ledger went back to an older version. A deposed primary does so when it serves a read, which is not
     /// linearizable but loses no data.
     ledger_rolled_back: bool,
@@ -56,11 +58,16 @@ impl Linearizability {
 /// Checks the lock and ledger operations of a history.
 pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
     let registers = ledger::Registers::of(header, entries);
+    let has_tokens = header.locks.iter().all(|lock| lock.tokens == TokenOrigin::WithGrant);
+    let (lock, renewal_reacquired) = (lock::check(header, entries, has_tokens), renewal_reacquired(entries));
     Linearizability {
-        lock: lock::check(header, entries),
+        lock,
         ledger: registers.check(),
         all_writes_determinate: registers.all_writes_determinate(),
-        renewal_reacquired: renewal_reacquired(entries),
+        renewal_reacquired,
+        kept_old_token: renewal_reacquired
+            && lock == Verdict::Illegal
+            && lock::check(header, entries, false) == Verdict::Ok,
         ledger_rolled_back: ledger_rolled_back(entries),
     }
 }
@@ -102,11 +109,7 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let wrong_debits = counts.lost_debits + counts.double_debits;
     let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
     let lock_illegal = result.lock == Verdict::Illegal && !bad_tokens;
-    // A renewal that acquires the lock again keeps its old token, even if it overlaps no other holder.
-    if lock_illegal
-        && counts.double_holders == 0
-        && contract.truth != Line::Broken
-        && !result.renewal_reacquired
+    if lock_illegal && counts.double_holders == 0 && contract.truth != Line::Broken && !result.kept_old_token
     {
         Some("a non-linearizable lock implies a double holder, a token fault or a false acknowledgement")
     } else if lock_illegal && service_kept && !library_faulty {

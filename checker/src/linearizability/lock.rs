@@ -4,14 +4,14 @@
 //! earliest instant at which the grant may end: when the lease of its last acknowledged request expires, or when its
 //! holder releases it, abandons it or crashes. A paused holder that outlives its lease is thus linearizable.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use fencepost_linear::event::{self, Kind, Name, Process, Value};
 use fencepost_linear::models::Locks;
 use fencepost_linear::monitor::{self, Monitor};
 
 use super::Verdict;
-use crate::history::{Entry, Event, F, Header, Hold, Lock, LockId, Nemesis, Op, TokenOrigin, WorkerId};
+use crate::history::{Entry, Event, F, Header, Hold, Lock, LockId, Nemesis, Op, WorkerId};
 
 /// True time in nanoseconds, with the entry index to break ties.
 type Instant = (u64, u64);
@@ -32,15 +32,15 @@ impl Grant {
     }
 }
 
-pub(super) fn check(header: &Header, entries: &[Entry]) -> Verdict {
+/// Checks mutual exclusion and, with `has_tokens`, that tokens increase.
+pub(super) fn check(header: &Header, entries: &[Entry], has_tokens: bool) -> Verdict {
     let mut grants = grants(header, entries);
     // A lease that may have expired before its response arrived excludes no other client.
     grants.retain(|grant| grant.acknowledged < grant.earliest_end());
     if grants.is_empty() {
         return Verdict::Unknown;
     }
-    let is_fenced = header.locks.iter().all(|lock| lock.tokens == TokenOrigin::WithGrant)
-        && grants.iter().all(|grant| grant.token.is_some());
+    let is_fenced = has_tokens && grants.iter().all(|grant| grant.token.is_some());
     // The best linearization point of an acquire is just before its response, so its invocation time is irrelevant.
     let mut steps = Vec::new();
     for (owner, grant) in (0..).zip(&grants) {
@@ -77,7 +77,8 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
     let mut invoked_ns = BTreeMap::new();
     let mut held: BTreeMap<(WorkerId, Hold), Grant> = BTreeMap::new();
     let mut ended = Vec::new();
-    let mut slowed = BTreeSet::new();
+    // The lowest rate that each slowed clock has had, in parts per million.
+    let mut slowest_ppm = BTreeMap::new();
     for entry in entries {
         let now = (entry.time_ns, entry.index);
         // A grant at the very instant of a release is concurrent with it, whichever was recorded first.
@@ -97,11 +98,13 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
                 let expires_ns = sent_ns.saturating_add(guaranteed_lease_ns(declared)).min(deadline_ns);
                 if let Some(grant) = held.get_mut(&(op.worker, *hold)) {
                     // A library that renews in the background reports a lease of unknown start. Only its deadline
-                    // bounds that lease, and a slow clock puts the deadline too late.
-                    let node = header.workers.get(op.worker.0 as usize).map(|worker| worker.node);
-                    if !node.is_some_and(|node| slowed.contains(&node)) {
-                        grant.expires_ns = grant.expires_ns.max(expires_ns);
-                    }
+                    // bounds that lease, and a slow clock puts the deadline too late. The client may also have
+                    // counted the time for which the server held its request, which is less than another lease.
+                    let worker = header.workers.get(op.worker.0 as usize);
+                    let ppm = worker.and_then(|it| slowest_ppm.get(&it.node)).copied().unwrap_or(0);
+                    let deadline_ns =
+                        deadline_ns.saturating_sub(stretch_ns(declared.ttl_ns.saturating_mul(2), ppm));
+                    grant.expires_ns = grant.expires_ns.max(expires_ns.min(deadline_ns));
                 } else if op.f == F::Acquire {
                     let grant = Grant {
                         lock: *lock,
@@ -116,7 +119,10 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
             Event::Invoke(Op { f: F::Release, worker, hold: Some(hold), .. }) => {
                 ended.extend(held.remove(&(*worker, *hold)).map(relinquish));
             }
-            Event::Nemesis(Nemesis::ClockRate { node, monotonic_ppm: ..0, .. }) => _ = slowed.insert(*node),
+            Event::Nemesis(Nemesis::ClockRate { node, monotonic_ppm, .. }) => {
+                let slowest = slowest_ppm.entry(*node).or_insert(0);
+                *slowest = (*slowest).min(*monotonic_ppm);
+            }
             Event::Cease(cease) => ended.extend(held.remove(&(cease.worker, cease.hold)).map(relinquish)),
             Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
                 let runs_there =
@@ -130,6 +136,12 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
     }
     ended.extend(held.into_values());
     ended
+}
+
+/// Returns the extra true time that a clock whose rate is off by `ppm` needs to count `duration_ns`.
+fn stretch_ns(duration_ns: u64, ppm: i64) -> u64 {
+    let rate = (1_000_000 + i128::from(ppm)).max(1);
+    u64::try_from(i128::from(duration_ns) * 1_000_000 / rate).unwrap_or(u64::MAX).saturating_sub(duration_ns)
 }
 
 /// Returns the declared TTL less the declared clock tolerance. Without a service, nothing expires.

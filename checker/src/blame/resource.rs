@@ -13,6 +13,10 @@ use crate::history::{Compared, FenceMode, ResourceId, TokenOrigin};
 pub(super) fn tokens_do_not_order_the_grants(case: &Case<'_>) -> Option<RuleMatch> {
     let Anomaly::Data { resource, fence, .. } = case.anomaly else { return None };
     let (older, newer) = case.two_grants_of_one_lock()?;
+    // A grant that never owned the lock has no place in the order that tokens must follow.
+    if case.is_service_recorded(older) && [older, newer].iter().any(|grant| grant.first_owned.is_none()) {
+        return None;
+    }
     let fault = match (case.older.token(), case.newer.token()) {
         (Some(earlier), Some(later)) if earlier < later => return None,
         (Some(earlier), Some(later)) if earlier == later => TokenFault::Repeated,

@@ -4,7 +4,7 @@
 //! protects and, for a data anomaly, one side acted within its own lease. Otherwise it is listed under
 //! `also`.
 
-use super::{Case, RuleMatch, Side};
+use super::{Anomaly, Case, RuleMatch, Side};
 use crate::evidence::grants::{EarlyEnd, GrantSnapshot};
 use crate::finding::{Assumption, Blame, ClientBug, ServiceFault};
 use crate::history::{Decider, EndCause};
@@ -74,7 +74,10 @@ pub(super) fn tenure_ended_early(case: &Case<'_>) -> Option<RuleMatch> {
         !is_requested || side.snapshot().is_none_or(|then| then.tampering.is_none())
     };
     let of_older = case.older.snapshot()?.early_end.filter(|early| by_service(&case.older, early));
-    let of_newer = || early_end_during_overlap(case).filter(|early| by_service(&case.newer, early));
+    let of_newer = || {
+        let early = early_end_during_overlap(case).or_else(|| early_end_at_birth(case));
+        early.filter(|early| by_service(&case.newer, early))
+    };
     let early_end = of_older
         .map(|early| matched(early, is_in_time))
         .or_else(|| of_newer().map(|early| matched(early, true)));
@@ -102,11 +105,22 @@ fn early_end_during_overlap(case: &Case<'_>) -> Option<EarlyEnd> {
     newer.early_end.filter(|_| is_beside && newer.ended.is_some_and(|ended| ended < after))
 }
 
+/// Returns the early end of a newer grant that ended the instant it began, during the tenure of an older one
+/// that it overlaps. A quorum forms in this way if one server has lost its vote before the last one casts its own.
+fn early_end_at_birth(case: &Case<'_>) -> Option<EarlyEnd> {
+    let (older, newer) = (case.older.snapshot()?, case.newer.snapshot()?);
+    let (granted, ended) = (newer.granted?, newer.ended?);
+    let is_beside = older.ended.is_none_or(|it| granted < it) && granted.time_ns == ended.time_ns;
+    newer.early_end.filter(|_| is_beside && matches!(case.anomaly, Anomaly::Overlap { .. }))
+}
+
 /// Rule 4: matches a false acknowledgement (guarantee 1c).
 ///
 /// Blames the service if a server declared success, and the client if its library did (no re-check, no second
 /// clock check, an old session's node). A worker that believes or acts without a grant of its own is also a
 /// client bug.
+///
+/// The lease that was falsely acknowledged counts as the worker's own, since it had no way to tell.
 pub(super) fn false_acknowledgement(case: &Case<'_>) -> Option<RuleMatch> {
     let sides = || [case.older, case.newer].into_iter();
     let told = sides().find_map(|side| {
@@ -119,13 +133,16 @@ pub(super) fn false_acknowledgement(case: &Case<'_>) -> Option<RuleMatch> {
         let too_early = too_early.filter(|it| it.worker == worker).map(|it| it.decider);
         let false_ok = grant.holding(worker).and_then(|holding| holding.false_ok).or(too_early);
         let decider = if has_none_of_its_own { Some(Decider::Client) } else { false_ok };
-        Some((decider?, worker))
+        let deadline_ns = side.snapshot().and_then(|then| then.deadline_ns);
+        let relied_on_it = side.act.zip(deadline_ns).is_some_and(|(act, ns)| act.took_effect().time_ns < ns);
+        Some((decider?, worker, relied_on_it))
     });
-    let blame = match told? {
-        (Decider::Server, _) => Blame::Service(ServiceFault::FalseOk),
-        (Decider::Client, of) => Blame::ClientBug { of, bug: ClientBug::WrongConclusion },
+    let (decider, worker, relied_on_it) = told?;
+    let blame = match decider {
+        Decider::Server => Blame::Service(ServiceFault::FalseOk),
+        Decider::Client => Blame::ClientBug { of: worker, bug: ClientBug::WrongConclusion },
     };
-    Some(RuleMatch::blames(blame).as_root(case.acted_within_lease()))
+    Some(RuleMatch::blames(blame).as_root(relied_on_it || case.acted_within_lease()))
 }
 
 /// Returns `true` if the newer grant began within the older grant's guaranteed lease.

@@ -205,8 +205,10 @@ impl Checker {
         let sent_ns = op.sent_ns.unwrap_or(operation.invoked.time_ns);
         let fallback_ns = (lease_ns > 0).then(|| sent_ns.saturating_add(lease_ns));
         let deadline_ns = op.deadline_ns.or(fallback_ns);
-        let is_known_expired =
-            decider == Decider::Client && self.is_over_by_its_own_clock(op.worker, sent_ns, deadline_ns, at);
+        // A late report is still true if the service has kept the grant, as it does for a session with heartbeats.
+        let is_known_expired = decider == Decider::Client
+            && !self.grants[slot].owns()
+            && self.is_over_by_its_own_clock(op.worker, sent_ns, deadline_ns, at);
         let lapse_excuse = self.lapse(slot, op.worker, at).map(|overrun| overrun.of_belief(at));
         let views = &mut self.locks[lock.0 as usize];
         let grant = &mut self.grants[slot];
@@ -232,28 +234,33 @@ impl Checker {
             let lease = lease.or(grant.executed.filter(|_| op.f == F::Acquire));
             // The guarantee is the TTL in the response, or else in the request, not the TTL that the service
             // applied.
-            let told = |lease: Lease| match ttl_ns {
-                Some(_) => {
-                    Lease { until_ns: guaranteed_until(config, lease.executed.time_ns, ttl_ns), ..lease }
-                }
-                None => lease,
+            let told = |lease: Lease| {
+                let Some(ttl_ns) = ttl_ns else { return lease };
+                let until_ns = guaranteed_until(config, lease.executed.time_ns, Some(ttl_ns));
+                // A TTL that counts from the response, or from a later request, reaches as far as the deadline.
+                Lease { until_ns: until_ns.max(lease.until_ns.min(deadline_ns.unwrap_or(0))), ..lease }
             };
             let lease = lease.map(|lease| match decider {
                 Decider::Server => told(lease),
                 // The service is not responsible for a library that overstates the lease.
                 Decider::Client => {
-                    let excess_ns = told(lease).until_ns.saturating_sub(lease.until_ns);
+                    let executed_ns = lease.executed.time_ns;
+                    let told = told(lease);
+                    let excess_ns = told.until_ns.saturating_sub(lease.until_ns);
                     let Holder { node, faults, .. } = Holder::of(&self.header, &self.faults, op.worker);
                     // A lease that starts after the grant rests on a later keepalive, which may be unrecorded.
-                    let is_same_lease = sent_ns <= lease.executed.time_ns;
+                    let is_same_lease = sent_ns <= executed_ns;
+                    // A server whose clock gains has less of the lease left by the time that it commits the grant.
+                    let has_gained = |&server| faults.ran_ahead_by(server, excess_ns, sent_ns, executed_ns);
                     if excess_ns > 0
                         && is_same_lease
                         && !faults.fell_behind(node, excess_ns, sent_ns, at.time_ns)
+                        && !grant.servers.iter().any(has_gained)
                     {
                         let until_ns = &mut grant.holding_mut(op.worker).overstated_until_ns;
                         *until_ns = (*until_ns).max(deadline_ns);
                     }
-                    told(lease).min(lease)
+                    told.min(lease)
                 }
             });
             if lease > grant.promised {

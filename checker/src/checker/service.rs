@@ -12,6 +12,7 @@ impl Checker {
         let Some(slot) = self.grant_of(tenure.lock, tenure.hold, at) else { return };
         self.record_server(tenure.server, tenure.lock, at);
         self.execute(tenure, at);
+        self.grants[slot].requester = self.cause(slot, tenure.server, tenure.by, at).worker;
         let Checker { locks, grants, header, .. } = self;
         let views = &mut locks[tenure.lock.0 as usize];
         let config = &header.locks[tenure.lock.0 as usize];
@@ -38,7 +39,11 @@ impl Checker {
         self.execute(tenure, at);
         let cause = self.cause(slot, tenure.server, tenure.by, at);
         if let Some(operation) = tenure.by.op.and_then(|op| self.operations.get_mut(op)) {
-            operation.extended_anothers |= !cause.is_own;
+            // A deposed primary can grant a worker's abandoned attempt, and then renew that in place of the grant
+            // that its successor issued. The owner check is sound, and the servers are at fault for diverging.
+            let has_diverged = self.grants[slot].requester == Some(operation.worker)
+                && operation.slot.is_some_and(|own| !self.grants[own].servers.contains(&tenure.server));
+            operation.extended_anothers |= !cause.is_own && !has_diverged;
         }
         // A holder that sends its own expiry time shortens its lease if its clock was set back.
         let Grant { promised, executed, .. } = self.grants[slot];

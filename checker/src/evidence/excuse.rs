@@ -157,6 +157,13 @@ impl Overrun<'_> {
         .then_some(Assumption::BoundedDelay)
     }
 
+    /// Returns `true` if the holder spent the whole overrun paused, or waiting for its acquire or another response.
+    fn has_only_waited(&self) -> bool {
+        let acquire =
+            self.holding.believed_from.map(|at| Interval { from_ns: self.since_ns(), to_ns: at.time_ns });
+        self.is_accounted_for(&Vec::from_iter(self.flights().into_iter().chain(acquire)))
+    }
+
     /// Excuses a holder whose in-flight requests and pauses together cover the overrun.
     fn by_flight(&self) -> Option<Assumption> {
         let flights = self.flights();
@@ -184,9 +191,11 @@ impl Overrun<'_> {
     pub(crate) fn of_belief(&self, overlap_start: Moment) -> Option<Assumption> {
         let excuse = match self.holder.check {
             CheckDepth::None => self.by_pause_at_the_deadline().or_else(|| self.by_checked_flight()),
-            CheckDepth::Timer => {
-                self.of_timer().or_else(|| self.by_checked_flight()).or_else(|| self.by_disrupted_flight())
-            }
+            CheckDepth::Timer => self
+                .of_timer()
+                .or_else(|| self.by_checked_flight())
+                .or_else(|| self.by_disrupted_flight())
+                .or_else(|| self.by_late_response().filter(|_| self.has_only_waited())),
             CheckDepth::BeforeWrite => self
                 .by_pause()
                 .or_else(|| self.by_excused_act(overlap_start))

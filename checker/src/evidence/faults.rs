@@ -321,8 +321,16 @@ impl Faults {
 
     /// Returns `true` if a fault made either clock of `node` gain during the interval.
     pub(crate) fn ran_ahead(&self, node: NodeId, from_ns: u64, to_ns: u64) -> bool {
+        self.ran_ahead_by(node, 0, from_ns, to_ns)
+    }
+
+    /// Returns `true` if a fault made either clock of `node` gain at least `by_ns` during the interval, allowing
+    /// for drift.
+    pub(crate) fn ran_ahead_by(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
         let (wall_ns, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
-        wall_ns.max(monotonic_ns) > 0
+        let ahead_ns = wall_ns.max(monotonic_ns);
+        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
+        ahead_ns > 0 && ahead_ns + i128::from(slack_ns) >= i128::from(by_ns)
     }
 
     /// Returns `true` if a fault made the monotonic clock of `node` gain at least `by_ns` during the interval,

@@ -36,6 +36,8 @@ pub(crate) struct Grant {
     pub(crate) lock: Option<LockId>,
     /// The worker that invoked the acquire or, without an acquire, the first worker to refer to the grant.
     pub(crate) worker: Option<WorkerId>,
+    /// The worker whose request the service granted. An abandoned attempt has one, although it has no `worker`.
+    pub(crate) requester: Option<WorkerId>,
     /// The first entry that refers to the grant. Determines its rank if it was never granted or acknowledged.
     pub(crate) first_seen: Moment,
     pub(crate) token: Option<u64>,

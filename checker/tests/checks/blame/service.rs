@@ -316,3 +316,50 @@ fn a_correct_conclusion_after_an_indeterminate_acquire_makes_a_holder() {
     assert!(analysis.findings.is_empty());
     assert_eq!(analysis.contract.truth, Line::Kept);
 }
+
+#[test]
+fn a_late_report_is_false_only_if_the_tenure_has_ended() {
+    for (expires, truth) in [(4_000, Line::Broken), (10_001, Line::Kept)] {
+        let mut story = Story::new();
+        let op = story.asks(0, A, 1);
+        story.granted(1, &op);
+        story.expires(expires, 1);
+        story.acknowledge_grant(5_000, &Op { decided_by: Some(Decider::Client), ..op }, 3_000, Some(1));
+        assert_eq!(story.analyse().contract.truth, truth);
+    }
+}
+
+/// A's abandoned attempt is granted late, and its renewal then extends that instead of the grant that it uses.
+#[test]
+fn rule_4_a_renewal_of_an_abandoned_attempt_is_the_services_fault_only_at_another_server() {
+    for (server, blame) in
+        [(NodeId(4), Blame::Service(ServiceFault::FalseOk)), (SERVER, client(A, ClientBug::WrongConclusion))]
+    {
+        let mut story = Story::new();
+        let acquire = story.takes(0, A, 1);
+        story.expires(10_001, 1);
+        story.tell(10_002, Event::Grant(Tenure { server, ..story.tenure(9, Some(acquire.op)) }));
+        let renewal = story.op(A, F::Renew, 1);
+        story.tell(10_003, Event::Invoke(renewal.clone()));
+        let by = By { op: Some(renewal.op), hold: Some(Hold(1)) };
+        story.tell(10_004, Event::Renew(Tenure { server, by, ..story.tenure(9, None) }));
+        story.acknowledge_grant(10_005, &renewal, 20_003, None);
+        story.takes(11_000, B, 10);
+        story.releases(12_000, A, 1);
+        assert_eq!(overlap(&story), (4, blame, None));
+    }
+}
+
+#[test]
+fn rule_3_a_quorum_that_has_already_lost_a_vote_forms_during_anothers_tenure() {
+    let mut story = Story::new();
+    let op = story.asks(0, A, 2);
+    story.takes(100, B, 1);
+    story.granted(200, &op);
+    story.ends(200, 2, EndCause::Forgotten, By::default());
+    story.acknowledge_grant(201, &Op { decided_by: Some(Decider::Client), ..op }, 10_000, Some(2));
+    story.releases(1_000, B, 1);
+    story.ceases(2_000, A, 2);
+    let early_end = Blame::Service(ServiceFault::EarlyEnd(EndCause::Forgotten));
+    assert_eq!(overlap(&story), (3, early_end, Some(Assumption::DurableGrant)));
+}

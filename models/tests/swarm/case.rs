@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 const LAST_FAULT: Duration = Duration::from_secs(60);
 
 /// The start of the latecomer. Temporary faults end by 100 s, and TCP backs off for up to 120 s.
-const RECOVERED: Duration = Duration::from_secs(240);
+pub const RECOVERED: Duration = Duration::from_secs(240);
 
 /// Longer default timeouts, such as two hours for TCP keepalive, would postpone recovery beyond the run.
 const LONGEST_TIMEOUT_NS: i64 = 60_000_000_000;

@@ -59,7 +59,7 @@ pub fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
     Some(config.settings.choice(setting))
 }
 
-fn effects(fault: &Nemesis) -> Vec<(NodeId, Effect)> {
+fn effects(fault: &Nemesis, place: impl Fn(NodeId) -> Place) -> Vec<(NodeId, Effect)> {
     match *fault {
         Nemesis::Stop { node, .. } | Nemesis::Busy { node } => vec![(node, Pause)],
         Nemesis::Terminate { node }
@@ -67,7 +67,12 @@ fn effects(fault: &Nemesis) -> Vec<(NodeId, Effect)> {
         | Nemesis::Kill { node }
         | Nemesis::PowerOff { node } => vec![(node, Crash)],
         Nemesis::ClockStep { node, .. } | Nemesis::ClockRate { node, .. } => vec![(node, Clock)],
-        Nemesis::HoldMessage { from, to, .. } | Nemesis::Cut { from, to } => vec![(from, Delay), (to, Delay)],
+        Nemesis::HoldMessage { from, to, .. } | Nemesis::Cut { from, to } => {
+            // A server that is cut off from a client or a resource still reaches its peers.
+            let is_internal = place(from) == place(to);
+            let affected = [from, to].into_iter().filter(|node| is_internal || place(*node) != Server);
+            affected.map(|node| (node, Delay)).collect()
+        }
         Nemesis::Disk { node, lies: true, .. }
         | Nemesis::FsyncFailed { node }
         | Nemesis::Restore { node, .. } => {
@@ -96,7 +101,7 @@ impl<'a> Causes<'a> {
             _ => None,
         });
         let fired = faults
-            .flat_map(effects)
+            .flat_map(|fault| effects(fault, place))
             .filter(|(node, effect)| (name(*node), *effect) != (latecomer, Crash))
             .map(|(node, effect)| (place(node), effect));
         Causes { config, by_session: output.header.locks[0].by_session, fired: fired.collect() }
@@ -121,7 +126,9 @@ impl<'a> Causes<'a> {
     fn allow_client(&self, bug: ClientBug) -> bool {
         // A lock that is held by a connection has no owner value.
         let by_owner = if self.by_session { &[] } else { flaws_of(self.config.request_policy().owner) };
-        flaws(self.config.lock).iter().chain(by_owner).any(|flaw| flaw.causes(bug))
+        let is_misled = self.has_flaw(Flaw::TrustsClientClocks) && self.has(Client, &[Clock]);
+        let by_clock: &[Flaw] = if is_misled { &[Flaw::EarlyTakeover, Flaw::EarlyLeaseStart] } else { &[] };
+        flaws(self.config.lock).iter().chain(by_owner).chain(by_clock).any(|flaw| flaw.causes(bug))
             || self.config.misuse().is_some_and(|misuse| bugs_of(misuse).contains(&bug))
             || self.is_configured(bug)
     }
@@ -143,7 +150,7 @@ impl<'a> Causes<'a> {
             }
             // Only a timer interrupts the work when a renewal is refused.
             ClientBug::StayedAfterLoss => config.check() != CheckDepth::Timer,
-            ClientBug::WrongConclusion => self.etcd_version() == Some("3.4.3"),
+            ClientBug::WrongConclusion => self.skips_key_check() && !self.uses_lock_service(),
             ClientBug::EndedAnothersTenure
             | ClientBug::ExtendedAnothersTenure
             | ClientBug::OverstatedLease
@@ -166,7 +173,11 @@ impl<'a> Causes<'a> {
         let has_clock_fault = self.has(Server, &[Clock]);
         match fault {
             ServiceFault::DoubleGrant => self.can_diverge(),
-            ServiceFault::FalseOk => self.can_diverge() || self.has_flaw(Flaw::GrantsToExpiredWaiter),
+            ServiceFault::FalseOk => {
+                self.can_diverge()
+                    || self.can_miss_heartbeats()
+                    || (self.skips_key_check() && self.uses_lock_service())
+            }
             ServiceFault::BrokenDelay => has_clock_fault || self.can_diverge(),
             ServiceFault::EarlyEnd(EndCause::Forgotten) => {
                 self.can_lose_state() || (self.by_session && self.has(Server, &[Crash]))
@@ -175,9 +186,7 @@ impl<'a> Causes<'a> {
             ServiceFault::EarlyEnd(EndCause::Expired) => {
                 // A deposed leader of these releases revokes leases (etcd-io/etcd#15247).
                 let revokes = matches!(self.etcd_version(), Some("3.4.3" | "3.5.12"));
-                // A ZooKeeper follower acknowledges heartbeats itself, and can then fail to report them to the leader.
-                let misses_heartbeats = self.config.lock.family.name == "zookeeper";
-                has_clock_fault || ((revokes || misses_heartbeats) && self.has_server_fault())
+                has_clock_fault || (revokes && self.has_server_fault()) || self.can_miss_heartbeats()
             }
             ServiceFault::EarlyEnd(EndCause::Evicted) => {
                 let can_miss_a_check = self.has(Client, &[Pause, Crash, Delay]) || self.has_server_fault();
@@ -254,6 +263,15 @@ impl<'a> Causes<'a> {
             && choice(self.config, "postgres_synchronous_commit") != Some("off")
     }
 
+    /// Returns `true` if a ZooKeeper session can expire although its heartbeats are acknowledged. A follower does that
+    /// itself, and reports to the leader up to a second later. This is too late if a fault delays the report, or if the
+    /// client has been silent for most of its timeout.
+    fn can_miss_heartbeats(&self) -> bool {
+        let servers = self.config.lock.family.settings.iter().find(|it| it.name == "zookeeper_servers");
+        servers.is_some_and(|servers| self.config.settings.count(servers) > 1)
+            && (self.has_server_fault() || self.has(Client, &[Pause, Delay]))
+    }
+
     fn evicts_keys(&self) -> bool {
         choice(self.config, "redis_maxmemory") == Some("allkeys-lru")
     }
@@ -262,6 +280,17 @@ impl<'a> Causes<'a> {
         let setting =
             self.config.lock.family.settings.iter().find(|it| it.name == "consul_check_fails_after");
         setting.is_some_and(|setting| !self.config.settings.duration(setting).is_zero())
+    }
+
+    /// Returns `true` if etcd's mutex can be acquired by a waiter whose lease has expired (etcd-io/etcd#11456).
+    fn skips_key_check(&self) -> bool {
+        self.etcd_version() == Some("3.4.3")
+    }
+
+    /// Returns `true` if etcd's mutex runs in the server rather than in the client.
+    fn uses_lock_service(&self) -> bool {
+        let lock = catalogue::base_lock(self.config.lock);
+        lock.name == "etcd-jetcd" || lock.family.name == "etcd-jepsen"
     }
 
     fn etcd_version(&self) -> Option<&'static str> {

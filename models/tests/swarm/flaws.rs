@@ -25,6 +25,9 @@ pub enum Flaw {
     UnverifiedGrant,
     /// The lease starts earlier at the service than the client assumes, and can be over before it is reported.
     EarlyLeaseStart,
+    /// Clients set and compare expiry times on their own clocks, so a clock fault at a client can cause an
+    /// [`EarlyTakeover`] or an [`EarlyLeaseStart`].
+    TrustsClientClocks,
     /// The client counts its lease from before it began, so that its deadline passes before its first renewal.
     EarlyDeadline,
     /// The holder stops only once the service reports the loss, which can be long after its deadline.
@@ -35,8 +38,6 @@ pub enum Flaw {
     ClientTokens(TokenOrigin),
     /// The service's token counter can restart.
     TokensRestart,
-    /// The server can grant the lock to a waiter whose lease has expired.
-    GrantsToExpiredWaiter,
     /// The servers can lose a committed entry when their leader changes.
     UnsafeCommit,
     /// A client can wait for ever.
@@ -66,12 +67,11 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("redis-getset-mine", &[EarlyTakeover, EarlyLeaseStart, UncheckedRelease, UnverifiedGrant]),
     ("redis-reentrant", &[Blocks]),
     ("redlock-py", &[Blocks]),
-    ("redlock-node", &[UnverifiedGrant, EarlyLeaseStart]),
-    ("redlock-node-quorum", &[UnverifiedGrant, EarlyLeaseStart]),
+    ("redlock-node", &[UnverifiedGrant]),
+    ("redlock-node-quorum", &[UnverifiedGrant]),
     ("etcd-waits-for-one", &[UnverifiedGrant]),
     ("etcd-counts-old-terms", &[UnsafeCommit]),
     ("etcd-unlock-retry", &[UncheckedRelease]),
-    ("etcd-jepsen-3.4.3", &[GrantsToExpiredWaiter]),
     ("zookeeper-ignores-suspended", &[OutlivesDeadline]),
     ("zookeeper-sequence", &[TokensRestart]),
     ("zookeeper-old-session", &[UnverifiedGrant]),
@@ -83,19 +83,24 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("kubernetes-2017", &[Blocks]),
     ("postgres-advisory-early-unlock", &[ReleaseBeforeCommit]),
     ("postgres-advisory-pgbouncer", &[UnverifiedGrant, UncheckedRelease, Blocks]),
+    ("postgres-lease-no-renewal", &[UnverifiedGrant]),
     ("postgres-lease-now", &[EarlyLeaseStart]),
-    ("postgres-lease-client-clock", &[EarlyLeaseStart, EarlyTakeover]),
+    ("postgres-lease-client-clock", &[EarlyLeaseStart, TrustsClientClocks]),
     ("postgres-lease-renews-any", &[UncheckedRenewal]),
     ("postgres-lease-releases-any", &[UncheckedRelease]),
     ("postgres-lease-hostname", &[EarlyTakeover, UncheckedRelease, UncheckedRenewal, RenewalReacquires]),
     ("postgres-lease-by-id", &[EarlyTakeover]),
     ("postgres-flag", &[Blocks]),
+    // These count the lease from before their transaction, but do not check how much of it is left.
+    ("shedlock-jdbc", &[UnverifiedGrant, TrustsClientClocks]),
+    ("shedlock-jdbc-db-time", &[UnverifiedGrant]),
+    ("spring-jdbc", &[UnverifiedGrant, TrustsClientClocks]),
 ];
 
-/// Returns the flaws of a lock. A library also has those of the lock that models its protocol.
+/// Returns the flaws of a lock. A library without an entry has those of the lock that models its protocol.
 pub fn flaws(lock: &LockInfo) -> Vec<Flaw> {
-    let names = [lock.name, catalogue::base_lock(lock).name];
-    FLAWS.iter().filter(|(name, _)| names.contains(name)).flat_map(|(_, flaws)| *flaws).copied().collect()
+    let entry = |name| FLAWS.iter().find(|(it, _)| *it == name).map(|(_, flaws)| flaws.to_vec());
+    entry(lock.name).or_else(|| entry(catalogue::base_lock(lock).name)).unwrap_or_default()
 }
 
 /// Returns the flaws that follow from sharing an owner value between grants.
@@ -126,7 +131,7 @@ impl Flaw {
             OutlivesDeadline => matches!(bug, NoCheck | Overstayed),
             ReleaseBeforeCommit => bug == ReleasedWithOpenWrite,
             ClientTokens(origin) => bug == Token(origin),
-            TokensRestart | GrantsToExpiredWaiter | UnsafeCommit | Blocks => false,
+            TrustsClientClocks | TokensRestart | UnsafeCommit | Blocks => false,
         }
     }
 }

@@ -7,13 +7,14 @@ use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::Finding;
 use fencepost_checker::history::{Event, F, Nemesis, RestartPolicy, RetryPolicy, WorkerId};
 use fencepost_checker::{Analysis, analyse, linearizability};
+use fencepost_models::base::policy::Resends;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{FaultKind, Target};
 
-use super::case::Case;
+use super::case::{Case, RECOVERED};
 use super::causes::{Causes, choice};
 use super::flaws::{Flaw, flaws};
 use crate::support::Witness;
@@ -174,6 +175,9 @@ impl Run<'_> {
             );
         }
         ensure!(self.output.end == RunEnd::Quiescent || !impaired.is_empty(), "the run does not end");
+        if self.may_lose_its_only_attempt(&impaired) {
+            return Ok(());
+        }
         let last = self.events().rfind(|event| match event {
             Event::GiveUp(it) => it.worker.0 == self.case.clients,
             Event::Ok(op) | Event::Info(op) => op.worker.0 == self.case.clients && op.resource.is_some(),
@@ -181,6 +185,39 @@ impl Run<'_> {
         });
         ensure!(matches!(last, Some(Event::Ok(_))), "work does not resume: {last:?}");
         Ok(())
+    }
+
+    /// Returns `true` if the latecomer is Jepsen's client, which is pinned to one server and does not retry, and that
+    /// server is impaired or any server exits while the latecomer runs.
+    fn may_lose_its_only_attempt(&self, impaired: &BTreeMap<&str, bool>) -> bool {
+        if self.config.lock.family.name != "etcd-jepsen" {
+            return false;
+        }
+        let servers = Vec::from_iter(self.output.header.nodes.iter().filter(|it| it.starts_with("etcd-")));
+        let own = servers[self.case.clients as usize % servers.len()];
+        let mut late = self.output.entries.iter().filter(|it| u128::from(it.time_ns) >= RECOVERED.as_nanos());
+        impaired.contains_key(own.as_str())
+            || late.any(|entry| matches!(entry.event, Event::Nemesis(Nemesis::FsyncFailed { .. })))
+    }
+
+    /// Returns `true` if a Redlock client waits too long for `silent` servers to finish its work. These clients wait
+    /// for every server, with their driver's timeout.
+    fn is_held_up_by(&self, silent: u32) -> bool {
+        let timeout = self.config.request_timeout();
+        let with_resends = match self.config.request_policy().resends {
+            Resends::All(resends, _) => timeout * (1 + resends),
+            _ => timeout,
+        };
+        // Redlock deducts 1 % of the lease, and 2 ms, for clock drift.
+        let validity = self.config.lease * 99 / 100 - Duration::from_millis(2);
+        match self.case.lock.as_str() {
+            // The lease is over before the votes are counted.
+            "redlock-rb" => with_resends * silent >= validity,
+            "redlock-node" | "redsync" => timeout >= validity,
+            // Only a failed attempt and its cleanup wait, so the client needs time for a few of each.
+            "pottery" => 2 * with_resends > self.config.limit / 4,
+            _ => false,
+        }
     }
 
     /// Returns the nodes with a permanent fault that can stop work, each with whether it is entirely silent.
@@ -191,8 +228,6 @@ impl Run<'_> {
                 continue;
             };
             let is_silent = match fault.what {
-                // The server exits at its next fsync, which can be the latecomer's. Jepsen's client does not retry.
-                FaultKind::FailingFsync if self.config.lock.family.name == "etcd-jepsen" => false,
                 FaultKind::ClockStep { .. }
                 | FaultKind::ClockRate { .. }
                 | FaultKind::DuplicatePackets { .. }
@@ -222,13 +257,11 @@ impl Run<'_> {
             "downstream" => self.config.workload.calls_downstream,
             "ledger" => self.config.lock.data == DataPlacement::Elsewhere,
             "redis-" if self.case.settings.get("redis_min_replicas") == Some(&2) => true,
-            // Each client is pinned to one server.
-            _ if self.config.lock.family.name == "etcd-jepsen" => true,
             // A majority can replace a silent server, but not one that still responds to some requests.
             _ => {
                 let peers = || self.output.header.nodes.iter().filter(|it| it.starts_with(series));
-                !impaired[node]
-                    || 2 * peers().filter(|it| impaired.contains_key(it.as_str())).count() >= peers().count()
+                let failed = peers().filter(|it| impaired.contains_key(it.as_str())).count();
+                !impaired[node] || 2 * failed >= peers().count() || self.is_held_up_by(failed as u32)
             }
         }
     }

@@ -6,7 +6,7 @@
 //!
 //! Deviations: node-redlock counts validity from its first attempt, and pipelines a command behind an unanswered one.
 //! The model counts from the last attempt, and opens another connection. A library that exhausts its retries is called
-//! again immediately.
+//! again after one more retry delay.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

@@ -27,6 +27,11 @@ pub(crate) trait LockState: Machine {
         None
     }
 
+    /// Returns the operation behind `command`, if applying it renews the tenure on its started lease.
+    fn renewed_by(_command: &Self::Command, _output: &Self::Output) -> Option<By> {
+        None
+    }
+
     /// Returns the cause and the responsible operation, given that `command` ended the grant `hold`.
     fn end_cause(command: &Self::Command, hold: Hold) -> (EndCause, By);
 
@@ -133,6 +138,12 @@ impl Registry {
                 applied.state.ownership(lock).and_then(|ownership| self.owner(ownership)),
                 end_cause,
             );
+        }
+        if let Some((command, output)) = applied.done
+            && let Some(by @ By { hold: Some(hold), .. }) = M::renewed_by(command, output)
+            && let Some((lease, ttl)) = M::started_lease(command)
+        {
+            self.tenures().record_renewal(lease, hold, ttl.as_nanos() as u64, by);
         }
     }
 

@@ -107,6 +107,11 @@ impl LockState for Objects {
         lock_of(&update.name).map(|lock| (lock.0.into(), update.spec.duration))
     }
 
+    /// Candidates can observe an update from its commit on, however late its own server responds.
+    fn renewed_by(update: &Update, updated: &Option<Lease>) -> Option<By> {
+        updated.as_ref().map(|_| update.spec.by)
+    }
+
     fn end_cause(update: &Update, hold: Hold) -> (EndCause, By) {
         let by = update.spec.by;
         (if by.hold == Some(hold) { EndCause::Released } else { EndCause::Extended }, by)

@@ -6,7 +6,6 @@ use std::time::Duration;
 use fencepost_sim::Node;
 
 use super::api::{Request, Response};
-use super::names::lock_of;
 use super::objects::Objects;
 use crate::base::rpc::Traced;
 use crate::consensus::Member;
@@ -21,12 +20,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Server {
     node: Node,
     member: Rc<Member<Objects>>,
-    registry: Rc<Registry>,
 }
 
 impl Server {
-    pub(super) fn new(node: &Node, member: &Rc<Member<Objects>>, registry: &Rc<Registry>) -> Rc<Self> {
-        Rc::new(Server { node: node.clone(), member: member.clone(), registry: registry.clone() })
+    pub(super) fn new(node: &Node, member: &Rc<Member<Objects>>, _: &Rc<Registry>) -> Rc<Self> {
+        Rc::new(Server { node: node.clone(), member: member.clone() })
     }
 }
 
@@ -35,21 +33,14 @@ impl RequestHandler for Server {
     type Request = Request;
     type Response = Response;
 
-    async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
+    async fn handle(self: Rc<Self>, _: Traced<()>, request: Request) -> Response {
         let respond = async {
             match request {
                 Request::Get(name) => {
                     self.member.catch_up().await;
                     Response::Found(self.member.state().get(&name).cloned())
                 }
-                Request::Update(update) => {
-                    let (lock, duration) = (lock_of(&update.name), update.spec.duration);
-                    let updated = self.member.propose(update).await;
-                    if let (Some(lock), true) = (lock, updated.is_some()) {
-                        self.registry.renewed(lock.0.into(), duration, &header);
-                    }
-                    Response::Updated(updated)
-                }
+                Request::Update(update) => Response::Updated(self.member.propose(update).await),
             }
         };
         self.node.timeout(REQUEST_TIMEOUT, respond).await.unwrap_or(Response::Timeout)

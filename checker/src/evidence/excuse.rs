@@ -48,9 +48,31 @@ impl Overrun<'_> {
         faults.stalled_ns(node, self.since_ns(), self.to_ns, flights) >= self.length_ns()
     }
 
-    /// Excuses a deadline timer that fired late because its process was paused or its clock fell behind.
+    /// Excuses a deadline timer that fired late because its process was paused, its clock fell behind, or it
+    /// started late.
     pub(crate) fn of_timer(&self) -> Option<Assumption> {
-        self.by_pause_at_the_deadline().or_else(|| self.by_late_timer())
+        self.by_pause_at_the_deadline()
+            .or_else(|| self.by_late_timer())
+            .or_else(|| self.by_postponed_renewal())
+    }
+
+    /// Excuses a timer that starts with the first failing renewal, as client-go's does, if a fault postponed that
+    /// renewal by at least the overrun.
+    fn by_postponed_renewal(&self) -> Option<Assumption> {
+        let Overrun { grant, holder, .. } = *self;
+        let (since_ns, sent_ns) = (self.since_ns(), grant.renewals.first()?.sent_ns);
+        let late_ns = sent_ns.checked_sub(since_ns.saturating_add(holder.renew_every_ns?))?;
+        if late_ns < self.length_ns() || self.then.deadline_ns != Some(self.from_ns) {
+            None
+        } else if holder.faults.stalled_ns(holder.node, since_ns, sent_ns, &[]) >= self.length_ns() {
+            Some(Assumption::BoundedPause)
+        } else {
+            // The renewal was due one period after the previous response.
+            let response = Interval { from_ns: since_ns, to_ns: grant.extended_at_ns };
+            (holder.was_service_disrupted(&grant.servers, since_ns, response.to_ns)
+                && holder.faults.stalled_ns(holder.node, since_ns, sent_ns, &[response]) >= self.length_ns())
+            .then_some(Assumption::BoundedDelay)
+        }
     }
 
     /// Excuses a holder whose clock fell behind by at least the overrun, delaying its timers.

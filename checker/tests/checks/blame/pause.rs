@@ -132,3 +132,15 @@ fn a_response_that_does_not_extend_the_deadline_changes_nothing() {
     story.acknowledge_grant(5_002, &renewal, 10_000, None);
     assert_eq!(overlap(&story), holder(PAUSE), "its time still runs from 0");
 }
+
+#[test]
+fn a_pause_excuses_a_timer_only_by_as_much_as_it_postponed_the_failing_renewal() {
+    for (resumes, expected) in [(7_000, holder(PAUSE)), (3_000, bug(A, ClientBug::Overstayed))] {
+        let mut story = crate::blame::overstayer(12_000);
+        (story.habits(A).check, story.habits(A).renew_every_ns) = (CheckDepth::Timer, Some(2_000 * MS));
+        story.pause_between(100, resumes, A);
+        let renewal = story.op(A, F::Renew, 1);
+        story.tell(resumes, Event::Invoke(renewal));
+        assert_eq!(overlap(&story), expected);
+    }
+}

@@ -184,7 +184,7 @@ impl Checker {
             self.acquire_ns.push(at.time_ns.saturating_sub(operation.invoked.time_ns));
             self.counts.acquire_attempts += u64::from(op.attempt.unwrap_or(1));
             let token = op.token.filter(|_| !self.is_reentrant(op, operation));
-            self.stop_waiting(op, operation, token);
+            self.stop_waiting(op, operation, token, at);
         }
         // A server that extends a key unconditionally makes no claim about its owner.
         let is_concluded = operation.extended_anothers;
@@ -325,7 +325,7 @@ impl Checker {
             self.grants[slot].holding_mut(op.worker).record_loss(LossSignal::Notified, at);
         }
         if op.f == F::Acquire {
-            self.stop_waiting(op, &operation, None);
+            self.stop_waiting(op, &operation, None, at);
         }
         if let Some(debit) = operation.debit {
             self.data.fail(debit);
@@ -347,18 +347,26 @@ impl Checker {
         let Some(operation) = self.operations.get(op.op).cloned() else { return };
         self.end_flight(op, operation.slot, at);
         if op.f == F::Acquire {
-            self.stop_waiting(op, &operation, None);
+            self.stop_waiting(op, &operation, None, at);
             if let Some(lock) = operation.lock.filter(|&lock| self.lock(lock).is_some()) {
                 self.update_waiting(lock, at);
             }
         }
     }
 
-    fn stop_waiting(&mut self, op: &Op, operation: &Operation, token: Option<u64>) {
+    fn stop_waiting(&mut self, op: &Op, operation: &Operation, token: Option<u64>, at: Moment) {
         let Some(lock) = operation.lock else { return };
         if let Some(views) = self.locks.get_mut(lock.0 as usize) {
             views.waiting.end(op.op);
             views.tokens.complete_acquire(op.op, op.hold, token);
+            // A stalled acquire can complete just before the renewal that it held up.
+            let waiter = Holder::of(&self.header, &self.faults, op.worker);
+            for believer in views.believers.current().iter().filter(|it| it.worker != op.worker) {
+                let renewals = self.grants[believer.slot].renewals.iter_mut();
+                for renewal in renewals.filter(|it| it.given_up_ns.is_none()) {
+                    renewal.was_blocked |= waiter.was_stalled(renewal.sent_ns, at.time_ns);
+                }
+            }
         }
     }
 

@@ -328,7 +328,7 @@ impl Grant {
     ) {
         if let Some(renewal) = self.renewals.iter_mut().find(|renewal| renewal.op == op) {
             renewal.given_up_ns = Some(now_ns);
-            renewal.was_blocked = was_blocked(renewal.sent_ns);
+            renewal.was_blocked |= was_blocked(renewal.sent_ns);
         }
     }
 

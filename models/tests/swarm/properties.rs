@@ -213,7 +213,11 @@ impl Run<'_> {
         match self.case.lock.as_str() {
             // The lease is over before the votes are counted.
             "redlock-rb" => with_resends * silent >= validity,
-            "redlock-node" | "redsync" => timeout >= validity,
+            "redlock-node" | "redsync" if timeout >= validity => true,
+            // `Unlock` has no deadline, so the latecomer waits once per job.
+            "redsync" | "redsync-context-timeout" => {
+                (with_resends + timeout) * self.config.jobs >= self.config.limit - RECOVERED
+            }
             // Only a failed attempt and its cleanup wait, so the client needs time for a few of each.
             "pottery" => 2 * with_resends > self.config.limit / 4,
             _ => false,

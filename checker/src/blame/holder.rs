@@ -74,8 +74,8 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
         return holding.first_bug;
     }
     let Some(overrun) = overrun(case, grant) else {
-        let snapshot = case.older.snapshot()?;
-        return snapshot.released.then_some(ClientBug::ActedAfterRelease);
+        let is_released = case.older.snapshot()?.released;
+        return (is_released && !was_paused_when_released(case)).then_some(ClientBug::ActedAfterRelease);
     };
     if overrun.of_belief(since).is_some() {
         return None;
@@ -88,6 +88,15 @@ fn bug_in_overlap(case: &Case<'_>, since: Moment) -> Option<ClientBug> {
         Some(LatePass::Unexplained) => ClientBug::WrongCheck,
         _ if was_notified_in_time => ClientBug::StayedAfterLoss,
         _ => ClientBug::Overstayed,
+    })
+}
+
+/// Returns `true` if the older holder was paused when its tenure ended as a release. A driver that closes a connection
+/// after a timeout releases its locks, and the worker learns of that only from its next check.
+fn was_paused_when_released(case: &Case<'_>) -> bool {
+    let ended = case.older.snapshot().filter(|then| then.released).and_then(|then| then.ended);
+    ended.zip(case.older.worker()).is_some_and(|(ended, worker)| {
+        case.context.faults.was_paused_at(case.context.holder(worker).node, ended.time_ns)
     })
 }
 
@@ -112,6 +121,7 @@ fn excuse_in_overlap(case: &Case<'_>, since: Moment) -> Option<Assumption> {
     let grant = case.older.grant.filter(|grant| case.has_service(grant))?;
     match overrun(case, grant) {
         Some(overrun) => overrun.of_belief(since),
+        None if was_paused_when_released(case) => Some(Assumption::BoundedPause),
         // The lease expired at the service before it did on the holder's clock.
         None => was_over_by_other_clocks(&case.older, since).then_some(Assumption::ClockDoesNotJump),
     }
@@ -196,7 +206,9 @@ fn bug_in_later_act<'a>(
     let was_read = later.read.is_some_and(|read| earlier.took_effect() < read);
     let observed_earlier = is_in_its_version || was_read;
     let believed = side.holding().and_then(|holding| holding.believed_from);
-    let began = side.snapshot().and_then(|snapshot| snapshot.granted).or(believed);
+    // A worker that was told too early that it had the lock is right to read then. Rule 4 covers that.
+    let was_misled = side.grant.is_some_and(Grant::was_concluded_too_early);
+    let began = side.snapshot().and_then(|snapshot| snapshot.granted).filter(|_| !was_misled).or(believed);
     let was_there_before_the_lock = began.is_some_and(|began| earlier.took_effect() < began);
     // Before reading, a worker must wait for requests that it sent under a grant it still holds, or held
     // concurrently with this one. It is not responsible for requests under a grant it has since given up.

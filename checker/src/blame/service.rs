@@ -131,7 +131,12 @@ pub(super) fn false_acknowledgement(case: &Case<'_>) -> Option<RuleMatch> {
             grant.was_concluded_too_early() && (concluded.is_inferred || case.is_service_recorded(grant))
         });
         let too_early = too_early.filter(|it| it.worker == worker).map(|it| it.decider);
-        let false_ok = grant.holding(worker).and_then(|holding| holding.false_ok).or(too_early);
+        // A newer holder that owned the lock when the overlap began did not cause it by a later mistake.
+        let was_owner = matches!(case.anomaly, Anomaly::Overlap { .. })
+            && case.older.worker() != Some(worker)
+            && side.then.is_some_and(|then| then.granted.is_some() && then.ended.is_none());
+        let false_ok = grant.holding(worker).and_then(|holding| holding.false_ok);
+        let false_ok = false_ok.filter(|_| !was_owner).or(too_early);
         let decider = if has_none_of_its_own { Some(Decider::Client) } else { false_ok };
         let deadline_ns = side.snapshot().and_then(|then| then.deadline_ns);
         let relied_on_it = side.act.zip(deadline_ns).is_some_and(|(act, ns)| act.took_effect().time_ns < ns);

@@ -126,6 +126,7 @@ impl Checker {
     pub(super) fn acknowledge(&mut self, op: &Op, at: Moment) {
         self.counts.operations += 1;
         let Some(operation) = self.operations.remove(op.op) else { return };
+        self.note_blocked_renewals(operation.lock, at);
         if let Some(round_trip_ns) = round_trip::of(op, operation.invoked, at, &self.faults)
             && self.round_trip_ns < round_trip_ns
         {
@@ -184,7 +185,7 @@ impl Checker {
             self.acquire_ns.push(at.time_ns.saturating_sub(operation.invoked.time_ns));
             self.counts.acquire_attempts += u64::from(op.attempt.unwrap_or(1));
             let token = op.token.filter(|_| !self.is_reentrant(op, operation));
-            self.stop_waiting(op, operation, token, at);
+            self.stop_waiting(op, operation, token);
         }
         // A server that extends a key unconditionally makes no claim about its owner.
         let is_concluded = operation.extended_anothers;
@@ -252,9 +253,11 @@ impl Checker {
                     let is_same_lease = sent_ns <= executed_ns;
                     // A server whose clock gains has less of the lease left by the time that it commits the grant.
                     let has_gained = |&server| faults.ran_ahead_by(server, excess_ns, sent_ns, executed_ns);
+                    // A send time that was converted after the clock had recovered is too late by the excess.
+                    let earliest_ns = sent_ns.saturating_sub(excess_ns);
                     if excess_ns > 0
                         && is_same_lease
-                        && !faults.fell_behind(node, excess_ns, sent_ns, at.time_ns)
+                        && !faults.fell_behind(node, excess_ns, earliest_ns, at.time_ns)
                         && !grant.servers.iter().any(has_gained)
                     {
                         let until_ns = &mut grant.holding_mut(op.worker).overstated_until_ns;
@@ -267,7 +270,8 @@ impl Checker {
                 grant.promised = lease;
                 views.owners.violations.check_late_ok(grant);
             }
-            if is_known_expired {
+            // A renewal that extended another grant is false even if its own ended only while it was in flight.
+            if is_known_expired || (is_concluded && !grant.owns()) {
                 views.owners.violations.record_false_ok(grant, op.worker, decider);
             }
             if views.owners.is_recorded {
@@ -321,11 +325,12 @@ impl Checker {
 
     pub(super) fn fail(&mut self, op: &Op, at: Moment) {
         let Some(operation) = self.operations.remove(op.op) else { return };
+        self.note_blocked_renewals(operation.lock, at);
         if let (F::Renew, Some(slot)) = (op.f, operation.slot) {
             self.grants[slot].holding_mut(op.worker).record_loss(LossSignal::Notified, at);
         }
         if op.f == F::Acquire {
-            self.stop_waiting(op, &operation, None, at);
+            self.stop_waiting(op, &operation, None);
         }
         if let Some(debit) = operation.debit {
             self.data.fail(debit);
@@ -345,27 +350,35 @@ impl Checker {
             return;
         }
         let Some(operation) = self.operations.get(op.op).cloned() else { return };
+        self.note_blocked_renewals(operation.lock, at);
         self.end_flight(op, operation.slot, at);
         if op.f == F::Acquire {
-            self.stop_waiting(op, &operation, None, at);
+            self.stop_waiting(op, &operation, None);
             if let Some(lock) = operation.lock.filter(|&lock| self.lock(lock).is_some()) {
                 self.update_waiting(lock, at);
             }
         }
     }
 
-    fn stop_waiting(&mut self, op: &Op, operation: &Operation, token: Option<u64>, at: Moment) {
+    fn stop_waiting(&mut self, op: &Op, operation: &Operation, token: Option<u64>) {
         let Some(lock) = operation.lock else { return };
         if let Some(views) = self.locks.get_mut(lock.0 as usize) {
             views.waiting.end(op.op);
             views.tokens.complete_acquire(op.op, op.hold, token);
-            // A stalled acquire can complete just before the renewal that it held up.
-            let waiter = Holder::of(&self.header, &self.faults, op.worker);
-            for believer in views.believers.current().iter().filter(|it| it.worker != op.worker) {
-                let renewals = self.grants[believer.slot].renewals.iter_mut();
-                for renewal in renewals.filter(|it| it.given_up_ns.is_none()) {
-                    renewal.was_blocked |= waiter.was_stalled(renewal.sent_ns, at.time_ns);
-                }
+        }
+    }
+
+    /// Notes whether a fault has stalled a waiter while a renewal of `lock` was pending. Called whenever an acquire or
+    /// renewal completes, since either can be the first to.
+    fn note_blocked_renewals(&mut self, lock: Option<LockId>, at: Moment) {
+        let Some(views) = lock.and_then(|lock| self.locks.get(lock.0 as usize)) else { return };
+        for believer in views.believers.current() {
+            let grant = &mut self.grants[believer.slot];
+            let Some(pending) = grant.renewals.iter().find(|it| it.given_up_ns.is_none()) else { continue };
+            let sent_ns = pending.sent_ns;
+            let is_stalled = |it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns);
+            if !self.faults.is_healthy_since(sent_ns) && views.waiting.workers().any(is_stalled) {
+                grant.blocked_ns = Some(at.time_ns);
             }
         }
     }
@@ -376,14 +389,7 @@ impl Checker {
         let grant = &mut self.grants[slot];
         let stop_by_ns = grant.must_stop_by(op.worker);
         match op.f {
-            F::Renew => {
-                let views = grant.lock.and_then(|lock| self.locks.get(lock.0 as usize));
-                let mut waiters = views.into_iter().flat_map(|views| views.waiting.workers());
-                grant.stop_awaiting_renewal(op.op, at.time_ns, |sent_ns| {
-                    waiters
-                        .any(|it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns))
-                });
-            }
+            F::Renew => grant.stop_awaiting_renewal(op.op, at.time_ns),
             F::Read | F::Write | F::Charge | F::Call => {
                 grant.holding_mut(op.worker).end_flight(op.op, at.time_ns, stop_by_ns);
             }

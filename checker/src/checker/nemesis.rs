@@ -9,6 +9,9 @@ use crate::lock::belief::Believer;
 impl Checker {
     pub(super) fn handle_fault(&mut self, fault: &Nemesis, at: Moment) {
         self.faults.push(fault, at);
+        if let Nemesis::PowerOff { node } = *fault {
+            self.note_vanished_waiters(node, at);
+        }
         match *fault {
             Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node } => {
                 self.kill_workers(node, at);
@@ -29,6 +32,17 @@ impl Checker {
             | Nemesis::Disk { .. }
             | Nemesis::FsyncFailed { .. }
             | Nemesis::Restore { .. } => {}
+        }
+    }
+
+    /// Notes that the waiters on `node` have gone without closing their connections, which can block renewals.
+    fn note_vanished_waiters(&mut self, node: NodeId, at: Moment) {
+        for views in &self.locks {
+            if views.waiting.workers().any(|worker| self.runs_on(worker, node)) {
+                for believer in views.believers.current() {
+                    self.grants[believer.slot].blocked_ns = Some(at.time_ns);
+                }
+            }
         }
     }
 

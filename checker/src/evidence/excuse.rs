@@ -116,15 +116,14 @@ impl Overrun<'_> {
     fn disrupted_requests(&self, every_ns: u64) -> impl Iterator<Item = Interval> {
         let Overrun { grant, holder, .. } = *self;
         // A fault that has ended still counts: retransmissions, reconnections and elections outlast it.
-        let is_disrupted =
-            move |wait: &Interval| holder.was_service_disrupted(&grant.servers, self.since_ns(), wait.to_ns);
+        let is_disrupted = move |wait: &Interval| self.were_renewals_disrupted(wait.to_ns);
         let acknowledged = grant.sent_ns.map(|from_ns| Interval { from_ns, to_ns: grant.extended_at_ns });
         let postponed_the_next =
             move |wait: &Interval| Some(wait.to_ns.saturating_add(every_ns)) > self.then.deadline_ns;
         let unacknowledged = grant.renewals.iter().filter_map(move |renewal| {
             let wait =
                 Interval { from_ns: renewal.sent_ns, to_ns: renewal.given_up_ns.unwrap_or(self.to_ns) };
-            (holder.faults.was_held(renewal.op) || is_disrupted(&wait) || renewal.was_blocked).then_some(wait)
+            (holder.faults.was_held(renewal.op) || is_disrupted(&wait)).then_some(wait)
         });
         // If no renewals are recorded, only those that were certain to fail count.
         let scheduled = (1..=MAX_SCHEDULED_RENEWALS)
@@ -137,6 +136,12 @@ impl Overrun<'_> {
             .into_iter()
             .chain(unacknowledged)
             .chain(scheduled)
+    }
+
+    /// Returns `true` if a fault could have held up a renewal between the start of the lease and `until_ns`.
+    fn were_renewals_disrupted(&self, until_ns: u64) -> bool {
+        self.holder.was_service_disrupted(&self.grant.servers, self.since_ns(), until_ns)
+            || self.grant.blocked_ns >= Some(self.since_ns())
     }
 
     fn cannot_reach_the_server(&self, at_ns: u64) -> bool {
@@ -153,11 +158,8 @@ impl Overrun<'_> {
         let late = grant.renewals.iter().find(|it| it.given_up_ns.is_none_or(|ns| deadline_ns <= ns))?;
         let until_sent = (deadline_ns < late.sent_ns).then_some(Overrun { to_ns: late.sent_ns, ..*self });
         let is_paused = holder.faults.was_paused_at(holder.node, deadline_ns);
-        let is_disrupted = holder.was_service_disrupted(&grant.servers, self.since_ns(), deadline_ns)
-            || grant
-                .renewals
-                .iter()
-                .any(|it| it.sent_ns < deadline_ns && (it.was_blocked || holder.faults.was_held(it.op)));
+        let is_disrupted = self.were_renewals_disrupted(deadline_ns)
+            || grant.renewals.iter().any(|it| it.sent_ns < deadline_ns && holder.faults.was_held(it.op));
         is_paused
             .then_some(Assumption::BoundedPause)
             .or_else(|| until_sent?.by_late_timer())
@@ -169,8 +171,10 @@ impl Overrun<'_> {
     fn by_late_response(&self) -> Option<Assumption> {
         let Overrun { grant, holder, .. } = *self;
         let wait = Interval { from_ns: self.since_ns(), to_ns: self.holding.believed_from?.time_ns };
+        // A service that has just come back can still be slow, for example while a replica reconnects.
+        let recently_ns = wait.from_ns.saturating_sub(grant.lease_ns);
         let was_delayed = grant.acquire.is_some_and(|op| holder.faults.was_held(op))
-            || holder.was_service_disrupted(&grant.servers, wait.from_ns, wait.to_ns);
+            || holder.was_service_disrupted(&grant.servers, recently_ns, wait.to_ns);
         let was_late =
             self.then.deadline_ns? <= wait.to_ns || (was_delayed && self.is_accounted_for(&[wait]));
         (was_late

@@ -28,9 +28,11 @@ struct Node {
     deaths: Vec<Interval>,
     /// Partitions, and held messages that name no operation, each with the peer node.
     links: Vec<(NodeId, Interval)>,
+    /// Held messages that name an operation, each with its destination. Later requests can queue behind one.
+    held: Vec<(NodeId, OpId, Interval)>,
     /// Intervals in which the node's links were slow or unreliable.
     degraded_links: Vec<Interval>,
-    /// Intervals in which the node's disk was slow or full.
+    /// Intervals in which the node's disk was slow or full, and instants at which an fsync failed.
     degraded_disk: Vec<Interval>,
     clock: Vec<ClockChange>,
 }
@@ -134,14 +136,24 @@ impl Faults {
             Nemesis::HoldMessage { from, to, op } => {
                 self.open.push(ActiveFault::Message(from, to, op));
                 match op {
-                    Some(op) => _ = self.held.insert(op),
+                    Some(op) => {
+                        self.held.insert(op);
+                        self.change(from, |node| {
+                            node.held.push((to, op, Interval { from_ns: now_ns, to_ns: OPEN }))
+                        });
+                    }
                     None => self.begin_link(from, to, now_ns),
                 }
             }
             Nemesis::DeliverMessage { from, to, op } => {
                 self.close(ActiveFault::Message(from, to, op));
-                if op.is_none() {
-                    self.end_link(from, to, now_ns);
+                match op {
+                    Some(op) => self.change(from, |node| {
+                        if let Some((.., held)) = node.held.iter_mut().rfind(|it| (it.0, it.1) == (to, op)) {
+                            held.to_ns = now_ns;
+                        }
+                    }),
+                    None => self.end_link(from, to, now_ns),
                 }
             }
             Nemesis::Cut { from, to } => {
@@ -162,7 +174,12 @@ impl Faults {
                 self.set_degradation(ActiveFault::Disk(node), slower_by_ns == 0 && !full && !lies);
                 self.change(node, |node| set_open(&mut node.degraded_disk, slower_by_ns > 0 || full, now_ns));
             }
-            Nemesis::Terminate { .. } | Nemesis::FsyncFailed { .. } | Nemesis::Restore { .. } => {}
+            Nemesis::FsyncFailed { node } => self.change(node, |node| {
+                if !is_open(&node.degraded_disk) {
+                    node.degraded_disk.push(Interval { from_ns: now_ns, to_ns: now_ns.saturating_add(1) });
+                }
+            }),
+            Nemesis::Terminate { .. } | Nemesis::Restore { .. } => {}
         }
     }
 
@@ -270,7 +287,10 @@ impl Faults {
         let has_fault = |node: &Node| {
             has_network_fault(node) || node.outages().flatten().chain(&node.degraded_disk).any(touches)
         };
-        self.node(client).is_some_and(has_network_fault)
+        let has_held_request = |node: &Node| {
+            node.held.iter().any(|(to, _, held)| held.from_ns < to_ns && touches(held) && is_server(*to))
+        };
+        self.node(client).is_some_and(|node| has_network_fault(node) || has_held_request(node))
             || (0..).zip(&self.nodes).any(|(id, node)| has_fault(node) && is_server(NodeId(id)))
     }
 

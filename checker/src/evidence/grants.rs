@@ -95,6 +95,9 @@ pub(crate) struct Grant {
     pub(crate) lease_ns: u64,
     /// Renewals that were sent after the last acknowledged request and were not acknowledged.
     pub(crate) renewals: Vec<Renewal>,
+    /// The last time at which a fault had stalled another worker's acquire while this grant needed renewing. In a
+    /// database, that acquire can hold the row lock that a renewal waits for.
+    pub(crate) blocked_ns: Option<u64>,
     /// The first requests that each resource accepted under this grant.
     pub(crate) shown: Vec<FirstAccepted>,
 
@@ -170,9 +173,6 @@ pub(crate) struct Renewal {
     pub(crate) op: OpId,
     pub(crate) sent_ns: u64,
     pub(crate) given_up_ns: Option<u64>,
-    /// Whether a fault stalled another worker's acquire in the meantime. In a database, that acquire can hold the row
-    /// lock that the renewal waits for.
-    pub(crate) was_blocked: bool,
 }
 
 /// The first request, and the first write or charge, that a resource accepted under a grant.
@@ -315,20 +315,14 @@ impl Grant {
 
     pub(crate) fn start_renewal(&mut self, op: OpId, sent_ns: u64) {
         if self.renewals.len() < MAX_RENEWALS {
-            self.renewals.push(Renewal { op, sent_ns, given_up_ns: None, was_blocked: false });
+            self.renewals.push(Renewal { op, sent_ns, given_up_ns: None });
         }
     }
 
-    /// Records that the worker stopped waiting for the response to a renewal. `was_blocked` receives its send time.
-    pub(crate) fn stop_awaiting_renewal(
-        &mut self,
-        op: OpId,
-        now_ns: u64,
-        was_blocked: impl FnOnce(u64) -> bool,
-    ) {
+    /// Records that the worker stopped waiting for the response to a renewal.
+    pub(crate) fn stop_awaiting_renewal(&mut self, op: OpId, now_ns: u64) {
         if let Some(renewal) = self.renewals.iter_mut().find(|renewal| renewal.op == op) {
             renewal.given_up_ns = Some(now_ns);
-            renewal.was_blocked |= was_blocked(renewal.sent_ns);
         }
     }
 

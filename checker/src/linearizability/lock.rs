@@ -123,6 +123,13 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
                 let slowest = slowest_ppm.entry(*node).or_insert(0);
                 *slowest = (*slowest).min(*monotonic_ppm);
             }
+            // A driver closes its connection after a timeout, which releases a lock that lasts as long as that does.
+            Event::Info(op @ Op { hold: Some(hold), .. }) if uses_the_locks_store(header, op) => {
+                let key = (op.worker, *hold);
+                if held.get(&key).is_some_and(|grant| header.locks[grant.lock.0 as usize].by_session) {
+                    ended.extend(held.remove(&key).map(relinquish));
+                }
+            }
             Event::Cease(cease) => ended.extend(held.remove(&(cease.worker, cease.hold)).map(relinquish)),
             Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
                 let runs_there =
@@ -136,6 +143,11 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
     }
     ended.extend(held.into_values());
     ended
+}
+
+fn uses_the_locks_store(header: &Header, op: &Op) -> bool {
+    let resource = op.resource.and_then(|id| header.resources.get(id.0 as usize));
+    op.f == F::Renew || resource.is_some_and(|resource| resource.with_lock)
 }
 
 /// Returns the extra true time that a clock whose rate is off by `ppm` needs to count `duration_ns`.

@@ -216,7 +216,8 @@ impl Owners {
     pub(crate) fn renew(&mut self, grants: &mut Grants, slot: Slot, server: NodeId, by: Cause, at: Moment) {
         self.add_authority(grants, slot, server, at);
         // A late renewal of a worker's earlier grant does no harm to its next one.
-        if let Some(by) = by.worker.filter(|worker| !by.is_own && grants[slot].worker != Some(*worker)) {
+        let owner = grants[slot].worker.or(grants[slot].requester);
+        if let Some(by) = by.worker.filter(|worker| !by.is_own && owner != Some(*worker)) {
             grants[slot].tampering =
                 Some(Tampering { by, bug: ClientBug::ExtendedAnothersTenure, by_fast_clock: false });
         }

@@ -144,9 +144,13 @@ impl<'a> Causes<'a> {
             ClientBug::ReleasedWithOpenWrite | ClientBug::OldRead => retries,
             ClientBug::DidNotRead => config.restart == RestartPolicy::Redo,
             ClientBug::NoCheck | ClientBug::ActedAfterLoss => never_checks,
-            // Without renewal, work can outlast a lease. Only a series of retries can outlast a session.
+            // Without renewal, work can outlast a lease. Only a series of retries, or a delayed call to the
+            // downstream service, can outlast a session.
             ClientBug::Overstayed => {
-                never_checks || (config.renew_every().is_none() && (retries || !self.by_session))
+                let has_slow_call = config.workload.calls_downstream
+                    && (self.has(Resource, &[Pause, Crash, Delay]) || self.has(Client, &[Delay]));
+                never_checks
+                    || (config.renew_every().is_none() && (retries || has_slow_call || !self.by_session))
             }
             // Only a timer interrupts the work when a renewal is refused.
             ClientBug::StayedAfterLoss => config.check() != CheckDepth::Timer,

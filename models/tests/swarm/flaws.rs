@@ -71,7 +71,8 @@ const FLAWS: &[(&str, &[Flaw])] = &[
     ("redlock-node-quorum", &[UnverifiedGrant]),
     ("etcd-waits-for-one", &[UnverifiedGrant]),
     ("etcd-counts-old-terms", &[UnsafeCommit]),
-    ("etcd-unlock-retry", &[UncheckedRelease]),
+    // A keepalive confirms the lease, and so succeeds after a repeated unlock has deleted the next key.
+    ("etcd-unlock-retry", &[UncheckedRelease, UnverifiedGrant]),
     ("zookeeper-ignores-suspended", &[OutlivesDeadline]),
     ("zookeeper-sequence", &[TokensRestart]),
     ("zookeeper-old-session", &[UnverifiedGrant]),

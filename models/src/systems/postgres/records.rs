@@ -219,11 +219,16 @@ impl Observer for Records {
         }
     }
 
-    /// A pooler closes a session if its current client disconnects, even if another client took the lock in it.
+    /// A pooler closes a session if its current client disconnects, even if the lock was taken in it by another client,
+    /// or by the same one on a later connection.
     fn disconnected(&self, what: Lockable, last: &Traced<()>) {
         let Some(lock) = lock_of(what).filter(|lock| self.connected.borrow().contains(lock)) else { return };
         let is_own = self.lockers.borrow().get(&lock) == Some(&last.worker);
-        if let Some(hold) = self.tenures.owner(self.server(), lock).filter(|_| !is_own) {
+        if let Some(hold) = self
+            .tenures
+            .owner(self.server(), lock)
+            .filter(|hold| !is_own || last.hold.is_some_and(|it| it < *hold))
+        {
             self.tenures.end(self.server(), lock, hold, EndCause::Released, By { op: None, hold: last.hold });
         }
     }

@@ -209,6 +209,11 @@ fn bug_in_later_act<'a>(
     // A worker that was told too early that it had the lock is right to read then. Rule 4 covers that.
     let was_misled = side.grant.is_some_and(Grant::was_concluded_too_early);
     let began = side.snapshot().and_then(|snapshot| snapshot.granted).filter(|_| !was_misled).or(believed);
+    // A late request of a predecessor is the cause, even if a renewal has revived this grant since.
+    let first_owned = side.grant.and_then(|grant| grant.first_owned);
+    let is_from_predecessor = earlier_side.snapshot().and_then(|then| then.granted).zip(first_owned);
+    let is_from_predecessor = is_from_predecessor.is_some_and(|(granted, first)| granted < first);
+    let began = if is_from_predecessor { began.min(first_owned) } else { began };
     let was_there_before_the_lock = began.is_some_and(|began| earlier.took_effect() < began);
     // Before reading, a worker must wait for requests that it sent under a grant it still holds, or held
     // concurrently with this one. It is not responsible for requests under a grant it has since given up.

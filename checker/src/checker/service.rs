@@ -46,10 +46,12 @@ impl Checker {
             operation.extended_anothers |= !cause.is_own && !has_diverged;
         }
         // A holder that sends its own expiry time shortens its lease if its clock was set back.
-        let Grant { promised, executed, .. } = self.grants[slot];
+        let Grant { promised, executed, first_seen, .. } = self.grants[slot];
         if let (Some(worker), true, Some(old), Some(new)) = (cause.worker, cause.is_own, promised, executed)
             && new.until_ns < old.until_ns
-            && self.faults.fell_behind(self.holder(worker).node, 0, old.executed.time_ns, at.time_ns)
+            && [old.executed, first_seen]
+                .iter()
+                .any(|since| self.faults.fell_behind(self.holder(worker).node, 0, since.time_ns, at.time_ns))
         {
             self.grants[slot].promised = executed;
         }

@@ -144,11 +144,11 @@ impl<'a> Causes<'a> {
             ClientBug::ReleasedWithOpenWrite | ClientBug::OldRead => retries,
             ClientBug::DidNotRead => config.restart == RestartPolicy::Redo,
             ClientBug::NoCheck | ClientBug::ActedAfterLoss => never_checks,
-            // Without renewal, work can outlast a lease. Only a series of retries, or a delayed call to the
-            // downstream service, can outlast a session.
+            // Without renewal, work can outlast a lease. Only a series of retries, or a delayed request on
+            // another connection, can outlast a session.
             ClientBug::Overstayed => {
-                let has_slow_call = config.workload.calls_downstream
-                    && (self.has(Resource, &[Pause, Crash, Delay]) || self.has(Client, &[Delay]));
+                let has_slow_call = self.has(Client, &[Delay])
+                    || (config.workload.calls_downstream && self.has(Resource, &[Pause, Crash, Delay]));
                 never_checks
                     || (config.renew_every().is_none() && (retries || has_slow_call || !self.by_session))
             }

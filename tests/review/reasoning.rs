@@ -39,8 +39,7 @@ fn a_job_that_outlasts_its_lease_is_fixed_by_renewal() {
 
 #[test]
 fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
-    let flags = "--library shedlock-jdbc-db-time --workload tick --fence idempotency --set lease=10min --set tick_every=1h \
-         --set request_timeout=30s --set postgres_idle_timeout=1min";
+    let flags = "--library shedlock-jdbc-db-time --workload tick --fence idempotency --set lease=10min --set tick_every=1h";
     let (ran, json) = run("review-hourly", &words(flags));
     let faults = &json["reviews"][0]["original"]["faults"];
     assert_eq!(
@@ -49,7 +48,31 @@ fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
         "the pause reaches the next tick"
     );
     assert!(faults[1]["duplicate_runs"].as_u64() > Some(0) && faults[1]["double_debits"] == 0);
-    assert!(text(&ran).contains("a job was repeated in"), "{}", ran.stdout);
+    // JDBC has no timeout by default.
+    for expected in ["a job was repeated in", "can hang this client for good unless you set request_timeout"]
+    {
+        assert!(text(&ran).contains(expected), "{}", ran.stdout);
+    }
+}
+
+#[test]
+fn removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
+    let flags = "--library redisson --storage redis --fence cas --set redis_persistence=always \
+                 --set redis_loading=5min --max-outage 45s";
+    let (ran, json) = run("review-shared-server", &words(flags));
+    assert_eq!((ran.code, &json["recommended"]), (3, &json!(null)), "{}", ran.stdout);
+    assert!(!text(&ran).contains("Remove the lock"), "{}", ran.stdout);
+}
+
+#[test]
+fn a_pass_states_what_it_assumes_of_the_storage() {
+    for (flags, expected) in [
+        ("--lock redis --fence cas", "the data is not on the lock's servers"),
+        ("--lock none --fence cas --storage redis", "the Redis that holds the data never loses a write"),
+    ] {
+        let (ran, _) = run("review-storage-premise", &words(flags));
+        assert!(ran.code == 0 && text(&ran).contains(expected), "{}", ran.stdout);
+    }
 }
 
 #[test]

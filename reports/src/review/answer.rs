@@ -196,6 +196,7 @@ fn conditions(it: &Assessment) -> String {
         Condition::DataWithLock => "the data is in the same store as the lock".to_owned(),
         Condition::NoPromotion => "no replica is ever promoted".to_owned(),
         Condition::DurableStorage => format!("the {storage} that holds the data never loses a write"),
+        Condition::SeparateStorage => "the data is not on the lock's servers".to_owned(),
         _ => format!("you accept an outage of {} after a holder dies", table::outage(it.outage)),
     };
     let clauses = listed(it.conditions().into_iter().map(clause));

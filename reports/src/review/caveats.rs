@@ -5,7 +5,7 @@ use fencepost_models::catalogue::Library;
 use fencepost_scenarios::review::{Assessment, Condition, Defect, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::Claim;
 
-use super::{Paragraph, answer, listed, table};
+use super::{Paragraph, answer, exact, listed, table};
 use crate::grouping::group;
 
 /// The server settings on which a verdict or an outage most often depends.
@@ -118,12 +118,17 @@ fn untested(review: &Review) -> Vec<String> {
         (_, Some(lock)) if test.lacks_replica() => {
             Some(format!("the server only restarts; for replicas, review {lock}"))
         }
-        _ if test.lacks_replica() && !review.best().design.has_lock() => None,
+        (Outcome::Inapplicable(_), _) if !review.best().design.has_lock() => None,
         (Outcome::Inapplicable(reason), _) => Some(reason.clone()),
         // The verdict states these, unless a worse defect takes their place.
         (Outcome::Inconclusive(reason), _) => review.best().needs_fix().then(|| reason.clone()),
-        _ => test.lacks_replica().then(|| "the server only restarts".to_owned()),
+        _ => (test.lacks_replica() && review.best().design.has_lock())
+            .then(|| "the server only restarts".to_owned()),
     };
     let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
-    group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests))).collect()
+    let tests = group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
+    let partitions = review.best().partition_max_ns().map(|ns| {
+        format!("A network failure of over {}, which can hang this client for good unless you set request_timeout.", exact(ns))
+    });
+    tests.chain(partitions).collect()
 }

@@ -122,7 +122,27 @@ pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
         .iter()
         .map(|it| unless_stalled(&it.outcome, Some(it.claim()), it.result.liveness_failures > 0));
     let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
-    [baseline].into_iter().chain(faults).chain([search]).collect()
+    let cells = [baseline].into_iter().chain(faults).chain([search]);
+    let outcomes = [&it.baseline].into_iter().chain(&it.faults).map(|it| Some(&it.outcome)).chain([None]);
+    cells
+        .zip(outcomes)
+        .map(|(cell, outcome)| if it.design.has_lock() { cell } else { without_lock(cell, outcome) })
+        .collect()
+}
+
+/// Rewords a cell for a design that has neither holders nor lock servers.
+fn without_lock(cell: Cell, outcome: Option<&Outcome>) -> Cell {
+    match outcome {
+        Some(Outcome::Inapplicable(_)) => Cell {
+            short: Label::new("no server", None),
+            long: "not applicable",
+            meaning: "there is no lock server to fail",
+        },
+        Some(Outcome::Overlapped) if cell.short.signal == Some(Signal::Pass) => {
+            Cell { long: "jobs overlap, data safe", ..cell }
+        }
+        _ => cell,
+    }
 }
 
 pub(crate) fn outage(outage: Option<Outage>) -> String {
@@ -151,7 +171,8 @@ pub(crate) fn description(assessment: &Assessment) -> String {
     };
     let check = check.replace("no deadline check", "no check that the lock is still held");
     let settings = design.settings().into_iter().filter(|it| !it.starts_with("lease="));
-    let client = Vec::from_iter([lease, check, token].into_iter().chain(settings)).join("; ");
+    let traits = if design.has_lock() { vec![lease, check, token] } else { vec!["No lock".to_owned()] };
+    let client = Vec::from_iter(traits.into_iter().chain(settings)).join("; ");
     match design.row().fence {
         FenceMode::Off => format!("{client}."),
         fence => format!("{client}. The storage {}.", fence::info(fence).summary),

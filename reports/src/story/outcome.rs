@@ -15,9 +15,6 @@ use super::wording::{
 };
 use super::{Section, stall};
 
-/// The shortest outage that is more than an ordinary handover.
-const NOTABLE_OUTAGE_NS: u64 = 1_000_000_000;
-
 pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> Section {
     let unfinished = unfinished(plot, narrator, analysis);
     let accounts = (0..).map(ResourceId).zip(&plot.chronicle.accounts);
@@ -32,29 +29,21 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     paragraphs.extend(skipped_ticks(plot, analysis));
     paragraphs.extend(overwritten(plot));
     paragraphs.extend(double_holders(plot, analysis));
-    // Without a finding, a shorter outage may be the whole reason for the replay.
-    let short_outage = plot
-        .case
-        .availability
-        .longest
-        .filter(|it| analysis.findings.is_empty() && it.duration_ns() >= NOTABLE_OUTAGE_NS);
     // A finding usually comes with the wait for one lease, which is not news.
     let lease_ns = plot.cast.lock(None).filter(|it| !it.by_session).map_or(0, |it| it.ttl_ns);
     let is_notable = |it: &Outage| {
-        let shortest_ns =
-            if analysis.findings.is_empty() { NOTABLE_OUTAGE_NS } else { lease_ns.saturating_mul(2) };
-        plot.case.fails_liveness() || it.duration_ns() > shortest_ns
+        plot.case.fails_liveness()
+            || analysis.findings.is_empty()
+            || it.duration_ns() > lease_ns.saturating_mul(2)
     };
-    paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).or(short_outage).map(
-        |outage| {
-            let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
-            format!(
-                "From {}, no client could get the lock for {rest}{}.",
-                instant(outage.from_ns),
-                stall::wait(outage.duration_ns())
-            )
-        },
-    ));
+    paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).map(|outage| {
+        let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
+        format!(
+            "From {}, no client could get the lock for {rest}{}.",
+            instant(outage.from_ns),
+            stall::wait(outage.duration_ns())
+        )
+    }));
     paragraphs.extend(stall::judgement(plot));
     // A finding already shows how its holder lost the lock.
     if analysis.findings.is_empty() && plot.case.availability.locks_lost > 0 {

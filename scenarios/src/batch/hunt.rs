@@ -38,9 +38,11 @@ pub(super) mod trial;
 use thiserror::Error;
 
 use crate::batch::shard::ShardError;
+use crate::definition::fault::kinds;
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::written;
+use crate::syntax::quantity::written_duration;
 use model::FaultModel;
 use space::Space;
 use swarm::Swarm;
@@ -126,6 +128,8 @@ pub struct Hunt {
     placements: Placements,
     /// The scenario's own runs, reduced to the faults that the model allows. The swarm builds on them.
     scripted: Vec<Trial>,
+    /// The limit on the duration of a fault in the network, if any.
+    partition_max_ns: Option<i64>,
 }
 
 impl Hunt {
@@ -146,7 +150,20 @@ impl Hunt {
             Trial { faults: allowed.take(model.max_faults).collect(), ..space.baseline(seed) }
         });
         let scripted = scripted.filter(|trial| !trial.faults.is_empty()).collect();
-        Ok(Hunt { property: request.property, model, space, topology, placements, scripted })
+        Ok(Hunt {
+            property: request.property,
+            model,
+            space,
+            topology,
+            placements,
+            scripted,
+            partition_max_ns: None,
+        })
+    }
+
+    /// Heals every fault in the network after at most `ns`.
+    pub(crate) fn with_partitions_up_to(self, ns: Option<i64>) -> Hunt {
+        Hunt { partition_max_ns: ns, ..self }
     }
 
     /// Returns the lock, fence and workload under test.
@@ -166,15 +183,22 @@ impl Hunt {
     }
 
     fn trial(&self, number: u64) -> Trial {
-        match self.placement(number) {
+        let mut trial = match self.placement(number) {
             Some(index) => self.placements.trial(index, self),
             None => Swarm::new(self, number).generate(&self.scripted),
+        };
+        if let Some(max_ns) = self.partition_max_ns {
+            let partitions = trial.faults.iter_mut().filter(|it| kinds::is_in_network(&it.what));
+            partitions.filter_map(|it| it.lasts_ns.as_mut()).for_each(|ns| *ns = max_ns.min(*ns));
         }
+        trial
     }
 
     fn settings(&self) -> Settings {
         let Row { lock, fence, workload } = self.row();
         let scripted = self.scripted.iter().take(1).flat_map(|trial| &trial.faults);
+        let long =
+            self.partition_max_ns.map(|ns| format!("network faults of more than {}", written_duration(ns)));
         Settings {
             lock: lock.name.to_owned(),
             fence: fence_name(fence).to_owned(),
@@ -185,8 +209,13 @@ impl Hunt {
             parameters: self.space.written.clone(),
             varied: self.space.varied(),
             scripted_faults: scripted.map(written::lines).collect(),
-            excluded: [self.model.excluded(), self.topology.excluded(&self.model), self.space.excluded()]
-                .concat(),
+            excluded: [
+                self.model.excluded(),
+                self.topology.excluded(&self.model),
+                self.space.excluded(),
+                Vec::from_iter(long),
+            ]
+            .concat(),
         }
     }
 }

@@ -14,9 +14,11 @@ pub fn nearest<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str>) ->
             let distance = strsim::damerau_levenshtein(&typed, &wanted);
             // A prefix matches regardless of the edit distance.
             let is_prefix = typed.chars().count() >= 3 && wanted.starts_with(&typed);
+            // So does a server's own name for a setting, such as `synchronous_commit`.
+            let is_suffix = typed.contains('-') && wanted.ends_with(&format!("-{typed}"));
             // A name of one or two letters is within one letter of nearly everything.
             let short = wanted.chars().count() <= distance;
-            (is_prefix || (distance <= allowed && !short)).then_some((distance, candidate))
+            (is_prefix || is_suffix || (distance <= allowed && !short)).then_some((distance, candidate))
         })
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
@@ -61,6 +63,12 @@ mod tests {
         ] {
             assert_eq!(nearest(typed, NAMES), Some(meant), "{typed}");
         }
+    }
+
+    #[test]
+    fn completes_a_setting_without_its_server() {
+        let names = ["lease", "postgres_synchronous_commit"];
+        assert_eq!(nearest("synchronous_commit", names), Some(names[1]));
     }
 
     #[test]

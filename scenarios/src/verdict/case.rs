@@ -13,8 +13,8 @@ use fencepost_models::workload::WorkloadInfo;
 use crate::execution::row::{Liveness, Recovery, Verdict};
 use crate::execution::trial::Baseline;
 
-/// The shortest outage that is explained in a run whose liveness holds.
-const EXPLAINED_OUTAGE_NS: u64 = 5_000_000_000;
+/// The shortest outage that is more than an ordinary handover.
+const EXPLAINED_OUTAGE_NS: u64 = 1_000_000_000;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]

@@ -8,7 +8,7 @@ use fencepost_models::client::lock::DataPlacement;
 
 use super::progress::LONG_OUTAGE_NS;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
-use crate::definition::design::Design;
+use crate::definition::design::{Design, server_of};
 use crate::definition::expectation::{Count, Measure};
 use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
@@ -94,10 +94,12 @@ pub enum Condition {
     DataWithLock,
     /// The data or its tokens are on a server that was tested without replicas.
     NoPromotion,
-    /// The storage is the same kind of system as the lock, but was tested as a separate one that loses nothing.
+    /// The storage was tested as a server that loses nothing, although it may hold the lock or replaces it.
     DurableStorage,
     /// The outage after a holder dies is long.
     OutageAccepted,
+    /// The storage is not named, and was tested as a separate one although the lock's servers could hold the data.
+    SeparateStorage,
 }
 
 /// Returns `true` if the storage rejects a stale holder: by a sound fence, or because it also holds the lock.
@@ -253,6 +255,7 @@ impl<'a> Evidence<'a> {
     pub fn conditions(&self) -> Vec<Condition> {
         let (design, lock) = (self.design, self.design.row().lock);
         let is_colocated = lock.data != DataPlacement::Elsewhere;
+        let is_exposed = design.may_share_servers() || !design.has_lock() && design.storage().is_some();
         let is_long = |it: Outage| !it.is_open && it.ns > LONG_OUTAGE_NS;
         let all = [
             (Condition::DataWithLock, is_colocated),
@@ -261,7 +264,8 @@ impl<'a> Evidence<'a> {
                 (is_colocated || design.relies_on_tokens())
                     && self.faults.iter().any(FaultTest::lacks_replica),
             ),
-            (Condition::DurableStorage, design.may_share_servers() && design.durability_fixes().is_none()),
+            (Condition::DurableStorage, is_exposed && design.durability_fixes().is_none()),
+            (Condition::SeparateStorage, design.storage().is_none() && server_of(lock).is_some()),
             (Condition::OutageAccepted, design.max_outage_ns().is_none() && self.outage.is_some_and(is_long)),
         ];
         all.into_iter().filter_map(|(condition, applies)| applies.then_some(condition)).collect()

@@ -52,7 +52,7 @@ impl Review {
             }
             self.rejected.push(candidate);
         }
-        for changes in self.original.design.other_approaches() {
+        for changes in self.original.evidence().other_approaches() {
             let Some(design) = self.original.design.replaced(&changes) else { continue };
             progress(&design);
             match self.test(changes, &design, options)? {

@@ -1,11 +1,13 @@
 //! Searches a design for liveness failures, and finds the cause of its worst outage.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_models::base::policy::Timeout;
 use fencepost_models::workload::WORKLOADS;
 
 use super::assessment::finished;
 use super::{Assessment, Condition, Design, Failure, FaultTest, ReviewError};
 use crate::batch::hunt::space::head;
+use crate::batch::hunt::trial::SECOND;
 use crate::batch::hunt::{Budget, Finding, Property};
 use crate::batch::shard::Shard;
 use crate::definition::expectation::Measure;
@@ -17,6 +19,8 @@ use crate::verdict::design::outcome::GC_PAUSE;
 /// The search takes one trial for this many in the hunt for data anomalies. Its runs are longer.
 const TRIALS_DIVISOR: u64 = 4;
 const TRIALS_MIN: u64 = 32;
+/// A partition that a connection survives. Linux retransmits for about 15 minutes, at intervals of up to two.
+const PARTITION_MAX_NS: i64 = 600 * SECOND;
 
 /// The test in which a design fails liveness.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +38,7 @@ impl Assessment {
     /// Hunts for liveness failures, unless a test has already shown one.
     pub(super) fn search_stalls(&mut self, options: &Options) -> Result<(), ReviewError> {
         if self.stall().is_none() && self.design.has_lock() && !self.evidence().is_broken_at_rest() {
-            let hunt = self.design.hunt(Property::Liveness)?;
+            let hunt = self.design.hunt(Property::Liveness)?.with_partitions_up_to(self.partition_max_ns());
             let budget = Budget::Trials((self.trials / TRIALS_DIVISOR).max(TRIALS_MIN));
             self.liveness_hunt = Some(finished(&hunt, hunt.start(budget, Shard::WHOLE), options)?);
             if self.stall().is_some() {
@@ -42,6 +46,17 @@ impl Assessment {
             }
         }
         Ok(())
+    }
+
+    /// Returns the longest network fault that the search for liveness failures injects, in nanoseconds, or `None` if it
+    /// has no such limit.
+    ///
+    /// A client without a request timeout can wait for ever once TCP has given up on its connection. That is true
+    /// under any lock, but only a long lease makes the search try so long a fault. A review states the risk for every
+    /// such client, instead of failing those with a long lease.
+    pub fn partition_max_ns(&self) -> Option<i64> {
+        let config = self.design.scenario.run_config(self.design.row(), 0);
+        (config.request_policy().timeout == Timeout::Never).then_some(PARTITION_MAX_NS)
     }
 
     /// Returns the simplest liveness failure under a fault, if there is one.

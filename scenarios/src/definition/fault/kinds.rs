@@ -101,6 +101,11 @@ pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
     found.expect("every fault kind is in the table")
 }
 
+/// Returns `true` if a fault acts on the links between nodes.
+pub(crate) fn is_in_network(what: &Effect) -> bool {
+    network::KINDS.iter().any(|kind| kind.name == of(what).name)
+}
+
 impl FaultKindInfo {
     /// Returns the numeric keys, in the order in which [`Effect::map`] visits them.
     pub fn numbers(&self) -> Vec<Key> {

@@ -107,8 +107,8 @@ impl Liveness {
             {
                 Recovery::Livelock
             }
-            _ if is_long_outage(config, output, &availability) => Recovery::Stalled,
-            _ if is_idle(config, output, analysis, healed_ns) => Recovery::Stalled,
+            _ if is_long_outage(config, output, &availability, allowance_ns) => Recovery::Stalled,
+            _ if is_idle(config, output, analysis, healed_ns, allowance_ns) => Recovery::Stalled,
             (None, None) if output.end != RunEnd::Stopped => Recovery::Recovered,
             _ => Recovery::Unknown,
         };
@@ -162,8 +162,12 @@ fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis) ->
 }
 
 /// Returns `true` if the longest outage outlasted the faults before it by more than a recovery takes.
-fn is_long_outage(config: &RunConfig, output: &RunOutput, availability: &Availability) -> bool {
-    let allowance_ns = allowance_ns(config, output);
+fn is_long_outage(
+    config: &RunConfig,
+    output: &RunOutput,
+    availability: &Availability,
+    allowance_ns: u64,
+) -> bool {
     let Some(outage) = availability.longest.filter(|it| it.duration_ns() > allowance_ns) else {
         return false;
     };
@@ -176,7 +180,13 @@ fn is_long_outage(config: &RunConfig, output: &RunOutput, availability: &Availab
 
 /// Returns `true` if clients waited for an unused lock when no fault could still be the reason. That is the mark of a
 /// release that does not work, which leaves every handover to the lease.
-fn is_idle(config: &RunConfig, output: &RunOutput, analysis: &Analysis, healed_ns: u64) -> bool {
+fn is_idle(
+    config: &RunConfig,
+    output: &RunOutput,
+    analysis: &Analysis,
+    healed_ns: u64,
+    allowance_ns: u64,
+) -> bool {
     let Some(from_ns) = analysis.times.longest_stuck_from_ns else { return false };
     let first_ns =
         |is_one: fn(&Event) -> bool| output.entries.iter().find(|it| is_one(&it.event)).map(|it| it.time_ns);
@@ -185,7 +195,7 @@ fn is_idle(config: &RunConfig, output: &RunOutput, analysis: &Analysis, healed_n
         return false;
     };
     let settled_ns = match first_ns(|it| matches!(it, Event::Nemesis(_))) {
-        Some(_) => healed_ns.saturating_add(backoff_ns(config)).saturating_add(allowance_ns(config, output)),
+        Some(_) => healed_ns.saturating_add(backoff_ns(config)).saturating_add(allowance_ns),
         None => 0,
     };
     let idle_ns =

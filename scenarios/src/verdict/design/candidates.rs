@@ -8,7 +8,7 @@ use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::Harm;
 
 use super::outcome::{FAILOVER, GC_PAUSE, Outcome};
-use super::{Defect, Evidence};
+use super::{Defect, Evidence, Outage};
 use crate::definition::design::{Design, server_of};
 use crate::definition::storage::Storage;
 use crate::execution::row::Verdict;
@@ -75,12 +75,18 @@ impl Design {
         let is_offered = |fence: &FenceMode| self.storage().is_none_or(|it| it.fences().contains(fence));
         sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
     }
+}
+
+impl Evidence<'_> {
+    fn lease_ns(&self) -> u64 {
+        self.design.parameters().lease().high.unsigned_abs()
+    }
 
     /// Returns the ways to do without this kind of lock: a row lock in the database that holds the data, and
     /// conditional writes alone.
-    pub(crate) fn other_approaches(&self) -> Vec<Vec<Change>> {
-        let lock = self.row.lock;
-        let is_postgres = self.storage().or(server_of(lock)) == Some(Storage::Postgres);
+    pub fn other_approaches(&self) -> Vec<Vec<Change>> {
+        let (design, lock) = (self.design, self.design.row.lock);
+        let is_postgres = design.storage().or(server_of(lock)) == Some(Storage::Postgres);
         // A team that fails over its database would fail over a row lock too.
         let row_locks = catalogue::LOCKS
             .iter()
@@ -88,25 +94,27 @@ impl Design {
         let row_lock = row_locks.min_by_key(|it| it.family != lock.family);
         let row_lock = row_lock.filter(|_| is_postgres && lock.data != DataPlacement::WithLock);
         // Without a lock, every client would repeat the external call of every job.
-        let can_retry =
-            self.row.workload.harm == Harm::LostDebits && self.available_fences().contains(&FenceMode::Cas);
-        let no_lock = catalogue::lock("none").filter(|_| can_retry && self.has_lock());
+        let can_retry = design.row.workload.harm == Harm::LostDebits
+            && design.available_fences().contains(&FenceMode::Cas);
+        // The tests without a lock have no server to fail, so they would hide what the lock's servers do to the data.
+        let is_too_long =
+            |it: Outage| it.is_open || design.max_outage_ns().is_some_and(|max| it.ns > max - max / 10);
+        let has_server_outage = self
+            .outages()
+            .any(|(test, it)| test.is_some_and(|it| it.scenario.name != GC_PAUSE) && is_too_long(it));
+        let hides_defect =
+            design.may_share_servers() && (design.durability_fixes().is_some() || has_server_outage);
+        let no_lock = catalogue::lock("none").filter(|_| can_retry && design.has_lock() && !hides_defect);
         // Without this timeout, the lock of a dead host lasts until TCP keepalives give up, after hours.
-        let work_ns = self.parameters().work().high.unsigned_abs().next_multiple_of(SECOND);
-        let idle_ns = self.max_outage_ns().map_or(IDLE_NS, |max| IDLE_NS.min(max / 5 * 4)).max(2 * work_ns);
-        let timeout = (!self.sets(IDLE_TIMEOUT)).then(|| duration(IDLE_TIMEOUT, idle_ns));
+        let work_ns = design.parameters().work().high.unsigned_abs().next_multiple_of(SECOND);
+        let idle_ns = design.max_outage_ns().map_or(IDLE_NS, |max| IDLE_NS.min(max / 5 * 4)).max(2 * work_ns);
+        let timeout = (!design.sets(IDLE_TIMEOUT)).then(|| duration(IDLE_TIMEOUT, idle_ns));
         let changes = |(lock, fence, setting): (Option<_>, FenceMode, Option<Change>)| {
-            let fence = (fence != self.row.fence).then_some(Change::Fence(fence));
+            let fence = (fence != design.row.fence).then_some(Change::Fence(fence));
             Some([Change::Lock(lock?)].into_iter().chain(fence).chain(setting).collect())
         };
         let all = [(row_lock, FenceMode::Off, timeout), (no_lock, FenceMode::Cas, None)];
         all.into_iter().filter_map(changes).collect()
-    }
-}
-
-impl Evidence<'_> {
-    fn lease_ns(&self) -> u64 {
-        self.design.parameters().lease().high.unsigned_abs()
     }
 
     /// Returns the changes that teams try first against a pause, so that the review can say whether they are enough.

@@ -57,13 +57,16 @@ fn unused(case: &Case<'_>, Blocker { lapse, keeper, .. }: Blocker) -> Diagnosis 
             Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case))
         }
     };
-    diagnosis.with((lapse == Lapse::Exited).then(|| Change::Set("on_sigterm", "release".to_owned())))
+    diagnosis.with((lapse == Lapse::Exited).then(|| set("on_sigterm", "release")))
+}
+
+fn set(name: &'static str, value: &str) -> Change {
+    Change::Set(name, value.to_owned())
 }
 
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and
 /// transactions that a broken connection has left behind.
 fn unavailable() -> Diagnosis {
-    let set = |name, value: &str| Change::Set(name, value.to_owned());
     let timeouts = Change::All(vec![set("postgres_idle_timeout", "1min"), set("request_timeout", "30s")]);
     Diagnosis::new(Cause::Unavailable)
         .set("sentinel_down_after", "5s")
@@ -75,24 +78,23 @@ fn unavailable() -> Diagnosis {
 fn shorter_lease(case: &Case<'_>) -> Option<Change> {
     let config = case.run?.config;
     let lease = Duration::from_secs((config.lease / 3).min(SHORT_LEASES[1]).as_secs());
-    let set = |name, time: Duration| Change::Set(name, written_duration(time.as_nanos() as i64));
+    let set_time = |name, time: Duration| Change::Set(name, written_duration(time.as_nanos() as i64));
     let renewal = match config.renew_every() {
-        None => Some(Change::Set("renew", "on".to_owned())),
+        None => Some(set("renew", "on")),
         Some(every) if case.parameter("renew_every") != Some("0s") && every > lease / 3 => {
-            Some(set("renew_every", Duration::from_secs(lease.as_secs() / 3)))
+            Some(set_time("renew_every", Duration::from_secs(lease.as_secs() / 3)))
         }
         Some(_) => None,
     };
     (lease >= SHORT_LEASES[0]).then(|| match renewal {
-        Some(renewal) => Change::All(vec![set("lease", lease), renewal]),
-        None => set("lease", lease),
+        Some(renewal) => Change::All(vec![set_time("lease", lease), renewal]),
+        None => set_time("lease", lease),
     })
 }
 
 /// Proposes that the host at which the client's connection ends probes it early. The user timeout cuts the probes
 /// short, and also covers a response in flight.
 fn keepalives(case: &Case<'_>) -> Change {
-    let set = |name, value: &str| Change::Set(name, value.to_owned());
     match client::has_pooler(case) {
         true => set("pgbouncer_tcp_keepidle", "10s"),
         false => {

@@ -161,3 +161,12 @@ fn a_review_advises_a_short_lease_with_renewal() {
     assert_says(design, &["PASSES", "--set lease=30s --set renew=on"], &[]);
     assert_says(&format!("{design} --max-outage 5min"), &["FAILS", "lease of 2 h", "Renew the lease"], &[]);
 }
+
+#[test]
+fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
+    assert_says(
+        "replay gc-pause --seed 11 --lock consul-lock-index --fence read-write --workload ledger",
+        &["LIVENESS FAILURE", "the storage rejects valid holders", "--fence cas"],
+        &["had to wait for its lease"],
+    );
+}

@@ -191,7 +191,7 @@ fn redoing_a_job_after_a_restart_never_passes() {
 #[ignore = "slow: .ci/full runs it"]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
     let failover =
-        &review("redisson-sentinel", "cas", "lease=5s work=1s sentinel_down_after=2s").original.faults[2];
+        &review("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s").original.faults[2];
     assert_eq!(
         (&failover.outcome, failover.weak_spot().unwrap().1),
         (&Outcome::NoneSeen, "wait-loses-election")

@@ -58,6 +58,8 @@ pub struct Profile {
     pub has_async_replicas: bool,
     /// Whether a grant counts only once a replica has it.
     pub waits_for_replica: bool,
+    /// Whether a grant counts only once the server has confirmed that it is on disk.
+    pub waits_for_fsync: bool,
     /// The name of the lock that differs from this one only in lacking its defect.
     pub corrected: Option<&'static str>,
     /// The name of the nearest lock that has replicas, if this one runs on a single server.
@@ -83,6 +85,7 @@ impl Profile {
             is_row_lock: false,
             has_async_replicas: false,
             waits_for_replica: false,
+            waits_for_fsync: false,
             corrected: None,
             replicated: None,
             requests: RequestPolicy::DOCUMENTED,

@@ -6,12 +6,13 @@ use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 use super::{changes, exact, listed, table};
 use crate::mistake;
 use crate::numbers::counted;
-use crate::story::stall::wait;
+use crate::story::stall::{FENCED_OUT, wait};
 
 /// States the liveness failure of a design, and its cause.
 pub(super) fn stall(it: &Assessment) -> String {
-    let effect =
-        |is_stuck| if is_stuck { "the lock stays stuck" } else { "work stalls with no fault active" };
+    let effect = |is_stuck| {
+        if is_stuck { "the lock stays stuck" } else { "work stalls even after the fault has ended" }
+    };
     let what = match it.stall() {
         Some(StallSource::Test(test)) => {
             format!("If {}, {}.", table::event(test), effect(stuck_runs(&test.result) > 0))
@@ -56,6 +57,7 @@ pub(super) fn cause(it: &Assessment) -> String {
             "The lock lasts until the server notices that the holder's connection is dead."
         }
         (Cause::NotRenewed { .. }, _) => "The lease is not renewed, so each attempt at the job is aborted.",
+        (Cause::FencedOut, _) => FENCED_OUT,
         (Cause::MissingReplica, _) => "Clients wait for a replica to confirm each grant, and none is left.",
         (Cause::MissingLog, _) => {
             "Clients wait for each grant to reach the disk, and the server keeps no log."

@@ -145,6 +145,10 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "A client accepts a grant only once a replica has it, so a primary without a replica cannot serve \
              the lock. Run enough replicas that one is left after a failover."
         }
+        Cause::FencedOut => {
+            "Tokens must keep increasing after every restart, failover and expiry. If the lock cannot guarantee that, \
+             have the storage check the record's version instead."
+        }
         Cause::MissingLog => {
             "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve \
              the lock. Turn the append-only file on."

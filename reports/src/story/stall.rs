@@ -9,6 +9,9 @@ use super::wording::{instant, span};
 use crate::numbers::long_time;
 use crate::review::exact;
 
+pub(crate) const FENCED_OUT: &str =
+    "The lock's tokens fell below one that the storage had seen, so the storage rejects valid holders.";
+
 /// Formats a wait: `35.009 s`, `11.9 min`.
 pub(crate) fn wait(ns: u64) -> String {
     if ns < 120_000_000_000 { span(ns) } else { long_time(ns).replace(' ', "\u{a0}") }

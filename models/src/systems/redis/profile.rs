@@ -22,6 +22,7 @@ pub(crate) fn single(lock: &LockInfo) -> Profile {
         lifetime,
         corrected,
         is_reentrant: lock.name == "redis-reentrant",
+        waits_for_fsync: lock.name == "redis-waitaof",
         replicated: Some("redis-sentinel"),
         requests: super::variants::requests(lock),
         ..LEASE
@@ -35,7 +36,8 @@ pub(crate) fn sentinel(lock: &LockInfo) -> Profile {
         "redis-sentinel-stale" => (false, Some("redis-sentinel")),
         _ => (false, None),
     };
-    Profile { waits_for_replica, corrected, has_async_replicas: true, ..LEASE }
+    let waits_for_fsync = lock.name == "redis-sentinel-waitaof";
+    Profile { waits_for_replica, waits_for_fsync, corrected, has_async_replicas: true, ..LEASE }
 }
 
 pub(crate) fn redlock(lock: &LockInfo) -> Profile {

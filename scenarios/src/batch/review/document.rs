@@ -75,6 +75,7 @@ fn outage_cause(cause: Cause) -> &'static str {
         Cause::IdleSession => "idle-session",
         Cause::SilentPeer => "dead-connection",
         Cause::NotRenewed { .. } => "job-outlasts-lease",
+        Cause::FencedOut => "fenced-out",
         _ => "service-unavailable",
     }
 }

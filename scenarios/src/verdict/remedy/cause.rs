@@ -76,6 +76,8 @@ pub enum Cause {
     OtherConnection,
     /// A session kept the lock because the server did not notice that its client was gone.
     SilentPeer,
+    /// The lock's tokens fell below one that the fence had seen, so the fence rejects valid holders.
+    FencedOut,
     /// The lock was free, but the service did not grant it.
     Unavailable,
 }

@@ -3,8 +3,8 @@
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Assumption, ResourceFault, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
-use fencepost_models::catalogue;
-use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::catalogue::{self, Library};
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
@@ -82,10 +82,15 @@ fn servers(case: &Case<'_>) -> Vec<NodeId> {
     }))
 }
 
-/// Proposes the variant of the plain Sentinel lock that waits for a replica.
+/// Proposes the lock of the same family that waits for a replica. A library or a flawed client has no such variant.
 fn waiting_lock(case: &Case<'_>) -> Option<Change> {
-    let is_plain = case.run?.config.lock.name == "redis-sentinel";
-    catalogue::lock("redis-sentinel-wait").filter(|_| is_plain).map(Change::Lock)
+    let lock = case.run?.config.lock;
+    let is_sound = |it: &LockInfo| it.family == lock.family && it.profile().corrected.is_none();
+    let is_plain = Library::of(lock).is_none() && is_sound(lock) && !case.waits_for_replica();
+    catalogue::LOCKS
+        .iter()
+        .find(|it| is_plain && is_sound(it) && it.profile().waits_for_replica)
+        .map(Change::Lock)
 }
 
 /// Returns an earlier fault against which syncing is no defence, if there was one.

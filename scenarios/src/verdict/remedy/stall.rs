@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fencepost_checker::Chronicle;
 use fencepost_checker::chronicle::GrantFate;
-use fencepost_checker::history::{CeaseReason, Event};
+use fencepost_checker::history::{CeaseReason, Event, FenceMode};
 
 use super::{Cause, Diagnosis, client, corrected};
 use crate::execution::row::Recovery;
@@ -26,6 +26,13 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
     if is_too_short && (is_livelock || is_unfinished && stall.is_none()) {
         return Some((client::outlast_the_work(case), None));
     }
+    if (is_livelock || is_unfinished) && is_fenced_out(case) {
+        let durable = Diagnosis::new(Cause::FencedOut)
+            .set("redis_persistence", "always")
+            .set("postgres_synchronous_commit", "on")
+            .set("patroni_synchronous_mode", "on");
+        return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
+    }
     let unconfirmed = unconfirmed(case, &chronicle.grants).filter(|_| stall.is_some() || is_unfinished);
     let diagnosis = match stall.as_ref().map(|it| it.blocker) {
         Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
@@ -35,6 +42,17 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
         None => unconfirmed?,
     };
     Some((diagnosis, stall))
+}
+
+/// Returns `true` if tokens went back, and a fence that compares them rejected the last request of the run.
+fn is_fenced_out(case: &Case<'_>) -> bool {
+    let last = case.entries.iter().rev().find_map(|entry| match &entry.event {
+        Event::Ok(op) | Event::Fail(op) if op.resource.is_some() => Some(&entry.event),
+        _ => None,
+    });
+    case.analysis.counts.token_faults > 0
+        && case.header.resources.iter().any(|it| it.fence.promise().has_bar())
+        && matches!(last, Some(Event::Fail(_)))
 }
 
 /// Diagnoses a grant that kept the lock while no client used it.
@@ -111,7 +129,7 @@ fn idle_timeout(case: &Case<'_>) -> Option<Change> {
 fn unconfirmed(case: &Case<'_>, grants: &[GrantFate]) -> Option<Diagnosis> {
     grants.iter().filter(|grant| grant.believed.is_empty()).nth(1)?;
     let has_log = matches!(case.parameter("redis_persistence"), Some("everysec" | "always"));
-    if case.model()?.name.ends_with("-waitaof") && !has_log {
+    if case.run?.config.lock.profile().waits_for_fsync && !has_log {
         return Some(Diagnosis::new(Cause::MissingLog).set("redis_persistence", "always"));
     }
     case.waits_for_replica().then(|| Diagnosis::new(Cause::MissingReplica))

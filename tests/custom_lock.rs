@@ -166,6 +166,15 @@ const REUSED: &[Setting] = &[
 ];
 
 #[test]
+fn it_keeps_a_name_that_a_built_in_lock_has_since_taken() {
+    const NAME: &str = "zookeeper-latch-old-session";
+    static FAMILY: Family = Family { name: "latch", settings: &[], ..*LOCK.family };
+    Catalogue::builtin().with(LockInfo { name: NAME, family: &FAMILY, ..LOCK }).unwrap().install().unwrap();
+    assert_eq!(catalogue::lock(NAME).unwrap().family.name, "latch");
+    assert_eq!(catalogue::locks().iter().filter(|it| it.name == NAME).count(), 1);
+}
+
+#[test]
 fn its_settings_keep_names_that_built_in_ones_have_since_taken() {
     static FAMILY: Family = Family { name: "reuses", settings: REUSED, ..*LOCK.family };
     static REUSES: LockInfo = LockInfo { name: "reuses", family: &FAMILY, ..LOCK };

@@ -51,7 +51,10 @@ fn loses_debits(name: &str, lock: &str, settings: &str) -> bool {
 fn fencepost(arguments: &str) -> (i32, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_fencepost")).args(arguments.split(' ')).output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    (output.status.code().unwrap(), text.split_whitespace().collect::<Vec<_>>().join(" "))
+    (
+        output.status.code().unwrap(),
+        text.split_whitespace().filter(|it| *it != "\\").collect::<Vec<_>>().join(" "),
+    )
 }
 
 /// Against real servers, pottery 3.0.1 lost debits in 20 of 20 such runs.

@@ -170,3 +170,39 @@ fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
         &["had to wait for its lease"],
     );
 }
+
+#[test]
+fn a_client_whose_clock_is_behind_is_told_to_use_that_of_the_server() {
+    assert_says(
+        "replay clock-step --seed 1 --library shedlock-jdbc --fence cas --workload ledger --set lease=10s",
+        &["A client whose clock was set back", "on the server's clock"],
+        &["until the service grants requests again"],
+    );
+    let (code, json) = document("review --library shedlock-jdbc --fence cas");
+    assert_eq!(
+        (code, &json["reviews"][0]["fix"]["flags"]),
+        (3, &json!("--library shedlock-jdbc-db-time --fence cas"))
+    );
+}
+
+#[test]
+fn a_slow_poller_finds_the_master_of_a_restarted_cluster() {
+    let fault = "kind = 'kill', target = 'all servers', at = 'first-grant', duration = '3min'";
+    let parameters =
+        "clients = 2, jobs = 1, lease = '1min', retry = '100ms..8s', give_up_after = '24h', limit = '27min'";
+    let path = file("poller", "chubby", parameters, fault);
+    let (code, text) = run(&format!("scenario {path} --seeds 8"));
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn a_release_that_a_stalled_server_delays_is_no_wait_for_the_lease() {
+    let fault = "kind = 'pause', target = 'redis', at = 'first-grant + 100ms', duration = '4s'";
+    let path =
+        file("delayed-release", "redis", "lease = '30s', work = '1s', retry = '5s', clients = 2", fault);
+    assert_says(
+        &format!("replay {path} --seed 0"),
+        &["because redis stopped responding"],
+        &["had to wait for its lease"],
+    );
+}

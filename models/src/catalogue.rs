@@ -51,7 +51,7 @@ fn built_in() -> impl Iterator<Item = (&'static lock::LockInfo, Profile)> {
 
 /// Returns the built-in locks, followed by the installed ones in order of installation.
 pub fn locks() -> Vec<&'static lock::LockInfo> {
-    LOCKS.iter().chain(custom::installed_locks()).collect()
+    LOCKS.iter().filter(|it| !takeover::is_hidden(it)).chain(custom::installed_locks()).collect()
 }
 
 /// Returns the family of each of the [`locks`], once, in the same order.
@@ -80,6 +80,7 @@ pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     LOCKS
         .iter()
         .find(is_named)
+        .filter(|it| !takeover::is_hidden(it))
         .or_else(|| custom::installed_locks().find(is_named))
         .or_else(|| library(name).map(|it| &it.lock))
 }

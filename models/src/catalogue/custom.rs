@@ -67,6 +67,7 @@ impl Catalogue {
         ensure(is_fraction, "lock", lock.name, "the renewal interval must be a fraction between 0 and 1")?;
         LOCKS
             .iter()
+            .filter(|it| !takeover::ADDED_LOCKS.contains(&it.name))
             .chain(self.custom.iter().map(|(it, _)| it))
             .try_for_each(|other| check_conflicts(&lock, other))?;
         // Built-in services select their client by the name of the lock, so they cannot run other locks.

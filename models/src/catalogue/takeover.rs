@@ -1,14 +1,24 @@
-//! Lets a custom lock keep a setting whose name a later version gave to a built-in one.
+//! Lets a custom lock keep its name, and those of its settings, if a later version gave them to built-in ones.
 //!
-//! Once such a lock is installed, the name refers to its setting in files and in `--set`, as it did before. The built-in
-//! locks then run with the default of theirs.
+//! Once such a lock is installed, the name refers to it or its setting, as it did before. The built-in locks then run
+//! with the default of their setting.
 
 use super::custom;
 use crate::base::setting::Setting;
+use crate::client::lock::LockInfo;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, RESENDS};
 
 /// The built-in settings whose names a custom lock could use in a release.
 pub(super) static ADDED: [Setting; 3] = [REQUEST_TIMEOUT, RESENDS, OWNER_SCOPE];
+
+/// The built-in locks whose names a custom lock or family could use in a release.
+pub(super) const ADDED_LOCKS: [&str; 2] = ["zookeeper-latch", "zookeeper-latch-old-session"];
+
+/// Returns `true` if an installed lock or family has the name of this built-in lock.
+pub(super) fn is_hidden(built_in: &LockInfo) -> bool {
+    ADDED_LOCKS.contains(&built_in.name)
+        && custom::installed_locks().any(|it| [it.name, it.family.name].contains(&built_in.name))
+}
 
 /// Returns `true` if an installed lock has replaced the built-in parameter `name` with a setting of its own.
 pub fn is_taken_over(name: &str) -> bool {

@@ -9,8 +9,9 @@ use fencepost_sim::Node;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Grant, Lock, NotGranted, RequestContext};
 
-/// Caps the backoff, so that clients notice a recovered service within seconds.
 const MAX_DOUBLINGS: u32 = 5;
+/// Caps the backoff, so that a client notices a recovered service soon, even if it must try each server in turn.
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Limits how long a client retries an unresponsive service.
 #[derive(Debug)]
@@ -43,9 +44,9 @@ impl RetryBudget {
         Duration::from_nanos(now_ns - since_ns) >= self.limit
     }
 
-    /// Returns `delay`, doubled for each consecutive missing response, up to a factor of 32.
+    /// Returns `delay`, doubled for each consecutive missing response, up to a factor of 32 and to 10 s.
     pub fn backoff(&self, delay: Duration) -> Duration {
-        delay.saturating_mul(1 << self.failures.get().min(MAX_DOUBLINGS))
+        delay.saturating_mul(1 << self.failures.get().min(MAX_DOUBLINGS)).min(MAX_BACKOFF.max(delay))
     }
 }
 

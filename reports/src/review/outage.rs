@@ -6,7 +6,7 @@ use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 use super::{changes, exact, listed, table};
 use crate::mistake;
 use crate::numbers::counted;
-use crate::story::stall::{FENCED_OUT, wait};
+use crate::story::stall::{root_cause, wait};
 
 /// States the liveness failure of a design, and its cause.
 pub(super) fn stall(it: &Assessment) -> String {
@@ -57,7 +57,6 @@ pub(super) fn cause(it: &Assessment) -> String {
             "The lock lasts until the server notices that the holder's connection is dead."
         }
         (Cause::NotRenewed { .. }, _) => "The lease is not renewed, so each attempt at the job is aborted.",
-        (Cause::FencedOut, _) => FENCED_OUT,
         (Cause::MissingReplica, _) => "Clients wait for a replica to confirm each grant, and none is left.",
         (Cause::MissingLog, _) => {
             "Clients wait for each grant to reach the disk, and the server keeps no log."
@@ -66,7 +65,7 @@ pub(super) fn cause(it: &Assessment) -> String {
             "The lock is free, but requests for it do not succeed."
         }
         (Cause::Unavailable, _) => "The lock service grants nothing until it has recovered.",
-        _ => return String::new(),
+        (cause, _) => return root_cause(cause).map(|it| format!(" {it}")).unwrap_or_default(),
     };
     format!(" {text}")
 }

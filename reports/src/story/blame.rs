@@ -28,10 +28,9 @@ pub(super) fn section(
     let mut paragraphs = Vec::new();
     match focus.finding {
         None => {
-            match cause {
-                // Any one wait for a lease is only a consequence.
-                Some(Cause::FencedOut) => paragraphs.push(stall::FENCED_OUT.to_owned()),
-                _ => paragraphs.extend(plot.stall.iter().flat_map(|it| stall::paragraphs(plot, it))),
+            match cause.and_then(stall::root_cause) {
+                Some(text) => paragraphs.push(text.to_owned()),
+                None => paragraphs.extend(plot.stall.iter().flat_map(|it| stall::paragraphs(plot, it))),
             }
             paragraphs.push(no_findings(plot, narrator, analysis));
             paragraphs.extend(breaches(analysis));

@@ -149,6 +149,9 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "Tokens must keep increasing after every restart, failover and expiry. If the lock cannot guarantee that, \
              have the storage check the record's version instead."
         }
+        Cause::ClockBehind => {
+            "Set and compare expiry times on the server's clock, not on those of the clients."
+        }
         Cause::MissingLog => {
             "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve \
              the lock. Turn the append-only file on."

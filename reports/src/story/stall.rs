@@ -2,15 +2,25 @@
 
 use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
 use fencepost_scenarios::Recovery;
-use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse, Stall};
+use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
 use super::plot::Plot;
 use super::wording::{instant, span};
 use crate::numbers::long_time;
 use crate::review::exact;
 
-pub(crate) const FENCED_OUT: &str =
-    "The lock's tokens fell below one that the storage had seen, so the storage rejects valid holders.";
+/// States a cause that no grant in the history shows. Any one wait for the lock is only its consequence.
+pub(crate) fn root_cause(cause: Cause) -> Option<&'static str> {
+    match cause {
+        Cause::FencedOut => Some(
+            "The lock's tokens fell below one that the storage had seen, so the storage rejects valid holders.",
+        ),
+        Cause::ClockBehind => Some(
+            "A client whose clock was set back takes the free lock for a held one, until its clock catches up.",
+        ),
+        _ => None,
+    }
+}
 
 /// Formats a wait: `35.009 s`, `11.9 min`.
 pub(crate) fn wait(ns: u64) -> String {
@@ -103,8 +113,10 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
 fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
     let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
     match (blocker.keeper, blocker.lapse) {
-        (Keeper::Lease(ns), Lapse::Paused | Lapse::LateResponse)
-            if blocker.end.is_none_or(|(_, cause)| cause == EndCause::Released) =>
+        (Keeper::Lease(ns), lapse)
+            if blocker.end.map_or(matches!(lapse, Lapse::Paused | Lapse::LateResponse), |(_, cause)| {
+                cause == EndCause::Released
+            }) =>
         {
             format!("Its lease of {} had not expired yet.", exact(ns as i64))
         }

@@ -126,6 +126,11 @@ impl Stall {
         };
         let until = |to_ns| active_faults(case, outage.from_ns, to_ns).into_iter().filter(is_disruption);
         let disruption = until(outage.from_ns).next_back().or_else(|| until(outage.to_ns).next());
+        // A release that a fault only held up leaves nothing to explain but that fault.
+        let is_held_up = |it: &Blocker| {
+            it.lapse == Lapse::ReleaseLost && it.end.is_some_and(|(_, cause)| cause == EndCause::Released)
+        };
+        let blocker = blocker.filter(|it| disruption.is_none() || !is_held_up(it));
         Some(Stall { outage, is_open, blocker, disruption: disruption.cloned(), successor })
     }
 }
@@ -196,7 +201,10 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
                 Some((ns, true)) if is_owned(ns) && case.lock(Some(grant.lock))?.by_session => {
                     Lapse::ReleasedElsewhere
                 }
-                Some((ns, true)) if is_owned(ns) => Lapse::ReleaseIgnored,
+                // During a fault, a library may report the end of its session without a response.
+                Some((ns, true)) if is_owned(ns) && active_faults(case, at_ns, ns).is_empty() => {
+                    Lapse::ReleaseIgnored
+                }
                 _ => {
                     let until_ns = response.map_or(outage.to_ns, |(ns, _)| ns.min(outage.to_ns));
                     mishap(at_ns, until_ns).unwrap_or(Lapse::ReleaseLost)

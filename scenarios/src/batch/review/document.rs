@@ -76,6 +76,7 @@ fn outage_cause(cause: Cause) -> &'static str {
         Cause::SilentPeer => "dead-connection",
         Cause::NotRenewed { .. } => "job-outlasts-lease",
         Cause::FencedOut => "fenced-out",
+        Cause::ClockBehind => "clock-behind",
         _ => "service-unavailable",
     }
 }

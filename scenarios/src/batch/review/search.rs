@@ -227,7 +227,8 @@ fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<&'static 
 fn known(design: &Design, hunt: &Hunt) -> Vec<Lead> {
     let mut leads = Vec::new();
     for builtin in builtin::all().iter().filter(|it| !HEADLINES.contains(&it.name)) {
-        let scenario = super::design::built_in(builtin.name);
+        // A scenario is invalid if a custom lock has taken the name of one of its locks.
+        let Ok(scenario) = builtin.scenario() else { continue };
         let family = design.row().lock.family;
         let mut locks = Vec::from_iter(scenario.locks.iter().copied().filter(|it| it.family == family));
         locks.dedup_by(|a, b| scenario.faults_of(a) == scenario.faults_of(b));

@@ -204,8 +204,8 @@ const COMMON: &[KnownParameter] = &[
         kind: Kind::Duration,
         default: "50ms..150ms",
         meaning: "delay between attempts to acquire",
-        detail: "Also the delay between jobs. After unanswered requests a client backs off to at most 32 \
-            times this delay.",
+        detail: "Also the delay between jobs. After unanswered requests a client backs off, to at most 32 \
+            times this delay or 10 s.",
         // With no delay, a client could retry forever without time advancing.
         allowed: from(1_000, DURATION_MAX),
         drawn: Drawn::AtEachUse,

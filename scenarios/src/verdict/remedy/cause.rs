@@ -78,6 +78,8 @@ pub enum Cause {
     SilentPeer,
     /// The lock's tokens fell below one that the fence had seen, so the fence rejects valid holders.
     FencedOut,
+    /// A client's clock was stepped back, so that it took a free lock for a held one.
+    ClockBehind,
     /// The lock was free, but the service did not grant it.
     Unavailable,
 }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use fencepost_checker::Chronicle;
 use fencepost_checker::chronicle::GrantFate;
-use fencepost_checker::history::{CeaseReason, Event, FenceMode};
+use fencepost_checker::history::{CeaseReason, Event, FenceMode, Nemesis};
+use fencepost_sim::fault::FaultKind;
 
 use super::{Cause, Diagnosis, client, corrected};
-use crate::execution::row::Recovery;
+use crate::execution::row::{Recovery, Verdict};
+use crate::execution::runner::run_with_liveness;
 use crate::execution::trial::Change;
 use crate::syntax::quantity::written_duration;
 use crate::verdict::{Blocker, Case, Keeper, Lapse, Stall};
@@ -34,10 +36,14 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
         return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
     }
     let unconfirmed = unconfirmed(case, &chronicle.grants).filter(|_| stall.is_some() || is_unfinished);
+    let is_disrupted = stall.as_ref().is_some_and(|it| it.disruption.is_some());
     let diagnosis = match stall.as_ref().map(|it| it.blocker) {
+        // A service that is down cannot expire a lease, however short.
+        Some(Some(Blocker { keeper: Keeper::Overdue, .. })) if is_disrupted => unavailable(),
         Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
             unused(case, blocker)
         }
+        Some(None) if is_clock_behind(case) => Diagnosis::new(Cause::ClockBehind).with(corrected(case)),
         Some(_) => unconfirmed.unwrap_or_else(unavailable),
         None => unconfirmed?,
     };
@@ -53,6 +59,20 @@ fn is_fenced_out(case: &Case<'_>) -> bool {
     case.analysis.counts.token_faults > 0
         && case.header.resources.iter().any(|it| it.fence.promise().has_bar())
         && matches!(last, Some(Event::Fail(_)))
+}
+
+/// Returns `true` if the run fails liveness, and passes without the backward steps of its clients' clocks.
+fn is_clock_behind(case: &Case<'_>) -> bool {
+    let is_client = |node| case.header.workers.iter().any(|it| it.node == node);
+    let is_behind = |it: &Event| matches!(*it, Event::Nemesis(Nemesis::ClockStep { node, by_ns: ..0 }) if is_client(node));
+    let Some(run) = case.run.filter(|_| case.fails_liveness() && case.has(is_behind)) else { return false };
+    let mut control = run.config.clone();
+    for fault in &mut control.faults {
+        if let FaultKind::ClockStep { by_ns } = &mut fault.what {
+            *by_ns = (*by_ns).max(0);
+        }
+    }
+    run_with_liveness(&control).is_ok_and(|(_, liveness)| liveness.verdict() != Verdict::Fail)
 }
 
 /// Diagnoses a grant that kept the lock while no client used it.

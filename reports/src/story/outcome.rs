@@ -15,6 +15,9 @@ use super::wording::{
 };
 use super::{Section, stall};
 
+/// The wait below which an outage is an ordinary handover.
+const HANDOVER_NS: u64 = 1_000_000_000;
+
 pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> Section {
     let unfinished = unfinished(plot, narrator, analysis);
     let accounts = (0..).map(ResourceId).zip(&plot.chronicle.accounts);
@@ -31,11 +34,9 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     paragraphs.extend(double_holders(plot, analysis));
     // A finding usually comes with the wait for one lease, which is not news.
     let lease_ns = plot.cast.lock(None).filter(|it| !it.by_session).map_or(0, |it| it.ttl_ns);
-    let is_notable = |it: &Outage| {
-        plot.case.fails_liveness()
-            || analysis.findings.is_empty()
-            || it.duration_ns() > lease_ns.saturating_mul(2)
-    };
+    let shortest_ns = if analysis.findings.is_empty() { 0 } else { lease_ns.saturating_mul(2) };
+    let is_notable =
+        |it: &Outage| plot.case.fails_liveness() || it.duration_ns() >= shortest_ns.max(HANDOVER_NS);
     paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).map(|outage| {
         let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
         format!(

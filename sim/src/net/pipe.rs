@@ -59,6 +59,8 @@ pub(super) struct Pipe {
     pub(super) is_window_closed: bool,
     /// Whether the sender's kernel has discarded the connection, so that lost segments are not retransmitted.
     pub(super) is_abandoned: bool,
+    /// Whether the receiver's kernel has answered a segment with a reset instead of an ACK.
+    pub(super) is_refused: bool,
 }
 
 impl Default for Pipe {
@@ -76,6 +78,7 @@ impl Default for Pipe {
             retransmit_at: NEVER,
             is_window_closed: false,
             is_abandoned: false,
+            is_refused: false,
         }
     }
 }

@@ -157,6 +157,7 @@ impl Network {
             return false;
         }
         if self.end(to).socket == Socket::Closed {
+            self.end_mut(to).incoming.is_refused = true;
             self.reset_connection(agenda, to);
         }
         self.acknowledge(agenda, to, agenda.now_ns())
@@ -182,7 +183,10 @@ impl Network {
         } else {
             self.end_mut(to).incoming.drop_next();
             match segment.kind {
-                _ if !is_accepted => self.reset_connection(agenda, to),
+                _ if !is_accepted => {
+                    self.end_mut(to).incoming.is_refused = true;
+                    self.reset_connection(agenda, to);
+                }
                 SegmentKind::Opening => self.open(agenda, to),
                 SegmentKind::Finish => self.on_fin(agenda, to),
                 _ => self.on_reset(agenda, to),
@@ -231,11 +235,15 @@ impl Network {
         if !self.end(to).incoming.is_abandoned {
             return self.record_missing_ack(agenda, to, segment.sent_at, false);
         }
+        let outgoing = &self.end(peer(to)).incoming;
+        let is_awaited = outgoing.is_refused && !outgoing.is_abandoned;
         let pipe = &mut self.end_mut(to).incoming;
         pipe.drop_next();
         pipe.drop_rest();
         match pipe.next().copied() {
             Some(reset) => self.expect(agenda, to, reset.at.max(agenda.now_ns())),
+            // The reset was the only answer to a segment, so its sender still waits for an ACK.
+            None if is_awaited => self.record_missing_ack(agenda, peer(to), segment.sent_at, true),
             // Nothing more will arrive, so leave it to keepalive to detect that the peer is gone.
             None => self.arm_keepalive(agenda, to),
         }

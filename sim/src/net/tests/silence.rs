@@ -122,3 +122,23 @@ fn a_lost_delayed_ack_postpones_detection_for_fifteen_minutes() {
         assert_eq!(((at - answered).as_secs(), end), (noticed, Some(Err(Disconnected::TimedOut))));
     }
 }
+
+#[test]
+fn data_that_a_closed_socket_refuses_is_resent_until_a_reset_gets_through() {
+    let (mut rig, half) = (Rig::new(2), LinkFault { loss_percent: 50, ..LinkFault::default() });
+    let (listener, waker) = (rig.net.bind_listener(SERVER, "service"), rig.waker());
+    let clients = Vec::from_iter((0..32).map(|_| rig.connect()));
+    rig.run_until_idle();
+    let servers = Vec::from_iter(
+        clients.iter().map(|_| ready(rig.net.poll_accept(listener, (&waker).into())).unwrap()),
+    );
+    rig.net.add_fault(SERVERS, half);
+    servers.iter().for_each(|&server| rig.send(server).unwrap());
+    clients.iter().for_each(|&client| rig.release(client));
+    rig.until(Duration::from_nanos(rig.now()) + secs(5));
+    rig.net.remove_fault(SERVERS, half);
+    rig.run_until_idle();
+    for server in servers {
+        assert!(matches!(rig.read(server), Some(Err(_))), "the server must learn that its client has gone");
+    }
+}

@@ -32,6 +32,8 @@ pub(super) struct Fate {
     pub(super) act: Option<Act>,
     /// The provisional finding for the debit's latest removal from the ledger.
     pub(super) wiped: Option<Box<Finding>>,
+    /// The version that the write in `wiped` created, if that is known.
+    pub(super) wiped_in: Option<u64>,
     /// The provisional finding for adding the debit when its invoice was already charged.
     pub(super) doubled: Option<Box<Finding>>,
 }
@@ -87,6 +89,7 @@ impl Fates {
             is_charge: false,
             act: None,
             wiped: None,
+            wiped_in: None,
             doubled: None,
         }));
         fate

@@ -99,7 +99,13 @@ impl Data {
         for &id in removed.iter().filter(|&&id| !ledger.debits.contains(id)) {
             let Some(fate) = self.fates.find_mut(id) else { continue };
             let (resource, acts) = ((resource, ledger.fence.mode), (fate.act.as_ref(), by));
-            fate.wiped = Some(Box::new(blame.finding(FindingKind::LostDebit, at, resource, Some(id), acts)));
+            // A recovery may undo only the write that restored the debit, which leaves an earlier write to blame.
+            let versions = fate.wiped_in.zip(fate.act.and_then(|act| act.version));
+            if !versions.is_some_and(|(wiped, restored)| (wiped..restored).contains(&ledger.version)) {
+                fate.wiped =
+                    Some(Box::new(blame.finding(FindingKind::LostDebit, at, resource, Some(id), acts)));
+                fate.wiped_in = by.and_then(|act| act.version);
+            }
             fate.is_present = false;
         }
         for id in &added {

@@ -18,6 +18,9 @@ use fencepost_checker::history::{Authority, Block, By, End, EndCause, Event, Hol
 use super::TenureObserver;
 use crate::recording::recorder::Recorder;
 
+/// Clients deduct a hundredth of the lease for clock drift, which also covers the spread of one round's votes.
+const DRIFT_DIVISOR: u64 = 100;
+
 /// An observer that combines per-server events into majority tenures.
 #[derive(Debug)]
 pub(super) struct Majority {
@@ -73,6 +76,14 @@ impl Majority {
         if votes.owner == Some(hold) {
             self.record_authority(lock, hold, server, true);
             votes.supporters.insert(server);
+            // The first majority may include a key from an earlier attempt, which the client did not count.
+            let (ttl_ns, before_ns) =
+                (self.remaining_ns(votes, hold, None), self.remaining_ns(votes, hold, Some(server)));
+            if !is_revival
+                && ttl_ns.zip(before_ns).is_some_and(|(ns, before_ns)| ns - before_ns > ns / DRIFT_DIVISOR)
+            {
+                self.recorder.push(Event::Renew(Tenure { ttl_ns, ..tenure }));
+            }
             return;
         }
         let servers: BTreeSet<NodeId> = votes.servers_of(hold).collect();
@@ -82,7 +93,7 @@ impl Majority {
             }
             return;
         }
-        let tenure = Tenure { ttl_ns: self.remaining_ns(votes, hold), ..tenure };
+        let tenure = Tenure { ttl_ns: self.remaining_ns(votes, hold, None), ..tenure };
         // The old and new majorities intersect. Attribute the revival to a server in both.
         let before = servers.intersection(&votes.supporters).next().filter(|_| is_revival).copied();
         self.recorder.push(match before {
@@ -144,7 +155,8 @@ impl Majority {
         let Tenure { hold, by, .. } = tenure;
         let extended = votes.keys.values().filter(|key| key.hold == hold && key.by == by).count();
         if votes.owner == Some(hold) && extended == self.quorum() {
-            self.recorder.push(Event::Renew(Tenure { ttl_ns: self.remaining_ns(votes, hold), ..tenure }));
+            self.recorder
+                .push(Event::Renew(Tenure { ttl_ns: self.remaining_ns(votes, hold, None), ..tenure }));
         }
     }
 
@@ -184,7 +196,8 @@ impl Majority {
     }
 
     /// Returns the time until expiry breaks the majority, or `None` if it never does or there is no majority.
-    fn remaining_ns(&self, votes: &Votes, hold: Hold) -> Option<u64> {
+    /// The key of the server `except` does not count.
+    fn remaining_ns(&self, votes: &Votes, hold: Hold, except: Option<NodeId>) -> Option<u64> {
         let remaining_ns = |(server, key): (&NodeId, &Key)| {
             let now_ns = self.recorder.probe().wall_ns(fencepost_sim::NodeId(server.0));
             let remaining_ns =
@@ -192,8 +205,12 @@ impl Majority {
             // A key is still valid during the millisecond of its deadline.
             remaining_ns.map_or(u64::MAX, |remaining_ns| u64::try_from(remaining_ns).unwrap_or(0).max(1))
         };
-        let mut left: Vec<u64> =
-            votes.keys.iter().filter(|(_, key)| key.hold == hold).map(remaining_ns).collect();
+        let mut left: Vec<u64> = votes
+            .keys
+            .iter()
+            .filter(|(server, key)| key.hold == hold && Some(**server) != except)
+            .map(remaining_ns)
+            .collect();
         left.sort_unstable();
         let decisive = left.len().checked_sub(self.quorum())?;
         Some(left[decisive]).filter(|&remaining_ns| remaining_ns < u64::MAX)

@@ -176,7 +176,7 @@ fn a_client_whose_clock_is_behind_is_told_to_use_that_of_the_server() {
     assert_says(
         "replay clock-step --seed 1 --library shedlock-jdbc --fence cas --workload ledger --set lease=10s",
         &["A client whose clock was set back", "on the server's clock"],
-        &["until the service grants requests again"],
+        &["once the service has recovered"],
     );
     let (code, json) = document("review --library shedlock-jdbc --fence cas");
     assert_eq!(
@@ -205,4 +205,48 @@ fn a_release_that_a_stalled_server_delays_is_no_wait_for_the_lease() {
         &["because redis stopped responding"],
         &["had to wait for its lease"],
     );
+}
+
+#[test]
+fn a_server_that_probes_a_dead_holder_does_not_make_its_takeover_a_failure() {
+    for lock in ["shedlock-jdbc", "postgres-lease"] {
+        let path = file(&format!("dead-{lock}"), lock, "jobs = 2", &on_holder("power-off"));
+        let (code, text) = run(&format!("scenario {path}"));
+        assert_eq!(code, 0, "{text}");
+    }
+}
+
+#[test]
+fn a_failover_is_not_mistaken_for_a_wait_for_the_lease() {
+    let fault = "kind = 'power-off', target = 'primary', at = 'first-grant + 200ms'";
+    let path = file("patroni", "postgres-patroni-lease", "jobs = 2", fault);
+    assert_says(&format!("replay {path} --seed 0"), &["patroni_ttl=20s"], &["had to wait for its lease"]);
+}
+
+#[test]
+fn a_shorter_lease_is_shorter_than_the_one_that_was_granted() {
+    let path = file("capped", "curator", "lease = '2min', jobs = 1", &on_holder("kill"));
+    assert_says(&format!("replay {path} --seed 0"), &["--set lease=13s"], &["No tested fix"]);
+}
+
+#[test]
+fn the_outage_after_a_restart_counts_against_the_limit() {
+    let flags = "--lock postgres-advisory-pool --fence cas --set postgres_idle_timeout=10s --max-outage 45s";
+    let (code, json) = document(&format!("review {flags}"));
+    assert_eq!((code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
+}
+
+#[test]
+fn a_mistake_that_a_fence_hides_is_still_the_first_thing_to_fix() {
+    let flags = "--lock redis --fence cas --set mistake=release-before-commit";
+    let (code, json) = document(&format!("review {flags}"));
+    assert_eq!((code, &json["reviews"][0]["fix"]["changes"]), (1, &json!(["--set mistake=none"])));
+}
+
+#[test]
+fn a_new_idle_timeout_can_make_a_built_in_pause_too_small() {
+    let row = "--lock postgres-advisory-elsewhere --fence off --workload ledger --seeds 10";
+    let (code, text) =
+        run(&format!("scenario gc-pause {row} --set postgres_idle_timeout=1min --require lost_debits=0"));
+    assert!(code == 5 && text.contains("--set pause="), "{text}");
 }

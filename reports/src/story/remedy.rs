@@ -173,7 +173,9 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
             "Keep one connection from the lock to the unlock, or take a transaction-level lock \
              (pg_advisory_xact_lock), which the commit releases."
         }
-        Cause::Unavailable => "No client can obtain the lock until the service grants requests again.",
+        Cause::Unavailable => {
+            "A client obtains the lock only once the service has recovered and that client has reconnected to it."
+        }
         _ => "Remove the cause that is described above.",
     };
     text.replace("{item}", item)

@@ -120,6 +120,11 @@ fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
         {
             format!("Its lease of {} had not expired yet.", exact(ns as i64))
         }
+        (Keeper::Lease(_), _)
+            if matches!(blocker.end, Some((_, EndCause::Evicted | EndCause::Forgotten))) =>
+        {
+            format!("The other clients had to wait until {service} dropped its grant.")
+        }
         (Keeper::Lease(ns), _) => {
             format!("The other clients had to wait for its lease of {} to expire.", exact(ns as i64))
         }

@@ -161,6 +161,12 @@ impl Hunt {
         })
     }
 
+    /// Keeps the client's timeout, which a trial would otherwise replace.
+    pub(crate) fn with_own_timeout(mut self) -> Hunt {
+        self.space.fixed.push(trial::Knob::Timeout);
+        self
+    }
+
     /// Heals every fault in the network after at most `ns`.
     pub(crate) fn with_partitions_up_to(self, ns: Option<i64>) -> Hunt {
         Hunt { partition_max_ns: ns, ..self }

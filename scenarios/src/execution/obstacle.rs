@@ -9,6 +9,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::RunEnd;
 
+use crate::execution::row::liveness::end_of_work;
 use crate::syntax::quantity::Kind;
 
 /// A possible cause of unfinished jobs.
@@ -58,7 +59,7 @@ impl Obstacle {
             Event::GiveUp(GiveUp { reason: GiveUpReason::Refused, .. }) => Some(Obstacle::Refused),
             _ => None,
         }));
-        if output.end == RunEnd::TimeLimit {
+        if end_of_work(config, output) == RunEnd::TimeLimit {
             obstacles.insert(Obstacle::Limit(written(config.deadline(&output.entries))));
         }
         obstacles

@@ -19,7 +19,7 @@ use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::fired::fired_in_time;
 use crate::execution::obstacle::Obstacle;
-use crate::execution::row::liveness::allowance_ns;
+use crate::execution::row::liveness::{allowance_ns, end_of_work};
 use crate::execution::row::{Liveness, RowResult, SeedResult};
 
 /// Execution options for [`run_scenario`].
@@ -280,7 +280,7 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
         seed: config.seed,
         digest,
         engine_digest: output.engine_digest,
-        end: output.end,
+        end: end_of_work(config, output),
         obstacles: Obstacle::all(config, output),
         struck: if is_finished { fired_in_time(&config.faults, output) } else { output.struck.clone() },
         planned_jobs: config.planned_jobs(),

@@ -154,7 +154,7 @@ impl Probe<'_> {
             self.candidates(sizes[0].low).into_iter().partition(is_users);
         // A built-in fault that was always far shorter than the lease tests something else.
         built_in.retain(|it| it.size.most() >= written_lease_ns / 2);
-        let has_grown = written_lease_ns > 0 && expiry_ns(now) > expiry_ns(original);
+        let has_grown = expiry_ns(now) > expiry_ns(original);
 
         let is_named = |name: &&&str| *name == lease || longest_ns(now, name) > longest_ns(original, name);
         let named = Vec::from_iter(timers.iter().filter(is_named).map(|name| now.flag(name))).join(" and ");

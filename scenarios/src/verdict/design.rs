@@ -244,7 +244,7 @@ impl<'a> Evidence<'a> {
         let of_test = move |test: &FaultTest| {
             let longest = test.result.measure(Measure::OutageMaxMs)?;
             let is_open = test.blocks_writes || stuck_runs(&test.result) > 0;
-            let is_failover = test.scenario.name == FAILOVER && !test.lacks_replica();
+            let is_failover = test.scenario.name == FAILOVER;
             let own = (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 });
             own.max(self.takeover.filter(|_| test.scenario.name == GC_PAUSE))
         };

@@ -130,7 +130,12 @@ impl Stall {
         let is_held_up = |it: &Blocker| {
             it.lapse == Lapse::ReleaseLost && it.end.is_some_and(|(_, cause)| cause == EndCause::Released)
         };
-        let blocker = blocker.filter(|it| disruption.is_none() || !is_held_up(it));
+        // Neither does a lease that was over for most of the outage.
+        let is_over_early = |it: &Blocker| {
+            let delay_ns = case.lock(Some(it.lock)).map_or(0, |lock| lock.lock_delay_ns);
+            it.end.is_some_and(|(ns, _)| ns.saturating_add(delay_ns) < outage.from_ns.midpoint(outage.to_ns))
+        };
+        let blocker = blocker.filter(|it| disruption.is_none() || !is_held_up(it) && !is_over_early(it));
         Some(Stall { outage, is_open, blocker, disruption: disruption.cloned(), successor })
     }
 }

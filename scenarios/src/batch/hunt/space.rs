@@ -35,7 +35,7 @@ pub(super) struct Space {
     pub written: BTreeMap<String, String>,
     /// Those of them that every run shares, as lines of TOML.
     pub shared: String,
-    fixed: Vec<Knob>,
+    pub fixed: Vec<Knob>,
     fixed_limit_ns: Option<i64>,
     /// The scenario with only the shared parameters, and its configuration for each of the [`SEEDS`].
     base: Scenario,

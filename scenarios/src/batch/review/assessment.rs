@@ -144,6 +144,15 @@ impl Assessment {
         if assessment.evidence().is_broken_at_rest() {
             let failure = assessment.failures().next();
             assessment.cause_at_rest = failure.and_then(|it| Some(it.remedy()?.cause));
+            // A fence can leave a mistake without a finding to diagnose, so run the design without it.
+            let corrected = design.with(&Change::Set("mistake", "none".to_owned()));
+            if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
+                let scenario = scaled(CALM, &corrected, &probe, takeover)?;
+                let baseline = &run_test(&corrected, scenario, &assessment.prepared, options)?;
+                if !(Evidence { design: &corrected, baseline, ..assessment.evidence() }).is_broken_at_rest() {
+                    assessment.cause_at_rest = Some(Cause::Mistake(mistake));
+                }
+            }
         }
         assessment.diagnose_outage();
         Ok(assessment)

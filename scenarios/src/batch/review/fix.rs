@@ -75,6 +75,8 @@ impl Review {
     ) -> Result<Candidate, ReviewError> {
         let mut assessment = Assessment::of_headlines(design, options)?;
         if !assessment.needs_fix() && !self.original.evidence().is_evaded_by(assessment.evidence()) {
+            let earlier = self.rejected.iter().map(|it| &it.assessment).chain([&self.original]);
+            earlier.for_each(|it| assessment.retry_stall_of(it));
             assessment.search_stalls(options)?;
             if !assessment.needs_fix() {
                 assessment.challenge(false, options)?;

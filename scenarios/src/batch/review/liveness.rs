@@ -12,8 +12,8 @@ use crate::batch::hunt::{Budget, Finding, Property};
 use crate::batch::shard::Shard;
 use crate::definition::expectation::Measure;
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::row::Example;
-use crate::execution::runner::Options;
+use crate::execution::row::{Example, Verdict};
+use crate::execution::runner::{Options, run_with_liveness};
 use crate::verdict::design::outcome::GC_PAUSE;
 
 /// The search takes one trial for this many in the hunt for data anomalies. Its runs are longer.
@@ -38,7 +38,11 @@ impl Assessment {
     /// Hunts for liveness failures, unless a test has already shown one.
     pub(super) fn search_stalls(&mut self, options: &Options) -> Result<(), ReviewError> {
         if self.stall().is_none() && self.design.has_lock() && !self.evidence().is_broken_at_rest() {
-            let hunt = self.design.hunt(Property::Liveness)?.with_partitions_up_to(self.partition_max_ns());
+            let hunt = self
+                .design
+                .hunt(Property::Liveness)?
+                .with_own_timeout()
+                .with_partitions_up_to(self.partition_max_ns());
             let budget = Budget::Trials((self.trials / TRIALS_DIVISOR).max(TRIALS_MIN));
             self.liveness_hunt = Some(finished(&hunt, hunt.start(budget, Shard::WHOLE), options)?);
             if self.stall().is_some() {
@@ -46,6 +50,28 @@ impl Assessment {
             }
         }
         Ok(())
+    }
+
+    /// Adopts the liveness failure that the search found in another variant, if this one has it too. A short search
+    /// with other settings may well miss it.
+    pub(super) fn retry_stall_of(&mut self, other: &Assessment) {
+        let found =
+            matches!(other.stall(), Some(StallSource::Search(_))).then(|| other.outage_run()).flatten();
+        let row = self.design.row();
+        let Some(Failure { mut scenario, example, .. }) =
+            found.filter(|it| it.row.lock.family == row.lock.family)
+        else {
+            return;
+        };
+        let is_valid = self.design.settings().iter().all(|it| scenario.set(it).is_ok());
+        let stalls = || {
+            run_with_liveness(&scenario.run_config(row, example.seed))
+                .is_ok_and(|(_, it)| it.verdict() == Verdict::Fail)
+        };
+        if self.stall().is_none() && is_valid && stalls() {
+            (self.liveness_hunt, self.outage_remedy) =
+                (other.liveness_hunt.clone(), other.outage_remedy.clone());
+        }
     }
 
     /// Returns the longest network fault that the search for liveness failures injects, in nanoseconds, or `None` if it

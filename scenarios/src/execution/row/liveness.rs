@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Availability;
-use fencepost_checker::history::{EndCause, Entry, Event, F, Nemesis, Op};
+use fencepost_checker::history::{EndCause, Entry, Event, F, Nemesis, NodeId, Op};
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
@@ -19,6 +19,9 @@ use super::Verdict;
 
 /// The time allowed for elections and reconnections, whatever the lease.
 const SETTLING: Duration = Duration::from_secs(30);
+
+/// The time after which a client that is blocked on a session lock notices that its server is gone.
+const WAITER_SILENCE: Duration = Duration::from_secs(90);
 
 /// The longest default timer of a service that an ordinary recovery may wait for.
 const TIMER_MAX: Duration = Duration::from_secs(120);
@@ -70,7 +73,8 @@ impl Liveness {
     pub fn of(config: &RunConfig, output: &RunOutput, analysis: &Analysis) -> Self {
         let has_work = jobs_outstanding(config, analysis) > 0 || analysis.waiting_at_end > 0;
         // A client that waits in a quiescent world would still be waiting at the limit.
-        let reaches_limit = match output.end {
+        let end = end_of_work(config, output);
+        let reaches_limit = match end {
             RunEnd::TimeLimit => has_work,
             RunEnd::Quiescent => analysis.waiting_at_end > 0,
             RunEnd::Stopped => false,
@@ -112,7 +116,7 @@ impl Liveness {
             (None, None) if output.end != RunEnd::Stopped => Recovery::Recovered,
             _ => Recovery::Unknown,
         };
-        let is_unfinished = is_unfinished(config, output, analysis);
+        let is_unfinished = is_unfinished(config, output, analysis, end);
         Liveness { availability, recovery, allowance_ns, is_unfinished }
     }
 
@@ -143,22 +147,45 @@ fn jobs_outstanding(config: &RunConfig, analysis: &Analysis) -> u64 {
     analysis.counts.jobs_unfinished.saturating_sub(skipped)
 }
 
-fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis) -> bool {
-    let (counts, has_jobs) = (&analysis.counts, jobs_outstanding(config, analysis) > 0);
-    let is_dead_at_end = |worker| {
-        let is_dead = output.entries.iter().rev().find_map(|entry| match entry.event {
-            Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
-                (node == worker).then_some(true)
-            }
-            Event::Nemesis(Nemesis::Restart { node }) => (node == worker).then_some(false),
+fn is_dead_at_end(output: &RunOutput, worker: NodeId) -> bool {
+    let is_dead = output.entries.iter().rev().find_map(|entry| match entry.event {
+        Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
+            (node == worker).then_some(true)
+        }
+        Event::Nemesis(Nemesis::Restart { node }) => (node == worker).then_some(false),
+        _ => None,
+    });
+    is_dead == Some(true)
+}
+
+/// Returns how the run ended for its clients. A server that keeps probing a dead one reaches the time limit long after
+/// the others have finished.
+pub(crate) fn end_of_work(config: &RunConfig, output: &RunOutput) -> RunEnd {
+    if output.end != RunEnd::TimeLimit {
+        return output.end;
+    }
+    let between_jobs = *config.work.end() + config.tick_every + 32 * *config.retry.end();
+    let silent_from_ns = nanos(config.deadline(&output.entries).saturating_sub(2 * between_jobs));
+    let has_finished = |id: u32| {
+        let last = output.entries.iter().rev().find_map(|entry| match &entry.event {
+            Event::Invoke(op) if op.worker.0 == id => Some(u64::MAX),
+            Event::Ok(op) | Event::Fail(op) | Event::Info(op) if op.worker.0 == id => Some(entry.time_ns),
             _ => None,
         });
-        is_dead == Some(true)
+        last.is_some_and(|ns| ns < silent_from_ns)
     };
+    let workers = output.header.workers.iter().zip(0..);
+    let (dead, live): (Vec<_>, Vec<_>) = workers.partition(|(it, _)| is_dead_at_end(output, it.node));
+    let is_over = !dead.is_empty() && live.iter().all(|(_, id)| has_finished(*id));
+    if is_over { RunEnd::Quiescent } else { output.end }
+}
+
+fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis, end: RunEnd) -> bool {
+    let (counts, has_jobs) = (&analysis.counts, jobs_outstanding(config, analysis) > 0);
     counts.jobs_given_up > counts.jobs_unknown
         || analysis.waiting_at_end > 0
-        || has_jobs && output.end == RunEnd::TimeLimit
-        || has_jobs && !output.header.workers.iter().any(|it| is_dead_at_end(it.node))
+        || has_jobs && end == RunEnd::TimeLimit
+        || has_jobs && !output.header.workers.iter().any(|it| is_dead_at_end(output, it.node))
 }
 
 /// Returns `true` if the longest outage outlasted the faults before it by more than a recovery takes.
@@ -251,12 +278,15 @@ fn silence(config: &RunConfig, output: &RunOutput) -> Duration {
             Event::Nemesis(Nemesis::PowerOff { .. } | Nemesis::Cut { .. } | Nemesis::Links { .. })
         )
     };
-    let is_exposed = output.header.locks.iter().any(|it| it.by_session)
-        && timer("postgres_idle_timeout").is_zero()
-        && output.entries.iter().any(is_silencing);
+    let is_exposed =
+        output.header.locks.iter().any(|it| it.by_session) && output.entries.iter().any(is_silencing);
     let has_pooler = output.header.nodes.iter().any(|it| it == "pgbouncer");
     let keepalive = if has_pooler { "pgbouncer_tcp_keepidle" } else { "postgres_keepalives_idle" };
-    if is_exposed { timer(keepalive) } else { Duration::ZERO }
+    match is_exposed {
+        true if timer("postgres_idle_timeout").is_zero() => timer(keepalive).max(WAITER_SILENCE),
+        true => WAITER_SILENCE,
+        false => Duration::ZERO,
+    }
 }
 
 /// Returns how long the faults may keep working after they have healed. TCP backs off for about as long as a fault

@@ -160,6 +160,7 @@ impl Evidence<'_> {
                 .filter(|it| !it.is_empty())
                 .unwrap_or_else(|| [self.shorter_outages(), shortening].concat());
         }
+        next.splice(..0, design.mistake().map(|_| Change::Set("mistake", "none".to_owned())));
         let extended = next.into_iter().map(|new| {
             let mut all = Vec::from_iter(
                 changes.iter().filter(|old| !new.parts().iter().any(|it| replaces(it, old))).cloned(),
@@ -175,6 +176,9 @@ impl Evidence<'_> {
     fn shorter_outages(&self) -> Vec<Change> {
         let (design, longest) = (self.design, self.outages().max_by_key(|(_, outage)| *outage));
         let Some((max_ns, (test, outage))) = design.max_outage_ns().zip(longest) else { return Vec::new() };
+        if !outage.is_open && outage.ns <= max_ns - max_ns / 10 {
+            return Vec::new();
+        }
         let shortened = |name: &'static str| {
             let old_ns = design.parameters().get(name)?.span.high.unsigned_abs();
             let ns = match old_ns {

@@ -39,12 +39,14 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
     let is_disrupted = stall.as_ref().is_some_and(|it| it.disruption.is_some());
     let diagnosis = match stall.as_ref().map(|it| it.blocker) {
         // A service that is down cannot expire a lease, however short.
-        Some(Some(Blocker { keeper: Keeper::Overdue, .. })) if is_disrupted => unavailable(),
+        Some(Some(Blocker { keeper: Keeper::Overdue, .. })) if is_disrupted => unavailable(case),
         Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
-            unused(case, blocker)
+            // The lease and a failover may run out together, and only a test shows which one matters.
+            let also = if is_disrupted { unavailable(case).candidates } else { Vec::new() };
+            unused(case, blocker).with(also)
         }
         Some(None) if is_clock_behind(case) => Diagnosis::new(Cause::ClockBehind).with(corrected(case)),
-        Some(_) => unconfirmed.unwrap_or_else(unavailable),
+        Some(_) => unconfirmed.unwrap_or_else(|| unavailable(case)),
         None => unconfirmed?,
     };
     Some((diagnosis, stall))
@@ -104,18 +106,21 @@ fn set(name: &'static str, value: &str) -> Change {
 
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and
 /// transactions that a broken connection has left behind.
-fn unavailable() -> Diagnosis {
+fn unavailable(case: &Case<'_>) -> Diagnosis {
     let timeouts = Change::All(vec![set("postgres_idle_timeout", "1min"), set("request_timeout", "30s")]);
     Diagnosis::new(Cause::Unavailable)
         .set("sentinel_down_after", "5s")
         .set("patroni_ttl", "20s")
         .with([timeouts])
+        .with(corrected(case))
 }
 
 /// Proposes a third of the lease at most, with renewal so that it need not outlast the work.
 fn shorter_lease(case: &Case<'_>) -> Option<Change> {
     let config = case.run?.config;
-    let lease = Duration::from_secs((config.lease / 3).min(SHORT_LEASES[1]).as_secs());
+    // A service may grant less than was requested.
+    let granted = config.lease.min(Duration::from_nanos(case.lock(None)?.ttl_ns));
+    let lease = Duration::from_secs((granted / 3).min(SHORT_LEASES[1]).as_secs());
     let set_time = |name, time: Duration| Change::Set(name, written_duration(time.as_nanos() as i64));
     let renewal = match config.renew_every() {
         None => Some(set("renew", "on")),

@@ -221,6 +221,13 @@ fn a_failover_is_not_mistaken_for_a_wait_for_the_lease() {
     let fault = "kind = 'power-off', target = 'primary', at = 'first-grant + 200ms'";
     let path = file("patroni", "postgres-patroni-lease", "jobs = 2", fault);
     assert_says(&format!("replay {path} --seed 0"), &["patroni_ttl=20s"], &["had to wait for its lease"]);
+    // Here both take 30 s, so both must become shorter.
+    let path = file("sentinel", "redisson-sentinel", "jobs = 2", fault);
+    assert_says(
+        &format!("replay {path} --seed 0"),
+        &["--set lease=10s --set sentinel_down_after=5s"],
+        &["No tested fix"],
+    );
 }
 
 #[test]

@@ -173,7 +173,7 @@ fn a_design_that_is_known_to_break_never_passes() {
 #[test]
 #[ignore = "slow: .ci/full runs it"]
 fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
-    let original = review("zookeeper-sequence", "read-write", "").original;
+    let original = review("zookeeper-sequence", "read-write", "work=1s").original;
     assert_eq!((original.hunt_broke_tokens, original.exit()), (true, Exit::Inconclusive));
 }
 

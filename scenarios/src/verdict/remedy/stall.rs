@@ -41,9 +41,8 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
         // A service that is down cannot expire a lease, however short.
         Some(Some(Blocker { keeper: Keeper::Overdue, .. })) if is_disrupted => unavailable(case),
         Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
-            // The lease and a failover may run out together, and only a test shows which one matters.
-            let also = if is_disrupted { unavailable(case).candidates } else { Vec::new() };
-            unused(case, blocker).with(also)
+            let diagnosis = unused(case, blocker);
+            if is_disrupted { with_failover(case, diagnosis) } else { diagnosis }
         }
         Some(None) if is_clock_behind(case) => Diagnosis::new(Cause::ClockBehind).with(corrected(case)),
         Some(_) => unconfirmed.unwrap_or_else(|| unavailable(case)),
@@ -104,15 +103,24 @@ fn set(name: &'static str, value: &str) -> Change {
     Change::Set(name, value.to_owned())
 }
 
+/// Adds the changes for a failover, alone and with a shorter lease, because the two may run out together.
+fn with_failover(case: &Case<'_>, diagnosis: Diagnosis) -> Diagnosis {
+    let lease = shorter_lease(case).filter(|_| diagnosis.cause == Cause::AwaitedExpiry);
+    let both = faster_failover()
+        .into_iter()
+        .filter_map(|it| Some(Change::All([lease.as_ref()?.parts(), &[it]].concat())));
+    diagnosis.with(faster_failover()).with(both)
+}
+
+fn faster_failover() -> [Change; 2] {
+    [set("sentinel_down_after", "5s"), set("patroni_ttl", "20s")]
+}
+
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and
 /// transactions that a broken connection has left behind.
 fn unavailable(case: &Case<'_>) -> Diagnosis {
     let timeouts = Change::All(vec![set("postgres_idle_timeout", "1min"), set("request_timeout", "30s")]);
-    Diagnosis::new(Cause::Unavailable)
-        .set("sentinel_down_after", "5s")
-        .set("patroni_ttl", "20s")
-        .with([timeouts])
-        .with(corrected(case))
+    Diagnosis::new(Cause::Unavailable).with(faster_failover()).with([timeouts]).with(corrected(case))
 }
 
 /// Proposes a third of the lease at most, with renewal so that it need not outlast the work.

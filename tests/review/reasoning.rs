@@ -209,12 +209,13 @@ fn a_library_does_not_inherit_the_explanation_of_another_client() {
 #[test]
 #[ignore = "slow: .ci/full runs it"]
 fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
-    // The lease outlasts any failover, and the client always waits for a replica. So only the promotion of another
-    // replica can break it.
-    let original = review("redis-sentinel-wait", "off", "lease=10min sentinel_down_after=2s").original;
+    // The lease outlasts any failover and survives a restart, so only the promotion of a replica without the grant can
+    // break it.
+    let settings = "lease=10min sentinel_down_after=2s redis_persistence=always";
+    let original = review("redisson-sentinel", "off", settings).original;
     let witness = original.witnesses.iter().find(|it| it.test == Some("failover")).unwrap();
     assert_eq!((original.faults[2].claim(), witness.known_from), (Claim::Fails, Some("wait-loses-election")));
     let scenario = witness.counterexample.parse("known.toml").unwrap();
-    assert_eq!(scenario.locks[0].name, "redis-sentinel-wait");
+    assert_eq!(scenario.locks[0].name, "redisson-sentinel");
     assert_eq!(scenario.parameters.lease(), original.design.parameters().lease());
 }

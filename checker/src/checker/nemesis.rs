@@ -57,6 +57,7 @@ impl Checker {
                 .copied()
                 .collect();
             for believer in dead {
+                self.grants[believer.slot].orphaned = Some(at);
                 self.end_belief(believer, at);
             }
             let workers = &self.header.workers;

@@ -58,6 +58,8 @@ pub(crate) struct Grant {
     pub(crate) promised: Option<Lease>,
     /// Set if the tenure ended before its guaranteed expiry.
     pub(crate) early_end: Option<EarlyEnd>,
+    /// The moment at which a holder died.
+    pub(crate) orphaned: Option<Moment>,
     /// Whether the tenure ended with its own holder's release.
     pub(crate) released: bool,
     /// The time at which the lock was lost rather than released, which starts the lock-delay.

@@ -43,6 +43,7 @@ impl Availability {
             locks: vec![Outages::default(); header.locks.len()],
             any_lock: Outages::default(),
             authorities: FxHashMap::default(),
+            blocked: Vec::new(),
             faults: Faults::new(header.nodes.len()),
             last_fault_ns: 0,
             now_ns: 0,
@@ -79,6 +80,8 @@ struct Pass<'h> {
     any_lock: Outages,
     /// The servers that acknowledge each current owner.
     authorities: FxHashMap<Hold, Vec<NodeId>>,
+    /// The locks that a server cannot grant, as during a lock-delay.
+    blocked: Vec<(LockId, NodeId)>,
     faults: Faults,
     last_fault_ns: u64,
     now_ns: u64,
@@ -118,6 +121,10 @@ impl Pass<'_> {
             Event::End(it) => {
                 self.set_authority(it.hold, it.server, false);
                 self.outages(it.lock).for_each(Outages::record_end_of_tenure);
+            }
+            Event::Block(it) => {
+                self.blocked.retain(|other| *other != (it.lock, it.server));
+                self.blocked.extend(it.blocked.then_some((it.lock, it.server)));
             }
             Event::Nemesis(fault) => self.handle_fault(fault, Moment::of(entry)),
             _ => {}
@@ -170,6 +177,8 @@ impl Pass<'_> {
     fn deny(&mut self, op: &Op, is_refusal: bool) {
         let now_ns = self.now_ns;
         if let Some(lock) = op.lock {
+            // While no client can obtain the lock, a refusal does not mean that another one won it.
+            let is_refusal = is_refusal && self.blocked.iter().all(|it| it.0 != lock);
             self.outages(lock).for_each(|it| it.record_failure(is_refusal, now_ns));
         }
         self.change(op.worker, |it| {

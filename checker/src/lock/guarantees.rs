@@ -3,7 +3,7 @@
 use crate::analysis::Line;
 use crate::evidence::grants::{EarlyEnd, Grant};
 use crate::evidence::moment::Moment;
-use crate::history::{Decider, Lock, TokenOrigin, WorkerId};
+use crate::history::{Decider, EndCause, Lock, TokenOrigin, WorkerId};
 
 /// The guarantees violated for one lock.
 #[derive(Clone, Copy, Debug, Default)]
@@ -17,10 +17,11 @@ pub(crate) struct Violations {
 impl Violations {
     /// Checks guarantee 1b when a tenure ends other than by its holder's release.
     pub(crate) fn check_end(&mut self, grant: &mut Grant, ended_ns: u64, early: EarlyEnd) {
-        if grant.promised.is_some_and(|lease| ended_ns < lease.until_ns) {
-            self.tenure_broken = true;
-            grant.early_end = Some(early);
-        }
+        let Some(lease) = grant.promised.filter(|lease| ended_ns < lease.until_ns) else { return };
+        // Evicting a dead holder is the purpose of a health check. A request in flight still needs the lease.
+        let is_unused = grant.orphaned.is_some_and(|at| at > lease.executed) && grant.open_operations == 0;
+        self.tenure_broken |= !(is_unused && early.cause == EndCause::Evicted);
+        grant.early_end = Some(early);
     }
 
     /// Checks guarantee 1b when an acknowledgement arrives after the tenure has ended.

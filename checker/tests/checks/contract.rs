@@ -107,6 +107,29 @@ fn a_tenure_that_does_not_expire_must_not_be_ended() {
 }
 
 #[test]
+fn only_a_dead_holder_with_nothing_in_flight_may_be_evicted() {
+    use EndCause::{Evicted, Forgotten};
+    for (is_dead, is_writing, cause, line) in [
+        (true, false, Evicted, Line::Kept),
+        (true, true, Evicted, Line::Broken),
+        (true, false, Forgotten, Line::Broken),
+        (false, false, Evicted, Line::Broken),
+    ] {
+        let mut story = Story::new();
+        story.takes(0, A, 1);
+        if is_writing {
+            story.reads(10, A, 1, &[]);
+            story.sends(20, A, 1, 0, &[1]);
+        }
+        if is_dead {
+            story.nemesis(100, Nemesis::Kill { node: node_of(A) });
+        }
+        story.ends(200, 1, cause, By::default());
+        assert_eq!(contract(&story).tenure, line, "{is_dead} {is_writing} {cause:?}");
+    }
+}
+
+#[test]
 fn truth_breaks_with_an_acknowledgement_without_a_grant() {
     let mut story = in_order();
     let op = story.asks(20_000, A, 3);

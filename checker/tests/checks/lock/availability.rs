@@ -61,6 +61,19 @@ fn single_attempts_span_an_outage_up_to_the_last_failure() {
 }
 
 #[test]
+fn a_refusal_during_a_lock_delay_continues_the_outage() {
+    let mut story = held_by_a();
+    story.nemesis(500, Nemesis::Kill { node: node_of(A) });
+    refuse(&mut story, 1_000);
+    story.expires(10_001, 1);
+    story.tell(10_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: true }));
+    refuse(&mut story, 20_000);
+    story.tell(25_001, Event::Block(Block { server: SERVER, lock: LOCK, blocked: false }));
+    story.takes(60_000, B, 2);
+    assert_eq!(outages(&story), [Some((1_000, 20_001)), None]);
+}
+
+#[test]
 fn failures_on_different_locks_form_one_outage() {
     let mut story = Story::new();
     story.header.locks.push(story.header.locks[0].clone());

@@ -2,10 +2,11 @@
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use fencepost_checker::history::{By, Hold, OpId, WorkerId};
-use fencepost_sim::{Connection, Message, NoMessage, Node, NodeId};
+use fencepost_sim::{Connection, Keepalive, Message, NoMessage, Node, NodeId};
 use futures_util::future::{Either, select};
 use serde::{Deserialize, Serialize};
 
@@ -105,8 +106,11 @@ pub struct Rpc<Out: Message, In: Message> {
     server: Cell<NodeId>,
     service: &'static str,
     timeout: Duration,
-    /// Boxed, because each call takes it out and puts it back.
-    connection: RefCell<Option<Box<Connection<Out, In>>>>,
+    /// Each call takes it out and puts it back.
+    connection: RefCell<Option<Rc<Connection<Out, In>>>>,
+    /// The connection of the latest call, while that waits for its response.
+    in_flight: RefCell<Weak<Connection<Out, In>>>,
+    is_probing: Cell<bool>,
     /// Whether this is background traffic, which does not keep the run alive.
     is_idle: bool,
 }
@@ -115,7 +119,8 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
     /// Creates a client. `timeout` applies separately to connecting and to each response.
     pub fn new(node: &Node, server: NodeId, service: &'static str, timeout: Duration) -> Self {
         let (node, server) = (node.clone(), Cell::new(server));
-        Rpc { node, server, service, timeout, connection: RefCell::new(None), is_idle: false }
+        let (connection, in_flight, is_probing) = Default::default();
+        Rpc { node, server, service, timeout, connection, in_flight, is_probing, is_idle: false }
     }
 
     /// Marks the requests as background traffic, which does not keep the run alive.
@@ -158,12 +163,13 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
             // Connecting is rare, and its state would enlarge the future of every call.
-            None => Box::new(Box::pin(self.connect()).await?),
+            None => Rc::new(Box::pin(self.connect()).await?),
         };
         if connection.is_reset() {
             return Err(NoReply::NotSent);
         }
         connection.send(request);
+        self.in_flight.replace(Rc::downgrade(&connection));
         let reply = if self.is_idle {
             match select(pin!(connection.recv()), pin!(self.node.idle(self.timeout))).await {
                 Either::Left((reply, _)) => reply.map_err(|_| NoReply::Disconnected)?,
@@ -175,8 +181,23 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
                 NoMessage::Disconnected(_) => NoReply::Disconnected,
             })?
         };
+        self.in_flight.take();
+        if self.is_probing.take() {
+            connection.set_keepalive(None);
+        }
         self.connection.replace(Some(connection));
         Ok(Replied { reply, sent_ns })
+    }
+
+    /// Stands in for a request that is pipelined behind the one in flight, if there is one. Like any data, that is
+    /// retransmitted until the server's host responds, and so reveals a connection that the host has forgotten.
+    pub(crate) fn probe(&self) {
+        const RETRANSMISSIONS: Keepalive =
+            Keepalive { idle: Duration::from_millis(1), interval: Duration::from_secs(2), count: 450 };
+        if let Some(connection) = self.in_flight.borrow().upgrade() {
+            connection.set_keepalive(Some(RETRANSMISSIONS));
+            self.is_probing.set(true);
+        }
     }
 
     /// Connects unless there is a connection, and gives up after `limit` at the latest.
@@ -184,7 +205,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         if self.connection.borrow().is_none() {
             let connection =
                 self.node.timeout(limit, self.connect()).await.map_err(|_| NoReply::NotSent)??;
-            self.connection.replace(Some(Box::new(connection)));
+            self.connection.replace(Some(Rc::new(connection)));
         }
         Ok(())
     }

@@ -66,6 +66,12 @@ impl Driver {
         self.policy.reconnect != Reconnect::AfterFailure
     }
 
+    /// Returns `true` if the real driver writes a request without waiting for earlier responses. The model sends it
+    /// after them.
+    pub(crate) fn pipelines(&self) -> bool {
+        matches!(self.policy.reconnect, Reconnect::Queues(_) | Reconnect::Replays(_))
+    }
+
     /// Returns `true` if the last attempt got no response, which cost the client its connection.
     pub(crate) fn has_failed(&self) -> bool {
         self.failures.get() > 0

@@ -64,6 +64,18 @@ pub struct Profile {
     pub corrected: Option<&'static str>,
     /// The name of the nearest lock that has replicas, if this one runs on a single server.
     pub replicated: Option<&'static str>,
+    /// The storage system on which the lock runs, by the name that `--storage` takes.
+    pub storage: Option<&'static str>,
+    /// Whether clients reach the service through a connection pooler.
+    pub has_pooler: bool,
+    /// The setting that adds to the lease, as a lock-delay does, or that ends an idle holder of a lock without one.
+    pub expiry_setting: Option<&'static str>,
+    /// The setting for the idle time after which the service probes a client's connection.
+    pub keepalive_setting: Option<&'static str>,
+    /// The setting for the time in which a restarted server loads its data and grants nothing.
+    pub startup_setting: Option<&'static str>,
+    /// The time after which a client that is blocked on a session lock notices that its server is gone.
+    pub waiter_timeout: Duration,
     /// The client's handling of its requests to the lock service.
     pub(crate) requests: RequestPolicy,
     /// The step in which a library departs from the lock that models it.
@@ -88,6 +100,12 @@ impl Profile {
             waits_for_fsync: false,
             corrected: None,
             replicated: None,
+            storage: None,
+            has_pooler: false,
+            expiry_setting: None,
+            keepalive_setting: None,
+            startup_setting: None,
+            waiter_timeout: Duration::ZERO,
             requests: RequestPolicy::DOCUMENTED,
             variation: None,
             base: None,

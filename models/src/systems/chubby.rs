@@ -85,7 +85,8 @@ pub const LOCKS: &[LockInfo] = &[
 
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
-    Profile::session(Lifetime::Heartbeats).corrected_by("chubby", lock)
+    let session = Profile::session(Lifetime::Heartbeats).corrected_by("chubby", lock);
+    Profile { expiry_setting: Some(LOCK_DELAY.name), ..session }
 }
 
 /// Fault targets.

@@ -104,6 +104,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         renewal_interval: Some((1, 2)),
         lease_limits: SESSION_TTLS,
         has_own_retry_delay: true,
+        expiry_setting: Some(LOCK_DELAY.name),
         ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)
     }
 }

@@ -116,7 +116,7 @@ const POOL_MODE: Setting = Setting::choice(
 const POOLER_KEEPALIVE: Setting = Setting::duration(
     "pgbouncer_tcp_keepidle",
     Duration::from_secs(7_200),
-    "idle time before PgBouncer sends TCP keepalive probes to a client",
+    "idle time before PgBouncer sends TCP keepalive probes",
 );
 
 const FAMILY: Family = Family {

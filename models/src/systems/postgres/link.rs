@@ -12,7 +12,7 @@ use crate::resources::ledger;
 
 /// The driver's `tcp_user_timeout` and keepalive, which end a long wait on an unreachable host. Without them, a waiter
 /// would sleep through a failover and never contend on the new primary.
-const SILENCE_MAX: Duration = Duration::from_secs(90);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(90);
 const KEEPALIVE: Keepalive =
     Keepalive { idle: Duration::from_secs(60), interval: Duration::from_secs(10), count: 3 };
 
@@ -95,7 +95,7 @@ impl Link {
         self.wait_for(header, sql, parameters, self.timeout).await
     }
 
-    /// Executes a statement, waiting up to `timeout` for the response.
+    /// Executes a statement that may block, waiting up to `timeout` and at least as long as for any other.
     pub(super) async fn wait_for(
         &self,
         header: &Traced<()>,
@@ -104,7 +104,7 @@ impl Link {
         timeout: Duration,
     ) -> Result<Rows, NoReply> {
         let command = Command::Sql { sql, parameters: parameters.to_vec() };
-        match self.request(header.before(command), timeout).await? {
+        match self.request(header.before(command), timeout.max(self.timeout)).await? {
             Reply::Rows(rows) => Ok(rows),
             other => unreachable!("unexpected response to SQL: {other:?}"),
         }

@@ -36,6 +36,8 @@ struct Pool {
     server: NodeId,
     /// `pool_mode = session`, or else `transaction`.
     by_session: bool,
+    /// `tcp_keepalive` applies to clients and servers alike.
+    keepalive: Keepalive,
     /// Idle sessions, each with the sequence number of its last use. Reused in LIFO order
     /// (`server_round_robin = 0`).
     idle: RefCell<Vec<(u64, Session)>>,
@@ -54,6 +56,7 @@ pub(super) async fn serve(node: Node, server: NodeId, by_session: bool, keepidle
         node: node.clone(),
         server,
         by_session,
+        keepalive: Keepalive { idle: keepidle, ..Keepalive::default() },
         idle: RefCell::default(),
         waiting: RefCell::default(),
         free_slots: Cell::new(POOL_SIZE),
@@ -61,7 +64,7 @@ pub(super) async fn serve(node: Node, server: NodeId, by_session: bool, keepidle
     });
     loop {
         let client = listener.accept().await;
-        client.set_keepalive(Some(Keepalive { idle: keepidle, ..Keepalive::default() }));
+        client.set_keepalive(Some(pool.keepalive));
         node.spawn(pool.clone().serve(client));
     }
 }
@@ -137,7 +140,9 @@ impl Pool {
                 return Some(session);
             }
         }
-        self.node.connect(self.server, SERVICE).await.ok()
+        let session = self.node.connect(self.server, SERVICE).await.ok()?;
+        session.set_keepalive(Some(self.keepalive));
+        Some(session)
     }
 
     fn check_in(self: Rc<Self>, session: Session) {

@@ -115,6 +115,9 @@ impl Primary {
         command: Command,
         deadline: Option<Deadline>,
     ) -> Result<Replied<Reply>, NoReply> {
+        if self.driver.pipelines() {
+            self.server.probe();
+        }
         let attempt = async || {
             if self.driver.checks_connection() {
                 self.server.replace_ended();

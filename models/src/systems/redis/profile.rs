@@ -2,10 +2,15 @@
 
 use fencepost_checker::history::CheckDepth;
 
+use super::persistence::LOADING;
 use crate::client::lock::LockInfo;
 use crate::client::profile::{Lifetime, Profile};
 
-const LEASE: Profile = Profile::new(Lifetime::Renewable);
+const LEASE: Profile = Profile {
+    storage: Some("redis"),
+    startup_setting: Some(LOADING.name),
+    ..Profile::new(Lifetime::Renewable)
+};
 
 pub(crate) fn single(lock: &LockInfo) -> Profile {
     let (lifetime, corrected) = match lock.name {

@@ -2,11 +2,12 @@
 
 use super::kept::LockKind;
 use super::lease::LeaseVariant;
-use super::variants::{Algorithm, algorithm};
+use super::variants::{Algorithm, algorithm, has_pooler};
 use crate::base::policy::{OwnerScope, RequestPolicy};
 use crate::client::lock::{DataPlacement, LockInfo};
 use crate::client::profile::{Lifetime, Profile};
-use crate::systems::postgres::replicated;
+use crate::systems::postgres::link::SILENCE_MAX;
+use crate::systems::postgres::{IDLE, KEEPALIVE, POOLER_KEEPALIVE, replicated};
 
 /// Returns the profile of a PostgreSQL lock, with or without Patroni.
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
@@ -34,6 +35,11 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         has_async_replicas,
         corrected: corrected(lock),
         replicated: (!has_async_replicas).then_some(with_patroni),
+        storage: Some("postgres"),
+        has_pooler: has_pooler(lock),
+        expiry_setting: (!lifetime.has_lease()).then_some(IDLE.name),
+        keepalive_setting: Some(if has_pooler(lock) { POOLER_KEEPALIVE.name } else { KEEPALIVE.name }),
+        waiter_timeout: SILENCE_MAX,
         ..Profile::new(lifetime)
     }
 }

@@ -123,6 +123,26 @@ fn a_schedule_that_is_over_is_no_livelock() {
 }
 
 #[test]
+fn one_late_grant_after_the_last_tick_is_no_livelock() {
+    let at = "at = { event = 'grant', occurrence = 1, after = '0s' }";
+    let faults = format!(
+        "kind = 'kill', target = 'client-2', {at}, duration = '10s' }}, {{ kind = 'isolate', target = 'holder', {at}, \
+         duration = '20s'"
+    );
+    let path =
+        file("late-grant", "spring-jdbc", "clients = 2, jobs = 3, lease = '10s', limit = '6min'", &faults);
+    let replay = format!("replay {path} --seed 10 --workload tick --fence idempotency");
+    assert_says(&replay, &["Tick 1 was started but never run"], &["LIVENESS FAILURE"]);
+}
+
+#[test]
+fn a_takeover_at_the_end_of_a_long_job_is_no_stall() {
+    let fault = "kind = 'full-disk', target = 'one server', at = 'first-grant', duration = '100ms'";
+    let path = file("late-notice", "consul-api", "clients = 2, jobs = 1, work = '90s'", fault);
+    assert_says(&format!("replay {path} --seed 0"), &["stopped without releasing"], &["LIVENESS FAILURE"]);
+}
+
+#[test]
 fn each_way_to_keep_a_lock_has_its_own_advice() {
     let patient = "give_up_after = '3h', limit = '4h'";
     for (lock, parameters, kind, wanted, unwanted) in [
@@ -231,6 +251,135 @@ fn a_failover_is_not_mistaken_for_a_wait_for_the_lease() {
 }
 
 #[test]
+fn an_outage_is_told_as_it_happened() {
+    let primary = "kind = 'power-off', target = 'primary', at = 'first-grant + 200ms'".to_owned();
+    for (lock, fault, wanted, unwanted) in [
+        (
+            "postgres-patroni-lease",
+            &primary,
+            "because postgres-1 lost power",
+            "lease expires: the lock is free",
+        ),
+        ("consul-api", &on_holder("kill"), "its health check has failed", "early"),
+        ("redis-py-no-timeout", &on_holder("kill"), "sets no expiry", "lease until"),
+        ("redis-sentinel-stale", &primary, "hard-codes the initial primary's address", "No tested fix"),
+    ] {
+        let path = file(&format!("told-{lock}"), lock, "jobs = 4", fault);
+        assert_says(&format!("replay {path} --seed 0"), &[wanted], &[unwanted]);
+    }
+}
+
+#[test]
+fn a_client_that_ignored_a_refusal_is_never_called_the_holder() {
+    let row = "--lock redis --fence off --workload ledger --set mistake=ignore-failed-try";
+    assert_says(&format!("replay calm --seed 0 {row}"), &["client-3 now holds"], &["client-2 now holds"]);
+}
+
+#[test]
+fn a_lock_that_is_never_released_fails_although_its_holder_runs_every_tick() {
+    for (lock, mistake) in
+        [("redisson", "unbalanced-reentry"), ("postgres-advisory", "release-on-other-connection")]
+    {
+        let row = format!("--lock {lock} --workload tick --fence idempotency");
+        let leaking = format!("{row} --set mistake={mistake}");
+        assert_eq!(run(&format!("scenario calm {row} --seeds 2 --require double_debits=0")).0, 0, "{lock}");
+        assert_eq!(
+            run(&format!("scenario calm {leaking} --seeds 2 --require double_debits=0")).0,
+            3,
+            "{lock}"
+        );
+        assert_eq!(run(&format!("hunt {leaking} --property liveness --seeds 32")).0, 1, "{lock}");
+        let wanted = ["the lock was never released", "with --set mistake=none"];
+        assert_says(&format!("replay calm --seed 0 {leaking}"), &wanted, &["No blame"]);
+        let (code, json) = document(&format!("review {leaking} --set limit=3h"));
+        assert_eq!(
+            (code, &json["reviews"][0]["fix"]["changes"]),
+            (3, &json!(["--set mistake=none"])),
+            "{lock}"
+        );
+    }
+}
+
+#[test]
+fn a_server_that_rejects_every_request_is_named_as_the_cause() {
+    let restart = "kind = 'power-off', target = 'redis', at = 'first-grant + 100ms', duration = '1s'";
+    let path = file("loading", "redisson", "redis_loading = '5min', redis_persistence = 'always'", restart);
+    let unwanted = ["LIVENESS FAILURE", "can grant the lock again", "check the result of a release"];
+    assert_says(
+        &format!("replay {path} --seed 0"),
+        &["until it has loaded its data", "redis_loading=0s"],
+        &unwanted,
+    );
+    let full = "redis_maxmemory = 'noeviction', redis_turnover = '5s'";
+    let path = file("full", "redis", full, &(on_holder("pause") + ", duration = '1ms'"));
+    assert_says(
+        &format!("replay {path} --seed 0"),
+        &["filled the server's memory", "redis_maxmemory=enough"],
+        &[],
+    );
+}
+
+#[test]
+fn clients_that_give_up_do_not_shorten_an_outage() {
+    let design = "review --library redisson --storage postgres --fence cas --set redis_persistence=always \
+                  --set redis_loading=90s --set give_up_after=5s --max-outage 45s";
+    let (code, json) = document(design);
+    assert_eq!((code, &json["reviews"][0]["original"]["defects"][0]), (3, &json!("long-outage")));
+    // A number of jobs that the team has set stays.
+    assert_says(&format!("{design} --set jobs=1"), &["runs ended before the outage did"], &["PASSES"]);
+}
+
+#[test]
+fn a_commit_that_waits_for_its_standby_is_no_idle_session() {
+    let replay = "replay failover --seed 0 --lock postgres-patroni-for-update --fence off --set work=500ms..4s \
+                  --set jobs=30 --set patroni_synchronous_mode=on --set postgres_idle_timeout=10s --set patroni_ttl=60s";
+    assert_says(replay, &["which stayed open."], &["and idle", "ends idle or dead sessions"]);
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn the_limit_covers_a_failover_whatever_the_workload() {
+    for workload in ["invoice", "tick", "leader"] {
+        let design =
+            format!("--library consul-api --storage postgres --fence idempotency --workload {workload}");
+        let (code, json) = document(&format!("review {design} --max-outage 35s"));
+        let outage_s =
+            json["reviews"][0]["original"]["faults"][2]["outage"]["ns"].as_u64().map(|ns| ns / 1_000_000_000);
+        assert!(code == 3 && matches!(outage_s, Some(45..60)), "{workload}: exit {code}, {outage_s:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_review_neither_stretches_jobs_beyond_an_idle_timeout_nor_drops_the_lock_to_hide_its_servers() {
+    let design = "review --lock postgres-patroni-for-update --storage postgres --set patroni_synchronous_mode=strict \
+                  --set postgres_idle_timeout=10s";
+    assert_says(design, &["PASSES"], &[]);
+    assert_says(&format!("{design} --max-outage 1min"), &["FAILS"], &["emove the lock"]);
+}
+
+#[test]
+fn clients_find_out_that_a_restarted_host_has_forgotten_their_connections() {
+    let patient = "clients = 3, jobs = 2, give_up_after = '24h', limit = '5h'";
+    for (lock, target, at) in [
+        // ioredis has no timeout, but writes its next command to the same socket.
+        ("node-redlock", "primary", "{ point = 'command', occurrence = 1 }"),
+        ("postgres-advisory-xact-pgbouncer", "postgres", "'first-grant + 1s'"),
+    ] {
+        let fault = format!("kind = 'power-off', target = '{target}', at = {at}, duration = '40ms'");
+        let path = file(&format!("forgotten-{lock}"), lock, patient, &fault);
+        let (code, text) = run(&format!("scenario {path} --seeds 16"));
+        assert_eq!(code, 0, "{text}");
+    }
+}
+
+#[test]
+fn a_client_that_gives_up_at_once_can_still_take_a_free_database_lock() {
+    let row = "--lock postgres-advisory --fence off --workload leader --seeds 2 --set give_up_after=0s";
+    assert_eq!(run(&format!("scenario calm {row} --require jobs_unfinished=0")).0, 0);
+}
+
+#[test]
 fn a_shorter_lease_is_shorter_than_the_one_that_was_granted() {
     let path = file("capped", "curator", "lease = '2min', jobs = 1", &on_holder("kill"));
     assert_says(&format!("replay {path} --seed 0"), &["--set lease=13s"], &["No tested fix"]);
@@ -240,7 +389,10 @@ fn a_shorter_lease_is_shorter_than_the_one_that_was_granted() {
 fn the_outage_after_a_restart_counts_against_the_limit() {
     let flags = "--lock postgres-advisory-pool --fence cas --set postgres_idle_timeout=10s --max-outage 45s";
     let (code, json) = document(&format!("review {flags}"));
-    assert_eq!((code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
+    let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);
+    assert_eq!((code, &original["defects"]), (3, &json!(["long-outage"])));
+    assert_eq!(original["outage_cause"], "blocked-waiters");
+    assert_eq!(fix["changes"], json!(["--set give_up_after=15s"]));
 }
 
 #[test]

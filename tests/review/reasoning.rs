@@ -65,6 +65,17 @@ fn removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
 }
 
 #[test]
+#[ignore = "slow: .ci/full runs it"]
+fn a_standby_that_does_not_sync_a_commit_never_passes_for_data_beside_the_lock() {
+    for commit in ["remote_write", "local"] {
+        let settings = format!("patroni_synchronous_mode=on postgres_synchronous_commit={commit}");
+        let review = review("postgres-patroni-for-update", "off", &settings);
+        assert_ne!(review.original.exit(), Exit::AsExpected, "{commit}");
+        assert_eq!(changes(&review), "--set postgres_synchronous_commit=on", "{commit}");
+    }
+}
+
+#[test]
 fn a_pass_states_what_it_assumes_of_the_storage() {
     for (flags, expected) in [
         ("--lock redis --fence cas", "the data is not on the lock's servers"),

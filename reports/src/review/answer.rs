@@ -8,7 +8,7 @@ use fencepost_scenarios::review::{
     self, Advantage, Assessment, Candidate, Condition, Defect, FaultTest, Outage, Outcome, Review,
 };
 use fencepost_scenarios::storage::Storage;
-use fencepost_scenarios::verdict::Cause;
+use fencepost_scenarios::verdict::{Cause, stuck_runs};
 
 use super::{Summary, changes, exact, listed, names, table};
 use crate::conclusion::either;
@@ -46,6 +46,11 @@ fn describe(it: &Assessment, defect: Defect) -> String {
         Defect::CorruptsData => corruption(it),
         Defect::StallsWithoutFault if it.baseline.result.jobs == 0 => {
             "Even with no fault, no client obtains the lock.".to_owned()
+        }
+        Defect::StallsWithoutFault
+            if it.baseline.result.obstacles.is_empty() && stuck_runs(&it.baseline.result) > 0 =>
+        {
+            format!("Even with no fault, the lock stays stuck.{}", super::outage::cause(it))
         }
         Defect::StallsWithoutFault => {
             let cause = it.baseline.result.obstacles.keys().next().map(|it| format!(": {it}"));
@@ -91,12 +96,20 @@ pub(super) fn unavailable(test: Option<&FaultTest>, outage: Outage) -> String {
             format!("If {event}, the other clients wait for as long as the pause lasts.")
         }
         _ if outage.is_open => format!("If {event}, the lock does not recover within the time simulated."),
+        Some(it) if it.scenario.name == review::HEADLINES[2] && it.cut_off_outage_ns().is_some() => {
+            format!("If {event}, the outage lasts at least {}.", table::outage(Some(outage)))
+        }
         _ => format!("If {event}, the longest outage seen is {}.", table::outage(Some(outage))),
     }
 }
 
 fn lossy_storage(it: &Assessment) -> String {
     let storage = it.design.storage().map_or("server", Storage::title);
+    if !it.design.may_share_servers() {
+        return format!(
+            "With these settings, the {storage} that holds the lock and the data can lose acknowledged writes."
+        );
+    }
     format!(
         "The {storage} that holds the lock can lose acknowledged writes, and no check protects data that is on the \
          same servers. If the data is on others, add --separate-storage."
@@ -186,7 +199,11 @@ fn gaps(it: &Assessment) -> Vec<String> {
         });
     let untested =
         group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
-    untested.chain(it.design.durability_fixes().map(|_| lossy_storage(it))).collect()
+    let unmeasured = it.has_unmeasured_outage().then(|| {
+        "In the failover test, runs ended before the outage did. Raise jobs, give_up_after or limit."
+            .to_owned()
+    });
+    untested.chain(unmeasured).chain(it.design.durability_fixes().map(|_| lossy_storage(it))).collect()
 }
 
 /// Returns a sentence with a leading space that states what a design's results depend on, or nothing.

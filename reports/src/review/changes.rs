@@ -72,7 +72,11 @@ fn setting(name: &str, value: &str) -> String {
         ("redis_persistence", "always") => {
             "have Redis sync each write to disk (appendonly yes, appendfsync always)".to_owned()
         }
-        ("redis_maxmemory", "enough") => "keep the lock on a Redis that evicts no keys".to_owned(),
+        ("redis_maxmemory", "enough") => "use a Redis whose memory cannot fill".to_owned(),
+        ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
+        ("give_up_after", _) => {
+            format!("give up a wait for the lock after {time}, with a socket timeout")
+        }
         ("postgres_synchronous_commit", _) => format!("set synchronous_commit to {value} in PostgreSQL"),
         ("patroni_synchronous_mode", "strict") => "turn on synchronous_mode_strict in Patroni".to_owned(),
         ("patroni_synchronous_mode", "on") => "turn on synchronous_mode in Patroni".to_owned(),

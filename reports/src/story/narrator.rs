@@ -29,6 +29,8 @@ pub(super) struct Narrator<'a> {
     pub(super) blocked: BTreeMap<(NodeId, LockId), bool>,
     /// Nodes whose disk is degraded.
     pub(super) faulty_disks: BTreeSet<NodeId>,
+    /// Nodes that have died and not restarted.
+    pub(super) down: BTreeSet<NodeId>,
     /// Grants whose holder will ignore its deadline, until that passes.
     pub(super) unwatched: BTreeSet<Hold>,
     /// The last worker to start each job.
@@ -150,6 +152,7 @@ impl<'a> Narrator<'a> {
             sent: BTreeMap::new(),
             refusals: BTreeMap::new(),
             faulty_disks: BTreeSet::new(),
+            down: BTreeSet::new(),
             unwatched: BTreeSet::new(),
             begun: BTreeMap::new(),
         };

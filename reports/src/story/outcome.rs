@@ -7,6 +7,7 @@ use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::{Account, DebitEnd, DebitFate};
 use fencepost_checker::history::{DebitId, JobId, LockId, ResourceId};
 use fencepost_models::workload::{Pace, Words};
+use fencepost_scenarios::verdict::Case;
 
 use super::narrator::Narrator;
 use super::plot::Plot;
@@ -14,9 +15,6 @@ use super::wording::{
     capitalised, count, debits, in_words, instant, is_or_are, money, numbered, span, was_or_were,
 };
 use super::{Section, stall};
-
-/// The wait below which an outage is an ordinary handover.
-const HANDOVER_NS: u64 = 1_000_000_000;
 
 pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analysis) -> Section {
     let unfinished = unfinished(plot, narrator, analysis);
@@ -36,7 +34,7 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     let lease_ns = plot.cast.lock(None).filter(|it| !it.by_session).map_or(0, |it| it.ttl_ns);
     let shortest_ns = if analysis.findings.is_empty() { 0 } else { lease_ns.saturating_mul(2) };
     let is_notable =
-        |it: &Outage| plot.case.fails_liveness() || it.duration_ns() >= shortest_ns.max(HANDOVER_NS);
+        |it: &Outage| plot.case.fails_liveness() || it.duration_ns() >= shortest_ns.max(Case::HANDOVER_NS);
     paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).map(|outage| {
         let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
         format!(

@@ -72,6 +72,13 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
     ];
     let mut sentences =
         Vec::from_iter(advice.into_iter().filter(|(is_fix, _)| *is_fix).map(|(_, it)| it.to_owned()));
+    let is_corrected = remedy.fixes.iter().any(|it| matches!(it, Change::Lock(_)));
+    if let Some(run) = plot.case.run.filter(|_| remedy.cause == Cause::Unavailable && is_corrected) {
+        sentences.insert(
+            0,
+            format!("Correct the client, which prolongs the outage: {}.", run.config.lock.summary),
+        );
+    }
     match remedy.cause {
         Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
         Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
@@ -138,6 +145,9 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
              for a replica before relying on a {item}. That narrows the gap; only consensus closes it."
         }
         Cause::Unsynced => "Sync each {item} to disk before acknowledging it.",
+        Cause::UnsyncedReplica => {
+            "With this synchronous_commit, a commit does not wait until the standby has the {item} on disk. Set it to on."
+        }
         Cause::NotDurable => {
             "The service must not acknowledge a {item} until it would survive a crash and a failover."
         }
@@ -152,6 +162,14 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
         Cause::ClockBehind => {
             "Set and compare expiry times on the server's clock, not on those of the clients."
         }
+        Cause::BlockedWaiters => {
+            "Limit each wait for the lock on the client's side, with a socket timeout, so that the next request opens \
+             a new connection."
+        }
+        Cause::SlowStartup => {
+            "Keep the lock on a server with little other data, so that it restarts quickly."
+        }
+        Cause::FullMemory => "Keep the lock on a server whose memory other data cannot fill.",
         Cause::MissingLog => {
             "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve \
              the lock. Turn the append-only file on."

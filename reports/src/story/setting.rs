@@ -99,6 +99,9 @@ fn policy(plot: &Plot<'_>, header: &Header) -> String {
         let checks = if worker.check == CheckDepth::None { "does not check" } else { "checks" };
         return format!("A client {checks} that its session is alive before it {act}s.");
     }
+    if is_granted_without_ttl(plot) && !is_renewed(plot) && worker.check == CheckDepth::None {
+        return format!("A client does not check that it still holds the lock before it {act}s.");
+    }
     let lease_ns = header.locks.first().map(|lock| lock.ttl_ns).filter(|&ttl_ns| ttl_ns > 0);
     let renewal = match worker.renew_every_ns {
         Some(every_ns) if lease_ns.is_some_and(|lease_ns| every_ns >= lease_ns) => {

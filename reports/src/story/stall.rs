@@ -18,6 +18,15 @@ pub(crate) fn root_cause(cause: Cause) -> Option<&'static str> {
         Cause::ClockBehind => Some(
             "A client whose clock was set back takes the free lock for a held one, until its clock catches up.",
         ),
+        Cause::BlockedWaiters => Some(
+            "The server was soon back, but the waiting clients stayed blocked on connections that it had lost.",
+        ),
+        Cause::SlowStartup => {
+            Some("After a restart, the server rejects every request until it has loaded its data.")
+        }
+        Cause::FullMemory => {
+            Some("Other data has filled the server's memory, so it rejects every new grant.")
+        }
         _ => None,
     }
 }
@@ -62,6 +71,7 @@ pub(super) fn judgement(plot: &Plot<'_>) -> Option<String> {
     let failure = match liveness.recovery {
         Recovery::Stuck => "the lock stayed stuck",
         Recovery::Stalled => "clients kept waiting for a lock that no client was using",
+        Recovery::Leaked => "the lock was never released, so no other client could obtain it",
         Recovery::Livelock => "clients obtained the lock but finished no job",
         _ => return None,
     };
@@ -134,6 +144,9 @@ fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
         (Keeper::Session, Lapse::PoweredOff | Lapse::CutOff) => format!(
             "The lock lasts as long as its session or transaction, and nothing told {service} that the connection was dead."
         ),
+        (Keeper::Session, Lapse::ReleaseLost) => {
+            "The lock lasts as long as its session or transaction, which stayed open.".to_owned()
+        }
         (Keeper::Session, _) => {
             "The lock lasts as long as its session or transaction, which stayed open and idle.".to_owned()
         }

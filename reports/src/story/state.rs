@@ -116,6 +116,8 @@ pub(super) struct RunState<'a> {
     /// The start time of each ongoing blocking computation.
     pub(super) busy: BTreeMap<NodeId, u64>,
     pub(super) highest_tokens: BTreeMap<ResourceId, HighestToken>,
+    /// Whether the history records the service's grants, so that one which it never made is only a belief.
+    has_owners: bool,
     /// The largest number of simultaneous holders so far.
     pub(super) most_believers: usize,
 }
@@ -131,6 +133,7 @@ impl<'a> RunState<'a> {
         }
         RunState {
             chronicle,
+            has_owners: chronicle.grants.iter().any(|grant| !grant.owned.is_empty()),
             now: 0,
             by_lock,
             begun: 0,
@@ -268,7 +271,9 @@ impl<'a> RunState<'a> {
 
     /// Returns the latest grant of `lock`, ignoring `besides`.
     fn latest(&self, lock: LockId, besides: Option<Hold>) -> Option<&'a GrantFate> {
-        let predicate = |grant: &GrantFate| grant.lock == lock && Some(grant.hold) != besides;
+        let is_granted = |grant: &GrantFate| !grant.owned.is_empty() || !self.has_owners;
+        let predicate =
+            |grant: &GrantFate| grant.lock == lock && Some(grant.hold) != besides && is_granted(grant);
         let reissued = self.reissued.keys().filter_map(|&hold| self.chronicle.grant(hold));
         let last = self.grants_of(lock, self.now).iter().copied().rfind(|grant| predicate(grant));
         last.into_iter().chain(reissued.filter(|grant| predicate(grant))).max_by_key(|grant| self.rank(grant))

@@ -52,9 +52,21 @@ impl Design {
             && self.storage.is_some_and(|it| Some(it) == server_of(lock))
     }
 
+    /// Returns `true` if the lock's servers hold the data, or may do so.
+    pub(crate) fn holds_data(&self) -> bool {
+        self.may_share_servers() || self.row.lock.data != DataPlacement::Elsewhere
+    }
+
     /// Returns the longest acceptable outage in nanoseconds, or `None` if the team accepts any.
     pub fn max_outage_ns(&self) -> Option<u64> {
         self.max_outage_ns
+    }
+
+    /// Returns the outage above which a measurement is too close to the limit to count as within it, in nanoseconds.
+    ///
+    /// The longest of a few runs is no bound. In 200 runs of a failover it was 3 % longer than in 20.
+    pub(crate) fn marginal_outage_ns(&self) -> Option<u64> {
+        self.max_outage_ns.map(|max| max - max / 10)
     }
 
     /// Returns the effective parameters.
@@ -104,10 +116,7 @@ pub(crate) fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter>
 
 /// Returns the storage system on which a lock runs, if it is one.
 pub(crate) fn server_of(lock: &LockInfo) -> Option<Storage> {
-    let has_setting = |it: &Storage| {
-        lock.family.settings.iter().any(|setting| setting.name.split('_').next() == Some(it.name()))
-    };
-    Storage::ALL.iter().copied().find(has_setting)
+    Storage::ALL.iter().copied().find(|it| lock.profile().storage == Some(it.name()))
 }
 
 /// Returns why a setting has no effect on a lock, or `None` if it applies.

@@ -87,7 +87,7 @@ fn alternatives(what: &str, all: &str) -> String {
     if what == "lock" { lock_names::LIST_HINT.to_owned() } else { format!("available: {all}") }
 }
 
-const FENCES_NEED: &str = "`write` and `read-write` need a lock with tokens, `cas` works with any lock, `idempotency` belongs to `invoice`";
+const FENCES_NEED: &str = "`write` and `read-write` need a lock with tokens, `cas` needs a workload that rewrites a record, and `idempotency` one that charges, such as `invoice` or `tick`";
 
 impl Selection {
     /// Selects the scenario's own rows and seeds, except for rows that have a [conflict](Scenario::conflict).

@@ -1,5 +1,6 @@
 //! Aggregates the runs of one row.
 
+pub(crate) mod allowance;
 mod availability;
 mod linearizability;
 pub(crate) mod liveness;

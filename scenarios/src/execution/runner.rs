@@ -19,7 +19,8 @@ use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::fired::fired_in_time;
 use crate::execution::obstacle::Obstacle;
-use crate::execution::row::liveness::{allowance_ns, end_of_work};
+use crate::execution::row::allowance::allowance_ns;
+use crate::execution::row::liveness::end_of_work;
 use crate::execution::row::{Liveness, RowResult, SeedResult};
 
 /// Execution options for [`run_scenario`].

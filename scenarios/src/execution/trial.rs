@@ -203,7 +203,7 @@ impl<'a> Baseline<'a> {
             && after.availability.healed_ns.is_none()
             && new.jobs_finished >= old.jobs_finished;
         // A temporary stall is an acceptable price for safety.
-        let is_stuck = matches!(after.recovery, Recovery::Stuck | Recovery::Livelock);
+        let is_stuck = after.recovery.is_stuck() || after.recovery == Recovery::Livelock;
         if !is_met {
             Err(Outcome::Persists)
         } else if self.result.struck.iter().zip(&result.struck).any(|(&before, &after)| before && !after) {
@@ -221,7 +221,7 @@ impl<'a> Baseline<'a> {
 fn is_better((after, new): (&Liveness, &SeedResult), (before, old): (&Liveness, &SeedResult)) -> bool {
     let is_shorter = |new_ns: u64, old_ns: u64| new_ns < old_ns / 4 * 3;
     let is_improved = before.availability.open.is_some()
-        || before.recovery == Recovery::Livelock
+        || matches!(before.recovery, Recovery::Livelock | Recovery::Leaked)
         || is_shorter(after.longest_outage_ns(), before.longest_outage_ns())
         || before.recovery == Recovery::Stalled
             && is_shorter(new.analysis.times.stuck_ns, old.analysis.times.stuck_ns);

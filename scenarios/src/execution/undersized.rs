@@ -76,10 +76,7 @@ fn shows(result: &RowResult, counts: &[Count]) -> bool {
 
 /// Returns the parameters whose sum is the time until a silent holder's lock passes to another client.
 fn timers(lock: &LockInfo) -> Vec<&'static str> {
-    let (lease, suffix) =
-        if has_lease(lock) { (Some("lease"), "_lock_delay") } else { (None, "_idle_timeout") };
-    let settings = lock.family.settings.iter().map(|it| it.name).filter(|name| name.ends_with(suffix));
-    lease.into_iter().chain(settings).collect()
+    has_lease(lock).then_some("lease").into_iter().chain(lock.profile().expiry_setting).collect()
 }
 
 /// Returns the sizes to try against a lock that expires after `expiry_ns`: a round one that is well beyond it, twice that

@@ -10,11 +10,9 @@ use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
 
+use crate::execution::row::allowance::startup;
 use crate::execution::row::{Liveness, Recovery, Verdict};
 use crate::execution::trial::Baseline;
-
-/// The shortest outage that is more than an ordinary handover.
-const EXPLAINED_OUTAGE_NS: u64 = 1_000_000_000;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +35,9 @@ pub struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
+    /// The wait below which an outage is an ordinary handover, in nanoseconds.
+    pub const HANDOVER_NS: u64 = 1_000_000_000;
+
     /// Creates the case of a history that cannot be run again.
     pub fn recorded(
         workload: &'a WorkloadInfo,
@@ -87,8 +88,16 @@ impl<'a> Case<'a> {
             self.liveness.map_or(self.analysis.waiting_at_end > 0, |it| it.recovery == Recovery::Stuck);
         let is_stalled = self.liveness.is_some_and(|it| it.recovery == Recovery::Stalled);
         let longest =
-            self.availability.longest.filter(|it| is_stalled || it.duration_ns() >= EXPLAINED_OUTAGE_NS);
+            self.availability.longest.filter(|it| is_stalled || it.duration_ns() >= Case::HANDOVER_NS);
         self.availability.open.filter(|_| is_stuck).or(longest)
+    }
+
+    /// Returns `true` if a server restarts at `time_ns`, and needs time to load its data.
+    pub fn starts_loading_at(&self, time_ns: u64) -> bool {
+        let earlier = &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)];
+        self.run
+            .and_then(|run| startup(run.config, self.header, earlier))
+            .is_some_and(|it| it.start == time_ns)
     }
 
     /// Returns `true` if the run simulates a lock of this family.

@@ -139,6 +139,8 @@ pub(crate) struct Evidence<'a> {
     /// The runs without a fault.
     pub baseline: &'a FaultTest,
     pub faults: &'a [FaultTest],
+    /// The forms of the failover test of which only the outages count.
+    pub failovers: &'a [FaultTest],
     pub searched: Searched,
     /// The outage after the holder's host dies.
     pub outage: Option<Outage>,
@@ -155,14 +157,15 @@ impl<'a> Evidence<'a> {
     pub fn defects(&self) -> Vec<Defect> {
         let Evidence { design, baseline, searched, .. } = *self;
         let exceeds_limit = |it: Outage| design.max_outage_ns().is_some_and(|max| it.is_open || it.ns > max);
-        // The longest of a few runs is no bound. In 200 runs of a failover it was 3 % longer than in 20.
         let is_marginal = |(test, it): (Option<&FaultTest>, Outage)| {
             test.is_some_and(|it| it.scenario.name == FAILOVER)
-                && design.max_outage_ns().is_some_and(|max| (max - max / 10..=max).contains(&it.ns))
+                && design.marginal_outage_ns().is_some_and(|ns| it.ns >= ns)
+                && design.max_outage_ns().is_some_and(|ns| it.ns <= ns)
         };
         let durability = design.durability_fixes();
         let is_untested = durability.as_ref().is_some_and(Vec::is_empty)
             || self.any(|it| matches!(it, Outcome::Inconclusive(_)))
+            || self.has_unmeasured_outage()
             || matches!(searched.hunt, None | Some(Exit::Inconclusive | Exit::Interrupted))
             || design.max_outage_ns().is_some() && design.has_lock() && self.outage.is_none();
         let all = [
@@ -228,6 +231,11 @@ impl<'a> Evidence<'a> {
         self.fails_without_fault() || self.baseline.outcome == Outcome::Stalled
     }
 
+    pub fn has_unmeasured_outage(&self) -> bool {
+        let is_within_limit = |ns| self.design.max_outage_ns().is_some_and(|max| ns <= max);
+        self.failovers.iter().filter_map(FaultTest::cut_off_outage_ns).any(is_within_limit)
+    }
+
     pub fn has_bad_tokens(&self) -> bool {
         self.searched.has_bad_tokens || self.any(|it| *it == Outcome::BadToken)
     }
@@ -248,7 +256,12 @@ impl<'a> Evidence<'a> {
             let own = (is_open || is_failover).then_some(Outage { is_open, ns: longest.value * 1_000_000 });
             own.max(self.takeover.filter(|_| test.scenario.name == GC_PAUSE))
         };
-        let tests = self.faults.iter().filter_map(move |it| Some((Some(it), of_test(it)?)));
+        let worst_form = move |test: &'a FaultTest| {
+            let forms =
+                self.failovers.iter().filter(|it| it.scenario.name == test.scenario.name).chain([test]);
+            forms.filter_map(|it| Some((Some(it), of_test(it)?))).max_by_key(|(_, outage)| *outage)
+        };
+        let tests = self.faults.iter().filter_map(worst_form);
         self.outage.map(|it| (None, it)).into_iter().chain(tests)
     }
 

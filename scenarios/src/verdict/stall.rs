@@ -1,5 +1,8 @@
 //! Reconstructs an outage from the history: the grant that held the lock, why it was not released, and what ended it.
 
+use std::mem::discriminant;
+use std::ptr;
+
 use fencepost_checker::Chronicle;
 use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::{BeliefEnd, GrantFate};
@@ -126,6 +129,7 @@ impl Stall {
         };
         let until = |to_ns| active_faults(case, outage.from_ns, to_ns).into_iter().filter(is_disruption);
         let disruption = until(outage.from_ns).next_back().or_else(|| until(outage.to_ns).next());
+        let disruption = disruption.map(|it| first_at_once(case, it).filter(is_disruption).unwrap_or(it));
         // A release that a fault only held up leaves nothing to explain but that fault.
         let is_held_up = |it: &Blocker| {
             it.lapse == Lapse::ReleaseLost && it.end.is_some_and(|(_, cause)| cause == EndCause::Released)
@@ -262,6 +266,15 @@ fn requester(case: &Case<'_>, hold: Hold) -> Option<WorkerId> {
 
 fn from<'a>(case: &Case<'a>, time_ns: u64) -> impl Iterator<Item = &'a Entry> + use<'a> {
     case.entries[case.entries.partition_point(|it| it.time_ns < time_ns)..].iter()
+}
+
+/// Returns the first fault of the same kind at the same instant. A host takes its agents down after its server.
+fn first_at_once<'a>(case: &Case<'a>, fault: &Nemesis) -> Option<&'a Nemesis> {
+    let is_fault = |it: &&Entry| matches!(&it.event, Event::Nemesis(it) if ptr::eq(it, fault));
+    from(case, case.entries.iter().find(is_fault)?.time_ns).find_map(|entry| match &entry.event {
+        Event::Nemesis(it) if discriminant(it) == discriminant(fault) => Some(it),
+        _ => None,
+    })
 }
 
 fn node_of(case: &Case<'_>, worker: WorkerId) -> Option<NodeId> {

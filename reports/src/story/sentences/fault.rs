@@ -29,6 +29,9 @@ impl FaultText {
 impl Narrator<'_> {
     pub(in crate::story) fn on_fault(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
         let now_ns = entry.time_ns;
+        if let Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node } = *fault {
+            self.down.insert(node);
+        }
         let described = match *fault {
             Nemesis::Stop { node, kind } => self.on_pause(node, kind, now_ns),
             Nemesis::Resume { node } => {
@@ -54,6 +57,7 @@ impl Narrator<'_> {
                 self.on_death(node, "LOSES POWER: all data not synced to disk is lost")
             }
             Nemesis::Restart { node } => {
+                self.down.remove(&node);
                 self.state.paused.remove(&node);
                 let text = "RESTARTS from the state on its disk".to_owned();
                 FaultText::ends(self.plot.cast.machine(node), text)

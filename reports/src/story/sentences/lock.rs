@@ -1,6 +1,6 @@
 //! Lines for a client's acquire, renew and release operations.
 
-use fencepost_checker::history::{Decider, EndCause, Entry, Event, F, Hold, LockId, Op, WorkerId};
+use fencepost_checker::history::{Decider, EndCause, Entry, F, Hold, LockId, Op, WorkerId};
 use fencepost_models::base::rpc::NoReply;
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
@@ -67,7 +67,8 @@ impl Narrator<'_> {
                 }
                 _ => format!("acquires {name}{from}"),
             };
-            let lease = deadline_ns.filter(|_| op.ttl_ns.is_some() && cast.is_lease(op.lock));
+            let lease = deadline_ns
+                .filter(|_| op.ttl_ns.is_some() && cast.is_lease(op.lock) && !status.work.is_endless);
             let lease = lease.map(|until_ns| match self.stops_early(op.hold, until_ns) {
                 true => format!("may work until {}", instant(until_ns)),
                 false => format!("lease until {}", instant(until_ns)),
@@ -101,9 +102,9 @@ impl Narrator<'_> {
 
     /// Returns `true` if `op` belongs to a hold that the application assumed after a failed `tryLock`.
     fn ignored_refusal(&self, op: &Op) -> bool {
-        let is_granted = |entry: &Entry| matches!(&entry.event, Event::Grant(it) if Some(it.hold) == op.hold);
+        let grant = op.hold.and_then(|hold| self.plot.chronicle.grant(hold));
         self.plot.case.mistake() == Some(Mistake::IgnoreFailedTry)
-            && !self.plot.case.entries.iter().any(is_granted)
+            && grant.is_none_or(|it| it.owned.is_empty())
     }
 
     /// Returns `true` if the client's deadline is well before the expiry at the service.

@@ -107,7 +107,9 @@ impl Narrator<'_> {
         let requested_by =
             requester.as_ref().map(|requester| format!(" at {requester}'s request")).unwrap_or_default();
         let owed_ns = status.work.expires_ns.and_then(|until| until.checked_sub(entry.time_ns));
-        let early = owed_ns.filter(|&ns| ns > AT_ONCE_NS);
+        let is_due = end.cause == EndCause::Evicted && status.is_known && !status.believes;
+        let early = owed_ns.filter(|&ns| ns > AT_ONCE_NS && !is_due);
+        let is_down = end.cause == EndCause::Expired && self.down.contains(&end.server);
         let early = early.map(|ns| format!(", {} too early", span(ns))).unwrap_or_default();
         let queue = self.plot.cast.workers(&self.state.queue());
         let waiting = match self.state.queue().len() {
@@ -116,6 +118,12 @@ impl Narrator<'_> {
             _ => format!("; {queue} are waiting"),
         };
         let text = match end.cause {
+            EndCause::Expired if is_down => {
+                format!(
+                    "is still down when {whose}'s {} runs out{waiting}",
+                    self.plot.cast.term(Some(end.lock))
+                )
+            }
             EndCause::Expired if !self.plot.cast.is_lease(Some(end.lock)) => {
                 format!("ends {whose}'s session{early}: the lock is free{waiting}")
             }
@@ -227,8 +235,11 @@ impl Narrator<'_> {
         let Plot { cast, .. } = self.plot;
         let is_one_of_several = cast.has_several_servers(Some(block.lock));
         let outage = self.remaining_outage(entry, block).filter(|_| !has_delay);
+        let is_loading = !block.blocked && !has_delay && self.plot.case.starts_loading_at(entry.time_ns);
         let text = match (block.blocked, has_delay) {
             _ if outage.is_some() => "is back in service",
+            _ if is_loading && is_one_of_several => "is available once the server has loaded its data",
+            _ if is_loading => "can grant the lock once it has loaded its data",
             (true, true) => "starts the lock-delay: the lock has no holder, but cannot be acquired yet",
             (false, true) => "ends the lock-delay: the lock is available again",
             (true, false) if is_one_of_several => "becomes unavailable: no server can grant it",

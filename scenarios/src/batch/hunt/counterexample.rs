@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Hunt;
 use super::oracle::{Group, Observation, Violation, party_name, stall};
 use super::space::head;
-use super::trial::{Knob, Trial};
+use super::trial::{Knob, Trial, nanos};
 use crate::definition::expectation::Property;
 use crate::definition::fault::telling::in_full;
 use crate::definition::parameters::literal;
@@ -131,8 +131,8 @@ impl Hunt {
                 text += &format!("{} = {value}\n", knob.name());
             }
         }
-        text +=
-            &format!("limit = \"{}\"\n{}", written_duration(self.space.limit_ns(trial)), self.space.shared);
+        let limit = written_duration(nanos(self.space.config(trial).limit));
+        text += &format!("limit = \"{limit}\"\n{}", self.space.shared);
         text.extend(trial.faults.iter().map(|fault| format!("\n[[faults]]\n{}", written::lines(fault))));
         text
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::trial::Trial;
 use super::{Hunt, panic};
 use crate::definition::expectation::{Count, Measure};
-use crate::execution::row::liveness::idle_allowed_ns;
+use crate::execution::row::allowance::idle_allowed_ns;
 use crate::execution::row::{Liveness, Recovery, SeedResult};
 use crate::execution::runner;
 
@@ -167,6 +167,7 @@ pub(super) fn stall(config: &RunConfig, result: &SeedResult, liveness: &Liveness
     };
     let (anomaly, cause, exceeds) = match liveness.recovery {
         Recovery::Stuck => ("stuck lock", "no client obtains it again", (Measure::StuckRuns.name(), 0)),
+        Recovery::Leaked => ("stuck lock", "its holder never releases it", (Measure::StuckRuns.name(), 0)),
         Recovery::Livelock => {
             ("livelock", "clients obtain the lock, but no job finishes", (undone.name(), 0))
         }
@@ -247,5 +248,46 @@ pub(super) fn party_name(party: Party) -> Option<&'static str> {
         Party::Client => Some("client"),
         Party::Holder => Some("holder"),
         Party::Unexplained => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_models::catalogue;
+
+    use super::*;
+    use crate::batch::hunt::{Request, defaults};
+
+    #[test]
+    fn every_trial_lasts_long_enough_to_show_a_stuck_lock() {
+        let of_families =
+            catalogue::families().filter_map(|it| catalogue::LOCKS.iter().find(|lock| lock.family == it));
+        let plain = of_families.map(|it| (it.name, "ledger", "clients=2"));
+        let special = [
+            ("postgres-advisory", "ledger", "postgres_idle_timeout=10s"),
+            ("postgres-advisory-xact-pgbouncer", "ledger", "clients=2"),
+            ("shedlock-jdbc", "tick", "clock_offset=0s..20min"),
+        ];
+        let mut healed = 0;
+        for (lock, workload, setting) in plain.chain(special) {
+            let mut scenario = defaults();
+            scenario.set(setting).unwrap();
+            let workload = Some(workload.to_owned());
+            let request = Request { property: Property::Liveness, workload, ..Request::new(lock) };
+            let hunt = Hunt::new(&scenario, &request).unwrap();
+            // These trials belong to the swarm, which draws from every kind of fault.
+            for number in 32..56 {
+                let config = hunt.space.config(&hunt.trial(number));
+                let (_, liveness) = runner::run_with_liveness(&config).unwrap();
+                let Some(healed_ns) = liveness.availability.healed_ns else { continue };
+                let left_ns = (config.limit.as_nanos() as u64).saturating_sub(healed_ns);
+                assert!(
+                    left_ns > liveness.allowance_ns,
+                    "{lock}, trial {number}: {left_ns} ns left, {liveness:?}"
+                );
+                healed += 1;
+            }
+        }
+        assert!(healed > 200, "{healed}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use fencepost_checker::history::Lock;
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
@@ -11,7 +12,7 @@ use super::trial::{Knob, SECOND, Trial, delay_ns, duration, nanos};
 use super::{HuntError, Property, panic};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario, fence_name};
-use crate::execution::row::liveness::extent_ns;
+use crate::execution::row::allowance::{extent_ns, planned_allowance_ns};
 use crate::syntax::quantity::{DURATION_MAX, Span, written_duration};
 
 /// The number of simulator seeds in use. A scenario file always starts at seed 0, so a counterexample must have a
@@ -37,6 +38,8 @@ pub(super) struct Space {
     pub shared: String,
     pub fixed: Vec<Knob>,
     fixed_limit_ns: Option<i64>,
+    /// The lock as a history declares it, if the hunt judges liveness.
+    watched: Option<Lock>,
     /// The scenario with only the shared parameters, and its configuration for each of the [`SEEDS`].
     base: Scenario,
     configs: Vec<RunConfig>,
@@ -75,6 +78,7 @@ impl Space {
             shared,
             fixed: Knob::ALL.into_iter().filter(|knob| fixed(knob.name()).is_some()).collect(),
             fixed_limit_ns: fixed(LIMIT).map(|it| it.span.high),
+            watched: None,
             configs: (0..SEEDS).map(|seed| base.run_config(row, seed)).collect(),
             base,
             baselines: (0..SEEDS).map(baseline).collect(),
@@ -82,6 +86,11 @@ impl Space {
             ignored_timers: Vec::new(),
         };
         space.collect_timers();
+        if property == Property::Liveness {
+            // The search reports a panic when it meets it.
+            let header = panic::caught(|| run_compact(&space.configs[0]).header).ok();
+            space.watched = header.and_then(|it| it.locks.into_iter().next());
+        }
         Ok(space)
     }
 
@@ -142,7 +151,7 @@ impl Space {
         if trial[Knob::Timeout] != self.default_of(Knob::Timeout) {
             config.choose_timeout(config.timeout);
         }
-        RunConfig { limit: duration(self.limit_ns(trial)), ..config }
+        RunConfig { limit: duration(self.limit_ns(trial, &config)), ..config }
     }
 
     /// Returns the durations at which the behaviour of the lock can change.
@@ -166,15 +175,21 @@ impl Space {
         trial.faults.iter().map(extent_ns).fold(own, i64::saturating_add).min(DURATION_MAX)
     }
 
-    /// Returns a time limit that leaves room for all jobs, all faults and the recovery from them.
-    pub fn limit_ns(&self, trial: &Trial) -> i64 {
+    /// Returns a time limit that leaves room for all jobs, all faults and the recovery from them. In a hunt for liveness
+    /// failures it also outlasts the allowance, or a lock that stays stuck would go unjudged.
+    fn limit_ns(&self, trial: &Trial, config: &RunConfig) -> i64 {
         const MINUTE: i64 = 60 * SECOND;
         let is_scheduled = self.row.workload.pace == Pace::AtEachTick;
         let tick = if is_scheduled { nanos(self.configs[0].tick_every) } else { 0 };
         let job = trial[Knob::Work].high + trial[Knob::Retry].high + 20 * trial[Knob::Latency].high + tick;
         let jobs = job.saturating_mul(trial[Knob::Clients].low * (trial[Knob::Jobs].low + 1));
         let faults = trial.faults.iter().map(|fault| delay_ns(&fault.when) + extent_ns(fault));
-        let all = faults.chain([2 * self.recovery_ns(trial), MINUTE / 2]).fold(jobs, i64::saturating_add);
+        let recovery = self.recovery_ns(trial);
+        let allowance = self.watched.as_ref().map_or(0, |lock| planned_allowance_ns(config, lock));
+        // A fault that waits for an event can fire only once the lock has recovered from the previous one.
+        let allowances = allowance.saturating_mul(trial.faults.len().max(1) as u64);
+        let wait = (recovery + MINUTE / 2).max(i64::try_from(allowances).unwrap_or(i64::MAX));
+        let all = faults.chain([recovery, wait]).fold(jobs, i64::saturating_add);
         self.fixed_limit_ns.unwrap_or((all.min(DURATION_MAX - 1) / MINUTE + 1) * MINUTE)
     }
 

@@ -7,13 +7,15 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use fencepost_checker::Digest;
+use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
 use super::space::{SEEDS, Space};
 use super::topology::{Applicable, START_NS, Topology, Victim};
 use super::trial::{Knob, MS, Trial};
 use super::{Hunt, effect};
-use crate::execution::row::liveness::extent_ns;
+use crate::definition::scenario::Row;
+use crate::execution::row::allowance::extent_ns;
 use crate::syntax::quantity::Span;
 
 pub(super) struct Swarm<'a> {
@@ -145,7 +147,9 @@ impl<'a> Swarm<'a> {
             let retry = self.trial[Knob::Retry].high;
             self.set(Knob::Retry, retry, retry);
         }
-        if self.chance(0.1) {
+        // A standby that gives up asks again at once. Over a session's long outage, its abandoned requests would pile up.
+        let Row { lock, workload, .. } = self.space.row;
+        if self.chance(0.1) && (has_lease(lock) || !workload.elects_leader()) {
             self.set(Knob::GiveUpAfter, 0, 0);
         }
     }

@@ -4,7 +4,7 @@ use fencepost_checker::analysis::Promise;
 use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::FaultKind;
 
-use super::fitting::{outlasting, scaled};
+use super::fitting::{failover_forms, outlasting, scaled};
 use super::probe::{PAUSE, Probe};
 use super::{
     Condition, Defect, Design, FaultTest, HEADLINES, Outage, Outcome, ReviewError, StallSource, Witness,
@@ -64,6 +64,8 @@ pub struct Assessment {
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
     pub cause_at_rest: Option<Cause>,
     takeover: Option<Outage>,
+    /// The forms of the failover test that measure its outage if the team has limited it.
+    failovers: Vec<FaultTest>,
     pub(super) search_overlapped: bool,
     pub(super) prepared: Hunt,
 }
@@ -121,6 +123,7 @@ impl Assessment {
             }
             faults.push(test);
         }
+        let failovers = measure_failovers(design, &probe, &prepared, options)?;
         let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
         let mut assessment = Assessment {
             design: design.clone(),
@@ -140,6 +143,7 @@ impl Assessment {
             trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
             cause_at_rest: None,
             takeover,
+            failovers,
         };
         if assessment.evidence().is_broken_at_rest() {
             let failure = assessment.failures().next();
@@ -187,8 +191,8 @@ impl Assessment {
             has_stall: self.stall().is_some(),
             has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|it| !it.is_loss),
         };
-        let Assessment { design, baseline, faults, outage, .. } = self;
-        Evidence { design, baseline, faults, searched, outage: *outage, takeover: self.takeover }
+        let Assessment { design, baseline, faults, failovers, outage, .. } = self;
+        Evidence { design, baseline, faults, failovers, searched, outage: *outage, takeover: self.takeover }
     }
 
     /// Returns the outcome of the hunt, and of the known faults that belong to none of the [`HEADLINES`].
@@ -225,6 +229,11 @@ impl Assessment {
     /// Returns the outages that a limit applies to, each with its test, or with `None` for a dead holder.
     pub fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
         self.evidence().outages().collect()
+    }
+
+    /// Returns `true` if a failover may exceed the team's limit, because its runs ended during the outage.
+    pub fn has_unmeasured_outage(&self) -> bool {
+        self.evidence().has_unmeasured_outage()
     }
 
     /// Returns `true` if the fence compares tokens, and the lock issued one that did not increase.
@@ -290,6 +299,29 @@ impl Assessment {
     pub fn exit(&self) -> Exit {
         self.evidence().exit()
     }
+}
+
+/// Runs the forms of the failover test if the team has limited the outage. Clients that abandon their jobs during an
+/// outage get more of them, until it ends or exceeds the limit.
+fn measure_failovers(
+    design: &Design,
+    probe: &Probe,
+    hunt: &Hunt,
+    options: &Options,
+) -> Result<Vec<FaultTest>, ReviewError> {
+    const EXTENSIONS_MAX: usize = 3;
+    let Some(max_ns) = design.max_outage_ns().filter(|_| design.has_lock()) else { return Ok(Vec::new()) };
+    let (design, forms) = failover_forms(design, probe)?;
+    let measure = |scenario| {
+        let mut test = run_test(&design, scenario, hunt, options)?;
+        for _ in 0..EXTENSIONS_MAX {
+            if test.cut_off_outage_ns().is_some_and(|ns| ns <= max_ns) {
+                test = run_test(&design, outlasting(test.scenario, &design)?, hunt, options)?;
+            }
+        }
+        Ok(test)
+    };
+    forms.into_iter().map(measure).collect()
 }
 
 fn run_test(

@@ -9,6 +9,7 @@ use crate::batch::hunt::Report;
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
+use crate::verdict::design::outcome::FAILOVER;
 use crate::verdict::{Cause, Remedy};
 
 impl Serialize for Review {
@@ -77,6 +78,9 @@ fn outage_cause(cause: Cause) -> &'static str {
         Cause::NotRenewed { .. } => "job-outlasts-lease",
         Cause::FencedOut => "fenced-out",
         Cause::ClockBehind => "clock-behind",
+        Cause::BlockedWaiters => "blocked-waiters",
+        Cause::SlowStartup => "slow-startup",
+        Cause::FullMemory => "full-memory",
         _ => "service-unavailable",
     }
 }
@@ -107,6 +111,11 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
         "runs": test.result.seeds,
         "outage": outage.map(|(_, it)| it),
     });
+    if outage.is_some_and(|(it, _)| {
+        it.is_some_and(|it| it.scenario.name == FAILOVER && it.cut_off_outage_ns().is_some())
+    }) {
+        value["outage"]["lower_bound"] = true.into();
+    }
     let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
     for count in counts.into_iter().chain([Count::DoubleHolders, Count::DuplicateRuns]) {
         value[count.name()] = test.result.tally(count).total.into();

@@ -1,12 +1,14 @@
 //! Fits the headline scenarios to a design. They only receive overrides, so `replay` can repeat every run.
 
-use fencepost_models::workload::Pace;
+use fencepost_checker::history::FenceMode;
+use fencepost_models::workload::{Pace, WORKLOADS};
 
 use super::design::built_in;
 use super::probe::Probe;
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::trial::{SECOND, nanos};
-use crate::definition::scenario::Scenario;
+use crate::definition::design::overrides;
+use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
 use crate::verdict::design::candidates::FAILOVER_TIMERS;
 use crate::verdict::design::outcome::{CLOCK_STEP, FAILOVER, GC_PAUSE};
@@ -58,6 +60,28 @@ pub(super) fn outlasting(mut scenario: Scenario, design: &Design) -> Result<Scen
     Ok(scenario)
 }
 
+/// Returns the forms of the failover test in which its outage is measured, and the design that runs them.
+///
+/// A client may notice a server whose process dies, but not one that loses power. Scheduled clients ask too seldom to
+/// show how long the lock is unavailable.
+pub(super) fn failover_forms(design: &Design, probe: &Probe) -> Result<(Design, [Scenario; 2]), ReviewError> {
+    let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
+    let mut design = design.clone();
+    if is_scheduled {
+        design.row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row };
+    }
+    let mut fitted = scaled(FAILOVER, &design, probe, None)?;
+    if is_scheduled {
+        fitted.set("lock_at_least=0s")?;
+    }
+    let text = fitted.source.replace("\"power-off\"", "\"kill\"");
+    let mut killed =
+        Scenario::parse(FAILOVER, FAILOVER, &text).expect("a server that can lose power can be killed");
+    let parameters = fitted.parameters_of(design.row.lock);
+    overrides(&fitted).try_for_each(|it| killed.set(&parameters.flag(&it.name)))?;
+    Ok((design, [fitted, killed]))
+}
+
 fn tick_ns(scenario: &Scenario, design: &Design) -> i64 {
     scenario.parameters_of(design.row().lock).get("tick_every").map_or(0, |it| it.span.high)
 }
@@ -92,7 +116,15 @@ fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
         // The holder must write before a renewal reveals that its grant is gone.
         None => capped(work, (lease_ns / 3 / SECOND).max(2) * SECOND),
     };
-    if probe.renews { work } else { capped(work, lease_ns * 4 / 5) }
+    let work = if probe.renews { work } else { capped(work, lease_ns * 4 / 5) };
+    // An idle timeout would end a stretched job. One that ends the design's own jobs is its defect.
+    let idle =
+        lock.profile().expiry_setting.filter(|_| lease_ns == 0).and_then(|it| design.parameters().get(it));
+    let longest_ns = idle.map(|it| it.span.low).filter(|ns| *ns > 0).map(|ns| ns * 4 / 5);
+    match longest_ns.map(|ns| ns.max(design.parameters().work().high)) {
+        Some(ns) if ns < work.high => Span { low: work.low.min(ns / 2), high: ns },
+        _ => work,
+    }
 }
 
 fn scale_load(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<(), ReviewError> {

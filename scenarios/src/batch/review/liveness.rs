@@ -104,7 +104,7 @@ impl Assessment {
     /// Returns a run with a liveness failure, or else with the outage that exceeds the limit or has to be accepted.
     pub(super) fn outage_run(&self) -> Option<Failure> {
         let of_test = |test: &FaultTest, example: Option<Example>| {
-            Some(Failure { scenario: test.scenario.clone(), row: self.design.row(), example: example? })
+            Some(Failure { scenario: test.scenario.clone(), row: test.result.row, example: example? })
         };
         if self.evidence().is_broken_at_rest() {
             return of_test(&self.baseline, self.baseline.result.first_liveness_failure());
@@ -148,4 +148,33 @@ fn holder_stops(design: &Design, kind: &str) -> Option<Failure> {
     let mut scenario = Scenario::parse("holder-stops", "holder-stops.toml", &text).ok()?;
     design.settings().iter().try_for_each(|it| scenario.set(it)).ok()?;
     Some(Failure { scenario, row, example: Example::of(0) })
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_models::catalogue;
+
+    use super::*;
+    use crate::definition::selection::RowFilter;
+    use crate::execution::trial::Change;
+
+    #[test]
+    fn a_fix_must_survive_the_stall_that_the_search_found() {
+        let (mut scenario, options) = (Design::defaults(), Options::default());
+        scenario.set("work=100ms..1s").unwrap();
+        let (locks, fences) = (vec!["redis-reentrant".to_owned()], vec!["cas".to_owned()]);
+        let designs =
+            Design::select(&scenario, &RowFilter { locks, fences, ..RowFilter::default() }).unwrap();
+        let mut original = Assessment::of_headlines(&designs[0], &options).unwrap();
+        original.search_stalls(&options).unwrap();
+        assert!(matches!(original.stall(), Some(StallSource::Search(_))));
+
+        let sound = Change::Lock(catalogue::lock("redis").unwrap());
+        for (change, stalls) in [(Change::Set("amount", "7".to_owned()), true), (sound, false)] {
+            let mut changed = Assessment::of_headlines(&designs[0].with(&change).unwrap(), &options).unwrap();
+            assert!(changed.stall().is_none(), "{change}");
+            changed.retry_stall_of(&original);
+            assert_eq!(changed.stall().is_some(), stalls, "{change}");
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{Example, Liveness, Recovery, RowResult, Verdict};
+use super::{Example, Liveness, RowResult, Verdict};
 use crate::definition::expectation::Measure;
 
 /// The value of a [`Measure`] in one row.
@@ -40,7 +40,7 @@ impl fmt::Display for Reading {
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     runs: u64,
-    /// The runs that ended with no outage open.
+    /// The runs in which it is exact.
     closed: u64,
     first_seed: u64,
 }
@@ -65,9 +65,9 @@ impl AvailabilityTally {
         let bucket = self.longest_ms.entry(run.longest_outage_ns() / 1_000_000);
         let bucket = bucket.or_insert(Bucket { runs: 0, closed: 0, first_seed: seed });
         bucket.runs += 1;
-        bucket.closed += u64::from(run.availability.open.is_none());
+        bucket.closed += u64::from(!run.is_lower_bound);
         self.locks_lost.add(run.availability.locks_lost, seed);
-        self.stuck.add(u64::from(run.recovery == Recovery::Stuck), seed);
+        self.stuck.add(u64::from(run.recovery.is_stuck()), seed);
         self.failed.add(u64::from(run.verdict() == Verdict::Fail), seed);
         self.undecided += u64::from(run.verdict() == Verdict::Unknown);
         self.uncontended += u64::from(run.availability.waiters_gave_up);

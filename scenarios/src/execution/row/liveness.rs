@@ -3,28 +3,16 @@
 //! A run fails if the lock does not serve its clients although no fault prevents it. An outage that a fault or the
 //! allowance accounts for is healthy, and so is a tick that a client skips because the lock is held.
 
-use std::time::Duration;
-
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Availability;
-use fencepost_checker::history::{EndCause, Entry, Event, F, Nemesis, NodeId, Op};
-use fencepost_models::base::setting::SettingKind;
+use fencepost_checker::history::{EndCause, Entry, Event, F, GiveUpReason, Nemesis, NodeId, Op};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::Pace;
 use fencepost_sim::RunEnd;
-use fencepost_sim::fault::{Fault, FaultKind};
 
 use super::Verdict;
-
-/// The time allowed for elections and reconnections, whatever the lease.
-const SETTLING: Duration = Duration::from_secs(30);
-
-/// The time after which a client that is blocked on a session lock notices that its server is gone.
-const WAITER_SILENCE: Duration = Duration::from_secs(90);
-
-/// The longest default timer of a service that an ordinary recovery may wait for.
-const TIMER_MAX: Duration = Duration::from_secs(120);
+use super::allowance::{allowance_ns, backoff_ns, idle_allowed_ns, longest_hold_ns, nanos, startup};
 
 /// The state of a run after its faults healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +28,8 @@ pub enum Recovery {
     Unknown,
     /// Clients waited for an unused lock long after the faults had healed, or without any fault.
     Stalled,
+    /// A client kept the lock after its last job. It could re-enter the lock, but no other client could obtain it.
+    Leaked,
 }
 
 impl Recovery {
@@ -47,9 +37,14 @@ impl Recovery {
     pub fn verdict(self) -> Verdict {
         match self {
             Recovery::Recovered => Verdict::Pass,
-            Recovery::Stuck | Recovery::Livelock | Recovery::Stalled => Verdict::Fail,
+            Recovery::Stuck | Recovery::Livelock | Recovery::Stalled | Recovery::Leaked => Verdict::Fail,
             Recovery::Unknown => Verdict::Unknown,
         }
+    }
+
+    /// Returns `true` if the run ended with a lock that no other client could ever obtain.
+    pub(crate) fn is_stuck(self) -> bool {
+        matches!(self, Recovery::Stuck | Recovery::Leaked)
     }
 }
 
@@ -66,6 +61,8 @@ pub struct Liveness {
     /// Whether work was left undone. Skipped ticks, the jobs of a dead client and those whose write is indeterminate
     /// do not count.
     pub is_unfinished: bool,
+    /// Whether the longest outage is only a lower bound: the run ended during one, or its last waiter gave up after a fault.
+    pub is_lower_bound: bool,
 }
 
 impl Liveness {
@@ -96,28 +93,37 @@ impl Liveness {
             .filter(|&ns| ns > progress_ns && analysis.counts.jobs_given_up > 0);
         let held_ns = last_ns(|it| matches!(it, Event::Nemesis(Nemesis::HoldMessage { .. })));
         let delivered_ns = held_ns.map_or(0, |ns| ns.saturating_add(longest_hold_ns(config)));
-        let healed_ns = availability.healed_ns.map_or(u64::MAX, |ns| ns.max(delivered_ns));
+        let loaded_ns = startup(config, &output.header, &output.entries).map_or(0, |it| it.end);
+        let healed_ns = availability.healed_ns.map_or(u64::MAX, |ns| ns.max(delivered_ns).max(loaded_ns));
         let healthy_ns = |from_ns: u64, to_ns: u64| to_ns.saturating_sub(from_ns.max(healed_ns));
         let two_jobs_ns = nanos(2 * (*config.work.end() + config.tick_every));
         // A failed tick is not retried, so a schedule can be over long before the run is.
-        let keeps_trying = config.workload.pace != Pace::AtEachTick
-            || last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
-                .is_some_and(|ns| ns > progress_ns.max(healed_ns));
+        let tried_until = |end_ns: u64| match config.workload.pace {
+            Pace::AtEachTick => last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. }))).unwrap_or(0),
+            _ => end_ns,
+        };
         let recovery = match (availability.open, limit_ns.or(gave_up_ns)) {
             (Some(open), _) if healthy_ns(open.from_ns, open.to_ns) > allowance_ns => Recovery::Stuck,
             (_, Some(end_ns))
-                if keeps_trying
-                    && healthy_ns(progress_ns, end_ns).saturating_sub(two_jobs_ns) > allowance_ns =>
+                if healthy_ns(progress_ns, tried_until(end_ns)).saturating_sub(two_jobs_ns)
+                    > allowance_ns =>
             {
                 Recovery::Livelock
             }
             _ if is_long_outage(config, output, &availability, allowance_ns) => Recovery::Stalled,
             _ if is_idle(config, output, analysis, healed_ns, allowance_ns) => Recovery::Stalled,
+            _ if is_leaked(output, healed_ns, allowance_ns) => Recovery::Leaked,
             (None, None) if output.end != RunEnd::Stopped => Recovery::Recovered,
             _ => Recovery::Unknown,
         };
         let is_unfinished = is_unfinished(config, output, analysis, end);
-        Liveness { availability, recovery, allowance_ns, is_unfinished }
+        let unanswered_ns =
+            last_ns(|it| matches!(it, Event::GiveUp(it) if it.reason == GiveUpReason::NoAnswer));
+        let is_lower_bound = availability.open.is_some()
+            || unanswered_ns > last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
+                && analysis.counts.jobs_given_up > analysis.counts.jobs_unknown
+                && last_ns(|it| matches!(it, Event::Nemesis(_))).is_some();
+        Liveness { availability, recovery, allowance_ns, is_unfinished, is_lower_bound }
     }
 
     /// Returns the verdict on the run. It is unknown if work was left undone that a fault or the time limit may explain.
@@ -188,6 +194,31 @@ fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis, en
         || has_jobs && !output.header.workers.iter().any(|it| is_dead_at_end(output, it.node))
 }
 
+/// Returns `true` if a lock that others had asked for outlived its last release, although no fault could have
+/// kept a release from the service.
+fn is_leaked(output: &RunOutput, healed_ns: u64, allowance_ns: u64) -> bool {
+    let last = |is_one: fn(&Event) -> bool| output.entries.iter().rfind(|it| is_one(&it.event));
+    let tenure = last(|it| matches!(it, Event::Grant(_) | Event::Renew(_) | Event::End(_)));
+    let Some(tenure) = tenure.filter(|it| !matches!(it.event, Event::End(_))) else { return false };
+    let used = last(|it| {
+        matches!(it, Event::Ok(Op { f: F::Acquire | F::Release, .. }) | Event::Fail(Op { f: F::Release, .. }))
+    });
+    let released = used.filter(|it| !matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
+    let by_session = output.header.locks.iter().any(|it| it.by_session);
+    let is_renewed =
+        |since: &Entry| tenure.time_ns.saturating_sub(since.time_ns.max(healed_ns)) > allowance_ns;
+    let can_lose_release = |it: &Event| {
+        use Nemesis::{Busy, ClockRate, ClockStep, Resume, Stop, Yield};
+        matches!(it, Event::Nemesis(it) if !matches!(
+            it,
+            Stop { .. } | Resume { .. } | Busy { .. } | Yield { .. } | ClockStep { .. } | ClockRate { .. }
+        ))
+    };
+    released.is_some_and(|it| by_session && healed_ns < it.time_ns || is_renewed(it))
+        && last(|it| matches!(it, Event::Fail(Op { f: F::Acquire, .. }))).is_some()
+        && last(can_lose_release).is_none()
+}
+
 /// Returns `true` if the longest outage outlasted the faults before it by more than a recovery takes.
 fn is_long_outage(
     config: &RunConfig,
@@ -221,8 +252,10 @@ fn is_idle(
     let Some(started_ns) = first_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. }))) else {
         return false;
     };
+    // A holder may notice a fault only at the end of its job.
+    let settling_ns = allowance_ns.saturating_add(nanos(*config.work.end()));
     let settled_ns = match first_ns(|it| matches!(it, Event::Nemesis(_))) {
-        Some(_) => healed_ns.saturating_add(backoff_ns(config)).saturating_add(allowance_ns),
+        Some(_) => healed_ns.saturating_add(backoff_ns(config)).saturating_add(settling_ns),
         None => 0,
     };
     let idle_ns =
@@ -245,80 +278,4 @@ fn wait_for_expiry_ns(output: &RunOutput, from_ns: u64) -> u64 {
     let Some(outage) = Availability::of(&output.header, rest, 0).longest else { return 0 };
     let expiry = rest.iter().rfind(|it| it.time_ns <= outage.to_ns && is_expiry(it));
     expiry.map_or(0, |it| it.time_ns.saturating_sub(outage.from_ns))
-}
-
-/// Returns the longest wait for an unused lock in a healthy system, in nanoseconds.
-pub(crate) fn idle_allowed_ns(config: &RunConfig) -> u64 {
-    nanos(config.lease / 2 + config.timeout + 2 * *config.retry.end())
-}
-
-/// Allows for a service that expires a lease late, its lock-delay, and a client at its longest backoff.
-pub(crate) fn allowance_ns(config: &RunConfig, output: &RunOutput) -> u64 {
-    let declared = output.header.locks.first().map_or((0, 0), |lock| (lock.ttl_ns, lock.lock_delay_ns));
-    let [ttl, lock_delay] = <[u64; 2]>::from(declared).map(Duration::from_nanos);
-    nanos(
-        2 * (ttl.max(silence(config, output)).max(config.lock_at_least) + config.timeout)
-            + lock_delay
-            + 32 * *config.retry.end()
-            + config.lateness()
-            + SETTLING,
-    )
-}
-
-/// Returns how long a session can outlive a client that a fault has silenced. The lock declares only the shortest time
-/// in which that happens, whereas an idle connection lasts until the first TCP keepalive.
-fn silence(config: &RunConfig, output: &RunOutput) -> Duration {
-    let timer = |name| {
-        let setting = config.lock.family.settings.iter().find(|it| it.name == name);
-        setting.map_or(Duration::ZERO, |it| config.settings.duration(it))
-    };
-    let is_silencing = |it: &Entry| {
-        matches!(
-            it.event,
-            Event::Nemesis(Nemesis::PowerOff { .. } | Nemesis::Cut { .. } | Nemesis::Links { .. })
-        )
-    };
-    let is_exposed =
-        output.header.locks.iter().any(|it| it.by_session) && output.entries.iter().any(is_silencing);
-    let has_pooler = output.header.nodes.iter().any(|it| it == "pgbouncer");
-    let keepalive = if has_pooler { "pgbouncer_tcp_keepidle" } else { "postgres_keepalives_idle" };
-    match is_exposed {
-        true if timer("postgres_idle_timeout").is_zero() => timer(keepalive).max(WAITER_SILENCE),
-        true => WAITER_SILENCE,
-        false => Duration::ZERO,
-    }
-}
-
-/// Returns how long the faults may keep working after they have healed. TCP backs off for about as long as a fault
-/// lasted, and a service may wait for a timer such as its failure detection.
-fn backoff_ns(config: &RunConfig) -> u64 {
-    let settings =
-        config.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
-    let timers = settings.map(|it| (nanos(config.settings.duration(it)), it.default.1.unsigned_abs()));
-    let awaited = timers.filter(|&(ns, default_ns)| ns <= nanos(TIMER_MAX) || ns != default_ns);
-    let timer_ns = awaited.map(|(ns, _)| ns).max().unwrap_or(0);
-    config.faults.iter().map(|it| extent_ns(it).unsigned_abs()).fold(timer_ns, u64::saturating_add)
-}
-
-/// Returns the time that a fault can cost: its duration, plus the delay or clock offset that it leaves behind.
-pub(crate) fn extent_ns(fault: &Fault) -> i64 {
-    let by_ns = match fault.what {
-        FaultKind::ClockStep { by_ns }
-        | FaultKind::ClockStrobe { by_ns, .. }
-        | FaultKind::ClockSlew { by_ns, .. }
-        | FaultKind::SlowLink { by_ns }
-        | FaultKind::SlowDisk { by_ns } => by_ns.abs(),
-        _ => 0,
-    };
-    by_ns + fault.lasts_ns.unwrap_or(0)
-}
-
-/// Returns the longest delay of a held message. The history omits its delivery if the connection closed first.
-fn longest_hold_ns(config: &RunConfig) -> u64 {
-    let holds = config.faults.iter().filter(|fault| matches!(fault.what, FaultKind::HoldMessage { .. }));
-    holds.map(|fault| fault.lasts_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
-}
-
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

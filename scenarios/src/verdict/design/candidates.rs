@@ -45,8 +45,7 @@ impl Design {
     /// settings that stop them, which are none for Sentinel: its replication is always asynchronous.
     pub fn durability_fixes(&self) -> Option<Vec<Change>> {
         let value = |name: &str| {
-            let is_own =
-                self.may_share_servers() && self.row.lock.family.settings.iter().any(|it| it.name == name);
+            let is_own = self.holds_data() && self.row.lock.family.settings.iter().any(|it| it.name == name);
             self.parameters().get(name).filter(|_| is_own).map(|it| it.span.written(it.kind))
         };
         // Without a standby, every mode but `off` flushes the commit to disk.
@@ -55,7 +54,7 @@ impl Design {
             None => &["on", "remote_apply", "remote_write", "local"],
         };
         let settings: [(_, &[&str], _); 4] = [
-            ("redis_maxmemory", &["enough", "noeviction"], "noeviction"),
+            ("redis_maxmemory", &["enough", "noeviction"], "enough"),
             ("redis_persistence", &["always"], "always"),
             ("postgres_synchronous_commit", commits, "on"),
             ("patroni_synchronous_mode", &["on", "strict"], "on"),
@@ -97,13 +96,11 @@ impl Evidence<'_> {
         let can_retry = design.row.workload.harm == Harm::LostDebits
             && design.available_fences().contains(&FenceMode::Cas);
         // The tests without a lock have no server to fail, so they would hide what the lock's servers do to the data.
-        let is_too_long =
-            |it: Outage| it.is_open || design.max_outage_ns().is_some_and(|max| it.ns > max - max / 10);
+        let is_too_long = |it: Outage| it.is_open || design.marginal_outage_ns().is_some_and(|ns| it.ns > ns);
         let has_server_outage = self
             .outages()
             .any(|(test, it)| test.is_some_and(|it| it.scenario.name != GC_PAUSE) && is_too_long(it));
-        let hides_defect =
-            design.may_share_servers() && (design.durability_fixes().is_some() || has_server_outage);
+        let hides_defect = design.holds_data() && (design.durability_fixes().is_some() || has_server_outage);
         let no_lock = catalogue::lock("none").filter(|_| can_retry && design.has_lock() && !hides_defect);
         // Without this timeout, the lock of a dead host lasts until TCP keepalives give up, after hours.
         let work_ns = design.parameters().work().high.unsigned_abs().next_multiple_of(SECOND);
@@ -152,6 +149,8 @@ impl Evidence<'_> {
                 next.extend(design.available_fences().into_iter().map(Change::Fence));
             }
         } else if defects.iter().any(|it| it.needs_fix() && !it.is_outage() && *it != Defect::LossyStorage) {
+            let is_colocated = design.row.lock.data != DataPlacement::Elsewhere;
+            next.extend(design.durability_fixes().filter(|_| is_colocated).into_iter().flatten());
             next.extend(design.retry_fixes());
             next.extend(design.available_fences().into_iter().map(Change::Fence));
         } else {
@@ -160,6 +159,9 @@ impl Evidence<'_> {
                 .filter(|it| !it.is_empty())
                 .unwrap_or_else(|| [self.shorter_outages(), shortening].concat());
         }
+        // Moving the lock to a server that restarts sooner leaves the data on the slow one.
+        let startup = design.row.lock.profile().startup_setting.filter(|_| design.holds_data());
+        next.retain(|it| !matches!(it, Change::Set(name, _) if Some(*name) == startup));
         next.splice(..0, design.mistake().map(|_| Change::Set("mistake", "none".to_owned())));
         let extended = next.into_iter().map(|new| {
             let mut all = Vec::from_iter(
@@ -176,7 +178,7 @@ impl Evidence<'_> {
     fn shorter_outages(&self) -> Vec<Change> {
         let (design, longest) = (self.design, self.outages().max_by_key(|(_, outage)| *outage));
         let Some((max_ns, (test, outage))) = design.max_outage_ns().zip(longest) else { return Vec::new() };
-        if !outage.is_open && outage.ns <= max_ns - max_ns / 10 {
+        if !outage.is_open && design.marginal_outage_ns().is_some_and(|ns| outage.ns <= ns) {
             return Vec::new();
         }
         let shortened = |name: &'static str| {
@@ -186,12 +188,15 @@ impl Evidence<'_> {
                 _ if outage.is_open => return None,
                 _ => (u128::from(old_ns) * u128::from(max_ns) / u128::from(outage.ns.max(1))) as u64,
             };
-            Some(ns / 5 * 4 / SECOND * SECOND).filter(|ns| *ns > 0).map(|ns| duration(name, ns))
+            // A session that ends while it is idle must outlast the job.
+            let is_idle_timeout = design.row().lock.profile().expiry_setting == Some(name);
+            let least_ns = if is_idle_timeout { design.parameters().work().high.unsigned_abs() } else { 0 };
+            Some(ns / 5 * 4 / SECOND * SECOND).filter(|ns| *ns > least_ns).map(|ns| duration(name, ns))
         };
         let failover = test.filter(|it| it.scenario.name == FAILOVER).map_or(&[][..], |_| &FAILOVER_TIMERS);
-        let has_lease = catalogue::behaviour::has_lease(design.row().lock);
-        let expiry = if has_lease { "lease" } else { IDLE_TIMEOUT };
-        failover.iter().copied().chain([expiry]).filter_map(shortened).collect()
+        let profile = design.row().lock.profile();
+        let expiry = if profile.lifetime.has_lease() { Some("lease") } else { profile.expiry_setting };
+        failover.iter().copied().chain(expiry).filter_map(shortened).collect()
     }
 
     /// Returns a sort key: fewer changes come first, and a setting before a fence before another client. If the

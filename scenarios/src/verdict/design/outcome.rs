@@ -6,7 +6,7 @@ use fencepost_models::client::lock::LockInfo;
 
 use super::is_fenced;
 use crate::definition::design::Design;
-use crate::definition::expectation::Count;
+use crate::definition::expectation::{Count, Measure};
 use crate::definition::explanation::Explanation;
 use crate::definition::scenario::Scenario;
 use crate::execution::obstacle::Obstacle;
@@ -92,6 +92,14 @@ impl FaultTest {
     /// Returns `true` if this is a failover in which the server only restarts, because no replica is modelled.
     pub fn lacks_replica(&self) -> bool {
         lacks_replica(&self.scenario, &self.result)
+    }
+
+    /// Returns the longest outage in nanoseconds if it is only a lower bound, because a run ended during one.
+    pub fn cut_off_outage_ns(&self) -> Option<u64> {
+        self.result
+            .measure(Measure::OutageMaxMs)
+            .filter(|it| it.is_lower_bound)
+            .map(|it| it.value * 1_000_000)
     }
 
     /// Returns the number of runs with the most frequent data anomaly.

@@ -55,6 +55,8 @@ pub enum Cause {
     },
     /// The server acknowledges state before it has synced it.
     Unsynced,
+    /// Replication is synchronous, but a commit does not wait until the replica has synced it.
+    UnsyncedReplica,
     /// The service lost acknowledged state for another reason.
     NotDurable,
 
@@ -80,6 +82,12 @@ pub enum Cause {
     FencedOut,
     /// A client's clock was stepped back, so that it took a free lock for a held one.
     ClockBehind,
+    /// Waiters stayed blocked on connections that a restarted server had lost.
+    BlockedWaiters,
+    /// A restarted server was loading its data.
+    SlowStartup,
+    /// The server's memory was full, so it rejected every new grant.
+    FullMemory,
     /// The lock was free, but the service did not grant it.
     Unavailable,
 }

@@ -9,6 +9,7 @@ use fencepost_checker::history::{
 use fencepost_checker::{Chronicle, Finding};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::ClientMisuse;
+use fencepost_models::prelude::{Lifetime, Profile};
 use fencepost_models::workload::Pace;
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
@@ -76,13 +77,17 @@ pub(super) fn pooled_session(case: &Case<'_>) -> Option<Diagnosis> {
 }
 
 pub(super) fn pin_session() -> Diagnosis {
-    let per_transaction = catalogue::lock("postgres-advisory-xact-pgbouncer").map(Change::Lock);
+    let is_per_transaction = |it: Profile| it.has_pooler && it.lifetime == Lifetime::Transaction;
+    let per_transaction =
+        catalogue::LOCKS.iter().find(|it| is_per_transaction(it.profile())).map(Change::Lock);
     Diagnosis::new(Cause::PooledSession).set("pgbouncer_pool_mode", "session").with(per_transaction)
 }
 
 /// Returns `true` if the clients reach the lock service through a connection pooler.
 pub(super) fn has_pooler(case: &Case<'_>) -> bool {
-    case.header.nodes.iter().any(|node| node == "pgbouncer")
+    // A stored history has no profile, but names its nodes.
+    let is_recorded = || case.header.nodes.iter().any(|node| node == "pgbouncer");
+    case.run.map_or_else(is_recorded, |run| run.config.lock.profile().has_pooler)
 }
 
 fn repeated_tick(case: &Case<'_>, finding: &Finding) -> Diagnosis {

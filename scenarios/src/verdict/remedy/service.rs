@@ -58,7 +58,11 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
     let has_replicas = case.run.is_some_and(|run| run.config.lock.profile().has_async_replicas);
     let is_unsynced = case.parameter("redis_persistence").is_some_and(|mode| mode != "always")
         || case.parameter("postgres_synchronous_commit") == Some("off");
-    if has_replicas && servers(case).len() > 1 {
+    let skips_replica_fsync = case.waits_for_replica()
+        && matches!(case.parameter("postgres_synchronous_commit"), Some("off" | "local" | "remote_write"));
+    if skips_replica_fsync {
+        Diagnosis::new(Cause::UnsyncedReplica).set("postgres_synchronous_commit", "on")
+    } else if has_replicas && servers(case).len() > 1 {
         let is_synchronous = case.waits_for_replica();
         Diagnosis::new(Cause::Failover { is_synchronous })
             .set("patroni_synchronous_mode", if is_synchronous { "strict" } else { "on" })

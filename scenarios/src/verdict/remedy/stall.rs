@@ -1,13 +1,17 @@
 //! Causes of a run that is safe but makes no progress, and the changes that address them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fencepost_checker::Chronicle;
+use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::GrantFate;
-use fencepost_checker::history::{CeaseReason, Event, FenceMode, Nemesis};
+use fencepost_checker::history::{CeaseReason, Event, F, FenceMode, Nemesis};
+use fencepost_models::base::policy::Timeout;
 use fencepost_sim::fault::FaultKind;
 
 use super::{Cause, Diagnosis, client, corrected};
+use crate::execution::row::allowance::{startup, timer};
 use crate::execution::row::{Recovery, Verdict};
 use crate::execution::runner::run_with_liveness;
 use crate::execution::trial::Change;
@@ -35,20 +39,88 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
             .set("patroni_synchronous_mode", "on");
         return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
     }
+    if case.liveness.is_some_and(|it| it.recovery == Recovery::Leaked) {
+        let diagnosis = match case.is_lease(None) {
+            true => Diagnosis::new(Cause::OrphanRenewal).with(corrected(case)),
+            false if client::has_pooler(case) => client::pin_session(),
+            false => Diagnosis::new(Cause::OtherConnection),
+        };
+        return Some((diagnosis, None));
+    }
+    if let Some(diagnosis) = stall.as_ref().and_then(|it| refusing_server(case, it)) {
+        return Some((diagnosis, stall));
+    }
     let unconfirmed = unconfirmed(case, &chronicle.grants).filter(|_| stall.is_some() || is_unfinished);
     let is_disrupted = stall.as_ref().is_some_and(|it| it.disruption.is_some());
     let diagnosis = match stall.as_ref().map(|it| it.blocker) {
         // A service that is down cannot expire a lease, however short.
         Some(Some(Blocker { keeper: Keeper::Overdue, .. })) if is_disrupted => unavailable(case),
+        // A session whose release waits for the service is not idle.
+        Some(Some(Blocker { keeper: Keeper::Session, lapse: Lapse::ReleaseLost, .. })) if is_disrupted => {
+            unavailable(case)
+        }
         Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
             let diagnosis = unused(case, blocker);
             if is_disrupted { with_failover(case, diagnosis) } else { diagnosis }
         }
         Some(None) if is_clock_behind(case) => Diagnosis::new(Cause::ClockBehind).with(corrected(case)),
+        Some(None) if stall.as_ref().is_some_and(|it| are_waiters_blocked(case, it)) => {
+            let limit =
+                if case.is_lease(None) { set("request_timeout", "30s") } else { set("give_up_after", "15s") };
+            Diagnosis::new(Cause::BlockedWaiters).with([limit])
+        }
         Some(_) => unconfirmed.unwrap_or_else(|| unavailable(case)),
         None => unconfirmed?,
     };
     Some((diagnosis, stall))
+}
+
+/// Diagnoses a server that ran, but rejected every request for most of an outage.
+fn refusing_server(case: &Case<'_>, stall: &Stall) -> Option<Diagnosis> {
+    let (config, Outage { from_ns, to_ns, .. }) = (case.run?.config, stall.outage);
+    let earlier = &case.entries[..case.entries.partition_point(|it| it.time_ns <= to_ns)];
+    let loading_ns = startup(config, case.header, earlier)
+        .map_or(0, |it| it.end.min(to_ns).saturating_sub(it.start.max(from_ns)));
+    if loading_ns > stall.outage.duration_ns() / 2 {
+        return Some(Diagnosis::new(Cause::SlowStartup).set(config.lock.profile().startup_setting?, "0s"));
+    }
+    let is_full = case.parameter("redis_maxmemory") == Some("noeviction")
+        && timer(config, Some("redis_turnover")) <= Duration::from_nanos(to_ns);
+    (is_full && stall.is_open && stall.blocker.is_none())
+        .then(|| Diagnosis::new(Cause::FullMemory).set("redis_maxmemory", "enough"))
+}
+
+/// Returns `true` if a server that had lost power was back early in an outage, and a client without a short timeout
+/// has been waiting since before that loss.
+fn are_waiters_blocked(case: &Case<'_>, stall: &Stall) -> bool {
+    let Outage { from_ns, to_ns, .. } = stall.outage;
+    let until = |ns| &case.entries[..case.entries.partition_point(|it| it.time_ns <= ns)];
+    let (is_server, mut lost, mut is_back, mut is_blocked) =
+        (|node| case.header.workers.iter().all(|it| it.node != node), None, false, false);
+    for entry in until(from_ns.midpoint(to_ns)) {
+        match entry.event {
+            Event::Nemesis(Nemesis::PowerOff { node }) if is_server(node) => {
+                (lost, is_back) = (Some((node, entry.index)), false);
+            }
+            Event::Nemesis(Nemesis::Restart { node }) => is_back |= lost.is_some_and(|it| it.0 == node),
+            Event::Block(ref it) => is_blocked = it.blocked,
+            _ => {}
+        }
+    }
+    let mut waiting = BTreeMap::new();
+    for entry in until(to_ns.saturating_sub(1)) {
+        match &entry.event {
+            Event::Invoke(op) if op.f == F::Acquire => waiting.insert(op.worker, entry.index),
+            Event::Ok(op) | Event::Fail(op) | Event::Info(op) if op.f == F::Acquire => {
+                waiting.remove(&op.worker)
+            }
+            _ => None,
+        };
+    }
+    let can_block = case.lock(None).is_some_and(|it| it.by_session)
+        || case.run.is_some_and(|run| run.config.request_policy().timeout == Timeout::Never);
+    let is_earlier = |asked: &u64| lost.is_some_and(|(_, index)| *asked < index);
+    can_block && is_back && !is_blocked && waiting.values().any(is_earlier)
 }
 
 /// Returns `true` if tokens went back, and a fence that compares them rejected the last request of the run.

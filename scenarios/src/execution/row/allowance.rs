@@ -1,0 +1,114 @@
+//! The times that a working lock may take to recover, given its timers and the faults of a run.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use fencepost_checker::history::{Entry, Event, Header, Lock, Nemesis};
+use fencepost_models::base::setting::SettingKind;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+use fencepost_sim::fault::{Fault, FaultKind};
+
+use crate::definition::fault::kinds::is_in_network;
+
+/// The time allowed for elections and reconnections, whatever the lease.
+const SETTLING: Duration = Duration::from_secs(30);
+
+/// The longest default timer of a service that an ordinary recovery may wait for.
+const TIMER_MAX: Duration = Duration::from_secs(120);
+
+/// Returns the longest wait for an unused lock in a healthy system, in nanoseconds.
+pub(crate) fn idle_allowed_ns(config: &RunConfig) -> u64 {
+    nanos(config.lease / 2 + config.timeout + 2 * *config.retry.end())
+}
+
+/// Returns the [allowance](super::Liveness::allowance_ns) of a run.
+pub(crate) fn allowance_ns(config: &RunConfig, output: &RunOutput) -> u64 {
+    let is_silencing = |it: &Entry| {
+        matches!(
+            it.event,
+            Event::Nemesis(Nemesis::PowerOff { .. } | Nemesis::Cut { .. } | Nemesis::Links { .. })
+        )
+    };
+    allowance_of(config, output.header.locks.first(), || output.entries.iter().any(is_silencing))
+}
+
+/// Returns the allowance that a run will have if all of its faults fire.
+pub(crate) fn planned_allowance_ns(config: &RunConfig, lock: &Lock) -> u64 {
+    let is_silencing = |it: &Fault| it.what == FaultKind::PowerOff || is_in_network(&it.what);
+    allowance_of(config, Some(lock), || config.faults.iter().any(is_silencing))
+}
+
+/// Allows for a service that expires a lease late, its lock-delay, and a client at its longest backoff.
+fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnce() -> bool) -> u64 {
+    let [ttl, lock_delay] = lock.map_or([0, 0], |it| [it.ttl_ns, it.lock_delay_ns]).map(Duration::from_nanos);
+    let is_exposed = lock.is_some_and(|it| it.by_session) && is_silenced();
+    let tenure = if is_exposed { ttl.max(silence(config)) } else { ttl };
+    nanos(
+        2 * (tenure.max(config.lock_at_least) + config.timeout)
+            + lock_delay
+            + 32 * *config.retry.end()
+            + config.lateness()
+            + SETTLING,
+    )
+}
+
+/// Returns how long a session can outlive a peer that a fault has silenced. The history declares only the shortest time
+/// in which that happens, whereas an idle connection lasts until the first TCP keepalive.
+fn silence(config: &RunConfig) -> Duration {
+    let profile = config.lock.profile();
+    match timer(config, profile.expiry_setting).is_zero() {
+        true => timer(config, profile.keepalive_setting).max(profile.waiter_timeout),
+        false => profile.waiter_timeout,
+    }
+}
+
+/// Returns the value of one of the service's timers, or zero if it has none of this name.
+pub(crate) fn timer(config: &RunConfig, name: Option<&str>) -> Duration {
+    let setting = config.lock.family.settings.iter().find(|it| Some(it.name) == name);
+    setting.map_or(Duration::ZERO, |it| config.settings.duration(it))
+}
+
+/// Returns the period in which the last server to restart may have been loading its data, in nanoseconds.
+pub(crate) fn startup(config: &RunConfig, header: &Header, entries: &[Entry]) -> Option<Range<u64>> {
+    let startup_ns =
+        Some(nanos(timer(config, config.lock.profile().startup_setting))).filter(|ns| *ns > 0)?;
+    let is_server = |node| header.workers.iter().all(|it| it.node != node);
+    let is_restart =
+        |it: &&Entry| matches!(it.event, Event::Nemesis(Nemesis::Restart { node }) if is_server(node));
+    entries.iter().rfind(is_restart).map(|it| it.time_ns..it.time_ns.saturating_add(startup_ns))
+}
+
+/// Returns how long the faults may keep working after they have healed. TCP backs off for about as long as a fault
+/// lasted, and a service may wait for a timer such as its failure detection.
+pub(super) fn backoff_ns(config: &RunConfig) -> u64 {
+    let settings =
+        config.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && !it.varies);
+    let timers = settings.map(|it| (nanos(config.settings.duration(it)), it.default.1.unsigned_abs()));
+    let awaited = timers.filter(|&(ns, default_ns)| ns <= nanos(TIMER_MAX) || ns != default_ns);
+    let timer_ns = awaited.map(|(ns, _)| ns).max().unwrap_or(0);
+    config.faults.iter().map(|it| extent_ns(it).unsigned_abs()).fold(timer_ns, u64::saturating_add)
+}
+
+/// Returns the time that a fault can cost: its duration, plus the delay or clock offset that it leaves behind.
+pub(crate) fn extent_ns(fault: &Fault) -> i64 {
+    let by_ns = match fault.what {
+        FaultKind::ClockStep { by_ns }
+        | FaultKind::ClockStrobe { by_ns, .. }
+        | FaultKind::ClockSlew { by_ns, .. }
+        | FaultKind::SlowLink { by_ns }
+        | FaultKind::SlowDisk { by_ns } => by_ns.abs(),
+        _ => 0,
+    };
+    by_ns + fault.lasts_ns.unwrap_or(0)
+}
+
+/// Returns the longest delay of a held message. The history omits its delivery if the connection closed first.
+pub(super) fn longest_hold_ns(config: &RunConfig) -> u64 {
+    let holds = config.faults.iter().filter(|fault| matches!(fault.what, FaultKind::HoldMessage { .. }));
+    holds.map(|fault| fault.lasts_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
+}
+
+pub(super) fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}

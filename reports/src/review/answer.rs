@@ -96,7 +96,7 @@ pub(super) fn unavailable(test: Option<&FaultTest>, outage: Outage) -> String {
             format!("If {event}, the other clients wait for as long as the pause lasts.")
         }
         _ if outage.is_open => format!("If {event}, the lock does not recover within the time simulated."),
-        Some(it) if it.scenario.name == review::HEADLINES[2] && it.cut_off_outage_ns().is_some() => {
+        Some(it) if it.cut_off_outage_ns().is_some() => {
             format!("If {event}, the outage lasts at least {}.", table::outage(Some(outage)))
         }
         _ => format!("If {event}, the longest outage seen is {}.", table::outage(Some(outage))),

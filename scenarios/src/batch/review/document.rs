@@ -9,7 +9,6 @@ use crate::batch::hunt::Report;
 use crate::definition::expectation::Count;
 use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
-use crate::verdict::design::outcome::FAILOVER;
 use crate::verdict::{Cause, Remedy};
 
 impl Serialize for Review {
@@ -111,9 +110,7 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
         "runs": test.result.seeds,
         "outage": outage.map(|(_, it)| it),
     });
-    if outage.is_some_and(|(it, _)| {
-        it.is_some_and(|it| it.scenario.name == FAILOVER && it.cut_off_outage_ns().is_some())
-    }) {
+    if outage.is_some_and(|(it, _)| it.and_then(FaultTest::cut_off_outage_ns).is_some()) {
         value["outage"]["lower_bound"] = true.into();
     }
     let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];

@@ -94,12 +94,10 @@ impl FaultTest {
         lacks_replica(&self.scenario, &self.result)
     }
 
-    /// Returns the longest outage in nanoseconds if it is only a lower bound, because a run ended during one.
+    /// Returns the outage of a failover in nanoseconds if it is only a lower bound, because a run ended too soon.
     pub fn cut_off_outage_ns(&self) -> Option<u64> {
-        self.result
-            .measure(Measure::OutageMaxMs)
-            .filter(|it| it.is_lower_bound)
-            .map(|it| it.value * 1_000_000)
+        let longest = self.result.measure(Measure::OutageMaxMs)?;
+        (longest.is_lower_bound && self.scenario.name == FAILOVER).then_some(longest.value * 1_000_000)
     }
 
     /// Returns the number of runs with the most frequent data anomaly.

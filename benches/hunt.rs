@@ -7,6 +7,7 @@
 use std::error::Error;
 use std::fs;
 
+use fencepost::checker::history::FenceMode;
 use fencepost::models::catalogue;
 use fencepost::scenarios::hunt::{Budget, Finding, Hunt, Property, Report, Request, defaults};
 use fencepost::scenarios::runner::Options;
@@ -109,7 +110,9 @@ fn find_defect(hunts: &mut [(Hunt, Report)], sibling: &str) -> Option<String> {
 }
 
 fn hunts(name: &str) -> Vec<(Hunt, Report)> {
-    let has_tokens = catalogue::lock(name).expect("the lock exists").tokens;
+    let (lock, workload) = (catalogue::lock(name).expect("the lock exists"), &catalogue::WORKLOADS[0]);
+    let can_fence =
+        lock.tokens && defaults().conflict(Row { lock, fence: FenceMode::ReadWrite, workload }).is_none();
     let prepare = |(property, fence): (Property, &str)| {
         let mut request = Request::new(name);
         (request.property, request.fence) = (property, Some(fence.to_owned()));
@@ -117,7 +120,7 @@ fn hunts(name: &str) -> Vec<(Hunt, Report)> {
         let report = hunt.start(Budget::Trials(0), Shard::WHOLE);
         (hunt, report)
     };
-    HUNTS.into_iter().filter(|(_, fence)| has_tokens || *fence == "off").map(prepare).collect()
+    HUNTS.into_iter().filter(|(_, fence)| can_fence || *fence == "off").map(prepare).collect()
 }
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -2,7 +2,7 @@
 
 use fencepost_checker::analysis::{Availability, Outage};
 use fencepost_checker::finding::FindingKind;
-use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis};
+use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis, NodeId};
 use fencepost_checker::{Analysis, Chronicle, Finding};
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::Mistake;
@@ -94,9 +94,8 @@ impl<'a> Case<'a> {
 
     /// Returns `true` if a server restarts at `time_ns`, and needs time to load its data.
     pub fn starts_loading_at(&self, time_ns: u64) -> bool {
-        let earlier = &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)];
         self.run
-            .and_then(|run| startup(run.config, self.header, earlier))
+            .and_then(|run| startup(run.config, self.header, self.until(time_ns)))
             .is_some_and(|it| it.start == time_ns)
     }
 
@@ -117,8 +116,7 @@ impl<'a> Case<'a> {
 
     /// Returns the faults up to and including `time_ns`, latest first.
     pub fn faults_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
-        let earlier = &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)];
-        earlier.iter().rev().filter_map(|entry| match &entry.event {
+        self.until(time_ns).iter().rev().filter_map(|entry| match &entry.event {
             Event::Nemesis(fault) => Some(fault),
             _ => None,
         })
@@ -132,6 +130,16 @@ impl<'a> Case<'a> {
             matches!(event, Event::End(end)
                 if Some(end.hold) == finding.older && end.cause == EndCause::Extended && end.by.op.is_some_and(is_acquire))
         })
+    }
+
+    /// Returns the entries up to and including `time_ns`.
+    pub(super) fn until(&self, time_ns: u64) -> &'a [Entry] {
+        &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)]
+    }
+
+    /// Returns `true` if no client runs on a node.
+    pub(super) fn is_server(&self, node: NodeId) -> bool {
+        self.header.workers.iter().all(|it| it.node != node)
     }
 
     pub(super) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {

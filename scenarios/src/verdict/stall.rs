@@ -122,10 +122,9 @@ impl Stall {
             _ => None,
         });
         let is_blocker = |node| blocker.and_then(|it| node_of(case, it.worker?)) == Some(node);
-        let is_server = |node| case.header.workers.iter().all(|it| it.node != node);
         let is_disruption = |fault: &&Nemesis| match **fault {
             Nemesis::Cut { from, to } => !is_blocker(from) && !is_blocker(to),
-            _ => subject(fault).is_some_and(is_server),
+            _ => subject(fault).is_some_and(|node| case.is_server(node)),
         };
         let until = |to_ns| active_faults(case, outage.from_ns, to_ns).into_iter().filter(is_disruption);
         let disruption = until(outage.from_ns).next_back().or_else(|| until(outage.to_ns).next());

@@ -117,11 +117,10 @@ impl Liveness {
             _ => Recovery::Unknown,
         };
         let is_unfinished = is_unfinished(config, output, analysis, end);
-        let unanswered_ns =
-            last_ns(|it| matches!(it, Event::GiveUp(it) if it.reason == GiveUpReason::NoAnswer));
         let is_lower_bound = availability.open.is_some()
-            || unanswered_ns > last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
-                && analysis.counts.jobs_given_up > analysis.counts.jobs_unknown
+            || analysis.counts.jobs_given_up > analysis.counts.jobs_unknown
+                && last_ns(|it| matches!(it, Event::GiveUp(it) if it.reason == GiveUpReason::NoAnswer))
+                    > last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
                 && last_ns(|it| matches!(it, Event::Nemesis(_))).is_some();
         Liveness { availability, recovery, allowance_ns, is_unfinished, is_lower_bound }
     }

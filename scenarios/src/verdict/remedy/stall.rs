@@ -78,8 +78,7 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
 /// Diagnoses a server that ran, but rejected every request for most of an outage.
 fn refusing_server(case: &Case<'_>, stall: &Stall) -> Option<Diagnosis> {
     let (config, Outage { from_ns, to_ns, .. }) = (case.run?.config, stall.outage);
-    let earlier = &case.entries[..case.entries.partition_point(|it| it.time_ns <= to_ns)];
-    let loading_ns = startup(config, case.header, earlier)
+    let loading_ns = startup(config, case.header, case.until(to_ns))
         .map_or(0, |it| it.end.min(to_ns).saturating_sub(it.start.max(from_ns)));
     if loading_ns > stall.outage.duration_ns() / 2 {
         return Some(Diagnosis::new(Cause::SlowStartup).set(config.lock.profile().startup_setting?, "0s"));
@@ -94,12 +93,10 @@ fn refusing_server(case: &Case<'_>, stall: &Stall) -> Option<Diagnosis> {
 /// has been waiting since before that loss.
 fn are_waiters_blocked(case: &Case<'_>, stall: &Stall) -> bool {
     let Outage { from_ns, to_ns, .. } = stall.outage;
-    let until = |ns| &case.entries[..case.entries.partition_point(|it| it.time_ns <= ns)];
-    let (is_server, mut lost, mut is_back, mut is_blocked) =
-        (|node| case.header.workers.iter().all(|it| it.node != node), None, false, false);
-    for entry in until(from_ns.midpoint(to_ns)) {
+    let (mut lost, mut is_back, mut is_blocked) = (None, false, false);
+    for entry in case.until(from_ns.midpoint(to_ns)) {
         match entry.event {
-            Event::Nemesis(Nemesis::PowerOff { node }) if is_server(node) => {
+            Event::Nemesis(Nemesis::PowerOff { node }) if case.is_server(node) => {
                 (lost, is_back) = (Some((node, entry.index)), false);
             }
             Event::Nemesis(Nemesis::Restart { node }) => is_back |= lost.is_some_and(|it| it.0 == node),
@@ -108,7 +105,7 @@ fn are_waiters_blocked(case: &Case<'_>, stall: &Stall) -> bool {
         }
     }
     let mut waiting = BTreeMap::new();
-    for entry in until(to_ns.saturating_sub(1)) {
+    for entry in case.until(to_ns.saturating_sub(1)) {
         match &entry.event {
             Event::Invoke(op) if op.f == F::Acquire => waiting.insert(op.worker, entry.index),
             Event::Ok(op) | Event::Fail(op) | Event::Info(op) if op.f == F::Acquire => {

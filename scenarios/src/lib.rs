@@ -60,6 +60,7 @@ pub use execution::{judge, obstacle, runner, second, trial};
 pub use file::{builtin, folder, settings, sweep, vary};
 pub use output::{command_line, json, saved, whole_file};
 pub use syntax::{bound, escape, nearest, quantity};
+pub use verdict::audit;
 
 pub use definition::expectation::{Check, Expectation};
 pub use definition::explanation::{Counterexample, Explanation};

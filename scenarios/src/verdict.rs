@@ -3,6 +3,7 @@
 //! A zero is not a pass. A design *withstands* a fault only if the fault was put to the test and a known mechanism
 //! explains why the data survived it.
 
+pub mod audit;
 mod case;
 mod choice;
 mod claim;

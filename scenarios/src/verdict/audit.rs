@@ -1,0 +1,156 @@
+//! The report card of a real lock library, as `fencepost audit` measures it.
+
+mod checks;
+
+use std::time::Duration;
+
+use crate::Exit;
+pub use checks::{Check, Severity};
+
+/// The results of an audit.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Audit {
+    /// The library's name and version, as its adapter reports them.
+    pub library: String,
+    /// The name of the shipped adapter, or `None` for the user's own.
+    pub adapter: Option<String>,
+    /// The value of `--server`.
+    pub server_kind: String,
+    /// The server's product and version, or `None` if the adapter brings its own service.
+    pub server: Option<String>,
+    /// One result for each of [`Check::ALL`], in that order.
+    pub results: Vec<CheckResult>,
+    /// The requests of a fault-free acquire, renewal and release.
+    pub trace: Vec<Step>,
+    /// The client's measured settings.
+    pub behaviour: Behaviour,
+    /// The number of finished experiments, repetitions included.
+    pub experiments: u64,
+    /// Each error that the adapter reported, with its number of occurrences, most frequent first.
+    pub adapter_errors: Vec<(String, u64)>,
+    /// Sentences that qualify the results.
+    pub notes: Vec<String>,
+    /// Whether a signal ended the audit early.
+    pub interrupted: bool,
+}
+
+impl Audit {
+    /// Accepts the findings of `checks`, so that they no longer affect the exit status.
+    pub fn allow(&mut self, checks: &[Check]) {
+        for result in &mut self.results {
+            result.is_allowed = checks.contains(&result.check);
+        }
+    }
+
+    /// Returns the exit status.
+    pub fn exit(&self) -> Exit {
+        let start = if self.interrupted { Exit::Interrupted } else { Exit::AsExpected };
+        self.results.iter().map(CheckResult::exit).fold(start, Exit::and)
+    }
+}
+
+/// The result of one check.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct CheckResult {
+    /// The check.
+    pub check: Check,
+    /// Its status.
+    pub status: Status,
+    /// Sentences that state what failed, or why the check is inconclusive or was not tested. Empty after a pass.
+    pub explanation: String,
+    /// The few events that prove a failure, in order.
+    pub evidence: Vec<Step>,
+    /// The number of experiments that put the check to the test.
+    pub experiments: u64,
+    /// Whether the user accepts a failure of this check.
+    pub is_allowed: bool,
+}
+
+impl CheckResult {
+    /// Returns a result without evidence.
+    pub fn new(check: Check, status: Status, explanation: String) -> Self {
+        Self { check, status, explanation, evidence: Vec::new(), experiments: 0, is_allowed: false }
+    }
+
+    /// Returns the exit status of this result alone.
+    pub fn exit(&self) -> Exit {
+        match (self.status, self.check.severity()) {
+            _ if self.is_allowed => Exit::AsExpected,
+            (Status::Passed | Status::NotTested, _) | (_, Severity::Caution) => Exit::AsExpected,
+            (Status::Inconclusive, _) => Exit::Inconclusive,
+            (Status::Failed, Severity::Safety) => Exit::Safety,
+            (Status::Failed, Severity::Availability) => Exit::Liveness,
+        }
+    }
+}
+
+/// The status of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Status {
+    /// At least one experiment tested it, and none failed it.
+    Passed,
+    /// An experiment failed it, and again when it was repeated with new processes.
+    Failed,
+    /// It does not apply to this client or server.
+    NotTested,
+    /// It applies, but no experiment decided it, or a failure did not recur.
+    Inconclusive,
+}
+
+/// One event of an experiment.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Step {
+    /// The time since the start of the experiment.
+    pub time: Duration,
+    /// `A` for the client that suffers the fault, `B` for its rival, `server`, or `fault`.
+    pub actor: String,
+    /// The call, request or fault, such as `acquire` or `DEL {lock}`. The lock's name is written `{lock}`.
+    pub action: String,
+    /// The response and the effect on the server, such as `1; deletes B's lock`. Can be empty.
+    pub result: String,
+}
+
+/// The measured settings of a client. `None` means that the audit did not observe one.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Behaviour {
+    /// The lease that the audit asked for.
+    pub requested_lease: Duration,
+    /// The interval between attempts that the audit asked for.
+    pub requested_retry: Duration,
+    /// The lease that the client obtained, or `None` if its lock has no lease.
+    pub lease: Option<Duration>,
+    /// Whether a running holder keeps the lock beyond one lease.
+    pub renews: bool,
+    /// The median interval between renewals.
+    pub renewal_period: Option<Duration>,
+    /// The median interval between a waiter's attempts. `None` if it waits without polling.
+    pub retry_delay: Option<Duration>,
+    /// Whether the driver sends a request again after its connection fails.
+    pub resends: Option<bool>,
+    /// The time after which the client gives up on a request. `None` if it waits for longer than a lease.
+    pub request_timeout: Option<Duration>,
+    /// Whether a grant has a fencing token.
+    pub has_tokens: bool,
+    /// The way in which a holder learns that it has lost the lock.
+    pub loss_detection: LossDetection,
+}
+
+/// The way in which a holder learns that it has lost the lock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LossDetection {
+    /// The adapter has no `check`, or its `check` succeeds after a loss.
+    #[default]
+    None,
+    /// `check` reads a flag that a failed renewal sets, so it succeeds during a partition.
+    Renewal,
+    /// `check` compares the clock with a local deadline.
+    Deadline,
+    /// `check` sends a request to the server.
+    Server,
+}

@@ -1,0 +1,121 @@
+//! The named checks of an audit.
+
+/// The consequence of a failed check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Severity {
+    /// The client admits a second holder, or defeats a fence, where a correct client would not.
+    Safety,
+    /// The client leaves the lock, or itself, unusable.
+    Availability,
+    /// A common weakness or a limit of every lease. It does not affect the exit status.
+    Caution,
+}
+
+macro_rules! checks {
+    ($($variant:ident $name:literal $severity:ident $claim:literal $repair:literal)*) => {
+        /// A property of a lock client.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum Check {
+            $(#[doc = $claim] $variant,)*
+        }
+
+        impl Check {
+            /// Every check, by severity.
+            pub const ALL: &[Check] = &[$(Check::$variant),*];
+
+            /// Returns the name used by `--allow` and in every output.
+            pub fn name(self) -> &'static str {
+                match self { $(Check::$variant => $name,)* }
+            }
+
+            /// Returns the consequence of a failure.
+            pub fn severity(self) -> Severity {
+                match self { $(Check::$variant => Severity::$severity,)* }
+            }
+
+            /// Returns the property, as a sentence of at most 46 characters without a full stop.
+            pub fn claim(self) -> &'static str {
+                match self { $(Check::$variant => $claim,)* }
+            }
+
+            /// Returns the usual repair.
+            pub fn repair(self) -> &'static str {
+                match self { $(Check::$variant => $repair,)* }
+            }
+        }
+    };
+}
+
+checks! {
+    Exclusion "exclusion" Safety "A held lock is refused to others"
+    "Report success only after the server has confirmed the grant, and request the whole lease. Treat an error \
+     or a timeout as a refusal."
+
+    AcquireOwner "acquire-owner" Safety "An acquire leaves another's lock alone"
+    "Test and set in one atomic step, such as SET with NX and PX, or one script or statement."
+
+    RenewOwner "renew-owner" Safety "A renewal leaves another's lock alone"
+    "Compare the owner and extend the lease in one atomic step, such as one script or statement."
+
+    ReleaseOwner "release-owner" Safety "A release leaves another's lock alone"
+    "Store a random owner with each grant. Compare it and delete the lock in one atomic step, such as one \
+     script or statement."
+
+    RenewLost "renew-lost" Safety "A renewal does not retake a lost lock"
+    "Renew only a lock that still has this owner. If it is gone, report the loss instead of acquiring it again."
+
+    LossReported "loss-reported" Safety "A holder learns that it lost the lock"
+    "Mark the lock as lost when a renewal is refused, or when a lease has passed since the last successful \
+     request was sent."
+
+    TokenOrder "token-order" Safety "Later grants have higher tokens"
+    "Take the token in the same atomic step as the lock."
+
+    Quorum "quorum" Safety "A minority of servers grants nothing"
+    "Require a majority of all configured servers, not of those that respond."
+
+    Release "release" Availability "A release frees the lock"
+    "Check the release's key, owner and script arguments, and report its errors."
+
+    Expiry "expiry" Availability "The lock of a dead client expires"
+    "Set the lease in the same atomic step as the lock, and do not let a waiter extend it."
+
+    RenewalStops "renewal-stops" Availability "Renewal stops when the client lets go"
+    "Stop renewing before sending the release, whatever its result, and after an acquire that fails."
+
+    Recovery "recovery" Availability "A client can lock again after a fault"
+    "Reset the lock object on every path: after a lost lease, a failed renewal and a failed release."
+
+    Restart "restart" Availability "A client works after a server restart"
+    "Reconnect, and load scripts or open a session again."
+
+    ScriptFlush "script-flush" Availability "A client works after SCRIPT FLUSH"
+    "On NOSCRIPT, send the script again with EVAL."
+
+    Fencing "fencing" Caution "Grants carry a fencing token"
+    "No client can prevent this. If two holders would do damage, have the resource check a fencing token or a \
+     version: `fencepost review` gives the steps."
+
+    LateGrant "late-grant" Caution "A grant that arrives too late is refused"
+    "Measure the time since the request was sent, and fail if it exceeds the lease. A request timeout well \
+     below the lease does the same."
+
+    LocalDeadline "local-deadline" Caution "A partitioned holder gives up in time"
+    "Keep a local deadline of one lease after the last successful request was sent, and check it."
+
+    RenewalRetry "renewal-retry" Caution "One failed renewal does not end the lease"
+    "Renew at least three times per lease, and keep renewing after an error."
+
+    OwnKey "own-key" Caution "A lost response does not block the client"
+    "Keep the owner until the outcome is known, and treat a lock with that owner as a grant. Otherwise release \
+     it after a failed attempt."
+}
+
+impl Check {
+    /// Returns the check with this name.
+    pub fn named(name: &str) -> Option<Check> {
+        Check::ALL.iter().copied().find(|check| check.name() == name)
+    }
+}

@@ -21,6 +21,8 @@ ENVIRONMENT = {"PATH": os.environ["PATH"], "ETCDCTL_API": "3"}
 HOLD = ["/bin/sh", "-c", 'echo "$ETCD_LOCK_REV"; read -r _ <&1; exit 0']
 # With the default election timeout, etcd raises a shorter TTL to this.
 MIN_TTL_SECONDS = 2
+# etcdctl cannot make a single attempt, and needs time to start and to connect.
+MIN_WAIT_MS = 500
 
 
 class Mutex:
@@ -36,7 +38,7 @@ class Mutex:
         with theirs:
             etcdctl = subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=theirs.fileno())
         self.running = (etcdctl, ours)
-        if not select.select([ours], [], [], wait_ms / 1000)[0]:
+        if not select.select([ours], [], [], max(wait_ms, MIN_WAIT_MS) / 1000)[0]:
             # On SIGTERM, etcdctl leaves the queue.
             etcdctl.terminate()
             return {"outcome": "info" if self.finish() == -signal.SIGKILL else "fail"}

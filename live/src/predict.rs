@@ -20,7 +20,11 @@ pub(crate) fn compare(
     measurement: &mut Measurement,
 ) -> Result<(), RunError> {
     let model = plan.subject.model();
-    if let Some((name, _)) = plan.subject.driver().iter().find(|(name, _)| catalogue::is_taken_over(name)) {
+    let Some(driver) = plan.subject.driver() else {
+        measurement.notes.push(format!("No model is compared: {} has none.", plan.subject.name()));
+        return Ok(());
+    };
+    if let Some((name, _)) = driver.iter().find(|(name, _)| catalogue::is_taken_over(name)) {
         measurement.notes.push(format!(
             "The model is not compared: it needs the built-in {name}, which a custom lock has replaced."
         ));
@@ -29,7 +33,7 @@ pub(crate) fn compare(
     let rows: Vec<_> = real.rows.iter().map(|it| (Row { lock: model, ..it.row }, SEEDS)).collect();
     let simulate = |scenario: &Scenario, rows: &[(Row, u64)]| {
         run_scenario(
-            &as_shipped(scenario, plan.subject.driver()),
+            &as_shipped(scenario, driver),
             &Selection { rows: rows.to_vec(), first_seed: 0 },
             options,
             &|| {},
@@ -63,7 +67,7 @@ pub(crate) fn compare(
 }
 
 /// Configures a library's model like its adapter, whose timeouts are not scaled. A general model instead loses the
-/// safeguards that the shipped adapters do not have.
+/// safeguards that the adapters with a model do not have.
 fn as_shipped(scenario: &Scenario, driver: &[(&'static str, &'static str)]) -> Scenario {
     let model = scenario.locks[0];
     let safeguards =

@@ -52,11 +52,12 @@ impl Subject {
         }
     }
 
-    /// Returns the parameters that give the library's model the driver settings of its adapter.
-    pub(crate) fn driver(&self) -> &'static [(&'static str, &'static str)] {
+    /// Returns the parameters that give the library's model the driver settings of its adapter, or `None` if no
+    /// model behaves like this client.
+    pub(crate) fn driver(&self) -> Option<&'static [(&'static str, &'static str)]> {
         match self.launch {
             Launch::Shipped(shipped) => shipped.driver,
-            Launch::Shell(_) => &[],
+            Launch::Shell(_) => None,
         }
     }
 

@@ -32,7 +32,7 @@ pub(super) struct Arguments {
     /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
     #[arg(value_name = "NAME|FILE.toml", required_unless_present = "print_adapter")]
     scenario: Option<String>,
-    /// Test a library with a shipped adapter: redis-py, pottery, node-redlock, etcd-concurrency or psycopg
+    /// Test a library with a shipped adapter, such as redis-py or node-redlock (see docs/adapters.md)
     #[arg(long, value_name = "LIBRARY", conflicts_with = "client")]
     library: Option<String>,
     /// Test your own client: a shell command that starts its adapter (see docs/adapters.md)

@@ -14,8 +14,9 @@ pub struct Shipped {
     pub(crate) servers: &'static [Kind],
     /// The source code.
     pub source: &'static str,
-    /// The values in which the adapter configures its driver, as parameters of the model.
-    pub(crate) driver: &'static [(&'static str, &'static str)],
+    /// The values in which the adapter configures its driver, as parameters of the model. `None` if no model behaves
+    /// like this client.
+    pub(crate) driver: Option<&'static [(&'static str, &'static str)]>,
     interpreter: Interpreter,
     install: &'static str,
 }
@@ -44,13 +45,23 @@ const NODE: Interpreter = Interpreter {
     missing: &["MODULE_NOT_FOUND"],
 };
 
+const PHP: Interpreter = Interpreter {
+    program: "php",
+    flag: "-r",
+    install: "apt install php-cli   # or: brew install php",
+    missing: &["Failed opening required", "\" not found", "PHP Redis extension"],
+};
+
+const ONE_REDIS: &[Kind] = &[Kind::Redis, Kind::Valkey];
+const REDLOCK: &[Kind] = &[Kind::Redlock, Kind::Redis, Kind::Valkey];
+
 /// Every shipped adapter.
 pub static SHIPPED: &[Shipped] = &[
     Shipped {
         name: "redis-py",
         servers: &[Kind::Redis, Kind::Valkey, Kind::Sentinel],
         source: include_str!("../../adapters/redis_py.py"),
-        driver: &[("request_timeout", "5s")],
+        driver: Some(&[("request_timeout", "5s")]),
         interpreter: PYTHON,
         install: "python3 -m pip install redis",
     },
@@ -58,15 +69,15 @@ pub static SHIPPED: &[Shipped] = &[
         name: "pottery",
         servers: &[Kind::Redlock],
         source: include_str!("../../adapters/pottery_redlock.py"),
-        driver: &[("request_timeout", "500ms"), ("driver_resends", "off")],
+        driver: Some(&[("request_timeout", "500ms"), ("driver_resends", "off")]),
         interpreter: PYTHON,
         install: "python3 -m pip install pottery",
     },
     Shipped {
         name: "node-redlock",
-        servers: &[Kind::Redlock, Kind::Redis, Kind::Valkey],
+        servers: REDLOCK,
         source: include_str!("../../adapters/node_redlock.cjs"),
-        driver: &[("request_timeout", "500ms")],
+        driver: Some(&[("request_timeout", "500ms")]),
         interpreter: NODE,
         install: "npm install redlock@5.0.0-beta.2 ioredis@5",
     },
@@ -74,7 +85,7 @@ pub static SHIPPED: &[Shipped] = &[
         name: "etcd-concurrency",
         servers: &[Kind::Etcd],
         source: include_str!("../../adapters/etcdctl_lock.py"),
-        driver: &[],
+        driver: Some(&[]),
         interpreter: PYTHON,
         install: "apt install etcd-client   # or: brew install etcd",
     },
@@ -82,9 +93,105 @@ pub static SHIPPED: &[Shipped] = &[
         name: "psycopg",
         servers: &[Kind::Postgres, Kind::PostgresStandby],
         source: include_str!("../../adapters/psycopg_advisory.py"),
-        driver: &[],
+        driver: Some(&[]),
         interpreter: PYTHON,
         install: "python3 -m pip install 'psycopg[binary]'",
+    },
+    Shipped {
+        name: "python-redis-lock",
+        servers: ONE_REDIS,
+        source: include_str!("../../adapters/python_redis_lock.py"),
+        driver: None,
+        interpreter: PYTHON,
+        install: "python3 -m pip install python-redis-lock",
+    },
+    Shipped {
+        name: "redlock-py",
+        servers: REDLOCK,
+        source: include_str!("../../adapters/redlock_py.py"),
+        driver: None,
+        interpreter: PYTHON,
+        install: "python3 -m pip install redlock-py",
+    },
+    Shipped {
+        name: "django-pglock",
+        servers: &[Kind::Postgres],
+        source: include_str!("../../adapters/django_pglock.py"),
+        driver: None,
+        interpreter: PYTHON,
+        install: "python3 -m pip install django-pglock 'psycopg[binary]'",
+    },
+    Shipped {
+        name: "etcd3gw",
+        servers: &[Kind::Etcd],
+        source: include_str!("../../adapters/etcd3gw_lock.py"),
+        driver: None,
+        interpreter: PYTHON,
+        install: "python3 -m pip install etcd3gw",
+    },
+    Shipped {
+        name: "node-redlock-4",
+        servers: REDLOCK,
+        source: include_str!("../../adapters/node_redlock_4.cjs"),
+        driver: None,
+        interpreter: NODE,
+        install: "npm install redlock4@npm:redlock@4 ioredis@5",
+    },
+    Shipped {
+        name: "sesamecare-redlock",
+        servers: REDLOCK,
+        source: include_str!("../../adapters/sesamecare_redlock.cjs"),
+        driver: None,
+        interpreter: NODE,
+        install: "npm install @sesamecare-oss/redlock ioredis@5",
+    },
+    Shipped {
+        name: "redis-semaphore",
+        servers: ONE_REDIS,
+        source: include_str!("../../adapters/redis_semaphore.cjs"),
+        driver: None,
+        interpreter: NODE,
+        install: "npm install redis-semaphore ioredis@5",
+    },
+    Shipped {
+        name: "redis-lock",
+        servers: ONE_REDIS,
+        source: include_str!("../../adapters/redis_lock.cjs"),
+        driver: None,
+        interpreter: NODE,
+        install: "npm install redis-lock redis4@npm:redis@4",
+    },
+    Shipped {
+        name: "simple-redis-mutex",
+        servers: ONE_REDIS,
+        source: include_str!("../../adapters/simple_redis_mutex.cjs"),
+        driver: None,
+        interpreter: NODE,
+        install: "npm install simple-redis-mutex redis",
+    },
+    Shipped {
+        name: "node-etcd3",
+        servers: &[Kind::Etcd],
+        source: include_str!("../../adapters/node_etcd3.cjs"),
+        driver: None,
+        interpreter: NODE,
+        install: "npm install etcd3",
+    },
+    Shipped {
+        name: "symfony-lock",
+        servers: ONE_REDIS,
+        source: include_str!("../../adapters/symfony_lock.php"),
+        driver: None,
+        interpreter: PHP,
+        install: "apt install php-symfony-lock php-redis",
+    },
+    Shipped {
+        name: "laravel",
+        servers: ONE_REDIS,
+        source: include_str!("../../adapters/laravel_lock.php"),
+        driver: None,
+        interpreter: PHP,
+        install: "apt install php-illuminate-cache php-illuminate-redis php-redis",
     },
 ];
 
@@ -92,7 +199,8 @@ impl Shipped {
     pub(super) fn command(&self) -> Result<Command> {
         let Interpreter { program, flag, install, .. } = self.interpreter;
         let mut command = Command::new(find(program, &search_path(), install)?);
-        command.args([flag, self.source]);
+        // `php -r` takes code without the opening tag.
+        command.args([flag, self.source.trim_start_matches("<?php")]);
         Ok(command)
     }
 

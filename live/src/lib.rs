@@ -3,7 +3,8 @@
 //! A [`Plan`] scales a scenario for one [`Subject`]. [`Plan::control`] tests the client without faults, and
 //! a [`Batch`] records the runs and checks their histories like those of a simulation.
 
-// The layers, from the bottom: process, proxy, server and adapter; subject and plan; testbed; control and run; measure.
+// The layers, from the bottom: process, wire, tap, proxy, server and adapter; subject and plan; testbed; control and
+// run; measure and audit.
 pub mod adapter;
 mod control;
 mod error;
@@ -17,7 +18,9 @@ mod proxy;
 mod run;
 mod server;
 mod subject;
+mod tap;
 mod testbed;
+mod wire;
 
 pub use control::Control;
 pub use error::Error;

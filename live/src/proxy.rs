@@ -1,6 +1,7 @@
 //! Loopback TCP proxies that partition and delay the links between clients and servers.
 
 mod connection;
+mod tapped;
 #[cfg(test)]
 mod tests;
 
@@ -11,6 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use crate::process::{background, lock};
+use crate::tap::Tap;
 use connection::Connection;
 
 /// One end of a link.
@@ -67,6 +69,7 @@ struct State {
     /// The nodes that have bound their ports. The port of any other could belong to an unrelated program.
     attached: BTreeSet<usize>,
     connections: Vec<Weak<Connection>>,
+    taps: BTreeMap<Peer, Arc<Tap>>,
     is_closed: bool,
     /// A failure of a proxy, which the peers would mistake for a fault.
     error: Option<io::Error>,
@@ -108,6 +111,11 @@ impl Network {
         let result = access(lock(&self.shared.state).links.entry((from, to)).or_default());
         self.shared.changed.notify_all();
         result
+    }
+
+    /// Passes the connections that `peer` opens from now on through a tap.
+    pub(crate) fn tap(&self, peer: Peer, tap: Arc<Tap>) {
+        lock(&self.shared.state).taps.insert(peer, tap);
     }
 
     /// Starts forwarding connections to a node.

@@ -13,11 +13,14 @@ mod system;
 pub(crate) mod tests;
 
 use std::io;
+use std::ops::Range;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::process::{Context, Error, Process, Result, lock, os};
 pub(crate) use crate::proxy::Peer;
 use crate::proxy::{Listener, Network, Route, Source};
+use crate::tap::Tap;
 pub(crate) use config::{Config, Fault, Kind, Persistence};
 use node::Node;
 use system::System;
@@ -113,6 +116,14 @@ impl Cluster {
         self.endpoints[client].clone()
     }
 
+    /// Passes the future connections of `clients` through a new tap, if the server's protocol is known. If other
+    /// runs share the servers, give the `lock`, so that the tap ignores their records.
+    pub(crate) fn tap(&self, clients: Range<usize>, lock: Option<&str>) -> Option<Arc<Tap>> {
+        let tap = Arc::new(Tap::new(self.system.wire(self, lock)?, self.config.kind.servers()));
+        clients.for_each(|client| self.network.tap(Peer::Client(client), Arc::clone(&tap)));
+        Some(tap)
+    }
+
     /// Returns the running primary or leader, or `None` during an election and for Redlock.
     pub(crate) fn leader(&self) -> Option<usize> {
         self.system.leader(self).filter(|&node| self.is_running(node))
@@ -205,6 +216,16 @@ impl Cluster {
     /// Reverts one [`cut`](Self::cut).
     pub(crate) fn heal(&self, from: Peer, to: Peer) {
         self.network.with_link(from, to, |link| link.cuts = link.cuts.saturating_sub(1));
+    }
+
+    /// Reverts every cut between a client and the nodes, including those that a tap has made.
+    pub(crate) fn reconnect(&self, client: usize) {
+        for node in 0..self.nodes.len() {
+            let (client, node) = (Peer::Client(client), Peer::Node(node));
+            for (from, to) in [(node, client), (client, node)] {
+                self.network.with_link(from, to, |link| link.cuts = 0);
+            }
+        }
     }
 
     /// Sets the delay of the bytes that `from` sends to `to` from now on.

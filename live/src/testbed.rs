@@ -67,8 +67,11 @@ impl<'a> Testbed<'a> {
     pub(crate) fn new(plan: &'a Plan, cluster: Option<&'a Cluster>, pool: &'a Pool, lease: Duration) -> Self {
         static LOCKS: AtomicU64 = AtomicU64::new(0);
         let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let lock =
-            format!("fencepost-{now_s:x}-{}-{}", std::process::id(), LOCKS.fetch_add(1, Ordering::Relaxed));
+        let lock = format!(
+            "fencepost-{now_s:x}-{}-{:04}",
+            std::process::id(),
+            LOCKS.fetch_add(1, Ordering::Relaxed)
+        );
         Testbed { plan, cluster, pool, lock, lease }
     }
 

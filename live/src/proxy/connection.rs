@@ -7,8 +7,10 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock, PoisonError};
 use std::time::Instant;
 
+use super::tapped::Tapped;
 use super::{Peer, Route, Shared, Source, connect};
 use crate::process::{background, lock};
+use crate::tap::Interference;
 
 const CHUNK_BYTES: usize = 16 << 10;
 /// The number of held chunks at which the sender gets backpressure.
@@ -20,6 +22,9 @@ pub(super) struct Connection {
     source: OnceLock<Peer>,
     route: Arc<Route>,
     shared: Arc<Shared>,
+    tapped: Option<Tapped>,
+    /// Whether responses are discarded.
+    is_muted: AtomicBool,
     is_closed: AtomicBool,
 }
 
@@ -33,6 +38,8 @@ struct Chunk {
     /// Empty at the end of the stream.
     bytes: Vec<u8>,
     due: Instant,
+    /// The exchange whose requests end in this chunk, and its fault.
+    exchange: Option<(usize, Option<Interference>)>,
 }
 
 impl Connection {
@@ -41,12 +48,15 @@ impl Connection {
         if !lock(&shared.state).attached.contains(&route.node) {
             return Ok(());
         }
+        let server = connect(route.port)?;
         let connection = Arc::new(Self {
             caller,
-            server: connect(route.port)?,
+            tapped: Tapped::new(route, shared, server.local_addr()?.port()),
+            server,
             source: OnceLock::new(),
             route: Arc::clone(route),
             shared: Arc::clone(shared),
+            is_muted: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
         });
         connection.identify(&[]);
@@ -61,7 +71,12 @@ impl Connection {
         for direction in [Direction::Request, Direction::Response] {
             let (sender, receiver) = sync_channel(QUEUED_CHUNKS);
             let (reader, writer) = (Arc::clone(&connection), Arc::clone(&connection));
-            background(move || reader.read(direction, &sender))?;
+            background(move || {
+                reader.read(direction, &sender);
+                if let (Direction::Response, Some(tapped)) = (direction, &reader.tapped) {
+                    tapped.disconnect();
+                }
+            })?;
             background(move || writer.write(direction, receiver))?;
         }
         Ok(())
@@ -85,10 +100,13 @@ impl Connection {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 result => result.unwrap_or(0),
             };
-            let mut chunk = Chunk { bytes: buffer[..length].to_vec(), due: Instant::now() };
+            let mut chunk = Chunk { bytes: buffer[..length].to_vec(), due: Instant::now(), exchange: None };
             match direction {
                 Direction::Request => self.identify(&chunk.bytes),
                 Direction::Response => self.rewrite(&mut chunk.bytes),
+            }
+            if !self.inspect(direction, &mut chunk) {
+                return self.close();
             }
             if let Some(ends) = self.ends(direction) {
                 let mut state = lock(&self.shared.state);
@@ -102,11 +120,45 @@ impl Connection {
         }
     }
 
+    /// Shows a chunk to the tap, if there is one. Returns `false` if the connection is to be lost.
+    fn inspect(&self, direction: Direction, chunk: &mut Chunk) -> bool {
+        let Some(tapped) = &self.tapped else { return true };
+        if let Direction::Response = direction {
+            return !tapped.responses(&chunk.bytes).contains(&Interference::LoseResponse);
+        }
+        chunk.exchange = tapped.requests(&chunk.bytes);
+        match chunk.exchange.and_then(|(_, fault)| fault) {
+            Some(Interference::LoseRequest) => return false,
+            Some(Interference::LoseResponse) => self.is_muted.store(true, Ordering::Relaxed),
+            Some(Interference::HoldRequest) => {
+                [direction, Direction::Response].into_iter().for_each(|it| self.cut(it))
+            }
+            Some(Interference::HoldResponse) => self.cut(Direction::Response),
+            None => {}
+        }
+        true
+    }
+
+    fn cut(&self, direction: Direction) {
+        if let Some(ends) = self.ends(direction) {
+            lock(&self.shared.state).links.entry(ends).or_default().cuts += 1;
+        }
+    }
+
     fn write(&self, direction: Direction, queue: Receiver<Chunk>) {
         let (_, mut stream) = direction.orient(&self.caller, &self.server);
         let _ = stream.set_nodelay(true);
         for chunk in queue {
             self.hold(direction, chunk.due);
+            if matches!(direction, Direction::Response) && self.is_muted.load(Ordering::Relaxed) {
+                continue;
+            }
+            if let (Some(tapped), Some((exchange, fault))) = (&self.tapped, chunk.exchange) {
+                tapped.tap.begin(exchange);
+                if fault == Some(Interference::HoldResponse) {
+                    self.cut(direction);
+                }
+            }
             if stream.write_all(&chunk.bytes).is_err() {
                 break;
             }

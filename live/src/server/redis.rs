@@ -7,6 +7,7 @@ use std::process::Command;
 use super::system::{System, banner, with_version};
 use super::{Cluster, Kind, Node, Persistence};
 use crate::process::{Context, Result, find, search_path};
+use crate::wire::{self, Wire};
 
 /// The name under which the sentinels monitor the primary.
 const SERVICE: &str = "fencepost";
@@ -91,6 +92,10 @@ impl System for Redis {
             }
             _ => Some(0),
         }
+    }
+
+    fn wire(&self, cluster: &Cluster, lock: Option<&str>) -> Option<Box<dyn Wire>> {
+        Some(Box::new(wire::Redis::new(cluster.nodes.iter().map(Node::port), lock)))
     }
 
     fn time(&self, node: &Node) -> Option<f64> {

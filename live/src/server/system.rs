@@ -8,6 +8,7 @@ use super::postgres::Postgres;
 use super::redis::Redis;
 use super::{Cluster, Kind, Node};
 use crate::process::{Result, run};
+use crate::wire::Wire;
 
 pub(super) trait System: Send + Sync {
     fn version(&self) -> Result<String>;
@@ -34,6 +35,11 @@ pub(super) trait System: Send + Sync {
     fn has_joined(&self, cluster: &Cluster, node: &Node) -> bool;
 
     fn leader(&self, cluster: &Cluster) -> Option<usize>;
+
+    /// Returns a decoder of the protocol and a reader of the state. With a `lock`, it skips the records of others.
+    fn wire(&self, _: &Cluster, _lock: Option<&str>) -> Option<Box<dyn Wire>> {
+        None
+    }
 
     /// Queries a node's wall clock, in seconds since the Unix epoch.
     fn time(&self, _: &Node) -> Option<f64> {

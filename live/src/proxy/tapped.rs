@@ -1,0 +1,44 @@
+//! Decodes one client's connection for a tap.
+
+use std::sync::{Arc, Mutex};
+
+use super::{Peer, Route, Shared, Source};
+use crate::process::lock;
+use crate::tap::{Interference, Tap};
+use crate::wire::Decoder;
+
+pub(super) struct Tapped {
+    pub(super) tap: Arc<Tap>,
+    decoder: Mutex<Box<dyn Decoder>>,
+    client: usize,
+    node: usize,
+    session: u16,
+}
+
+impl Tapped {
+    /// Returns `None` unless a tap covers the route's client and node.
+    pub(super) fn new(route: &Route, shared: &Shared, session: u16) -> Option<Self> {
+        let Source::Known(peer @ Peer::Client(client)) = route.source else { return None };
+        let tap = lock(&shared.state).taps.get(&peer).filter(|tap| route.node < tap.nodes())?.clone();
+        Some(Self { decoder: Mutex::new(tap.wire.decoder()), tap, client, node: route.node, session })
+    }
+
+    /// Returns the exchange whose requests end in `chunk`, and its fault.
+    pub(super) fn requests(&self, chunk: &[u8]) -> Option<(usize, Option<Interference>)> {
+        let requests = lock(&self.decoder).requests(chunk);
+        (!requests.is_empty()).then(|| self.tap.arrive((self.client, self.node, self.session), requests))
+    }
+
+    /// Returns the faults of the exchanges that `chunk` completes.
+    pub(super) fn responses(&self, chunk: &[u8]) -> Vec<Interference> {
+        let responses = lock(&self.decoder).responses(chunk);
+        responses
+            .into_iter()
+            .filter_map(|response| self.tap.respond((self.node, self.session), response))
+            .collect()
+    }
+
+    pub(super) fn disconnect(&self) {
+        self.tap.disconnect((self.node, self.session));
+    }
+}

@@ -1,0 +1,230 @@
+//! Records the requests of some clients, and the changes that each one makes on the server.
+//!
+//! Requests take turns: the tap reads the server's state, forwards one request, and reads the state again when the
+//! response arrives. It thus knows who changed what, without understanding any script or statement.
+
+mod view;
+
+use std::collections::BTreeMap;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use crate::process::lock;
+use crate::wire::{Request, Response, Role, Snapshot, Wire};
+use view::View;
+pub(crate) use view::{Change, Effect};
+
+/// The time after which a request without a response loses its turn.
+const TURN: Duration = Duration::from_secs(2);
+/// The turn of a request that may be waiting for the next client.
+const BLOCKING_TURN: Duration = Duration::from_millis(100);
+
+/// The requests that a client sent in one piece. A fault cannot separate them.
+#[derive(Clone, Debug)]
+pub(crate) struct Exchange {
+    pub(crate) client: usize,
+    pub(crate) node: usize,
+    /// The peer port that the node sees. The two identify the connection.
+    pub(crate) session: u16,
+    pub(crate) requests: Vec<Request>,
+    pub(crate) responses: Vec<Response>,
+    pub(crate) sent: Instant,
+    /// The time at which the server received the requests.
+    pub(crate) delivered: Option<Instant>,
+    /// The time of the last response, or of the end of the connection.
+    pub(crate) ended: Option<Instant>,
+    pub(crate) fault: Option<Interference>,
+}
+
+/// A fault of one exchange.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Interference {
+    /// The connection closes before the request arrives.
+    LoseRequest,
+    /// The connection closes after the server has run the request.
+    LoseResponse,
+    /// The link is cut before the request arrives.
+    HoldRequest,
+    /// The link is cut after the request arrives.
+    HoldResponse,
+}
+
+/// Everything that a tap has seen.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Traffic {
+    pub(crate) exchanges: Vec<Exchange>,
+    pub(crate) changes: Vec<Change>,
+}
+
+/// Chooses the fault of each new exchange.
+pub(crate) type Trigger = Box<dyn FnMut(&Exchange) -> Option<Interference> + Send>;
+
+pub(crate) struct Tap {
+    pub(crate) wire: Box<dyn Wire>,
+    state: Mutex<State>,
+    turn_ended: Condvar,
+    /// One for each node. It is locked during a read, and before `state`.
+    views: Vec<Mutex<View>>,
+}
+
+#[derive(Default)]
+struct State {
+    traffic: Traffic,
+    trigger: Option<Trigger>,
+    /// The exchange that has the turn on each store, and the end of that turn.
+    turns: BTreeMap<usize, (usize, Instant)>,
+}
+
+impl Tap {
+    pub(crate) fn new(wire: Box<dyn Wire>, nodes: usize) -> Self {
+        let views = (0..nodes).map(|_| Mutex::default()).collect();
+        Self { wire, state: Mutex::default(), turn_ended: Condvar::new(), views }
+    }
+
+    /// Returns the number of nodes that store locks.
+    pub(crate) fn nodes(&self) -> usize {
+        self.views.len()
+    }
+
+    /// Returns the node from which the state of `node` is read.
+    pub(crate) fn store(&self, node: usize) -> usize {
+        if self.wire.is_replicated() { 0 } else { node }
+    }
+
+    pub(crate) fn set_trigger(&self, trigger: Option<Trigger>) {
+        lock(&self.state).trigger = trigger;
+    }
+
+    pub(crate) fn with_traffic<T>(&self, read: impl FnOnce(&Traffic) -> T) -> T {
+        read(&lock(&self.state).traffic)
+    }
+
+    /// Reads a node's state between two turns, and records what has changed without a request.
+    pub(crate) fn refresh(&self, node: usize) -> Option<Snapshot> {
+        let store = self.store(node);
+        loop {
+            drop(self.wait_for_turn(store));
+            let mut view = lock(&self.views[store]);
+            if !lock(&self.state).turns.contains_key(&store) {
+                return self.observe(&mut view, store, None);
+            }
+        }
+    }
+
+    /// Records requests as they reach the proxy. Returns the index of their exchange, and its fault.
+    pub(crate) fn arrive(
+        &self,
+        (client, node, session): (usize, usize, u16),
+        requests: Vec<Request>,
+    ) -> (usize, Option<Interference>) {
+        let state = &mut *lock(&self.state);
+        let (responses, sent) = (Vec::new(), Instant::now());
+        let mut exchange = Exchange {
+            client,
+            node,
+            session,
+            requests,
+            responses,
+            sent,
+            delivered: None,
+            ended: None,
+            fault: None,
+        };
+        let fault = state.trigger.as_mut().and_then(|trigger| trigger(&exchange));
+        exchange.fault = fault;
+        state.traffic.exchanges.push(exchange);
+        (state.traffic.exchanges.len() - 1, fault)
+    }
+
+    /// Waits for the turn of an exchange. The proxy must then forward it.
+    pub(crate) fn begin(&self, index: usize) {
+        let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
+        let store = self.store(exchange.node);
+        if exchange.is_significant() && exchange.ended.is_none() {
+            let may_block = exchange.requests.iter().any(|it| it.role == Role::MayBlock);
+            let turn = |length| (index, Instant::now() + length);
+            self.wait_for_turn(store).turns.insert(store, turn(TURN * 2));
+            self.observe(&mut lock(&self.views[store]), store, None);
+            lock(&self.state).turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
+            self.turn_ended.notify_all();
+        }
+        lock(&self.state).traffic.exchanges[index].delivered = Some(Instant::now());
+    }
+
+    /// Records a response before the proxy forwards it. Returns the fault of the exchange that it completes, if any.
+    pub(crate) fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
+        let mut state = lock(&self.state);
+        let exchanges = &mut state.traffic.exchanges;
+        let awaits = |it: &Exchange| it.requests.iter().any(|request| request.id == response.id);
+        let index = exchanges.iter().rposition(|it| (it.node, it.session) == connection && awaits(it))?;
+        let exchange = &mut exchanges[index];
+        exchange.responses.push(response);
+        let (is_complete, fault) = (exchange.responses.len() == exchange.requests.len(), exchange.fault);
+        drop(state);
+        is_complete.then(|| self.end(index)).and(fault)
+    }
+
+    /// Ends the exchanges of a connection that has closed.
+    pub(crate) fn disconnect(&self, connection: (usize, u16)) {
+        let is_open = |it: &Exchange| (it.node, it.session) == connection && it.ended.is_none();
+        while let Some(index) = self.with_traffic(|traffic| traffic.exchanges.iter().position(is_open)) {
+            self.end(index);
+        }
+    }
+
+    fn end(&self, index: usize) {
+        let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
+        let store = self.store(exchange.node);
+        if exchange.is_significant() && exchange.delivered.is_some() {
+            let mut view = lock(&self.views[store]);
+            // A request that has lost its turn must not be credited with the changes of the current one.
+            if lock(&self.state).turns.get(&store).is_none_or(|turn| turn.0 == index) {
+                self.observe(&mut view, store, Some(index));
+            }
+        }
+        let mut state = lock(&self.state);
+        state.traffic.exchanges[index].ended = Some(Instant::now());
+        state.turns.retain(|_, turn| turn.0 != index);
+        self.turn_ended.notify_all();
+    }
+
+    fn wait_for_turn(&self, store: usize) -> MutexGuard<'_, State> {
+        let mut state = lock(&self.state);
+        while let Some(left) =
+            state.turns.get(&store).and_then(|it| it.1.checked_duration_since(Instant::now()))
+        {
+            state = self.turn_ended.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        state.turns.remove(&store);
+        state
+    }
+
+    /// Reads a store, and attributes the changes since the last read to the exchange `by`.
+    fn observe(&self, view: &mut View, store: usize, by: Option<usize>) -> Option<Snapshot> {
+        let started = Instant::now();
+        let snapshot = self.wire.read(store)?;
+        let traffic = &mut lock(&self.state).traffic;
+        // Between turns, only a request that was blocked can write.
+        let mut blocked = traffic.exchanges.iter().enumerate().filter(|(_, it)| {
+            it.delivered.is_some()
+                && it.ended.is_none()
+                && it.is_significant()
+                && self.store(it.node) == store
+        });
+        let by = by.or_else(|| blocked.next().filter(|_| blocked.next().is_none()).map(|(index, _)| index));
+        let changes = view.update(store, &snapshot, started, by, &traffic.exchanges);
+        traffic.changes.extend(changes);
+        Some(snapshot)
+    }
+}
+
+impl Exchange {
+    /// Returns the requests that can read or change a lock.
+    pub(crate) fn significant(&self) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(|request| request.role != Role::Chatter)
+    }
+
+    pub(crate) fn is_significant(&self) -> bool {
+        self.significant().next().is_some()
+    }
+}

@@ -1,0 +1,88 @@
+//! Decodes the traffic between a client and a server, and reads the server's state.
+
+mod redis;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub(crate) use redis::Redis;
+
+/// The protocol and the state of one cluster.
+pub(crate) trait Wire: Send + Sync {
+    /// Returns a decoder for a new connection.
+    fn decoder(&self) -> Box<dyn Decoder>;
+
+    /// Reads everything that clients have stored or locked on a node, past the proxies. Returns `None` if the node
+    /// does not respond. It runs twice for each request, so it must take about a millisecond.
+    fn read(&self, node: usize) -> Option<Snapshot>;
+
+    /// Returns `true` if all nodes have one state, which is then read from node 0.
+    fn is_replicated(&self) -> bool {
+        false
+    }
+
+    /// Empties a node's script cache. Returns `false` if it has none, or does not respond.
+    fn flush_scripts(&self, _node: usize) -> bool {
+        false
+    }
+}
+
+/// A passive observer of both directions of one connection. Chunks can end anywhere. After bytes that it cannot
+/// parse, it returns nothing more.
+pub(crate) trait Decoder: Send {
+    /// Returns the requests that end in this chunk.
+    fn requests(&mut self, chunk: &[u8]) -> Vec<Request>;
+
+    /// Returns the responses that end in this chunk, at most one for each request.
+    fn responses(&mut self, chunk: &[u8]) -> Vec<Response>;
+}
+
+/// A request that gets a response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Request {
+    /// The number by which the response refers to it, unique on its connection.
+    pub(crate) id: u64,
+    /// A short form for people, such as `SET name 3f2a… NX PX 1000`.
+    pub(crate) text: String,
+    /// The part that is equal in every run of the same code, such as the command without its arguments.
+    pub(crate) signature: String,
+    pub(crate) role: Role,
+}
+
+/// The relevance of a request to the lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// It neither reads nor changes a lock: a handshake, a ping, or a command that a transaction queues.
+    Chatter,
+    /// The server responds without waiting for another client.
+    Immediate,
+    /// The server may wait for another client before it responds.
+    MayBlock,
+}
+
+/// The response to a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Response {
+    /// The request's `id`.
+    pub(crate) id: u64,
+    /// A short form for people.
+    pub(crate) text: String,
+    /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT`.
+    pub(crate) is_preliminary: bool,
+}
+
+/// The records of a server, by a name that people can read.
+pub(crate) type Snapshot = BTreeMap<String, Record>;
+
+/// The smallest piece of state that one client can own: a key, a member of a collection, a row or a session's lock.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Record {
+    /// The content. It changes only if a client writes it.
+    pub(crate) value: String,
+    /// The server's time of expiry, in milliseconds, if only a client's request can change it.
+    pub(crate) deadline_ms: Option<i64>,
+    /// A lower bound on the time until the server removes the record, or `None` if it has no expiry.
+    pub(crate) remaining: Option<Duration>,
+    /// The peer port of the connection that owns the record, if the server knows one.
+    pub(crate) session: Option<u16>,
+}

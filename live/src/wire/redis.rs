@@ -1,0 +1,117 @@
+//! The keys of Redis and Valkey servers.
+
+mod decoder;
+mod frame;
+
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, TcpStream};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use super::{Decoder, Record, Snapshot, Wire};
+use crate::process::lock;
+use frame::Frame;
+
+/// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
+/// A member of a collection is a record, because several clients may share the key.
+/// Redis 6 has no `PEXPIRETIME`, so changes of expiry go unseen there.
+const READ_KEYS: &str = "
+local records = {}
+for db = 0, 15 do
+    redis.call('select', db)
+    for _, key in ipairs(redis.call('keys', ARGV[1])) do
+        local kind, ttl, deadline = redis.call('type', key).ok, redis.call('pttl', key), redis.pcall('pexpiretime', key)
+        local function add(member, value)
+            local name = (db > 0 and 'db' .. db .. ' ' or '') .. key .. (member and ' ' .. member or '')
+            records[#records + 1] = {name, value, ttl, type(deadline) == 'number' and deadline or -1}
+        end
+        local function add_all(items, step)
+            for i = 1, #items, step do add(items[i], step == 2 and items[i + 1] or '') end
+        end
+        if kind == 'string' then add(nil, redis.call('get', key))
+        elseif kind == 'hash' then add_all(redis.call('hgetall', key), 2)
+        elseif kind == 'zset' then add_all(redis.call('zrange', key, 0, -1, 'withscores'), 2)
+        elseif kind == 'set' then add_all(redis.call('smembers', key), 1)
+        elseif kind == 'list' then add_all(redis.call('lrange', key, 0, -1), 1)
+        elseif kind ~= 'none' then add(nil, redis.sha1hex(redis.call('dump', key))) end
+    end
+end
+return records";
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(crate) struct Redis {
+    /// The port of each node, and the open connection to it.
+    nodes: Vec<(u16, Mutex<Option<TcpStream>>)>,
+    pattern: String,
+}
+
+impl Redis {
+    /// With a `lock`, reads only the keys that contain its name.
+    pub(crate) fn new(ports: impl Iterator<Item = u16>, lock: Option<&str>) -> Self {
+        let pattern = lock.map_or_else(|| "*".to_owned(), |name| format!("*{name}*"));
+        Self { nodes: ports.map(|port| (port, Mutex::default())).collect(), pattern }
+    }
+
+    fn call(&self, node: usize, arguments: &[&str]) -> Option<Frame> {
+        let (port, connection) = &self.nodes[node];
+        let mut connection = lock(connection);
+        // The open connection is useless after a restart.
+        let reused = connection.take().and_then(|stream| exchange(stream, arguments));
+        let (stream, response) = reused.or_else(|| exchange(connect(*port)?, arguments))?;
+        *connection = Some(stream);
+        Some(response)
+    }
+}
+
+impl Wire for Redis {
+    fn decoder(&self) -> Box<dyn Decoder> {
+        Box::<decoder::Resp>::default()
+    }
+
+    fn read(&self, node: usize) -> Option<Snapshot> {
+        let Frame::List(records) = self.call(node, &["EVAL", READ_KEYS, "0", &self.pattern])? else {
+            return None;
+        };
+        records.iter().map(record).collect()
+    }
+
+    fn flush_scripts(&self, node: usize) -> bool {
+        matches!(self.call(node, &["SCRIPT", "FLUSH"]), Some(Frame::Text(_)))
+    }
+}
+
+fn record(frame: &Frame) -> Option<(String, Record)> {
+    let Frame::List(fields) = frame else { return None };
+    let [Frame::Text(name), Frame::Text(value), Frame::Number(ttl_ms), Frame::Number(deadline_ms)] =
+        &fields[..]
+    else {
+        return None;
+    };
+    let record = Record {
+        value: value.clone(),
+        deadline_ms: (*deadline_ms >= 0).then_some(*deadline_ms),
+        remaining: u64::try_from(*ttl_ms).ok().map(Duration::from_millis),
+        session: None,
+    };
+    Some((name.clone(), record))
+}
+
+fn connect(port: u16) -> Option<TcpStream> {
+    let stream = TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), TIMEOUT).ok()?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+    Some(stream)
+}
+
+fn exchange(mut stream: TcpStream, arguments: &[&str]) -> Option<(TcpStream, Frame)> {
+    let body: String = arguments.iter().map(|it| format!("${}\r\n{it}\r\n", it.len())).collect();
+    stream.write_all(format!("*{}\r\n{body}", arguments.len()).as_bytes()).ok()?;
+    let (mut bytes, mut chunk) = (Vec::new(), [0; 4096]);
+    loop {
+        let length = stream.read(&mut chunk).ok().filter(|length| *length > 0)?;
+        bytes.extend(&chunk[..length]);
+        if let Some(frame) = Frame::take(&mut bytes).ok()? {
+            return Some((stream, frame));
+        }
+    }
+}

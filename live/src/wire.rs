@@ -1,10 +1,17 @@
 //! Decodes the traffic between a client and a server, and reads the server's state.
 
+#[cfg(test)]
+mod capture;
+mod etcd;
+mod postgres;
 mod redis;
 
 use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
+pub(crate) use etcd::Etcd;
+pub(crate) use postgres::Postgres;
 pub(crate) use redis::Redis;
 
 /// The protocol and the state of one cluster.
@@ -85,4 +92,20 @@ pub(crate) struct Record {
     pub(crate) remaining: Option<Duration>,
     /// The peer port of the connection that owns the record, if the server knows one.
     pub(crate) session: Option<u16>,
+}
+
+/// Opens a reader's connection, on which no step waits for more than a second.
+fn connect(port: u16) -> Option<TcpStream> {
+    let timeout = Duration::from_secs(1);
+    let stream = TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), timeout).ok()?;
+    stream.set_read_timeout(Some(timeout)).ok()?;
+    Some(stream)
+}
+
+/// Returns at most `width` characters, of which the last is an ellipsis if any are missing.
+fn shorten(text: &str, width: usize) -> String {
+    match text.chars().count() > width {
+        true => text.chars().take(width - 1).chain(['…']).collect(),
+        false => text.to_owned(),
+    }
 }

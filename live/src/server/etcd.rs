@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::system::{System, banner, with_version};
 use super::{Cluster, Node};
 use crate::process::{Result, find, search_path};
+use crate::wire::{self, Wire};
 
 pub(super) struct Etcd {
     program: PathBuf,
@@ -57,6 +58,10 @@ impl System for Etcd {
 
     fn has_joined(&self, _: &Cluster, node: &Node) -> bool {
         status(node).is_some_and(|status| status["leader"].is_string())
+    }
+
+    fn wire(&self, cluster: &Cluster, lock: Option<&str>) -> Option<Box<dyn Wire>> {
+        Some(Box::new(wire::Etcd::new(cluster.nodes.iter().map(Node::port), lock)))
     }
 
     fn leader(&self, cluster: &Cluster) -> Option<usize> {

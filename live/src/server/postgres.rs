@@ -8,6 +8,7 @@ use std::{fs, io};
 use super::system::{System, banner, with_version};
 use super::{Cluster, Node};
 use crate::process::{Context, Result, entries, find, os, run, search_path};
+use crate::wire::{self, Wire};
 
 /// The file that exists until a standby is promoted.
 const STANDBY_SIGNAL: &str = "data/standby.signal";
@@ -132,6 +133,10 @@ impl System for Postgres {
 
     fn leader(&self, cluster: &Cluster) -> Option<usize> {
         cluster.nodes.iter().rposition(|node| !node.path(STANDBY_SIGNAL).exists())
+    }
+
+    fn wire(&self, cluster: &Cluster, lock: Option<&str>) -> Option<Box<dyn Wire>> {
+        Some(Box::new(wire::Postgres::new(cluster.nodes.iter().map(Node::port), &self.password, lock)))
     }
 
     fn time(&self, node: &Node) -> Option<f64> {

@@ -1,0 +1,120 @@
+//! Finds the JSON bodies in one direction of an HTTP/1.1 connection.
+
+use httparse::{EMPTY_HEADER, Header, Status};
+use serde_json::Value;
+
+const MAX_HEADERS: usize = 64;
+
+/// A request or response. It is complete with its first JSON value, because a watch's body never ends.
+pub(super) struct Parsed {
+    /// The path of a request, or the status of a response.
+    pub(super) start: String,
+    /// The first value, or `Null` if the body is not JSON.
+    pub(super) body: Value,
+}
+
+#[derive(Default)]
+pub(super) struct Parser {
+    buffer: Vec<u8>,
+    part: Part,
+    /// The path or status of the current message, until the message is returned.
+    start: Option<String>,
+    body: Vec<u8>,
+}
+
+/// The part of a message that the next bytes belong to.
+#[derive(Clone, Copy, Default)]
+enum Part {
+    #[default]
+    Head,
+    /// A body with this many bytes left.
+    Body(usize),
+    ChunkSize,
+    Chunk(usize),
+    Trailers,
+}
+
+impl Parser {
+    /// Appends the messages that this chunk completes. Returns `None` for bytes that are not HTTP.
+    pub(super) fn parse(&mut self, chunk: &[u8], messages: &mut Vec<Parsed>) -> Option<()> {
+        self.buffer.extend(chunk);
+        while let Status::Complete((length, next)) = self.step()? {
+            self.buffer.drain(..length);
+            self.part = next;
+            let value =
+                serde_json::Deserializer::from_slice(&self.body).into_iter().next().and_then(Result::ok);
+            if value.as_ref().is_some_and(Value::is_object) || matches!(next, Part::Head) {
+                self.body.clear();
+                messages
+                    .extend(self.start.take().map(|start| Parsed { start, body: value.unwrap_or_default() }));
+            }
+        }
+        Some(())
+    }
+
+    /// Returns the number of bytes that it has read, and the part that follows them.
+    fn step(&mut self) -> Option<Status<(usize, Part)>> {
+        let mut headers = [EMPTY_HEADER; MAX_HEADERS];
+        let complete = match self.part {
+            Part::Body(0) => Some((0, Part::Head)),
+            _ if self.buffer.is_empty() => None,
+            Part::Head => return self.head(),
+            Part::Body(left) => {
+                let length = left.min(self.buffer.len());
+                self.body.extend(&self.buffer[..length]);
+                Some((length, Part::Body(left - length)))
+            }
+            Part::ChunkSize => {
+                complete(httparse::parse_chunk_size(&self.buffer).ok()?).map(|(length, size)| {
+                    (length, if size == 0 { Part::Trailers } else { Part::Chunk(size as usize) })
+                })
+            }
+            Part::Chunk(size) => self.buffer.get(..size.checked_add(2)?).map(|chunk| {
+                self.body.extend(&chunk[..size]);
+                (chunk.len(), Part::ChunkSize)
+            }),
+            Part::Trailers => complete(httparse::parse_headers(&self.buffer, &mut headers).ok()?)
+                .map(|(length, _)| (length, Part::Head)),
+        };
+        Some(complete.map_or(Status::Partial, Status::Complete))
+    }
+
+    fn head(&mut self) -> Option<Status<(usize, Part)>> {
+        let mut headers = [EMPTY_HEADER; MAX_HEADERS];
+        let (length, part) = if b"HTTP/".starts_with(&self.buffer[..self.buffer.len().min(5)]) {
+            let mut response = httparse::Response::new(&mut headers);
+            let Some(length) = complete(response.parse(&self.buffer).ok()?) else {
+                return Some(Status::Partial);
+            };
+            let code = response.code?;
+            // `100 Continue` precedes the real response.
+            self.start = (code >= 200).then(|| format!("{code} {}", response.reason.unwrap_or_default()));
+            let until_closed = if matches!(code, ..200 | 204 | 304) { 0 } else { usize::MAX };
+            (length, framing(response.headers, until_closed)?)
+        } else {
+            let mut request = httparse::Request::new(&mut headers);
+            let Some(length) = complete(request.parse(&self.buffer).ok()?) else {
+                return Some(Status::Partial);
+            };
+            self.start = request.path.map(str::to_owned);
+            (length, framing(request.headers, 0)?)
+        };
+        Some(Status::Complete((length, part)))
+    }
+}
+
+fn complete<T>(status: Status<T>) -> Option<T> {
+    match status {
+        Status::Complete(value) => Some(value),
+        Status::Partial => None,
+    }
+}
+
+fn framing(headers: &[Header], default_length: usize) -> Option<Part> {
+    let find = |name: &str| headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
+    Some(match (find("transfer-encoding"), find("content-length")) {
+        (Some(_), _) => Part::ChunkSize,
+        (None, Some(length)) => Part::Body(str::from_utf8(length.value).ok()?.parse().ok()?),
+        (None, None) => Part::Body(default_length),
+    })
+}

@@ -1,0 +1,85 @@
+//! Reads the keys and their leases through the JSON gateway.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::http::Parser;
+use super::message::Message;
+use crate::wire::{Record, Snapshot, connect};
+
+pub(super) struct Reader {
+    port: u16,
+    lock: Option<String>,
+    client: Option<Client>,
+}
+
+impl Reader {
+    pub(super) fn new(port: u16, lock: Option<&str>) -> Self {
+        Self { port, lock: lock.map(str::to_owned), client: None }
+    }
+
+    pub(super) fn read(&mut self) -> Option<Snapshot> {
+        // A kept connection may predate a restart.
+        self.client
+            .take()
+            .and_then(|kept| self.read_with(kept))
+            .or_else(|| self.read_with(Client::connect(self.port)?))
+    }
+
+    fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
+        let started = Instant::now();
+        // From key `\0` to `\0` means all keys. The read is linearizable, so it includes writes through other members.
+        let range = client.post("kv/range", &json!({ "key": "AA==", "range_end": "AA==" }))?;
+        let mut snapshot = Snapshot::new();
+        for pair in range["kvs"].as_array().into_iter().flatten().map(Message::Json) {
+            let (key, value) = (pair.text((1, "key")), pair.text((5, "value")));
+            if self.lock.as_ref().is_some_and(|lock| !key.contains(lock) && !value.contains(lock)) {
+                continue;
+            }
+            let (created, modified) =
+                (pair.integer((2, "create_revision")), pair.integer((3, "mod_revision")));
+            let mut record = Record::default();
+            record.value = format!("{value:?}, created at revision {created}, modified at {modified}");
+            if let lease @ (..0 | 1..) = pair.integer((6, "lease")) {
+                // etcd rounds the time down to whole seconds. It is negative once the lease has expired.
+                let response = client.post("lease/timetolive", &json!({ "ID": lease.to_string() }))?;
+                let seconds = Message::Json(&response).integer((3, "TTL")).try_into().unwrap_or(0);
+                record.value += &format!(", lease {lease:x}");
+                record.remaining = Some(Duration::from_secs(seconds));
+            }
+            snapshot.insert(key, record);
+        }
+        for remaining in snapshot.values_mut().filter_map(|record| record.remaining.as_mut()) {
+            *remaining = remaining.saturating_sub(started.elapsed());
+        }
+        self.client = Some(client);
+        Some(snapshot)
+    }
+}
+
+struct Client {
+    stream: TcpStream,
+    parser: Parser,
+}
+
+impl Client {
+    fn connect(port: u16) -> Option<Self> {
+        Some(Self { stream: connect(port)?, parser: Parser::default() })
+    }
+
+    fn post(&mut self, path: &str, body: &Value) -> Option<Value> {
+        let body = body.to_string();
+        let head =
+            format!("POST /v3/{path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {}\r\n\r\n", body.len());
+        self.stream.write_all((head + &body).as_bytes()).ok()?;
+        let (mut chunk, mut responses) = ([0; 4096], Vec::new());
+        while responses.is_empty() {
+            let length = self.stream.read(&mut chunk).ok().filter(|&length| length > 0)?;
+            self.parser.parse(&chunk[..length], &mut responses)?;
+        }
+        responses.pop().map(|response| response.body).filter(|body| body["header"].is_object())
+    }
+}

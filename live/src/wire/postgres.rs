@@ -1,0 +1,37 @@
+//! PostgreSQL's protocol, version 3, and its locks and rows.
+
+mod client;
+mod decoder;
+mod message;
+mod sql;
+mod state;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Mutex;
+
+use super::{Decoder, Snapshot, Wire};
+use crate::process::lock;
+use state::Reader;
+
+/// The servers of one PostgreSQL cluster.
+pub(crate) struct Postgres {
+    readers: Vec<Mutex<Reader>>,
+}
+
+impl Postgres {
+    /// Takes each node's port and the superuser's password. With a `lock`, it reads only the rows that mention it.
+    pub(crate) fn new(ports: impl Iterator<Item = u16>, password: &str, lock: Option<&str>) -> Self {
+        Self { readers: ports.map(|port| Mutex::new(Reader::new(port, password, lock))).collect() }
+    }
+}
+
+impl Wire for Postgres {
+    fn decoder(&self) -> Box<dyn Decoder> {
+        Box::<decoder::Connection>::default()
+    }
+
+    fn read(&self, node: usize) -> Option<Snapshot> {
+        lock(&self.readers[node]).read()
+    }
+}

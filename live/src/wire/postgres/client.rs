@@ -1,0 +1,79 @@
+//! A blocking connection that runs simple queries as the superuser.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use super::message::{Fields, error_field, take};
+use crate::wire::connect;
+
+const PROTOCOL_3: i32 = 3 << 16;
+const CLEARTEXT_PASSWORD: i32 = 3;
+
+/// The columns of a row, as text. `NULL` is empty.
+pub(super) type Row = Vec<String>;
+
+pub(super) enum Failure {
+    /// The connection is unusable.
+    Broken,
+    /// The server reported an error with this SQLSTATE.
+    Refused(String),
+}
+
+pub(super) struct Client {
+    stream: TcpStream,
+    received: Vec<u8>,
+}
+
+impl Client {
+    pub(super) fn connect(port: u16, password: &str) -> Option<Self> {
+        let stream = connect(port)?;
+        let mut client = Self { stream, received: Vec::new() };
+        // These settings override any default that a client stores for the database or the role.
+        let settings =
+            b"user\0postgres\0application_name\0fencepost\0search_path\0pg_catalog\0TimeZone\0UTC\0\
+            default_transaction_isolation\0read committed\0log_min_messages\0fatal\0\0";
+        client.send(None, &[&PROTOCOL_3.to_be_bytes()[..], settings].concat())?;
+        let (b'R', challenge) = client.receive()? else { return None };
+        if Fields(&challenge).i32()? == CLEARTEXT_PASSWORD {
+            client.send(Some(b'p'), format!("{password}\0").as_bytes())?;
+        }
+        client.results().ok().map(|_| client)
+    }
+
+    /// Runs the statements in one transaction, and returns the rows of all of them.
+    pub(super) fn query(&mut self, sql: &str) -> Result<Vec<Row>, Failure> {
+        self.send(Some(b'Q'), format!("{sql}\0").as_bytes()).ok_or(Failure::Broken)?;
+        self.results()
+    }
+
+    fn results(&mut self) -> Result<Vec<Row>, Failure> {
+        let (mut rows, mut error) = (Vec::new(), None);
+        let text = |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
+        loop {
+            match self.receive().ok_or(Failure::Broken)? {
+                (b'D', body) => {
+                    rows.push(Fields(&body).values().ok_or(Failure::Broken)?.into_iter().map(text).collect());
+                }
+                (b'E', body) => error = Some(Failure::Refused(error_field(&body, b'C'))),
+                (b'Z', _) => return error.map_or(Ok(rows), Err),
+                _ => {}
+            }
+        }
+    }
+
+    fn send(&mut self, kind: Option<u8>, body: &[u8]) -> Option<()> {
+        let length = i32::try_from(body.len() + 4).ok()?.to_be_bytes();
+        self.stream.write_all(&[kind.as_slice(), &length, body].concat()).ok()
+    }
+
+    fn receive(&mut self) -> Option<(u8, Vec<u8>)> {
+        loop {
+            if let Some(message) = take(&mut self.received, true).ok()? {
+                return Some(message);
+            }
+            let mut chunk = [0; 4096];
+            let length = self.stream.read(&mut chunk).ok().filter(|&length| length > 0)?;
+            self.received.extend(&chunk[..length]);
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Pairs each `Query` or `Sync` with its `ReadyForQuery`.
+
+use std::collections::{HashMap, VecDeque};
+use std::mem;
+
+use super::message::{Fields, Malformed, error_field, take};
+use super::sql::{Kind, Statement, statements};
+use crate::wire::{Decoder, Request, Response, Role, shorten};
+
+/// The characters shown of a request or response.
+const WIDTH: usize = 160;
+
+/// The codes of `SSLRequest` and `GSSENCRequest`, to which the server responds with a single byte.
+const NEGOTIATIONS: [i32; 2] = [80_877_103, 80_877_104];
+
+#[derive(Default)]
+pub(super) struct Connection {
+    is_broken: bool,
+    has_started: bool,
+    sent: Vec<u8>,
+    received: Vec<u8>,
+    /// The number of negotiations to which the server has not responded.
+    negotiations: usize,
+    /// The SQL of each prepared statement.
+    prepared: HashMap<String, String>,
+    /// The SQL and the parameters of each portal.
+    portals: HashMap<String, (String, Vec<Option<String>>)>,
+    /// The statements that were executed since the last request.
+    batch: Vec<Statement>,
+    /// Whether this session has run a statement that may concern a lock.
+    has_worked: bool,
+    /// Whether a transaction is open that has run no such statement.
+    is_in_empty_transaction: bool,
+    last_id: u64,
+    /// The requests that await `ReadyForQuery`, with the type of their last message. The start-up has no identifier.
+    pending: VecDeque<(Option<u64>, u8)>,
+    /// Whether the next `Sync` replaces one that the server ignored during `COPY`.
+    repeats_sync: bool,
+    first_value: Option<String>,
+    results: Vec<String>,
+}
+
+impl Decoder for Connection {
+    fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
+        let mut requests = Vec::new();
+        self.is_broken = self.is_broken || self.decode_sent(chunk, &mut requests).is_err();
+        requests
+    }
+
+    fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
+        let mut responses = Vec::new();
+        self.is_broken = self.is_broken || self.decode_received(chunk, &mut responses).is_err();
+        responses
+    }
+}
+
+impl Connection {
+    fn decode_sent(&mut self, chunk: &[u8], requests: &mut Vec<Request>) -> Result<(), Malformed> {
+        self.sent.extend(chunk);
+        while let Some((kind, body)) = take(&mut self.sent, self.has_started)? {
+            self.note_sent(kind, Fields(&body)).ok_or(Malformed)?;
+            if matches!(kind, b'Q' | b'F') || kind == b'S' && !mem::take(&mut self.repeats_sync) {
+                requests.push(self.finish_request(kind));
+            }
+        }
+        Ok(())
+    }
+
+    fn note_sent(&mut self, kind: u8, mut fields: Fields) -> Option<()> {
+        match kind {
+            0 if NEGOTIATIONS.contains(&fields.i32()?) => self.negotiations += 1,
+            0 => {
+                self.has_started = true;
+                self.pending.push_back((None, kind));
+            }
+            b'Q' => self.batch.extend(statements(&fields.string()?, &[])),
+            b'F' => self.batch.extend(statements(&format!("CALL function_{}", fields.i32()?), &[])),
+            b'P' => _ = self.prepared.insert(fields.string()?, fields.string()?),
+            b'B' => {
+                let (portal, name) = (fields.string()?, fields.string()?);
+                let formats = fields.count()?;
+                fields.bytes(2 * formats)?;
+                let parameters = fields.values()?.into_iter().map(parameter).collect();
+                let sql = self.prepared.get(&name).cloned().unwrap_or_else(|| format!("EXECUTE {name}"));
+                self.portals.insert(portal, (sql, parameters));
+            }
+            b'E' => self.batch.extend(match self.portals.get(&fields.string()?) {
+                Some((sql, parameters)) => statements(sql, parameters),
+                None => statements("FETCH", &[]),
+            }),
+            b'C' | b'D' | b'H' | b'S' | b'X' | b'c' | b'd' | b'f' | b'p' => {}
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn finish_request(&mut self, kind: u8) -> Request {
+        let batch = mem::take(&mut self.batch);
+        let roles: Vec<_> = batch.iter().map(|statement| self.role(statement.kind)).collect();
+        let role = [Role::MayBlock, Role::Immediate].into_iter().find(|role| roles.contains(role));
+        let join = |part: fn(&Statement) -> &str| match &batch[..] {
+            [] => "Sync".to_owned(),
+            _ => batch.iter().map(part).collect::<Vec<_>>().join("; "),
+        };
+        self.last_id += 1;
+        self.pending.push_back((Some(self.last_id), kind));
+        Request {
+            id: self.last_id,
+            text: shorten(&join(|it| &it.text), WIDTH),
+            signature: join(|it| &it.signature),
+            role: role.unwrap_or(Role::Chatter),
+        }
+    }
+
+    fn role(&mut self, kind: Kind) -> Role {
+        match kind {
+            Kind::Begin => self.is_in_empty_transaction = true,
+            Kind::End if !mem::take(&mut self.is_in_empty_transaction) => return Role::Immediate,
+            // A ping renews a session's lock, by restarting `idle_session_timeout`.
+            Kind::Ping if self.has_worked => return Role::Immediate,
+            Kind::Work => {
+                (self.has_worked, self.is_in_empty_transaction) = (true, false);
+                return Role::MayBlock;
+            }
+            Kind::Setup | Kind::Ping | Kind::End => {}
+        }
+        Role::Chatter
+    }
+
+    fn decode_received(&mut self, chunk: &[u8], responses: &mut Vec<Response>) -> Result<(), Malformed> {
+        self.received.extend(chunk);
+        while self.negotiations > 0 && !self.received.is_empty() {
+            self.negotiations -= 1;
+            // Any other response starts encryption.
+            if self.received.remove(0) != b'N' {
+                return Err(Malformed);
+            }
+        }
+        while let Some((kind, body)) = take(&mut self.received, true)? {
+            if self.note_received(kind, &body).ok_or(Malformed)? {
+                let results = mem::take(&mut self.results);
+                let text = if results.is_empty() { "ready".to_owned() } else { results.join("; ") };
+                if let Some((Some(id), _)) = self.pending.pop_front() {
+                    responses.push(Response { id, text: shorten(&text, WIDTH), is_preliminary: false });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns `true` if the message ends a response.
+    fn note_received(&mut self, kind: u8, body: &[u8]) -> Option<bool> {
+        match kind {
+            b'D' if self.first_value.is_none() => {
+                self.first_value = Fields(body).values()?.first().map(|&value| column(value));
+            }
+            // A portal that has reached the client's row limit has no command tag.
+            b'C' | b's' => {
+                let tag = if kind == b'C' { Fields(body).string()? } else { "first rows".to_owned() };
+                let value = self.first_value.take().filter(|value| !value.is_empty());
+                self.results.push(value.map_or(tag.clone(), |value| format!("{value} ({tag})")));
+            }
+            b'E' => {
+                let severity = error_field(body, b'S');
+                self.first_value = None;
+                self.results.push(format!("{severity}: {}", error_field(body, b'M')));
+                // The server closes the connection instead of becoming ready.
+                return Some(matches!(severity.as_str(), "FATAL" | "PANIC"));
+            }
+            b'G' => self.repeats_sync = matches!(self.pending.front(), Some((_, b'S'))),
+            _ => {}
+        }
+        Some(kind == b'Z')
+    }
+}
+
+fn as_text(value: &[u8]) -> Option<&str> {
+    str::from_utf8(value).ok().filter(|text| !text.contains(char::is_control))
+}
+
+/// Returns a parameter as a literal, or `None` if it is binary.
+fn parameter(value: Option<&[u8]>) -> Option<String> {
+    value.map_or(Some("NULL".to_owned()), |value| Some(format!("'{}'", as_text(value)?)))
+}
+
+/// Returns the text of a column. Of the binary forms, only a Boolean is recognisable without its type.
+fn column(value: Option<&[u8]>) -> String {
+    match value {
+        None => "NULL",
+        Some([0]) => "f",
+        Some([1]) => "t",
+        Some(value) => as_text(value).unwrap_or_default(),
+    }
+    .to_owned()
+}

@@ -6,6 +6,7 @@
 // The layers, from the bottom: process, wire, tap, proxy, server and adapter; subject and plan; testbed; control and
 // run; measure and audit.
 pub mod adapter;
+mod audit;
 mod control;
 mod error;
 mod expiry;
@@ -22,6 +23,7 @@ mod tap;
 mod testbed;
 mod wire;
 
+pub use audit::Auditor;
 pub use control::Control;
 pub use error::Error;
 pub use measure::{Batch, UNOBSERVED};

@@ -70,10 +70,15 @@ impl Cluster {
             cluster.system.initialise(&cluster, node)?;
             cluster.restart(node.index)?;
         }
-        for node in &cluster.nodes {
-            node.wait_until("join the cluster", || cluster.system.has_joined(&cluster, node))?;
-        }
+        cluster.wait_until_joined()?;
         Ok(cluster)
+    }
+
+    /// Waits until every running node can serve requests and fail over.
+    pub(crate) fn wait_until_joined(&self) -> Result<()> {
+        self.nodes
+            .iter()
+            .try_for_each(|node| node.wait_until("join the cluster", || self.system.has_joined(self, node)))
     }
 
     fn bind_for_each_node(&self) -> io::Result<Vec<Listener>> {

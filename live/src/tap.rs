@@ -24,6 +24,8 @@ const BLOCKING_TURN: Duration = Duration::from_millis(100);
 pub(crate) struct Exchange {
     pub(crate) client: usize,
     pub(crate) node: usize,
+    /// The node from which the state of `node` is read.
+    pub(crate) store: usize,
     /// The peer port that the node sees. The two identify the connection.
     pub(crate) session: u16,
     pub(crate) requests: Vec<Request>,
@@ -122,6 +124,7 @@ impl Tap {
         let mut exchange = Exchange {
             client,
             node,
+            store: self.store(node),
             session,
             requests,
             responses,
@@ -139,7 +142,7 @@ impl Tap {
     /// Waits for the turn of an exchange. The proxy must then forward it.
     pub(crate) fn begin(&self, index: usize) {
         let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
-        let store = self.store(exchange.node);
+        let store = exchange.store;
         if exchange.is_significant() && exchange.ended.is_none() {
             let may_block = exchange.requests.iter().any(|it| it.role == Role::MayBlock);
             let turn = |length| (index, Instant::now() + length);
@@ -174,7 +177,7 @@ impl Tap {
 
     fn end(&self, index: usize) {
         let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
-        let store = self.store(exchange.node);
+        let store = exchange.store;
         if exchange.is_significant() && exchange.delivered.is_some() {
             let mut view = lock(&self.views[store]);
             // A request that has lost its turn must not be credited with the changes of the current one.
@@ -206,10 +209,7 @@ impl Tap {
         let traffic = &mut lock(&self.state).traffic;
         // Between turns, only a request that was blocked can write.
         let mut blocked = traffic.exchanges.iter().enumerate().filter(|(_, it)| {
-            it.delivered.is_some()
-                && it.ended.is_none()
-                && it.is_significant()
-                && self.store(it.node) == store
+            it.delivered.is_some() && it.ended.is_none() && it.is_significant() && it.store == store
         });
         let by = by.or_else(|| blocked.next().filter(|_| blocked.next().is_none()).map(|(index, _)| index));
         let changes = view.update(store, &snapshot, started, by, &traffic.exchanges);
@@ -222,6 +222,15 @@ impl Exchange {
     /// Returns the requests that can read or change a lock.
     pub(crate) fn significant(&self) -> impl Iterator<Item = &Request> {
         self.requests.iter().filter(|request| request.role != Role::Chatter)
+    }
+
+    /// Returns `true` if the server ran nothing, and expects the requests in another form.
+    pub(crate) fn is_preliminary(&self) -> bool {
+        let mut significant = self.significant().peekable();
+        significant.peek().is_some()
+            && significant.all(|it| {
+                self.responses.iter().any(|response| response.id == it.id && response.is_preliminary)
+            })
     }
 
     pub(crate) fn is_significant(&self) -> bool {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use crate::adapter::{Adapter, Ready, Setup};
+use crate::adapter::{Adapter, Launch, Ready, Setup};
 use crate::plan::Plan;
 use crate::process::Result;
 use crate::server::{Cluster, Kind};
@@ -23,6 +23,14 @@ pub(crate) struct Pool {
 impl Pool {
     pub(crate) fn new(clients: usize, offset: usize) -> Pool {
         Pool { adapters: (0..clients).map(|_| Mutex::default()).collect(), offset }
+    }
+
+    /// Returns a client's adapter, and starts it if necessary.
+    pub(crate) fn adapter(&self, client: usize, launch: &Launch) -> Result<Arc<Adapter>> {
+        Ok(match &mut *locked(&self.adapters[client]) {
+            Some(adapter) => adapter.clone(),
+            empty => empty.insert(Arc::new(Adapter::spawn(launch)?)).clone(),
+        })
     }
 
     /// Kills a client's adapter, which ends any pending request. The next connection starts a new one.
@@ -63,24 +71,13 @@ pub(crate) struct Testbed<'a> {
 }
 
 impl<'a> Testbed<'a> {
-    /// Chooses a lock name that no earlier run has used, even on a service that outlives this process.
     pub(crate) fn new(plan: &'a Plan, cluster: Option<&'a Cluster>, pool: &'a Pool, lease: Duration) -> Self {
-        static LOCKS: AtomicU64 = AtomicU64::new(0);
-        let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let lock = format!(
-            "fencepost-{now_s:x}-{}-{:04}",
-            std::process::id(),
-            LOCKS.fetch_add(1, Ordering::Relaxed)
-        );
-        Testbed { plan, cluster, pool, lock, lease }
+        Testbed { plan, cluster, pool, lock: unused_lock_name(), lease }
     }
 
     /// Starts a client's adapter if necessary, and points it at this run's servers and lock.
     pub(crate) fn connect(&self, client: usize) -> Result<(Arc<Adapter>, Ready)> {
-        let adapter = match &mut *locked(&self.pool.adapters[client]) {
-            Some(adapter) => adapter.clone(),
-            empty => empty.insert(Arc::new(Adapter::spawn(&self.plan.subject.launch)?)).clone(),
-        };
+        let adapter = self.pool.adapter(client, &self.plan.subject.launch)?;
         let ready = adapter.setup(&Setup {
             server: self.plan.subject.server,
             endpoints: self.cluster.map(|it| it.endpoints(self.pool.offset + client)).unwrap_or_default(),
@@ -96,13 +93,20 @@ impl<'a> Testbed<'a> {
     /// asked again soon, unless that would cost its place in a server's queue.
     pub(crate) fn acquire_wait(&self) -> Duration {
         let subject = &self.plan.subject;
-        let has_queue = subject.uses_postgres() || subject.server == Some(Kind::Etcd);
+        let has_queue = subject.server.is_some_and(Kind::has_queue);
         if has_queue || subject.is_shipped() { Duration::from_secs(10) } else { self.lease / 4 }
     }
 
     pub(crate) fn connect_all(&self, clients: usize) -> Result<Vec<Arc<Adapter>>> {
         (0..clients).map(|client| Ok(self.connect(client)?.0)).collect()
     }
+}
+
+/// Returns a lock name that no earlier run has used, even on a service that outlives this process.
+pub(crate) fn unused_lock_name() -> String {
+    static LOCKS: AtomicU64 = AtomicU64::new(0);
+    let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    format!("fencepost-{now_s:x}-{}-{:04}", std::process::id(), LOCKS.fetch_add(1, Ordering::Relaxed))
 }
 
 /// Starts the plan's servers, if it has any.

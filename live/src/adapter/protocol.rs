@@ -76,7 +76,7 @@ pub(crate) enum Outcome<T = ()> {
 }
 
 impl<T> Outcome<T> {
-    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Outcome<U> {
+    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Outcome<U> {
         match self {
             Self::Ok(value) => Outcome::Ok(convert(value)),
             Self::Fail(error) => Outcome::Fail(error),

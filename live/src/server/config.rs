@@ -73,6 +73,11 @@ impl Kind {
         self.servers() + if self == Self::Sentinel { 3 } else { 0 }
     }
 
+    /// Returns `true` if waiters queue on the server, so that a new attempt loses its place.
+    pub(crate) fn has_queue(self) -> bool {
+        matches!(self, Self::Etcd | Self::Postgres | Self::PostgresStandby)
+    }
+
     /// Returns the installed product and its version, such as `Redis 7.0.15`.
     pub(crate) fn version(self) -> Result<String> {
         system::find(self)?.version()

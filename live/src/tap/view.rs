@@ -141,6 +141,7 @@ mod tests {
         let exchange = |client| Exchange {
             client,
             node: 0,
+            store: 0,
             session: client as u16,
             requests: Vec::new(),
             responses: Vec::new(),

@@ -1,0 +1,93 @@
+//! Measures a client's settings from the logs of its experiments.
+
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::{Behaviour, Check, CheckResult, LossDetection, Status};
+
+use super::experiment::{Experiment, Outage};
+use super::log::{A, B, Log, Mark, Phase};
+use super::outcome::Outcome;
+use super::profile::{Profile, RETRY, median, trace};
+use crate::tap::{Exchange, Interference};
+use crate::wire::Role;
+
+pub(super) fn measure(profile: &Profile, outcomes: &[Outcome], results: &[CheckResult]) -> Behaviour {
+    let logs = |is_selected: fn(&Experiment) -> bool| {
+        outcomes
+            .iter()
+            .filter(move |it| is_selected(&it.experiment) && it.doubts.is_empty())
+            .map(|it| &it.log)
+    };
+    let has_passed = |check| results.iter().any(|it| it.check == check && it.status == Status::Passed);
+    // An acquire repeats its request in any case, so only a release shows what the driver does.
+    let lost = logs(|it| matches!(it, Experiment::Lose(target, _) if target.phase == Phase::Release));
+    let held = logs(
+        |it| matches!(it, Experiment::Outage(Outage::Hold(target, Interference::HoldRequest), _) if target.phase == Phase::Release),
+    );
+    let mut behaviour = Behaviour::default();
+    behaviour.requested_lease = profile.requested;
+    behaviour.requested_retry = RETRY;
+    behaviour.lease = profile.granted;
+    behaviour.renews = profile.renews;
+    behaviour.renewal_period = profile.renewal_period;
+    behaviour.retry_delay = logs(|it| *it == Experiment::Overstay).find_map(retry_delay);
+    behaviour.resends = lost.filter_map(resends).max();
+    behaviour.request_timeout = held.filter_map(request_timeout).min();
+    behaviour.has_tokens = profile.has_tokens;
+    behaviour.loss_detection = match () {
+        () if !has_passed(Check::LossReported) => LossDetection::None,
+        () if profile.targets.iter().any(|target| target.phase == Phase::Check) => LossDetection::Server,
+        () if has_passed(Check::LocalDeadline) => LossDetection::Deadline,
+        () if profile.renews => LossDetection::Renewal,
+        () => LossDetection::Server,
+    };
+    behaviour
+}
+
+fn retry_delay(log: &Log) -> Option<Duration> {
+    let end = log.calls_of(B).next()?.ended().unwrap_or_else(Instant::now);
+    let attempts = trace(log, B, Phase::Acquire, end);
+    let has_waited = |it: &&Exchange| {
+        let took = it.ended.unwrap_or(end).saturating_duration_since(it.sent);
+        took > RETRY * 2 && it.requests.iter().any(|request| request.role == Role::MayBlock)
+    };
+    if attempts.iter().any(has_waited) {
+        return None;
+    }
+    // An attempt may take several requests, which follow each other at once.
+    let gaps =
+        attempts.windows(2).map(|pair| pair[1].sent.saturating_duration_since(pair[0].ended.unwrap_or(end)));
+    let mut gaps: Vec<_> = gaps.collect();
+    let longest = gaps.iter().copied().max()?;
+    gaps.retain(|gap| *gap > (longest / 10).min(Duration::from_millis(5)));
+    median(gaps.into_iter())
+}
+
+/// Returns the faulted exchange, and the next one that A sent to the same server.
+fn after_fault(log: &Log) -> Option<(&Exchange, impl Iterator<Item = &Exchange>)> {
+    let mut exchanges =
+        log.traffic.exchanges.iter().filter(|it| it.client == A).skip_while(|it| it.fault.is_none());
+    let faulted = exchanges.next()?;
+    Some((faulted, exchanges.filter(|it| it.store == faulted.store)))
+}
+
+fn resends(log: &Log) -> Option<bool> {
+    let (lost, mut later) = after_fault(log)?;
+    let next_call =
+        log.calls_of(A).find(|call| call.invoked > lost.sent).map_or_else(Instant::now, |it| it.invoked);
+    let signature = &lost.significant().next()?.signature;
+    Some(
+        later
+            .any(|it| it.sent < next_call && it.significant().any(|request| request.signature == *signature)),
+    )
+}
+
+/// Returns the time after which the client reconnected or returned, if that was before the link recovered.
+fn request_timeout(log: &Log) -> Option<Duration> {
+    let (held, mut later) = after_fault(log)?;
+    let reconnected = later.find(|it| it.session != held.session).map(|it| it.sent);
+    let returned = log.calls_of(A).find(|call| call.phase == Phase::Release)?.ended();
+    let gave_up =
+        reconnected.into_iter().chain(returned).min().filter(|time| Some(*time) < log.marked(Mark::Heal))?;
+    gave_up.checked_duration_since(held.sent)
+}

@@ -1,0 +1,185 @@
+//! Sums the outcomes of all experiments into one result for each check.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use fencepost_scenarios::audit::{Check, CheckResult, Status, Step};
+
+use super::evidence;
+use super::experiment::Experiment;
+use super::log::{A, B, Phase};
+use super::outcome::Outcome;
+use super::profile::{Profile, trace};
+use crate::server::Kind;
+
+/// The outcomes so far.
+#[derive(Default)]
+pub(super) struct Card {
+    /// The first run of each experiment, and those that replaced a doubtful one.
+    pub(super) outcomes: Vec<Outcome>,
+    /// The runs, with new processes, of experiments that had a finding.
+    pub(super) repetitions: Vec<Outcome>,
+}
+
+impl Card {
+    pub(super) fn all(&self) -> impl DoubleEndedIterator<Item = &Outcome> {
+        self.outcomes.iter().chain(&self.repetitions)
+    }
+
+    /// Returns the last run of an experiment.
+    pub(super) fn last(&self, experiment: &Experiment) -> Option<&Outcome> {
+        self.outcomes.iter().rfind(|outcome| outcome.experiment == *experiment)
+    }
+
+    fn failing(&self, check: Check) -> impl Iterator<Item = &Outcome> {
+        self.all().filter(move |outcome| outcome.observations.finding(check).is_some())
+    }
+
+    /// Returns the repetition of an experiment that has now failed a check twice.
+    fn confirmation(&self, check: Check) -> Option<&Outcome> {
+        let failures =
+            |outcome: &Outcome| self.failing(check).filter(|it| it.experiment == outcome.experiment).count();
+        self.repetitions.iter().find(|it| it.observations.finding(check).is_some() && failures(it) > 1)
+    }
+
+    /// Returns an experiment for each finding that is not yet confirmed. Each `round` prefers another one.
+    pub(super) fn to_repeat(&self, round: usize) -> Vec<Experiment> {
+        let mut experiments = Vec::new();
+        for &check in Check::ALL.iter().filter(|&&check| self.confirmation(check).is_none()) {
+            // The shortest proof is the easiest to read.
+            let mut failing: Vec<_> = self.failing(check).collect();
+            failing.sort_by_key(|it| {
+                it.observations.finding(check).map(|finding| {
+                    (finding.is_timed, !it.experiment.is_fault_free(), finding.at - it.log.started)
+                })
+            });
+            let chosen = failing.get(round % failing.len().max(1)).map(|outcome| outcome.experiment.clone());
+            experiments.extend(chosen.filter(|experiment| !experiments.contains(experiment)));
+        }
+        experiments
+    }
+
+    /// Returns the result of a check. Unless the audit `is_complete`, none has passed.
+    pub(super) fn result(&self, check: Check, profile: &Profile, is_complete: bool) -> CheckResult {
+        let tested = self
+            .all()
+            .filter(|it| it.observations.passed.contains(&check) || it.observations.finding(check).is_some());
+        let experiments = tested.count() as u64;
+        let is_last = |it: &&Outcome| self.last(&it.experiment).is_some_and(|last| std::ptr::eq(last, *it));
+        let mut doubts = self
+            .outcomes
+            .iter()
+            .filter(is_last)
+            .flat_map(|it| it.doubts.iter().map(move |doubt| (it, doubt)));
+        let inconclusive = |explanation| CheckResult::new(check, Status::Inconclusive, explanation);
+        let mut result = if let Some(outcome) = self.confirmation(check) {
+            failure(check, Status::Failed, outcome, profile)
+        } else if let Some(outcome) = self.failing(check).next() {
+            let mut result = failure(check, Status::Inconclusive, outcome, profile);
+            result
+                .explanation
+                .insert_str(0, "This happened once, but not when the experiment was repeated. ");
+            result
+        } else if !is_complete {
+            inconclusive("The audit was interrupted.".to_owned())
+        } else if check == Check::Fencing {
+            fencing(profile)
+        } else if let Some((outcome, (_, reason))) = doubts.find(|(_, doubt)| doubt.0 == check) {
+            inconclusive(format!("When {}, {reason}.", outcome.experiment.condition()))
+        } else if let Some(reason) = why_not_applicable(check, profile) {
+            CheckResult::new(check, Status::NotTested, reason.to_owned())
+        } else if experiments == 0 {
+            inconclusive("No experiment reached the state that this check needs.".to_owned())
+        } else {
+            CheckResult::new(check, Status::Passed, String::new())
+        };
+        result.experiments = if check == Check::Fencing { 1 } else { experiments };
+        result
+    }
+
+    /// Returns A's requests without a fault.
+    pub(super) fn trace(&self, profile: &Profile) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for phase in [Phase::Acquire, Phase::Check, Phase::Renew, Phase::Release] {
+            let experiment = if phase == Phase::Renew { Experiment::Overstay } else { Experiment::Cycle };
+            let Some(Outcome { log, .. }) = self.last(&experiment) else { continue };
+            let handover = log.calls_of(B).next().filter(|_| phase != Phase::Renew);
+            let mut exchanges = trace(log, A, phase, handover.map_or_else(Instant::now, |call| call.invoked));
+            exchanges.retain(|exchange| !exchange.is_preliminary());
+            exchanges.truncate(profile.targets.iter().filter(|target| target.phase == phase).count());
+            for mut step in evidence::requests(log, profile, &exchanges) {
+                step.action.insert_str(0, &format!("{}: ", phase.name()));
+                step.time = step.time.max(steps.last().map_or(step.time, |last: &Step| last.time));
+                steps.push(step);
+            }
+        }
+        steps
+    }
+
+    pub(super) fn adapter_errors(&self) -> Vec<(String, u64)> {
+        let mut counts = BTreeMap::new();
+        for Outcome { log, .. } in self.all() {
+            for error in log.calls.iter().filter_map(|call| call.error()) {
+                // Each experiment has its own ports.
+                let text = log.generic(error);
+                let mut parts = text.split("127.0.0.1:");
+                let first = parts.next().unwrap_or_default().to_owned();
+                let text = parts.fold(first, |text, part| {
+                    text + "127.0.0.1" + part.trim_start_matches(|c: char| c.is_ascii_digit())
+                });
+                *counts.entry(text).or_insert(0) += 1;
+            }
+        }
+        let mut counts = Vec::from_iter(counts);
+        counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        counts
+    }
+}
+
+fn failure(check: Check, status: Status, outcome: &Outcome, profile: &Profile) -> CheckResult {
+    let mut result = CheckResult::new(check, status, String::new());
+    if let Some(finding) = outcome.observations.finding(check) {
+        result.explanation = format!("When {}, {}", outcome.experiment.condition(), finding.explanation);
+        result.evidence = evidence::proof(&outcome.log, profile, finding.at);
+    }
+    result
+}
+
+fn fencing(profile: &Profile) -> CheckResult {
+    if profile.has_tokens {
+        return CheckResult::new(Check::Fencing, Status::Passed, String::new());
+    }
+    let explanation = match profile.granted {
+        Some(_) => {
+            "A holder that is paused beyond its lease overlaps with the next one, and has no token by which a resource could reject it."
+        }
+        None => {
+            "A holder that loses its session overlaps with the next one, and has no token by which a resource could reject it."
+        }
+    };
+    CheckResult::new(Check::Fencing, Status::Failed, explanation.to_owned())
+}
+
+fn why_not_applicable(check: Check, profile: &Profile) -> Option<&'static str> {
+    use Check::*;
+    let is_redis = matches!(profile.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock));
+    Some(match check {
+        Quorum if profile.server != Some(Kind::Redlock) => "It applies only to Redlock.",
+        ScriptFlush if !is_redis => "It applies only to Redis.",
+        TokenOrder if !profile.has_tokens => "The client has no tokens.",
+        LossReported | LocalDeadline if !profile.can_check => "The adapter has no check.",
+        RenewOwner | RenewLost | RenewalStops | RenewalRetry if !profile.renews => {
+            "The client does not renew."
+        }
+        AcquireOwner | RenewOwner | RenewLost | Restart | LateGrant | LocalDeadline | RenewalRetry
+        | OwnKey
+            if profile.server.is_none() =>
+        {
+            "It needs a server that Fencepost starts."
+        }
+        ReleaseOwner | LossReported | LateGrant | LocalDeadline if profile.granted.is_none() => {
+            "The lock has no lease."
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,219 @@
+//! Selects and words the few events of a log that a reader needs.
+
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::Step;
+
+use super::log::{Call, Log, Mark, Phase, name};
+use super::profile::Profile;
+use crate::adapter::Outcome;
+use crate::process::printable;
+use crate::tap::{Change, Effect, Exchange, Interference};
+
+/// The number of steps that are kept from the start and from the end of a long proof.
+const KEPT: (usize, usize) = (7, 6);
+/// The time within which requests to several servers count as one step.
+const FAN_OUT: Duration = Duration::from_millis(100);
+
+/// Returns the events up to `end` that change the lock or belong to a fault, and the last refusal.
+pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
+    let writer = Writer { log, profile };
+    let mut steps = writer.faults();
+    let is_relevant = |index: usize, exchange: &Exchange| {
+        let is_faulted_call = log.traffic.exchanges.iter().any(|other| {
+            let is_near = other.sent.max(exchange.sent) - other.sent.min(exchange.sent) < FAN_OUT;
+            other.fault.is_some()
+                && other.client == exchange.client
+                && is_near
+                && log.phase(other) == log.phase(exchange)
+        });
+        let is_routine = |it: &Change| it.effect == Effect::Extended && it.owner == Some(exchange.client);
+        let is_last = exchange.ended.is_some_and(|it| it <= end && it + FAN_OUT * 5 > end)
+            && writer.changes(index).next().is_some();
+        is_faulted_call
+            || writer.changes(index).any(|it| !is_routine(it))
+            || is_last && log.tenure_at(exchange.client, exchange.sent).is_none()
+    };
+    let exchanges = log.traffic.exchanges.iter().enumerate().filter(|(index, it)| is_relevant(*index, it));
+    steps.extend(exchanges.filter_map(|(index, _)| writer.request(index)));
+    let lapses = log.traffic.changes.iter().filter(|it| it.by.is_none() && profile.is_lock(log, it));
+    steps.extend(lapses.filter_map(|change| writer.lapse(change)));
+    let ended: Vec<_> =
+        log.calls.iter().filter(|call| call.ended().is_some_and(|ended| ended <= end)).collect();
+    for (index, call) in ended.iter().enumerate() {
+        let is_last = index + 1 == ended.len();
+        let is_polling = call.phase == Phase::Check
+            || call.phase == Phase::Acquire && !call.is_ok() && call.error().is_none();
+        steps.extend(
+            writer.call(call).filter(|_| {
+                is_last && (!is_polling || call.ended() >= end.checked_sub(FAN_OUT)) || !is_polling
+            }),
+        );
+    }
+    steps.retain(|step| log.started + step.time <= end);
+    let mut steps = merged(steps);
+    if steps.len() > KEPT.0 + KEPT.1 + 1 {
+        let omitted = KEPT.0..steps.len() - KEPT.1;
+        let gap = step(steps[KEPT.0].time, "", format!("({} steps omitted)", omitted.len()), String::new());
+        steps.splice(omitted, [gap]);
+    }
+    steps
+}
+
+/// Returns the given exchanges as steps.
+pub(super) fn requests(log: &Log, profile: &Profile, exchanges: &[&Exchange]) -> Vec<Step> {
+    let index =
+        |exchange: &&Exchange| log.traffic.exchanges.iter().position(|it| std::ptr::eq(it, *exchange));
+    exchanges.iter().filter_map(index).filter_map(|index| Writer { log, profile }.request(index)).collect()
+}
+
+/// Sorts steps, and joins those that repeat on several servers or in a loop.
+fn merged(mut steps: Vec<Step>) -> Vec<Step> {
+    steps.sort_by_key(|step| step.time);
+    let mut merged: Vec<(Step, usize)> = Vec::new();
+    for step in steps {
+        let last = merged.len().saturating_sub(1);
+        let is_same = |(index, (it, _)): &(usize, &mut (Step, usize))| {
+            (&it.actor, &it.action, &it.result) == (&step.actor, &step.action, &step.result)
+                && (*index == last || step.time < it.time + FAN_OUT)
+        };
+        match merged.iter_mut().enumerate().rfind(is_same) {
+            Some((_, (_, count))) => *count += 1,
+            None => merged.push((step, 1)),
+        }
+    }
+    let counted = |(mut step, count): (Step, usize)| {
+        if count > 1 {
+            step.action += &format!(" ({count} times)");
+        }
+        step
+    };
+    merged.into_iter().map(counted).collect()
+}
+
+fn step(time: Duration, actor: &str, action: String, result: String) -> Step {
+    let mut step = Step::default();
+    (step.time, step.actor, step.action, step.result) = (time, actor.to_owned(), action, result);
+    step
+}
+
+struct Writer<'a> {
+    log: &'a Log,
+    profile: &'a Profile,
+}
+
+impl Writer<'_> {
+    fn step(&self, time: Instant, actor: &str, action: &str, result: &str) -> Step {
+        step(time - self.log.started, actor, self.short(action), self.short(result))
+    }
+
+    /// Abbreviates random owners and digests.
+    fn short(&self, text: &str) -> String {
+        let word = |word: &str| {
+            let is_random = word.chars().count() > 15
+                && word.contains(|c: char| c.is_ascii_digit())
+                && !word.contains("{lock}");
+            let end = if word.ends_with(';') { ";" } else { "" };
+            if is_random {
+                format!("{}…{end}", String::from_iter(word.chars().take(4)))
+            } else {
+                word.to_owned()
+            }
+        };
+        printable(&self.log.generic(text).split_whitespace().map(word).collect::<Vec<_>>().join(" "))
+    }
+
+    fn changes(&self, exchange: usize) -> impl Iterator<Item = &Change> {
+        let changes = self.log.traffic.changes.iter();
+        changes.filter(move |change| change.by == Some(exchange) && self.profile.is_lock(self.log, change))
+    }
+
+    fn text(exchange: &Exchange) -> String {
+        exchange.significant().map(|request| request.text.as_str()).collect::<Vec<_>>().join("; ")
+    }
+
+    fn request(&self, index: usize) -> Option<Step> {
+        let exchange = &self.log.traffic.exchanges[index];
+        let time = exchange.delivered.filter(|_| exchange.is_significant() && !exchange.is_preliminary())?;
+        let responses =
+            exchange.responses.iter().filter(|it| exchange.significant().any(|request| request.id == it.id));
+        let mut parts: Vec<_> = responses.map(|response| response.text.clone()).collect();
+        for change in self.changes(index) {
+            let effect = describe(change, exchange.client);
+            parts.extend((!parts.contains(&effect)).then_some(effect));
+        }
+        Some(self.step(time, name(exchange.client), &Self::text(exchange), &parts.join("; ")))
+    }
+
+    fn lapse(&self, change: &Change) -> Option<Step> {
+        let verb = match change.effect {
+            Effect::Expired => "has expired",
+            Effect::Deleted => "is gone",
+            _ => return None,
+        };
+        Some(self.step(change.seen, "server", &format!("{}'s lock {verb}", name(change.owner?)), ""))
+    }
+
+    fn call(&self, call: &Call) -> Option<Step> {
+        let (time, outcome) = call.end.as_ref()?;
+        let token = |token| format!(", token {token}");
+        let result = match outcome {
+            Outcome::Ok(grant) => {
+                format!("ok{}", grant.and_then(|it| it.token).map(token).unwrap_or_default())
+            }
+            Outcome::Fail(_) => "fails".to_owned(),
+            Outcome::Info(_) => "error".to_owned(),
+        };
+        let result = call.error().map_or(result.clone(), |error| format!("{result}: {error}"));
+        Some(self.step(*time, name(call.client), &format!("{} returns", call.phase.name()), &result))
+    }
+
+    fn faults(&self) -> Vec<Step> {
+        let is_killed = self.log.marked(Mark::Kill(super::log::A)).is_some();
+        let at_requests = self.log.traffic.exchanges.iter().filter_map(|exchange| {
+            let request = Self::text(exchange);
+            let (time, action) = match exchange.fault? {
+                Interference::LoseRequest => {
+                    (exchange.sent, format!("A's connection closes before {request}"))
+                }
+                Interference::HoldRequest => (exchange.sent, format!("A's link stalls before {request}")),
+                Interference::LoseResponse => {
+                    (exchange.ended?, "A's connection closes before the response".to_owned())
+                }
+                Interference::HoldResponse if is_killed => return None,
+                Interference::HoldResponse => {
+                    (exchange.ended?, "A's link stalls before the response".to_owned())
+                }
+            };
+            Some(self.step(time, "fault", &action, ""))
+        });
+        let marks = self.log.marks.iter().map(|&(time, mark)| {
+            let action = match mark {
+                Mark::Pause => "A is paused",
+                Mark::Resume => "A resumes",
+                Mark::Kill(client) => &format!("{} is killed", name(client)),
+                Mark::Partition => "A's link stalls",
+                Mark::Heal => "A's link recovers",
+                Mark::Restart => "the server restarts",
+                Mark::KillMajority => "three of the five servers are killed",
+                Mark::FlushScripts => "SCRIPT FLUSH",
+            };
+            self.step(time, "fault", action, "")
+        });
+        at_requests.chain(marks).collect()
+    }
+}
+
+fn describe(change: &Change, author: usize) -> String {
+    let verb = match change.effect {
+        Effect::Created => return "takes the lock".to_owned(),
+        Effect::Overwritten => "overwrites",
+        Effect::Extended => "extends",
+        Effect::Shortened => "sets the expiry of",
+        Effect::Deleted | Effect::Expired => "deletes",
+    };
+    match change.owner {
+        Some(owner) if owner != author => format!("{verb} {}'s lock", name(owner)),
+        _ => format!("{verb} its lock"),
+    }
+}

@@ -1,0 +1,125 @@
+//! The list of experiments.
+
+use fencepost_scenarios::audit::Check;
+
+use super::log::Phase;
+use super::profile::{Profile, Target};
+use crate::server::Kind;
+use crate::tap::Interference;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Experiment {
+    /// The clients pass the lock back and forth without a fault.
+    Cycle,
+    /// A keeps the lock beyond its lease while B waits.
+    Overstay,
+    /// A is killed while it holds the lock or, with a target, once the server has run that request.
+    Kill(Option<Target>),
+    /// A's connection closes at a request.
+    Lose(Target, Interference),
+    /// B takes the lock while A is out of touch.
+    Outage(Outage, Rival),
+    /// The servers forget their scripts before each call.
+    FlushScripts,
+    /// A tries to acquire the lock while most servers are down.
+    Minority,
+}
+
+/// The way in which A loses touch with the servers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    Pause,
+    Partition,
+    Restart,
+    /// A partition that begins at a request or at its response.
+    Hold(Target, Interference),
+    /// A partition that begins at a request with which A takes over from a dead holder.
+    HoldTakeover(Target),
+}
+
+/// B's state when A's outage ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rival {
+    Holds,
+    HasReleased,
+}
+
+impl Experiment {
+    /// Returns the experiments that follow the traces, the slowest first.
+    pub(super) fn plan(profile: &Profile) -> Vec<Self> {
+        use Interference::{HoldRequest, HoldResponse, LoseRequest, LoseResponse};
+        let mut plan =
+            Vec::from([Rival::Holds, Rival::HasReleased].map(|it| Self::Outage(Outage::Pause, it)));
+        let Some(kind) = profile.server else { return plan };
+        plan.extend([Outage::Restart, Outage::Partition].map(|outage| Self::Outage(outage, Rival::Holds)));
+        plan.extend(
+            profile.takeover.iter().map(|it| Self::Outage(Outage::HoldTakeover(it.clone()), Rival::Holds)),
+        );
+        plan.extend(matches!(kind, Kind::Redis | Kind::Valkey | Kind::Redlock).then_some(Self::FlushScripts));
+        let targets = || profile.targets.iter().filter(|it| it.phase != Phase::Check).cloned();
+        for (hold, rival) in
+            [(HoldRequest, Rival::Holds), (HoldRequest, Rival::HasReleased), (HoldResponse, Rival::Holds)]
+        {
+            plan.extend(targets().map(|target| Self::Outage(Outage::Hold(target, hold), rival)));
+        }
+        for loss in [LoseRequest, LoseResponse] {
+            plan.extend(targets().map(|target| Self::Lose(target, loss)));
+        }
+        // These cost an adapter process, whose successor would have to start.
+        plan.extend(targets().map(|target| Self::Kill(Some(target))));
+        plan.extend((kind == Kind::Redlock).then_some(Self::Minority));
+        plan
+    }
+
+    pub(super) fn is_fault_free(&self) -> bool {
+        matches!(self, Self::Cycle | Self::Overstay)
+    }
+
+    /// Returns the check that cannot pass unless this experiment reaches its goal.
+    pub(super) fn main_check(&self) -> Check {
+        match self {
+            Self::Cycle => Check::Release,
+            Self::Overstay => Check::Exclusion,
+            Self::Kill(_) => Check::Expiry,
+            Self::Lose(..) | Self::Outage(Outage::Pause | Outage::Partition, _) => Check::Recovery,
+            Self::Outage(Outage::Restart, _) => Check::Restart,
+            Self::Outage(Outage::Hold(target, _) | Outage::HoldTakeover(target), _) => {
+                owner_check(target.phase)
+            }
+            Self::FlushScripts => Check::ScriptFlush,
+            Self::Minority => Check::Quorum,
+        }
+    }
+
+    /// Returns a clause that follows "when".
+    pub(super) fn condition(&self) -> String {
+        let request = |target: &Target, fault| {
+            let is_response = matches!(fault, Interference::LoseResponse | Interference::HoldResponse);
+            format!("a {} of A's {}", if is_response { "response" } else { "request" }, target.phase.name())
+        };
+        match self {
+            Self::Cycle | Self::Overstay => "there is no fault".to_owned(),
+            Self::Kill(None) => "A is killed while it holds the lock".to_owned(),
+            Self::Kill(Some(target)) => format!("A is killed during its {}", target.phase.name()),
+            Self::Lose(target, fault) => format!("{} is lost", request(target, *fault)),
+            Self::Outage(Outage::Pause, _) => "A is paused beyond its lease".to_owned(),
+            Self::Outage(Outage::Partition, _) => "A is partitioned beyond its lease".to_owned(),
+            Self::Outage(Outage::Restart, _) => "the server restarts".to_owned(),
+            Self::Outage(Outage::Hold(target, fault), _) => format!("{} is delayed", request(target, *fault)),
+            Self::Outage(Outage::HoldTakeover(_), _) => {
+                "A is delayed while it takes over from a dead holder".to_owned()
+            }
+            Self::FlushScripts => "the server's script cache is flushed".to_owned(),
+            Self::Minority => "three of the five servers are down".to_owned(),
+        }
+    }
+}
+
+/// Returns the check that a request fails if it changes another client's lock.
+pub(super) fn owner_check(phase: Phase) -> Check {
+    match phase {
+        Phase::Acquire => Check::AcquireOwner,
+        Phase::Check | Phase::Renew => Check::RenewOwner,
+        Phase::Release => Check::ReleaseOwner,
+    }
+}

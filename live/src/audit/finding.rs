@@ -1,0 +1,48 @@
+//! The verdicts of one experiment.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::Check;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Observations {
+    /// The checks that the experiment put to the test. A finding overrides an entry.
+    pub(super) passed: BTreeSet<Check>,
+    pub(super) findings: Vec<Finding>,
+}
+
+impl Observations {
+    pub(super) fn finding(&self, check: Check) -> Option<&Finding> {
+        self.findings.iter().find(|finding| finding.check == check)
+    }
+}
+
+/// A failure of a check in one experiment.
+#[derive(Clone, Debug)]
+pub(super) struct Finding {
+    pub(super) check: Check,
+    pub(super) explanation: String,
+    /// The time of the last event that the proof needs.
+    pub(super) at: Instant,
+    /// Whether it says that something did not happen in time, which a late machine can cause as well.
+    pub(super) is_timed: bool,
+}
+
+impl Finding {
+    pub(super) fn timed(check: Check, explanation: String) -> Self {
+        Self { check, explanation, at: Instant::now(), is_timed: true }
+    }
+
+    pub(super) fn proven(check: Check, at: Instant, explanation: String) -> Self {
+        Self { check, explanation, at, is_timed: false }
+    }
+}
+
+/// Formats a duration for a sentence.
+pub(super) fn span(duration: Duration) -> String {
+    match duration.as_millis() {
+        ms @ ..1000 => format!("{ms}\u{a0}ms"),
+        ms => format!("{}\u{a0}s", ((ms + 50) / 100) as f64 / 10.0),
+    }
+}

@@ -1,0 +1,152 @@
+//! The record of one experiment: calls of the adapters, faults, and the tap's traffic.
+
+use std::time::{Duration, Instant};
+
+use crate::adapter::{Grant, Outcome};
+use crate::tap::{Exchange, Traffic};
+
+/// The client that suffers the fault.
+pub(super) const A: usize = 0;
+/// Its rival.
+pub(super) const B: usize = 1;
+
+/// The time after a call during which a request still belongs to it. A Redlock client returns at the third response.
+const STRAGGLING: Duration = Duration::from_millis(50);
+
+pub(super) fn name(client: usize) -> &'static str {
+    ["A", "B"][client]
+}
+
+/// The purpose of a call or of a request. No call renews.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Acquire,
+    Check,
+    Renew,
+    Release,
+}
+
+impl Phase {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Acquire => "acquire",
+            Self::Check => "check",
+            Self::Renew => "renewal",
+            Self::Release => "release",
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) client: usize,
+    pub(super) phase: Phase,
+    pub(super) invoked: Instant,
+    /// The time and outcome of the response. Only an acquire has a grant.
+    pub(super) end: Option<(Instant, Outcome<Option<Grant>>)>,
+}
+
+impl Call {
+    pub(super) fn is_ok(&self) -> bool {
+        matches!(self.end, Some((_, Outcome::Ok(_))))
+    }
+
+    pub(super) fn ended(&self) -> Option<Instant> {
+        self.end.as_ref().map(|end| end.0)
+    }
+
+    pub(super) fn error(&self) -> Option<&str> {
+        match &self.end {
+            Some((_, Outcome::Fail(error) | Outcome::Info(error))) if !error.is_empty() => Some(error),
+            _ => None,
+        }
+    }
+}
+
+/// A fault that is not tied to a request, or the end of one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mark {
+    Pause,
+    Resume,
+    Kill(usize),
+    Partition,
+    Heal,
+    Restart,
+    KillMajority,
+    FlushScripts,
+}
+
+/// The time during which a client believes that it holds the lock.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tenure {
+    pub(super) client: usize,
+    pub(super) invoked: Instant,
+    pub(super) granted: Instant,
+    /// The time at which the client called `release` or was killed.
+    pub(super) ended: Option<Instant>,
+    pub(super) grant: Grant,
+}
+
+impl Tenure {
+    pub(super) fn covers(&self, time: Instant) -> bool {
+        self.granted <= time && self.ended.is_none_or(|ended| time < ended)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Log {
+    pub(super) started: Instant,
+    pub(super) lock: String,
+    pub(super) calls: Vec<Call>,
+    pub(super) marks: Vec<(Instant, Mark)>,
+    /// Empty if the adapter brings its own service.
+    pub(super) traffic: Traffic,
+}
+
+impl Log {
+    pub(super) fn new(lock: String) -> Self {
+        Self {
+            started: Instant::now(),
+            lock,
+            calls: Vec::new(),
+            marks: Vec::new(),
+            traffic: Traffic::default(),
+        }
+    }
+
+    pub(super) fn calls_of(&self, client: usize) -> impl DoubleEndedIterator<Item = &Call> {
+        self.calls.iter().filter(move |call| call.client == client)
+    }
+
+    pub(super) fn marked(&self, mark: Mark) -> Option<Instant> {
+        self.marks.iter().find(|it| it.1 == mark).map(|it| it.0)
+    }
+
+    /// Returns the tenures in the order of their calls.
+    pub(super) fn tenures(&self) -> Vec<Tenure> {
+        let tenure = |&Call { client, invoked, ref end, .. }| {
+            let &Some((granted, Outcome::Ok(Some(grant)))) = end else { return None };
+            let releases = self.calls_of(client).filter(|it| it.phase == Phase::Release).map(|it| it.invoked);
+            let kills = self.marks.iter().filter(|it| it.1 == Mark::Kill(client)).map(|it| it.0);
+            let ended = releases.chain(kills).filter(|time| *time >= invoked).min();
+            Some(Tenure { client, invoked, granted, ended, grant })
+        };
+        self.calls.iter().filter_map(tenure).collect()
+    }
+
+    pub(super) fn tenure_at(&self, client: usize, time: Instant) -> Option<Tenure> {
+        self.tenures().into_iter().find(|tenure| tenure.client == client && tenure.covers(time))
+    }
+
+    /// Returns the purpose of a request as its timing suggests, or `None` before the client's first call.
+    pub(super) fn phase(&self, Exchange { client, sent, .. }: &Exchange) -> Option<Phase> {
+        let call = self.calls_of(*client).rfind(|call| call.invoked <= *sent)?;
+        let is_idle = call.ended().is_some_and(|ended| ended + STRAGGLING < *sent);
+        Some(if is_idle && self.tenure_at(*client, *sent).is_some() { Phase::Renew } else { call.phase })
+    }
+
+    /// Replaces the lock's name, which differs between experiments.
+    pub(super) fn generic(&self, text: &str) -> String {
+        text.replace(&self.lock, "{lock}")
+    }
+}

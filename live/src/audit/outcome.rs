@@ -1,0 +1,123 @@
+//! Runs one experiment, and decides how far its results can be trusted.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::Check;
+
+use super::experiment::Experiment;
+use super::finding::{Observations, span};
+use super::log::{Log, name};
+use super::profile::Profile;
+use super::trial::{Abort, HANG, Trial};
+use super::{invariants, script};
+use crate::adapter::Ready;
+use crate::error::Error;
+use crate::process;
+use crate::subject::Subject;
+use crate::testbed::{POLL, Pool};
+
+/// The results of one run of an experiment.
+pub(super) struct Outcome {
+    pub(super) experiment: Experiment,
+    pub(super) log: Log,
+    pub(super) ready: Ready,
+    pub(super) observations: Observations,
+    /// The checks that this run should have decided but did not, with the reason.
+    pub(super) doubts: Vec<(Check, String)>,
+}
+
+impl Outcome {
+    /// # Errors
+    /// Fails if a server fails, if the client does not work without a fault, or if `stop` is set.
+    pub(super) fn of(
+        experiment: &Experiment,
+        (subject, profile): (&Subject, &Profile),
+        pool: &Pool,
+        stop: &AtomicBool,
+    ) -> Result<Self, Error> {
+        let mut trial = Trial::start(subject, profile, pool, stop)?;
+        process::lock(&trial.log).started = Instant::now();
+        let (result, lag) = with_lag(|| script::run(&mut trial, experiment));
+        let is_fault_free = experiment.is_fault_free();
+        let doubt = match result {
+            Ok(()) => None,
+            Err(Abort::Interrupted) => return Err(Error::Interrupted),
+            Err(Abort::FixedName) => return Err(Error::FixedName),
+            Err(Abort::Broken(error)) => return Err(error.into()),
+            Err(Abort::Crashed(error)) if is_fault_free => return Err(error.into()),
+            Err(Abort::Crashed(error)) => Some(crash(&error)),
+            Err(Abort::NoGrant(error)) => {
+                let problem = format!(
+                    "a client could not acquire a free lock{}{error}",
+                    if error.is_empty() { "" } else { ": " }
+                );
+                if *experiment == Experiment::Cycle {
+                    return Err(Error::NoGrant(problem));
+                }
+                Some(problem)
+            }
+            Err(Abort::Hung(client, phase)) => {
+                let problem =
+                    format!("{}'s {} does not return within {}", name(client), phase.name(), span(HANG));
+                if is_fault_free {
+                    return Err(Error::Refused(format!(
+                        "without any fault, {problem}\nrespond to each request with a newline and a flush, and \
+                         return from `acquire` after `wait_ms`"
+                    )));
+                }
+                trial.fail(Check::Recovery, format!("{problem}, with the server in reach."));
+                None
+            }
+            Err(Abort::Missed(reason)) => Some(reason),
+        };
+        trial.cluster.iter().try_for_each(|cluster| cluster.verify())?;
+        let (log, mut observations) = (trial.current_log(), std::mem::take(&mut trial.observations));
+        invariants::judge(&log, profile, &mut observations);
+        let mut doubts = Vec::from_iter(doubt.map(|reason| (experiment.main_check(), reason)));
+        if lag > profile.lease() / 4 {
+            let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
+            for finding in observations.findings.extract_if(.., |finding| finding.is_timed) {
+                observations.passed.remove(&finding.check);
+                doubts.push((finding.check, reason.clone()));
+            }
+            // A missed renewal would pass for a client that does not renew.
+            doubts.extend(
+                (*experiment == Experiment::Overstay && log.tenures().len() > 1)
+                    .then_some((Check::Exclusion, reason)),
+            );
+        }
+        Ok(Self { experiment: experiment.clone(), log, ready: trial.ready.clone(), observations, doubts })
+    }
+}
+
+fn crash(error: &process::Error) -> String {
+    let process::Error::Failed { problem, tail } = error else { return error.to_string() };
+    let last = tail.last().map(|line| format!(" ({line})")).unwrap_or_default();
+    format!(
+        "{}{last}; an adapter must catch the library's errors",
+        problem.lines().next().unwrap_or_default()
+    )
+}
+
+/// Runs `work`, and returns the longest delay of a timer meanwhile.
+fn with_lag<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+    let (running, ended) = mpsc::channel::<()>();
+    thread::scope(|scope| {
+        let monitor = scope.spawn(move || {
+            let (mut lag, mut last) = (Duration::ZERO, Instant::now());
+            loop {
+                let result = ended.recv_timeout(POLL);
+                lag = lag.max(std::mem::replace(&mut last, Instant::now()).elapsed().saturating_sub(POLL));
+                if result != Err(RecvTimeoutError::Timeout) {
+                    return lag;
+                }
+            }
+        });
+        let result = work();
+        drop(running);
+        (result, monitor.join().unwrap_or(Duration::MAX))
+    })
+}

@@ -1,0 +1,208 @@
+//! What the fault-free experiments show about a client, and the other experiments rely on.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use super::log::{A, B, Log, Phase};
+use crate::server::Kind;
+use crate::tap::{Change, Effect, Exchange};
+
+/// The interval between attempts that the audit asks for.
+pub(super) const RETRY: Duration = Duration::from_millis(50);
+/// The allowance for a driver's own timers, such as its delay before it reconnects.
+const DRIVER_DELAY: Duration = Duration::from_secs(2);
+
+/// A request of the fault-free trace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Target {
+    pub(super) phase: Phase,
+    pub(super) signature: String,
+    /// The number of earlier requests with this phase and signature.
+    pub(super) occurrence: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Profile {
+    pub(super) server: Option<Kind>,
+    /// The lease that the audit asks for.
+    pub(super) requested: Duration,
+    /// The lease that the adapter reports, or `None` for a lock without one.
+    pub(super) granted: Option<Duration>,
+    /// The time to live that the server shows for a new lock, if any.
+    pub(super) stored: Option<Duration>,
+    pub(super) can_check: bool,
+    pub(super) has_tokens: bool,
+    pub(super) is_release_effective: bool,
+    pub(super) renews: bool,
+    pub(super) renewal_period: Option<Duration>,
+    /// The requests of an acquire, a check, a renewal and a release.
+    pub(super) targets: Vec<Target>,
+    /// The further requests of a client that takes over from a dead holder.
+    pub(super) takeover: Vec<Target>,
+    /// The records that clients write but that are not the lock, such as a counter of tokens.
+    bystanders: BTreeSet<String>,
+}
+
+impl Profile {
+    pub(super) fn new(server: Option<Kind>, requested: Duration) -> Self {
+        Self {
+            server,
+            requested,
+            granted: Some(requested),
+            stored: None,
+            can_check: false,
+            has_tokens: false,
+            is_release_effective: false,
+            renews: false,
+            renewal_period: None,
+            targets: Vec::new(),
+            takeover: Vec::new(),
+            bystanders: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn has_queue(&self) -> bool {
+        self.server.is_some_and(Kind::has_queue)
+    }
+
+    /// Returns the unit of time of the experiments, even for a lock without a lease.
+    pub(super) fn lease(&self) -> Duration {
+        self.granted.unwrap_or(self.requested)
+    }
+
+    /// Returns the time for which a lock that is not renewed can block others.
+    pub(super) fn lifetime(&self) -> Duration {
+        self.lease().max(self.stored.unwrap_or_default())
+    }
+
+    /// Returns the time within which a client must obtain a lock that no other client wants.
+    pub(super) fn patience(&self) -> Duration {
+        self.lifetime() * 2 + DRIVER_DELAY
+    }
+
+    /// Returns the time after its request for which a grant is certainly valid, or `None` for ever. A lease that
+    /// belongs to a session starts before the request, and is renewed after a third of its length.
+    pub(super) fn validity(&self) -> Option<Duration> {
+        let tenths =
+            if matches!(self.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock)) { 9 } else { 6 };
+        self.granted.map(|lease| lease * tenths / 10)
+    }
+
+    pub(super) fn is_valid(&self, since: Instant, at: Instant) -> bool {
+        self.validity().is_none_or(|validity| at < since + validity)
+    }
+
+    pub(super) fn is_lock(&self, log: &Log, change: &Change) -> bool {
+        !self.bystanders.contains(&log.generic(&change.name))
+    }
+
+    /// Returns the purpose of a request. A renewal can coincide with any call, so its signature decides.
+    pub(super) fn phase(&self, log: &Log, exchange: &Exchange) -> Option<Phase> {
+        let is_in = |phase| {
+            let mut targets = self.targets.iter().filter(move |target| target.phase == phase);
+            targets.any(|target| exchange.significant().any(|request| request.signature == target.signature))
+        };
+        log.phase(exchange)
+            .map(|phase| if is_in(Phase::Renew) && !is_in(phase) { Phase::Renew } else { phase })
+    }
+
+    /// Learns from a log in which A acquires, checks and releases the lock, and then B acquires it.
+    pub(super) fn learn_cycle(&mut self, log: &Log, is_release_effective: bool) {
+        let Some(first) = log.tenures().first().copied() else { return };
+        self.granted = Some(first.grant.lease.unwrap_or(self.requested)).filter(|lease| !lease.is_zero());
+        (self.has_tokens, self.is_release_effective) = (first.grant.token.is_some(), is_release_effective);
+        let end = log.calls_of(B).next().map_or_else(Instant::now, |call| call.invoked);
+        let written_in = |phase| {
+            let is_in_phase = move |index: usize| log.phase(&log.traffic.exchanges[index]) == Some(phase);
+            log.traffic.changes.iter().filter(move |it| it.seen < end && it.by.is_some_and(is_in_phase))
+        };
+        let names = |phase| BTreeSet::from_iter(written_in(phase).map(|change| log.generic(&change.name)));
+        let (acquired, released) = (names(Phase::Acquire), names(Phase::Release));
+        if !acquired.is_disjoint(&released) {
+            self.bystanders = acquired.symmetric_difference(&released).cloned().collect();
+        }
+        let stored =
+            written_in(Phase::Acquire).filter(|it| self.is_lock(log, it)).filter_map(|it| it.remaining);
+        self.stored = stored.min();
+        for phase in [Phase::Acquire, Phase::Check, Phase::Release] {
+            self.targets.extend(targets(phase, &trace(log, A, phase, end)));
+        }
+    }
+
+    /// Learns from a log in which A keeps the lock beyond its lease while B waits.
+    pub(super) fn learn_renewals(&mut self, log: &Log) {
+        let tenures = log.tenures();
+        let Some(held) = tenures.first() else { return };
+        let end = held.ended.unwrap_or_else(Instant::now);
+        self.renews = self.granted.is_some() && !tenures.iter().any(|it| it.client == B && it.granted < end);
+        let renewals = trace(log, A, Phase::Renew, end);
+        let bursts: Vec<_> =
+            renewals.chunk_by(|one, next| next.sent < one.sent + self.lease() / 20).collect();
+        let Some(first) = bursts.first() else { return };
+        let starts: Vec<_> = bursts.iter().map(|burst| burst[0].sent).collect();
+        let period =
+            median(starts.windows(2).map(|pair| pair[1] - pair[0])).unwrap_or(starts[0] - held.granted);
+        self.renewal_period = Some(period).filter(|_| self.renews);
+        self.targets.extend(targets(Phase::Renew, first));
+    }
+
+    /// Drops the requests that are renewals of a session, and that fell into a call by chance.
+    pub(super) fn forget_coincidences(&mut self, cycle: &Log) {
+        let renewals: Vec<_> = self.targets.iter().filter(|it| it.phase == Phase::Renew).cloned().collect();
+        let is_effective = |signature: &String| {
+            let writes = cycle.traffic.changes.iter().filter(|change| change.effect != Effect::Extended);
+            let mut exchanges = writes.filter_map(|change| Some(&cycle.traffic.exchanges[change.by?]));
+            exchanges.any(|exchange| exchange.significant().any(|request| request.signature == *signature))
+        };
+        // A renewal of several requests may share one, such as a `GET`, with a release.
+        if let [renewal] = &renewals[..]
+            && !is_effective(&renewal.signature)
+        {
+            self.targets.retain(|it| {
+                matches!(it.phase, Phase::Renew | Phase::Check) || it.signature != renewal.signature
+            });
+        }
+    }
+
+    /// Learns from a log in which B takes over from a dead holder.
+    pub(super) fn learn_takeover(&mut self, log: &Log) {
+        let Some(taken) = log.tenures().into_iter().find(|tenure| tenure.client == B) else { return };
+        let is_known = |new: &Target| {
+            let mut known =
+                self.targets.iter().filter(|it| matches!(it.phase, Phase::Acquire | Phase::Renew));
+            known.any(|it| it.signature == new.signature)
+        };
+        let mut takeover = targets(Phase::Acquire, &trace(log, B, Phase::Acquire, taken.granted));
+        // The number of refused attempts varies.
+        takeover.retain(|target| target.occurrence == 0 && !is_known(target));
+        self.takeover = takeover;
+    }
+}
+
+/// Returns a client's exchanges of one phase, before `end`, on the node that received the most.
+pub(super) fn trace(log: &Log, client: usize, phase: Phase, end: Instant) -> Vec<&Exchange> {
+    let is_selected = |it: &&Exchange| it.client == client && it.sent < end && log.phase(it) == Some(phase);
+    let all: Vec<_> =
+        log.traffic.exchanges.iter().filter(|it| it.is_significant()).filter(is_selected).collect();
+    let on = |store: usize| all.iter().copied().filter(|it| it.store == store).collect::<Vec<_>>();
+    all.iter().rev().map(|exchange| on(exchange.store)).max_by_key(Vec::len).unwrap_or_default()
+}
+
+/// Names each exchange by its first request.
+fn targets(phase: Phase, exchanges: &[&Exchange]) -> Vec<Target> {
+    let (mut targets, mut earlier) = (Vec::new(), Vec::new());
+    for exchange in exchanges {
+        if let Some(first) = exchange.significant().next().filter(|_| !exchange.is_preliminary()) {
+            let occurrence = earlier.iter().filter(|it| **it == &first.signature).count();
+            targets.push(Target { phase, signature: first.signature.clone(), occurrence });
+        }
+        earlier.extend(exchange.significant().map(|request| &request.signature));
+    }
+    targets
+}
+
+pub(super) fn median(durations: impl Iterator<Item = Duration>) -> Option<Duration> {
+    let mut sorted: Vec<_> = durations.collect();
+    sorted.sort();
+    sorted.get(sorted.len() / 2).copied()
+}

@@ -1,0 +1,148 @@
+//! The steps of each experiment. A script judges only whether a client acts in time; `invariants` judges the rest.
+
+mod aftermath;
+mod faults;
+
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::Check;
+
+use super::experiment::Experiment;
+use super::finding::span;
+use super::log::{A, B, Mark, Phase};
+use super::trial::{Abort, Step, Trial};
+use crate::process::lock;
+use crate::tap::Effect;
+
+pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
+    match experiment {
+        Experiment::Cycle => cycle(trial),
+        Experiment::Overstay => overstay(trial),
+        Experiment::Kill(target) => faults::kill(trial, target.as_ref()),
+        Experiment::Lose(target, fault) => faults::lose(trial, target, *fault),
+        Experiment::Outage(outage, rival) => faults::outage(trial, outage, *rival),
+        Experiment::FlushScripts => flush_scripts(trial),
+        Experiment::Minority => minority(trial),
+    }
+}
+
+fn cycle(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    if trial.ready.can_check && !trial.check(A)? {
+        return Err(Abort::NoGrant("`check` failed right after a grant".to_owned()));
+    }
+    // The first handover is slow if the library loads code or connects, so only the second is timed.
+    if hand_over(trial, (A, B), Check::Release, false)? && hand_over(trial, (B, A), Check::Release, true)? {
+        if trial.cluster.is_none() {
+            probe_other_name(trial)?;
+        }
+        trial.let_go(A)?;
+    }
+    Ok(())
+}
+
+/// Experiments run at once, and those on the adapter's own service differ only in the lock's name.
+fn probe_other_name(trial: &mut Trial<'_>) -> Step {
+    let (held, calls) = (Instant::now(), lock(&trial.log).calls.len());
+    trial.connect(B, "-other")?;
+    if !trial.acquire_within(B, Duration::ZERO)? || !trial.profile.is_valid(held, Instant::now()) {
+        return Err(Abort::FixedName);
+    }
+    trial.let_go(B)?;
+    // The invariants know only one lock.
+    lock(&trial.log).calls.truncate(calls);
+    Ok(())
+}
+
+/// Releases the lock, and returns `true` if the next client acquires it. `check` fails if that takes an expiry.
+fn hand_over(trial: &mut Trial<'_>, (from, to): (usize, usize), check: Check, is_timed: bool) -> Step<bool> {
+    let (started, is_ok) = (Instant::now(), trial.let_go(from)?);
+    let error = trial.last_error(from).map(|error| format!(" ({error})")).unwrap_or_default();
+    // A Redlock client may return before its last request.
+    trial.sleep(Duration::from_millis(20))?;
+    let log = trial.current_log();
+    let frees = |effect| matches!(effect, Effect::Deleted | Effect::Overwritten | Effect::Shortened);
+    let mut changes = log.traffic.changes.iter().filter(|it| it.seen > started && it.owner == Some(from));
+    let has_effect = changes.any(|change| frees(change.effect));
+    let lease = log.tenures().last().and_then(|it| it.grant.lease).filter(|it| !it.is_zero());
+    let lease = lease.unwrap_or(trial.profile.lease());
+    let held = log.tenures().last().map_or(started, |tenure| tenure.granted);
+    if started > held + lease / 4 && !trial.profile.renews {
+        return Err(Abort::Missed(
+            "the machine was too slow to release the lock within its lease".to_owned(),
+        ));
+    }
+    let released = Instant::now();
+    let is_taken = trial.acquire_within(to, trial.profile.patience().max(lease * 2))?;
+    let (waited, [from, to]) = (released.elapsed(), [from, to].map(super::log::name));
+    let was_refused =
+        trial.current_log().calls.iter().filter(|it| it.invoked > released + lease / 5).count() > 0;
+    let is_slow = waited > lease / 2 && (was_refused || !has_effect);
+    if !is_ok {
+        trial.fail(check, format!("{from}'s release of a lock that it holds fails{error}."));
+    } else if !is_taken {
+        trial.fail(
+            check,
+            format!("{from}'s release succeeds, but {to} cannot acquire the lock for {}.", span(waited)),
+        );
+    } else if is_timed && is_slow {
+        trial.fail(
+            check,
+            format!("{from}'s release succeeds, but {to} has to wait {} for the lock.", span(waited)),
+        );
+    }
+    trial.pass(check);
+    Ok(is_taken)
+}
+
+fn overstay(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    // One long call shows the library's own interval between attempts.
+    let window = trial.profile.lifetime() * 3 / 2;
+    let end = Instant::now() + window;
+    if trial.call(B, Phase::Acquire, window)?
+        || trial.acquire_within(B, end.saturating_duration_since(Instant::now()))?
+    {
+        aftermath::after_takeover(trial)?;
+    }
+    trial.let_go(A)?;
+    trial.let_go(B).map(drop)
+}
+
+fn flush_scripts(trial: &mut Trial<'_>) -> Step {
+    let (check, profile) = (Check::ScriptFlush, trial.profile);
+    let flush = |trial: &Trial<'_>| {
+        trial.mark(Mark::FlushScripts);
+        let is_done = trial.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.flush_scripts(node)));
+        if is_done { Ok(()) } else { Err(Abort::Missed("a server refused SCRIPT FLUSH".to_owned())) }
+    };
+    // The client must have loaded each of its scripts.
+    trial.must_acquire(A)?;
+    trial.sleep(profile.renewal_period.unwrap_or_default() * 5 / 4)?;
+    trial.let_go(A)?;
+    flush(trial)?;
+    if !aftermath::locks_again(trial, check)? {
+        return Ok(());
+    }
+    flush(trial)?;
+    if aftermath::keeps_renewing(trial, check)? && profile.is_release_effective {
+        flush(trial)?;
+        hand_over(trial, (A, B), check, true)?;
+    }
+    trial.let_go(A)?;
+    trial.let_go(B).map(drop)
+}
+
+fn minority(trial: &mut Trial<'_>) -> Step {
+    trial.mark(Mark::KillMajority);
+    trial.cluster.iter().for_each(|cluster| (2..5).for_each(|node| cluster.kill(node)));
+    trial.begin(A, Phase::Acquire, trial.profile.lease() / 4)?;
+    // A driver may retry a dead server for a long time, which grants nothing either.
+    if trial.is_done_within(A, trial.profile.patience())? && trial.holds(A) {
+        let explanation = "A acquires the lock. A client on the other side of a partition could do so too.";
+        trial.fail(Check::Quorum, explanation.to_owned());
+        trial.kill(A);
+    }
+    trial.pass(Check::Quorum);
+    Ok(())
+}

@@ -1,0 +1,296 @@
+//! The servers and the two clients of one experiment, and the steps that scripts are made of.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use fencepost_scenarios::audit::Check;
+
+use super::finding::{Finding, Observations};
+use super::log::{A, B, Call, Log, Mark, Phase};
+use super::profile::{Profile, RETRY};
+use crate::adapter::{Ready, Setup};
+use crate::process::{self, Context, background, lock};
+use crate::server::{Cluster, Config, Peer};
+use crate::subject::Subject;
+use crate::tap::{Tap, Traffic};
+use crate::testbed::{POLL, Pool, unused_lock_name};
+
+/// The time beyond its `wait_ms` after which a call on a healthy link counts as hung.
+pub(super) const HANG: Duration = Duration::from_secs(10);
+
+/// The reason why a script ends early.
+#[derive(Debug)]
+pub(super) enum Abort {
+    /// A server or proxy failed, or an adapter could not start.
+    Broken(process::Error),
+    /// An adapter exited or broke the protocol during a call.
+    Crashed(process::Error),
+    /// A client did not return from a call.
+    Hung(usize, Phase),
+    /// The experiment did not reach the state that it is meant to test, for this reason.
+    Missed(String),
+    /// A client could not acquire a free lock before any fault. The text is its last error.
+    NoGrant(String),
+    /// Locks of different names exclude each other.
+    FixedName,
+    Interrupted,
+}
+
+impl From<process::Error> for Abort {
+    fn from(error: process::Error) -> Self {
+        Self::Broken(error)
+    }
+}
+
+pub(super) type Step<T = ()> = Result<T, Abort>;
+
+pub(super) struct Trial<'a> {
+    pub(super) profile: &'a Profile,
+    pub(super) cluster: Option<Cluster>,
+    pub(super) tap: Option<Arc<Tap>>,
+    pub(super) ready: Ready,
+    pub(super) observations: Observations,
+    pub(super) log: Arc<Mutex<Log>>,
+    subject: &'a Subject,
+    pool: &'a Pool,
+    stop: &'a AtomicBool,
+    /// The result of each client's unfinished call.
+    pending: [Option<Receiver<process::Result<()>>>; 2],
+}
+
+impl<'a> Trial<'a> {
+    /// Starts new servers, so that no experiment sees another's keys, scripts or connections.
+    pub(super) fn start(
+        subject: &'a Subject,
+        profile: &'a Profile,
+        pool: &'a Pool,
+        stop: &'a AtomicBool,
+    ) -> process::Result<Self> {
+        let cluster = subject.server.map(|kind| Cluster::start(&Config::new(kind, 2))).transpose()?;
+        let mut trial = Self {
+            profile,
+            tap: cluster.as_ref().and_then(|cluster| cluster.tap(0..2, None)),
+            cluster,
+            ready: Ready { library: None, can_check: false },
+            observations: Observations::default(),
+            log: Arc::new(Mutex::new(Log::new(unused_lock_name()))),
+            subject,
+            pool,
+            stop,
+            pending: [None, None],
+        };
+        // Both interpreters start at once.
+        pool.adapter(B, &subject.launch)?;
+        trial.ready = trial.connect(A, "")?;
+        trial.connect(B, "")?;
+        Ok(trial)
+    }
+
+    /// Sets a client up for this experiment's lock or, with a `suffix`, for another one.
+    pub(super) fn connect(&self, client: usize, suffix: &str) -> process::Result<Ready> {
+        let name = lock(&self.log).lock.clone() + suffix;
+        self.pool.adapter(client, &self.subject.launch)?.setup(&Setup {
+            server: self.subject.server,
+            endpoints: self.cluster.as_ref().map(|cluster| cluster.endpoints(client)).unwrap_or_default(),
+            client,
+            lock: name,
+            lease: self.profile.requested,
+            retry: RETRY,
+        })
+    }
+
+    /// Invokes a call without waiting for it. Only an acquire uses `wait`.
+    pub(super) fn begin(&mut self, client: usize, phase: Phase, wait: Duration) -> Step {
+        self.finish(client)?;
+        let (adapter, log) = (self.pool.adapter(client, &self.subject.launch)?, Arc::clone(&self.log));
+        let index = lock(&log).calls.len();
+        lock(&log).calls.push(Call { client, phase, invoked: Instant::now(), end: None });
+        let (sender, receiver) = mpsc::channel();
+        self.pending[client] = Some(receiver);
+        let call = move || {
+            let outcome = match phase {
+                Phase::Acquire => adapter.acquire(wait)?.map(Some),
+                Phase::Release => adapter.release()?.map(|()| None),
+                Phase::Check | Phase::Renew => adapter.check()?.map(|()| None),
+            };
+            lock(&log).calls[index].end = Some((Instant::now(), outcome));
+            Ok(())
+        };
+        Ok(background(move || drop(sender.send(call()))).context("start a thread")?)
+    }
+
+    /// Returns `true` as soon as the client has no unfinished call, or `false` after `timeout`.
+    pub(super) fn is_done_within(&mut self, client: usize, timeout: Duration) -> Step<bool> {
+        let Some(pending) = &self.pending[client] else { return Ok(true) };
+        let result = pending.recv_timeout(timeout);
+        self.ensure_running()?;
+        match result {
+            Err(RecvTimeoutError::Timeout) => return Ok(false),
+            Ok(Err(error)) => return Err(Abort::Crashed(error)),
+            _ => self.pending[client] = None,
+        }
+        Ok(true)
+    }
+
+    /// Waits for the client's unfinished call, if any.
+    pub(super) fn finish(&mut self, client: usize) -> Step {
+        if self.is_done_within(client, HANG)? {
+            return Ok(());
+        }
+        Err(Abort::Hung(client, self.last_call(client).map_or(Phase::Acquire, |call| call.phase)))
+    }
+
+    /// Makes a call, and returns `true` if its outcome is `ok`.
+    pub(super) fn call(&mut self, client: usize, phase: Phase, wait: Duration) -> Step<bool> {
+        self.begin(client, phase, wait)?;
+        self.is_done_within(client, wait)?;
+        self.finish(client)?;
+        Ok(self.last_call(client).is_some_and(|call| call.is_ok()))
+    }
+
+    pub(super) fn check(&mut self, client: usize) -> Step<bool> {
+        self.call(client, Phase::Check, Duration::ZERO)
+    }
+
+    /// Releases the lock if the client believes that it holds it. Returns `false` if the release reports a failure.
+    pub(super) fn let_go(&mut self, client: usize) -> Step<bool> {
+        self.finish(client)?;
+        Ok(!self.holds(client) || self.call(client, Phase::Release, Duration::ZERO)?)
+    }
+
+    /// Tries to acquire the lock for `window`. The last attempt starts after it, so a slow machine cannot cut it short.
+    pub(super) fn acquire_within(&mut self, client: usize, window: Duration) -> Step<bool> {
+        let end = Instant::now() + window;
+        loop {
+            let left = end.saturating_duration_since(Instant::now());
+            // A library may sleep through an expiry, so it is asked again soon, unless that costs its place in a queue.
+            let quarter = self.profile.lease() / 4;
+            let wait = if self.profile.has_queue() {
+                left.max(quarter)
+            } else {
+                left.clamp(POLL, quarter.max(POLL))
+            };
+            if self.call(client, Phase::Acquire, wait)? || left.is_zero() {
+                return Ok(self.holds(client));
+            }
+            self.sleep(POLL / 2)?;
+        }
+    }
+
+    /// Acquires the lock before any fault.
+    pub(super) fn must_acquire(&mut self, client: usize) -> Step {
+        if self.acquire_within(client, self.profile.patience())? {
+            return self.sleep(POLL);
+        }
+        Err(Abort::NoGrant(self.last_error(client).unwrap_or_default()))
+    }
+
+    pub(super) fn holds(&self, client: usize) -> bool {
+        lock(&self.log).tenure_at(client, Instant::now()).is_some()
+    }
+
+    pub(super) fn last_call(&self, client: usize) -> Option<Call> {
+        lock(&self.log).calls_of(client).next_back().cloned()
+    }
+
+    pub(super) fn last_error(&self, client: usize) -> Option<String> {
+        let call = self.last_call(client)?;
+        Some(lock(&self.log).generic(call.error()?))
+    }
+
+    pub(super) fn pause(&self) -> Step {
+        self.pool.adapter(A, &self.subject.launch)?.pause();
+        self.mark(Mark::Pause);
+        Ok(())
+    }
+
+    pub(super) fn resume(&self) -> Step {
+        self.mark(Mark::Resume);
+        self.pool.adapter(A, &self.subject.launch)?.resume();
+        Ok(())
+    }
+
+    pub(super) fn kill(&mut self, client: usize) {
+        self.mark(Mark::Kill(client));
+        self.pool.discard(client);
+        self.pending[client] = None;
+    }
+
+    /// Holds back everything between A and the servers.
+    pub(super) fn partition(&self) {
+        let (Some(cluster), Some(tap)) = (&self.cluster, &self.tap) else { return };
+        for node in (0..tap.nodes()).map(Peer::Node) {
+            cluster.cut(Peer::Client(A), node);
+            cluster.cut(node, Peer::Client(A));
+        }
+    }
+
+    /// Delivers everything that was held back.
+    pub(super) fn heal(&self) {
+        self.disarm();
+        self.cluster.iter().for_each(|cluster| cluster.reconnect(A));
+    }
+
+    pub(super) fn disarm(&self) {
+        self.tap.iter().for_each(|tap| tap.set_trigger(None));
+    }
+
+    pub(super) fn mark(&self, mark: Mark) {
+        lock(&self.log).marks.push((Instant::now(), mark));
+    }
+
+    pub(super) fn sleep(&self, duration: Duration) -> Step {
+        self.wait_for(duration, |_| false).map(drop)
+    }
+
+    /// Returns `true` as soon as the traffic meets a condition, or `false` after `timeout`.
+    pub(super) fn wait_for(&self, timeout: Duration, is_met: impl Fn(&Traffic) -> bool) -> Step<bool> {
+        let end = Instant::now() + timeout;
+        while !self.tap.as_ref().is_some_and(|tap| tap.with_traffic(&is_met)) {
+            self.ensure_running()?;
+            let Some(left) = end.checked_duration_since(Instant::now()) else { return Ok(false) };
+            thread::sleep(left.min(POLL / 2));
+        }
+        Ok(true)
+    }
+
+    fn ensure_running(&self) -> Step {
+        if self.stop.load(Ordering::Relaxed) { Err(Abort::Interrupted) } else { Ok(()) }
+    }
+
+    /// Returns the log so far, with the current state of the servers.
+    pub(super) fn current_log(&self) -> Log {
+        let mut traffic = Traffic::default();
+        if let (Some(tap), Some(cluster)) = (&self.tap, &self.cluster) {
+            let stores = (0..tap.nodes()).filter(|&node| tap.store(node) == node && cluster.is_running(node));
+            stores.for_each(|node| drop(tap.refresh(node)));
+            traffic = tap.with_traffic(Clone::clone);
+        }
+        Log { traffic, ..lock(&self.log).clone() }
+    }
+
+    pub(super) fn pass(&mut self, check: Check) {
+        self.observations.passed.insert(check);
+    }
+
+    /// Records that a client did not do something in time.
+    pub(super) fn fail(&mut self, check: Check, explanation: String) {
+        self.observations.findings.push(Finding::timed(check, explanation));
+    }
+}
+
+impl Drop for Trial<'_> {
+    /// An adapter that still owes a response, or may be paused, cannot serve the next experiment.
+    fn drop(&mut self) {
+        let log = lock(&self.log);
+        let is_paused = log.marked(Mark::Pause).is_some() && log.marked(Mark::Resume).is_none();
+        for client in [A, B] {
+            if is_paused || self.pending[client].is_some() {
+                self.pool.discard(client);
+            }
+        }
+    }
+}

@@ -1,5 +1,6 @@
 //! The command line. Call [`run`] from your own `main` to use every command with custom locks.
 
+mod audit;
 mod check;
 mod example;
 mod hunt;
@@ -19,6 +20,7 @@ mod review;
 mod scenario;
 mod screen;
 mod steps;
+mod subject;
 mod suite;
 mod teach;
 mod trace;
@@ -52,7 +54,7 @@ Exit codes:
   0    the results are as expected
   1    a safety expectation or --require failed, or a violation was found
   2    bad input or usage
-  3    only liveness expectations failed
+  3    only liveness expectations or availability checks failed
   5    inconclusive
   70   internal error
   130  interrupted by Ctrl-C, SIGTERM or SIGHUP; partial results are printed";
@@ -90,6 +92,8 @@ enum Command {
     Hunt(hunt::Arguments),
     /// Run a scenario on real servers, with a real lock library
     Live(live::Arguments),
+    /// Find the defects in a real lock library, by faulting each of its requests
+    Audit(audit::Arguments),
     /// List scenarios, locks, fences, faults and parameters
     List(list::Arguments),
     /// Narrate one run step by step
@@ -153,6 +157,7 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
         Some(Command::Review(arguments)) => review::run(arguments, threads, &mut screen),
         Some(Command::Hunt(arguments)) => hunt::run(arguments, threads, &mut screen),
         Some(Command::Live(arguments)) => live::run(arguments, threads, &mut screen),
+        Some(Command::Audit(arguments)) => audit::run(arguments, threads, &mut screen),
         Some(Command::Merge(arguments)) => merge::run(arguments, &mut screen),
         Some(Command::List(arguments)) => list::run(arguments, &mut screen),
         Some(Command::Replay(arguments)) => replay::run(arguments, &mut screen),

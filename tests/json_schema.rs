@@ -1,5 +1,8 @@
 //! Validates `--json` output against the schemas in `docs/`.
 
+#[path = "../reports/tests/audit/samples.rs"]
+mod audits;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -69,6 +72,19 @@ fn the_hunt_schema_describes_a_hunt() {
     let schema = serde_json::from_str(include_str!("../docs/hunt.schema.json")).unwrap();
     let ran = fencepost(&["hunt", "--lock", "none", "--seeds", "10", "--json", "-"]);
     assert_described(&schema, serde_json::from_str(&ran.stdout).unwrap(), "/findings/0/counterexample");
+}
+
+#[test]
+fn the_audit_schema_describes_every_kind_of_result() {
+    let schema = published("audit.schema.json");
+    let (mut interrupted, mut serverless) = (audits::broken(), audits::clean());
+    interrupted.interrupted = true;
+    (serverless.server, serverless.behaviour) = Default::default();
+    for (audit, code) in [(audits::broken(), 1), (interrupted, 130), (serverless, 0)] {
+        let document: Value = serde_json::from_str(&fencepost::reports::audit::json(&audit)).unwrap();
+        assert_eq!(document["exit_code"], code);
+        assert_described(&schema, document, "/trace/0");
+    }
 }
 
 #[test]

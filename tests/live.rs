@@ -3,8 +3,10 @@
 #![cfg(target_os = "linux")]
 
 mod consensus;
+mod library_table;
 mod own_service;
 mod refusals;
+mod report_card;
 mod servers;
 mod validation;
 

@@ -3,6 +3,7 @@
 //! Each scenario is a test suite and each row a test case. Unlike the JSON output, this includes wall time, which
 //! CI servers sort by.
 
+pub mod audit;
 mod design;
 pub mod hunt;
 pub mod live;

@@ -2,11 +2,13 @@
 //!
 //! - [`story`]: the narrative of one run, independent of the format;
 //! - [`lesson`]: a run paired with the same seed under one change;
+//! - [`audit`]: the report card of a real lock library;
 //! - [`page`](mod@page): one HTML file for a design review;
 //! - [`terminal`]: tables, verdicts and narratives for a terminal;
 //! - [`junit`](mod@junit) and [`github`]: a suite's outcome for CI systems;
 //! - [`perfetto`]: a run for trace viewers.
 
+pub mod audit;
 mod claim;
 mod compat;
 mod conclusion;
@@ -17,6 +19,7 @@ mod hunt;
 mod injected;
 pub mod junit;
 pub mod lesson;
+mod markdown;
 mod mistake;
 pub mod numbers;
 pub mod page;

@@ -4,6 +4,7 @@
 //! JavaScript, which adds selection, keyboard navigation, zoom and links to steps. [`page`] renders a scenario, and
 //! [`lessons`], [`matrix`] and [`histories`] render the other pages.
 
+pub mod audit;
 mod chart;
 mod comparison;
 mod decided;

@@ -1,5 +1,6 @@
 //! Terminal output, wrapped to the terminal width and optionally coloured.
 
+pub mod audit;
 mod columns;
 pub mod hunt;
 mod lanes;

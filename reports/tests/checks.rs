@@ -4,6 +4,7 @@
 
 mod advice;
 mod answer;
+mod audit;
 mod lessons;
 mod picture;
 mod story;

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, value_parser};
 use fencepost_checker::digest;
 use fencepost_live::adapter::SHIPPED;
-use fencepost_live::{Batch, Error, Plan, Subject, UNOBSERVED};
+use fencepost_live::{Batch, Error, Plan, UNOBSERVED};
 use fencepost_reports::junit::live::junit;
 use fencepost_reports::numbers::counted;
 use fencepost_reports::page::page;
@@ -25,6 +25,7 @@ use super::output::{Flag, Outputs};
 use super::progress::Progress;
 use super::scenario::{file, load, summary_form};
 use super::screen::Screen;
+use super::subject::SubjectArguments;
 use super::values;
 
 #[derive(Debug, Args)]
@@ -32,16 +33,8 @@ pub(super) struct Arguments {
     /// A built-in scenario (see `fencepost list`), or the path of a scenario file; `-` reads it from stdin
     #[arg(value_name = "NAME|FILE.toml", required_unless_present = "print_adapter")]
     scenario: Option<String>,
-    /// Test a library with a shipped adapter, such as redis-py or node-redlock (see docs/adapters.md)
-    #[arg(long, value_name = "LIBRARY", conflicts_with = "client")]
-    library: Option<String>,
-    /// Test your own client: a shell command that starts its adapter (see docs/adapters.md)
-    #[arg(long, value_name = "COMMAND", requires = "server")]
-    client: Option<String>,
-    /// The servers to start: redis, valkey, sentinel, redlock, etcd, postgres, postgres-standby, or none if the
-    /// adapter brings its own service [default: the library's usual one]
-    #[arg(long, value_name = "KIND")]
-    server: Option<String>,
+    #[command(flatten)]
+    subject: SubjectArguments,
     /// Scale all times so that the lease lasts this long [default: 1s to 2s, or up to 10s if a server fails]
     #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
     lease: Option<i64>,
@@ -123,13 +116,7 @@ fn requirement(text: &str) -> anyhow::Result<Requirement> {
 }
 
 fn plan(scenario: &Scenario, arguments: &Arguments) -> anyhow::Result<Plan> {
-    let subject = match (&arguments.library, &arguments.client, arguments.server.as_deref()) {
-        (Some(library), _, server) => Subject::library(library, server)?,
-        (None, Some(command), Some(server)) => Subject::command(command, server)?,
-        _ => bail!(
-            "no client is selected\nadd --library redis-py, or --server KIND --client 'COMMAND' for your own"
-        ),
-    };
+    let subject = arguments.subject.subject()?;
     let filter = RowFilter {
         locks: Vec::new(),
         fences: arguments.fences.clone(),

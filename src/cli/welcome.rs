@@ -12,11 +12,12 @@ const DESCRIPTION: &str = "It simulates a lock, its clients and a shared resourc
     and clock steps, and checks each history for mutual exclusion, linearizability and lost or double debits, \
     with and without fencing tokens.";
 
-const COMMANDS: [(&str, &str); 7] = [
+const COMMANDS: [(&str, &str); 8] = [
     ("scenario gc-pause", "compare locks under a long GC pause"),
     ("replay gc-pause", "narrate one failing run step by step"),
     ("review --lock redis", "find what breaks a design, and a fix"),
     ("hunt --lock redis", "search for unscripted failures"),
+    ("audit --library redis-py", "find defects in a real lock library"),
     ("teach", "learn how locks fail, in eight lessons"),
     ("matrix", "compare locks under each class of fault"),
     ("list", "list scenarios, locks and faults"),

@@ -16,7 +16,7 @@ pub struct Shipped {
     pub source: &'static str,
     /// The values in which the adapter configures its driver, as parameters of the model. `None` if no model behaves
     /// like this client.
-    pub(crate) driver: Option<&'static [(&'static str, &'static str)]>,
+    pub driver: Option<&'static [(&'static str, &'static str)]>,
     interpreter: Interpreter,
     install: &'static str,
 }

@@ -3,6 +3,7 @@
 use fencepost_scenarios::review::{self, Review};
 
 use super::{Paragraph, Sizing, Summary, answer, caveats, changes, findings, sizing, table, title};
+use crate::markdown::{escaped, grid};
 
 impl Summary<'_> {
     /// Renders the review as GitHub-flavoured Markdown.
@@ -76,18 +77,6 @@ fn leases(sizing: &Sizing) -> Vec<String> {
     blocks
 }
 
-fn grid(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
-    let line = |cells: Vec<String>| {
-        format!("\n| {} |", Vec::from_iter(cells.iter().map(|it| escaped(it))).join(" | "))
-    };
-    format!(
-        "| {} |\n|{}{}",
-        header.join(" | "),
-        "---|".repeat(header.len()),
-        String::from_iter(rows.map(line))
-    )
-}
-
 fn list(paragraphs: Vec<Paragraph>) -> String {
     let item = |(label, sentences): Paragraph| {
         let separator = if sentences.len() == 1 { " " } else { "\n  - " };
@@ -97,9 +86,4 @@ fn list(paragraphs: Vec<Paragraph>) -> String {
         )
     };
     Vec::from_iter(paragraphs.into_iter().filter(|it| !it.1.is_empty()).map(item)).join("\n")
-}
-
-fn escaped(text: &str) -> String {
-    let escape = |it: char| r"\`*_[]<>|&#~$".contains(it).then_some('\\').into_iter().chain([it]);
-    text.replace('\u{a0}', " ").chars().flat_map(escape).collect()
 }

@@ -1,0 +1,156 @@
+//! The report card of an audit, worded once for every format.
+
+mod conclusion;
+mod design;
+mod json;
+mod markdown;
+mod measured;
+mod outcome;
+
+use fencepost_scenarios::audit::{Audit, Check, CheckResult, Severity, Step};
+use fencepost_scenarios::escape;
+
+use crate::numbers::{counted, grouped};
+pub(crate) use conclusion::Conclusion;
+pub use design::DesignFile;
+pub use json::json;
+pub use markdown::markdown;
+pub(crate) use outcome::Outcome;
+
+pub(crate) const STEP_HEADER: [&str; 4] = ["time", "actor", "action", "result"];
+pub(crate) const CAST: &str = "Client A suffers the fault, and client B competes for the lock.";
+pub(crate) const TRACE_TITLE: &str = "Requests without a fault";
+pub(crate) const ERRORS_TITLE: &str = "Adapter errors (most are expected under faults)";
+
+/// An audit in words. Each string is one line without control characters, which a format still has to escape.
+pub(crate) struct Card {
+    /// The library and the server.
+    pub(crate) subject: String,
+    pub(crate) conclusion: Conclusion,
+    pub(crate) groups: Vec<Group>,
+    pub(crate) trace: Vec<[String; 4]>,
+    pub(crate) behaviour: String,
+    /// Each adapter error after its count, most frequent first.
+    errors: Vec<(u64, String)>,
+    pub(crate) notes: Vec<String>,
+}
+
+/// The checks of one severity.
+pub(crate) struct Group {
+    pub(crate) title: &'static str,
+    pub(crate) lines: Vec<Line>,
+}
+
+/// The result of one check.
+pub(crate) struct Line {
+    pub(crate) check: Check,
+    pub(crate) outcome: Outcome,
+    pub(crate) explanation: String,
+    /// The cells under [`STEP_HEADER`].
+    pub(crate) evidence: Vec<[String; 4]>,
+}
+
+impl Card {
+    pub(crate) fn new(audit: &Audit) -> Card {
+        let group = |severity, title| {
+            let results = audit.results.iter().filter(|it| it.check.severity() == severity);
+            Group { title, lines: results.map(|it| Line::new(it, audit)).collect() }
+        };
+        Card {
+            subject: subject(audit),
+            conclusion: Conclusion::new(audit),
+            groups: vec![
+                group(Severity::Safety, "Safety (a defect exits with 1)"),
+                group(Severity::Availability, "Availability (a defect exits with 3)"),
+                group(Severity::Caution, "Cautions and limits of every lease (not defects; exit 0)"),
+            ],
+            trace: audit.trace.iter().map(cells).collect(),
+            behaviour: measured::sentences(audit),
+            errors: audit.adapter_errors.iter().map(|(text, count)| (*count, one_line(text))).collect(),
+            notes: audit.notes.iter().map(|it| one_line(it)).collect(),
+        }
+    }
+
+    pub(crate) fn title(&self) -> String {
+        format!("Audit of {}", self.subject)
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = &Line> {
+        self.groups.iter().flat_map(|group| &group.lines)
+    }
+
+    /// Returns the checks that failed, whatever their severity.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = &Line> {
+        self.lines().filter(|it| it.outcome.is_finding())
+    }
+
+    /// Returns the `most` frequent adapter errors with their counts, and then the number of the others.
+    pub(crate) fn errors(&self, most: usize) -> Vec<String> {
+        let shown =
+            self.errors.iter().take(most).map(|(count, text)| format!("{} × {text}", grouped(*count)));
+        let others = self.errors.len().saturating_sub(most) as u64;
+        shown.chain((others > 0).then(|| format!("and {}", counted(others, "other message")))).collect()
+    }
+}
+
+impl Line {
+    fn new(result: &CheckResult, audit: &Audit) -> Line {
+        Line {
+            check: result.check,
+            outcome: Outcome::of(result, audit),
+            explanation: one_line(outcome::explanation(result, audit)),
+            evidence: result.evidence.iter().map(cells).collect(),
+        }
+    }
+
+    /// Returns the text beside the check's name: the property if that was decided, and otherwise the reason.
+    pub(crate) fn summary(&self) -> String {
+        match self.outcome {
+            Outcome::Passed => self.check.claim().to_owned(),
+            _ if self.outcome.is_finding() || self.explanation.is_empty() => self.expectation(),
+            _ => self.explanation.clone(),
+        }
+    }
+
+    /// Words the property so that it cannot be read as a fact about this client.
+    fn expectation(&self) -> String {
+        let (first, rest) = self.check.claim().split_at(1);
+        format!("Not met: {}{rest}", first.to_lowercase())
+    }
+
+    /// Returns the heading of a finding, such as `Safety defect: release-owner`.
+    pub(crate) fn heading(&self) -> String {
+        let kind = match self.check.severity() {
+            Severity::Safety => "Safety defect",
+            Severity::Availability => "Availability defect",
+            _ => "Caution",
+        };
+        let allowed = if self.outcome == Outcome::Allowed { " (allowed)" } else { "" };
+        format!("{kind}: {}{allowed}", self.check.name())
+    }
+
+    pub(crate) fn is_caution(&self) -> bool {
+        self.check.severity() == Severity::Caution
+    }
+
+    /// Returns the label of the check's repair.
+    pub(crate) fn repair_label(&self) -> &'static str {
+        if self.is_caution() { "Advice" } else { "Usual repair" }
+    }
+}
+
+fn subject(audit: &Audit) -> String {
+    let library = [&audit.library].into_iter().chain(&audit.adapter).find(|it| !it.trim().is_empty());
+    let server = audit.server.as_deref().unwrap_or("its own service");
+    one_line(&format!("{} on {server}", library.map_or("your client", String::as_str)))
+}
+
+fn cells(step: &Step) -> [String; 4] {
+    let time = format!("{:.3} s", step.time.as_secs_f64());
+    [time, one_line(&step.actor), one_line(&step.action), one_line(&step.result)]
+}
+
+/// Joins the lines of user text, and escapes its control characters.
+fn one_line(text: &str) -> String {
+    escape::name(&Vec::from_iter(text.split_whitespace()).join(" "))
+}

@@ -1,0 +1,88 @@
+//! The conclusion of an audit, and its limits.
+
+use fencepost_scenarios::audit::{Audit, CheckResult, Severity};
+
+use super::Outcome;
+use crate::numbers::counted;
+use crate::signal::Signal;
+use crate::story::wording::enumeration;
+
+pub(crate) struct Conclusion {
+    pub(crate) signal: Signal,
+    /// One sentence.
+    pub(crate) answer: String,
+    /// The checks behind the answer. Can be empty.
+    pub(crate) reason: String,
+    /// The extent of the audit.
+    pub(crate) scope: String,
+}
+
+impl Conclusion {
+    pub(super) fn new(audit: &Audit) -> Conclusion {
+        let names = |outcome, severities: &[Severity]| {
+            let is_wanted = |it: &&CheckResult| {
+                Outcome::of(it, audit) == outcome && severities.contains(&it.check.severity())
+            };
+            Vec::from_iter(audit.results.iter().filter(is_wanted).map(|it| it.check.name().to_owned()))
+        };
+        let defects = [Severity::Safety, Severity::Availability];
+        let [safety, availability] = defects.map(|it| names(Outcome::Defect, &[it]));
+        let [passed, allowed, undecided] =
+            [Outcome::Passed, Outcome::Allowed, Outcome::Inconclusive].map(|it| names(it, &defects));
+        let untested =
+            names(Outcome::NotTested, &[Severity::Safety, Severity::Availability, Severity::Caution]);
+
+        let (signal, answer) = if audit.interrupted {
+            let signal =
+                if safety.is_empty() && availability.is_empty() { Signal::Unknown } else { Signal::Fail };
+            (signal, "Interrupted: the audit is incomplete, so no check counts as passed.")
+        } else if !safety.is_empty() {
+            (Signal::Fail, "This client has a defect that can admit a second holder or defeat a fence.")
+        } else if !availability.is_empty() {
+            (Signal::Fail, "This client has a defect that can leave the lock, or the client, unusable.")
+        } else if !undecided.is_empty() {
+            (Signal::Unknown, "Inconclusive: the audit could not decide every check.")
+        } else if !allowed.is_empty() {
+            (Signal::Warn, "This client has only defects that --allow accepts.")
+        } else if passed.is_empty() {
+            (Signal::Unknown, "Inconclusive: no check for a defect was tested.")
+        } else {
+            (Signal::Pass, "No defect was found in this client.")
+        };
+
+        let mut reason = Vec::from_iter(
+            [(safety, "Safety defect"), (availability, "Availability defect"), (allowed, "Allowed defect")]
+                .iter()
+                .filter(|(names, _)| !names.is_empty())
+                .map(|(names, noun)| {
+                    format!("{noun}{}: {}.", if names.len() == 1 { "" } else { "s" }, enumeration(names))
+                }),
+        );
+        if !undecided.is_empty() && !audit.interrupted {
+            reason.push(format!(
+                "Undecided: {}. On a busy machine, try a longer --lease or a lower --parallel.",
+                enumeration(&undecided)
+            ));
+        }
+        let mut scope = vec![extent(audit)];
+        if matches!(signal, Signal::Pass | Signal::Warn) {
+            scope.push("That does not make the lock safe: a holder can still lose it unnoticed.".to_owned());
+        }
+        scope.extend((!untested.is_empty()).then(|| format!("Not tested: {}.", enumeration(&untested))));
+        Conclusion { signal, answer: answer.to_owned(), reason: reason.join(" "), scope: scope.join(" ") }
+    }
+
+    /// Returns the sentences after the answer.
+    pub(crate) fn details(&self) -> String {
+        format!("{} {}", self.reason, self.scope).trim_start().to_owned()
+    }
+}
+
+fn extent(audit: &Audit) -> String {
+    let experiments = counted(audit.experiments, "experiment");
+    match audit.server {
+        _ if audit.interrupted => format!("It stopped after {experiments}."),
+        Some(_) => format!("The audit tried single faults at each request, in {experiments}."),
+        None => format!("The audit ran {experiments} on the adapter alone, and faulted no request."),
+    }
+}

@@ -1,0 +1,103 @@
+//! An audited client as a design file for `fencepost review`.
+
+mod model;
+mod settings;
+
+use fencepost_scenarios::audit::{Audit, Check, Status};
+use fencepost_scenarios::review::Design;
+use fencepost_scenarios::selection::RowFilter;
+
+use super::{Card, measured};
+use crate::numbers::wrapped;
+use model::Model;
+
+const WIDTH: usize = 100;
+
+/// A design that simulates an audited client.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct DesignFile {
+    /// The contents of the file.
+    pub text: String,
+    /// The audit's conclusion, and each way in which the model differs from the client. The file has them as comments.
+    pub warnings: Vec<String>,
+}
+
+impl DesignFile {
+    /// Checks that the models cover a value of `--server`.
+    ///
+    /// # Errors
+    /// A message with the cause and a suggestion.
+    pub fn check_server(kind: &str) -> Result<(), String> {
+        if model::covers(kind) {
+            return Ok(());
+        }
+        Err(format!(
+            "--print-design needs a model of the lock service, and there is none for --server {kind}\n\
+             start from the nearest one in `fencepost list locks`, with `fencepost review --lock NAME --print`"
+        ))
+    }
+
+    /// Selects the nearest model, and gives it the measured settings.
+    ///
+    /// # Errors
+    /// Fails if no model covers the server, or if the audit ended before it had measured the client.
+    pub fn new(audit: &Audit) -> Result<DesignFile, String> {
+        DesignFile::check_server(&audit.server_kind)?;
+        if !measured::is_measured(audit) {
+            return Err(
+                "no design was printed, because the audit ended before it had measured the client".into()
+            );
+        }
+        let model = Model::nearest(audit);
+        let filter =
+            RowFilter { locks: vec![model.lock.into()], fences: vec!["off".into()], ..RowFilter::default() };
+        let mut design = Design::select(&Design::defaults(), &filter).map_err(|it| it.to_string())?.remove(0);
+        for setting in model.setting.iter().map(|it| (*it).to_owned()) {
+            design = design.amended(None, None, &[setting]).map_err(|it| it.to_string())?;
+        }
+        let draft = settings::apply(design, &model, audit);
+
+        let card = Card::new(audit);
+        let conclusion = format!("{} {}", card.conclusion.answer, card.conclusion.details());
+        let differences = [unmodelled_checks(audit, &model), draft.differences].concat();
+        let mut comments = vec![format!("{}. {conclusion}", card.title()), card.behaviour];
+        comments.extend(model.covers.iter().filter(|it| has_failed(audit, **it)).map(|check| {
+            format!("{} stands for the failed check {}.", model.setting.unwrap_or(model.lock), check.name())
+        }));
+        comments.extend(draft.instructions);
+        let mut text = String::from_iter(comments.iter().map(|it| wrapped(it, WIDTH, "# ", "# ") + "\n#\n"));
+        if !differences.is_empty() {
+            text +=
+                "# The model differs from the client, so a review that passes does not cover these points:\n";
+            text.extend(differences.iter().map(|it| wrapped(it, WIDTH, "# - ", "#   ") + "\n"));
+            text += "#\n";
+        }
+        let differences =
+            differences.iter().map(|it| format!("not in the design: {}", it.replace('\u{a0}', " ")));
+        let warnings = [conclusion].into_iter().chain(differences).collect();
+        Ok(DesignFile { text: text + &draft.design.text(), warnings })
+    }
+}
+
+fn status(audit: &Audit, check: Check) -> Option<Status> {
+    audit.results.iter().find(|it| it.check == check).map(|it| it.status)
+}
+
+/// Ignores `--allow`: an accepted defect is still part of the design.
+fn has_failed(audit: &Audit, check: Check) -> bool {
+    status(audit, check) == Some(Status::Failed)
+}
+
+fn unmodelled_checks(audit: &Audit, model: &Model) -> Vec<String> {
+    let is_modelled = |check| model.covers.contains(&check) || settings::COVERED.contains(&check);
+    let unmodelled = audit.results.iter().filter(|it| !is_modelled(it.check));
+    let difference = |check: Check, status| match status {
+        Status::Passed | Status::NotTested => None,
+        Status::Failed => {
+            Some(format!("The client fails the check {}, and this model may not.", check.name()))
+        }
+        _ => Some(format!("The check {} was inconclusive, and the model assumes a pass.", check.name())),
+    };
+    unmodelled.filter_map(|it| difference(it.check, it.status)).collect()
+}

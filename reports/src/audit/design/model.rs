@@ -1,0 +1,99 @@
+//! The choice of the simulated lock that is nearest to an audited client.
+
+use fencepost_scenarios::audit::Audit;
+use fencepost_scenarios::audit::Check::{
+    self, AcquireOwner, Expiry, LateGrant, OwnKey, ReleaseOwner, RenewLost, RenewOwner, RenewalRetry,
+    RenewalStops, ScriptFlush, TokenOrder,
+};
+
+use super::has_failed;
+
+/// A simulated lock, and the clients that it stands for.
+#[derive(Clone, Copy)]
+pub(super) struct Model {
+    pub(super) lock: &'static str,
+    /// The `key=value` that gives the lock its defect, if the lock alone has none.
+    pub(super) setting: Option<&'static str>,
+    /// The checks whose failure it reproduces. It stands only for a client that fails the first `required` of them.
+    pub(super) covers: &'static [Check],
+    required: usize,
+    /// Whether its driver resends requests. It then stands only for a client that does.
+    pub(super) resends: bool,
+    /// Whether it stands only for a lock without a lease.
+    is_leaseless: bool,
+}
+
+const fn plain(lock: &'static str) -> Model {
+    failing(lock, &[])
+}
+
+const fn failing(lock: &'static str, covers: &'static [Check]) -> Model {
+    Model { lock, setting: None, covers, required: covers.len(), resends: false, is_leaseless: false }
+}
+
+const fn leaseless(model: Model) -> Model {
+    Model { is_leaseless: true, ..model }
+}
+
+/// With one owner value for all clients, both a renewal and a release affect another's lock.
+const fn ownerless(lock: &'static str, covers: &'static [Check]) -> Model {
+    Model { setting: Some("owner_scope=shared"), ..failing(lock, covers) }
+}
+
+// A model has one defect. Each table therefore starts with the defects that do most damage, and ends with a correct client.
+const REDIS: &[Model] = &[
+    leaseless(Model { required: 0, ..failing("redis-no-ttl", &[Expiry]) }),
+    failing("redis-token-apart", &[TokenOrder]),
+    ownerless("redis", &[RenewOwner, ReleaseOwner]),
+    Model { resends: true, required: 1, ..failing("redis-del-retry", &[ReleaseOwner, OwnKey]) },
+    failing("redis-plain-del", &[ReleaseOwner]),
+    failing("redis-pexpire", &[RenewOwner]),
+    failing("redis-extend-creates", &[RenewLost]),
+    failing("redis-setnx", &[Expiry]),
+    failing("redis-orphan-renewal", &[RenewalStops]),
+    failing("redis-evalsha", &[ScriptFlush]),
+    failing("redis-renews-until-error", &[RenewalRetry]),
+    Model { resends: true, required: 0, ..failing("redis-command-retry", &[OwnKey]) },
+    failing("redis-no-cleanup", &[OwnKey]),
+    plain("redis"),
+];
+
+const REDLOCK: &[Model] = &[failing("redlock-node", &[LateGrant]), plain("redlock")];
+
+const ETCD: &[Model] = &[plain("etcd")];
+
+const POSTGRES: &[Model] = &[
+    leaseless(failing("postgres-flag", &[Expiry])),
+    leaseless(plain("postgres-advisory-elsewhere")),
+    failing("postgres-lease-by-id", &[AcquireOwner]),
+    ownerless("postgres-lease", &[RenewOwner, ReleaseOwner]),
+    failing("postgres-lease-releases-any", &[ReleaseOwner]),
+    failing("postgres-lease-renews-any", &[RenewOwner]),
+    plain("postgres-lease"),
+];
+
+fn table(server_kind: &str) -> &'static [Model] {
+    match server_kind {
+        "redis" | "valkey" => REDIS,
+        "redlock" => REDLOCK,
+        "etcd" => ETCD,
+        "postgres" => POSTGRES,
+        _ => &[],
+    }
+}
+
+pub(super) fn covers(server_kind: &str) -> bool {
+    !table(server_kind).is_empty()
+}
+
+impl Model {
+    /// Returns the first model that stands for the client. The models must cover its server.
+    pub(super) fn nearest(audit: &Audit) -> Model {
+        let fits = |model: &&Model| {
+            model.covers[..model.required].iter().all(|check| has_failed(audit, *check))
+                && (!model.resends || audit.behaviour.resends == Some(true))
+                && (!model.is_leaseless || audit.behaviour.lease.is_none())
+        };
+        *table(&audit.server_kind).iter().find(fits).expect("the last model of a table fits every client")
+    }
+}

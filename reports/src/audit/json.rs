@@ -1,0 +1,85 @@
+//! An audit as JSON. `docs/audit.schema.json` describes the fields, which are added, never renamed or reused.
+
+use std::time::Duration;
+
+use fencepost_scenarios::audit::{Audit, Behaviour, CheckResult, LossDetection, Severity, Step};
+use serde_json::{Value, json};
+
+use super::{Conclusion, Outcome, measured, outcome};
+
+/// Renders an audit as JSON.
+pub fn json(audit: &Audit) -> String {
+    let conclusion = Conclusion::new(audit);
+    let errors =
+        audit.adapter_errors.iter().map(|(message, count)| json!({ "message": message, "count": count }));
+    let document = json!({
+        "schema": "fencepost.audit/1",
+        "version": env!("CARGO_PKG_VERSION"),
+        "exit_code": audit.exit().code(),
+        "interrupted": audit.interrupted,
+        "conclusion": format!("{} {}", conclusion.answer, conclusion.details()),
+        "library": audit.library,
+        "adapter": audit.adapter,
+        "server_kind": audit.server_kind,
+        "server": audit.server,
+        "experiments": audit.experiments,
+        "checks": Value::from_iter(audit.results.iter().map(|it| check(it, audit))),
+        "trace": steps(&audit.trace),
+        "behaviour": measured::is_measured(audit).then(|| behaviour(&audit.behaviour)),
+        "adapter_errors": Value::from_iter(errors),
+        "notes": audit.notes,
+    });
+    format!("{document:#}\n")
+}
+
+fn check(result: &CheckResult, audit: &Audit) -> Value {
+    json!({
+        "name": result.check.name(),
+        "severity": match result.check.severity() {
+            Severity::Safety => "safety",
+            Severity::Availability => "availability",
+            _ => "caution",
+        },
+        "claim": result.check.claim(),
+        "status": match Outcome::of(result, audit) {
+            Outcome::Passed => "passed",
+            Outcome::Defect | Outcome::Allowed | Outcome::Caution => "failed",
+            Outcome::NotTested => "not-tested",
+            Outcome::Inconclusive => "inconclusive",
+        },
+        "allowed": result.is_allowed,
+        "explanation": outcome::explanation(result, audit),
+        "evidence": steps(&result.evidence),
+        "repair": result.check.repair(),
+        "experiments": result.experiments,
+    })
+}
+
+fn steps(steps: &[Step]) -> Value {
+    let step = |it: &Step| json!({ "time_ns": ns(it.time), "actor": it.actor, "action": it.action, "result": it.result });
+    steps.iter().map(step).collect()
+}
+
+fn behaviour(it: &Behaviour) -> Value {
+    json!({
+        "requested_lease_ns": ns(it.requested_lease),
+        "requested_retry_ns": ns(it.requested_retry),
+        "lease_ns": it.lease.map(ns),
+        "renews": it.renews,
+        "renewal_period_ns": it.renewal_period.map(ns),
+        "retry_delay_ns": it.retry_delay.map(ns),
+        "resends": it.resends,
+        "request_timeout_ns": it.request_timeout.map(ns),
+        "has_tokens": it.has_tokens,
+        "loss_detection": match it.loss_detection {
+            LossDetection::Renewal => "renewal",
+            LossDetection::Deadline => "deadline",
+            LossDetection::Server => "server",
+            _ => "none",
+        },
+    })
+}
+
+fn ns(duration: Duration) -> u64 {
+    duration.as_nanos().try_into().unwrap_or(u64::MAX)
+}

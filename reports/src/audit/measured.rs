@@ -1,0 +1,50 @@
+//! The measured settings of a client, in sentences.
+
+use std::time::Duration;
+
+use fencepost_scenarios::audit::{Audit, LossDetection};
+
+use crate::story::wording::enumeration;
+
+pub(super) fn sentences(audit: &Audit) -> String {
+    if !is_measured(audit) {
+        return "The audit ended before it had measured the client's settings.".to_owned();
+    }
+    let it = &audit.behaviour;
+    let lease = match (it.lease, it.renews, it.renewal_period) {
+        (None, ..) => "The lock has no lease".to_owned(),
+        (Some(lease), false, _) => format!("The lease is {} and is not renewed", time(lease)),
+        (Some(lease), true, None) => format!("The lease is {} and is renewed", time(lease)),
+        (Some(lease), true, Some(period)) => {
+            format!("The lease is {} and is renewed every {}", time(lease), time(period))
+        }
+    };
+    let token = if it.has_tokens { "a" } else { "no" };
+    let mut client = Vec::from_iter(it.retry_delay.map(|delay| format!("retries every {}", time(delay))));
+    client.extend(it.request_timeout.map(|timeout| format!("times out after {}", time(timeout))));
+    client
+        .extend(it.resends.map(|yes| if yes { "resends requests" } else { "resends no request" }.to_owned()));
+    client.push(
+        match it.loss_detection {
+            LossDetection::Renewal => "detects a loss when a renewal fails",
+            LossDetection::Deadline => "detects a loss by a local deadline",
+            LossDetection::Server => "detects a loss by a request to the server",
+            _ => "reports no loss through its adapter",
+        }
+        .to_owned(),
+    );
+    format!("{lease}; a grant has {token} fencing token. The client {}.", enumeration(&client))
+}
+
+/// Returns `false` if the behaviour may still have its default values, which would read as measurements.
+pub(super) fn is_measured(audit: &Audit) -> bool {
+    !audit.interrupted && audit.experiments > 0
+}
+
+/// Formats a measured duration: `25 ms`, `1 s`, `1.25 s`.
+pub(super) fn time(duration: Duration) -> String {
+    match (duration.as_secs_f64() * 1e3).round() {
+        ms if ms < 1e3 => format!("{ms}\u{a0}ms"),
+        ms => format!("{}\u{a0}s", (ms / 10.0).round() / 100.0),
+    }
+}

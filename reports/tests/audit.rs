@@ -1,0 +1,156 @@
+//! The report card of an audit in each format.
+
+mod design;
+mod samples;
+
+use fencepost_reports::audit::{json, markdown};
+use fencepost_reports::junit::audit::junit;
+use fencepost_reports::page::audit::page;
+use fencepost_reports::terminal::audit::{text, verbose};
+use fencepost_scenarios::audit::{Audit, Check, Status};
+use insta::assert_snapshot;
+use serde_json::Value;
+
+use samples::{broken, clean, set, step};
+
+fn formats(audit: &Audit) -> [String; 6] {
+    let (terminal, long) = (text(audit, 80, false), verbose(audit, 80, false));
+    [terminal, long, markdown(audit), junit(audit).unwrap(), page(audit), json(audit)]
+}
+
+fn unwrapped(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+#[track_caller]
+fn assert_every_format_says(audit: &Audit, words: &str) {
+    for output in formats(audit) {
+        assert!(unwrapped(&output).contains(words), "{words:?} is missing in\n{output}");
+    }
+}
+
+/// Returns the element inside a check's JUnit case, or `success` if it has none.
+fn junit_status(audit: &Audit, case: &str) -> String {
+    let xml = junit(audit).unwrap();
+    let (_, rest) = xml.split_once(&format!("<testcase name=\"{case}\"")).unwrap();
+    let (attributes, body) = rest.split_once('>').unwrap();
+    let element = body.trim_start()[1..].split([' ', '>']).next().unwrap();
+    if attributes.ends_with('/') || element == "/testcase" { "success" } else { element }.to_owned()
+}
+
+#[test]
+fn a_clean_card_is_short_and_states_its_limits() {
+    let card = text(&clean(), 80, false);
+    assert_snapshot!(card);
+    assert!(card.lines().count() <= 40, "{card}");
+    assert_every_format_says(&clean(), "That does not make the lock safe");
+    assert_every_format_says(&clean(), "Not tested: token-order and quorum.");
+}
+
+#[test]
+fn defects_come_with_evidence_and_a_repair() {
+    assert_snapshot!("audit_defects", text(&broken(), 80, false));
+    assert_snapshot!("audit_verbose", verbose(&broken(), 80, false));
+    assert_snapshot!("audit_markdown", markdown(&broken()));
+    assert_snapshot!("audit_junit", junit(&broken()).unwrap());
+    assert_every_format_says(&broken(), "DEL {lock}");
+    assert_every_format_says(&broken(), "Store a random owner with each grant.");
+}
+
+#[test]
+fn every_check_fits_the_terminal_in_every_status() {
+    for status in [Status::Passed, Status::Failed, Status::NotTested, Status::Inconclusive] {
+        let mut audit = broken();
+        Check::ALL.iter().for_each(|check| set(&mut audit, *check, status, "A reason."));
+        set(&mut audit, Check::OwnKey, Status::Inconclusive, &"A long reason. ".repeat(9));
+        for width in [40, 80] {
+            let cards = text(&audit, width, false) + &verbose(&audit, width, false);
+            assert_eq!(cards.lines().find(|it| it.chars().count() > width), None, "{cards}");
+        }
+    }
+}
+
+#[test]
+fn junit_fails_only_the_checks_that_affect_the_exit_status() {
+    let cases =
+        ["exclusion", "release-owner", "recovery", "expiry", "restart", "quorum", "fencing", "own-key"];
+    let mut audit = broken();
+    set(&mut audit, Check::OwnKey, Status::Inconclusive, "The machine was late.");
+    let expected = ["success", "failure", "failure", "skipped", "error", "skipped", "skipped", "skipped"];
+    assert_eq!(cases.map(|it| junit_status(&audit, it)), expected);
+}
+
+#[test]
+fn an_inconclusive_audit_is_not_a_pass_even_if_allowed() {
+    let mut audit = clean();
+    set(&mut audit, Check::ReleaseOwner, Status::Inconclusive, "The machine was late.");
+    for allowed in [&[][..], &[Check::ReleaseOwner]] {
+        audit.allow(allowed);
+        assert_every_format_says(&audit, "Inconclusive: the audit could not decide every check.");
+        assert_every_format_says(&audit, "The machine was late.");
+        assert!(page(&audit).contains("decision unknown"));
+        assert_ne!(junit_status(&audit, "release-owner"), "success");
+    }
+}
+
+#[test]
+fn an_audit_that_tested_nothing_is_not_a_pass() {
+    let mut audit = clean();
+    Check::ALL.iter().for_each(|check| set(&mut audit, *check, Status::NotTested, "A reason."));
+    assert_every_format_says(&audit, "Inconclusive: no check for a defect was tested.");
+}
+
+#[test]
+fn an_interruption_withdraws_every_pass_and_keeps_the_defects() {
+    for (mut audit, defect) in [(clean(), "success"), (broken(), "failure")] {
+        assert_eq!(junit_status(&audit, "release-owner"), defect);
+        audit.interrupted = true;
+        assert_every_format_says(&audit, "Interrupted: the audit is incomplete");
+        for output in formats(&audit) {
+            assert!(!output.replace("counts as passed", "").contains("passed\""), "{output}");
+            assert!(!output.contains("passed  ") && !output.contains("badge pass\""), "{output}");
+        }
+        assert_eq!(junit_status(&audit, "release-owner"), defect.replace("success", "skipped"));
+        assert_eq!(junit_status(&audit, "runs to completion"), "error");
+        assert_eq!(serde_json::from_str::<Value>(&json(&audit)).unwrap()["behaviour"], Value::Null);
+    }
+}
+
+#[test]
+fn an_allowed_defect_is_still_named() {
+    let mut audit = clean();
+    set(&mut audit, Check::Recovery, Status::Failed, "A could not lock again.");
+    assert_every_format_says(&audit, "can leave the lock, or the client, unusable");
+    audit.allow(&[Check::Recovery]);
+    assert_every_format_says(&audit, "Allowed defect: recovery.");
+    assert!(page(&audit).contains("decision warn"));
+}
+
+#[test]
+fn an_audit_without_a_server_claims_no_request_faults() {
+    let mut audit = clean();
+    audit.server = None;
+    assert_every_format_says(&audit, "on the adapter alone, and faulted no request");
+}
+
+#[test]
+fn user_text_stays_text() {
+    const TEXT: &str = "<b>x</b>|[a](b)\u{1b}[31m\u{202e}\n# forged ]]>";
+    let mut audit = broken();
+    set(&mut audit, Check::ReleaseOwner, Status::Failed, TEXT);
+    set(&mut audit, Check::Quorum, Status::NotTested, TEXT);
+    (audit.library, audit.server, audit.notes) = (TEXT.into(), Some(TEXT.into()), vec![TEXT.into()]);
+    (audit.adapter_errors, audit.trace) = (vec![(TEXT.into(), 1)], vec![step(0, TEXT, TEXT, TEXT)]);
+    audit.results.iter_mut().for_each(|it| it.evidence.clone_from(&audit.trace));
+
+    let [terminal, long, markdown, junit, page, json] = formats(&audit);
+    for output in [&terminal, &long, &markdown, &junit, &page] {
+        assert!(output.contains("forged") && !output.contains(['\u{1b}', '\u{202e}']), "{output}");
+    }
+    assert!(!verbose(&audit, 80, true).contains("\u{1b}[31m\\"));
+    for markup in ["<b>x", "|[a]", "\n# forged", "]]>"] {
+        assert!(!markdown.contains(markup), "{markup} is in\n{markdown}");
+    }
+    assert!([junit, page].iter().all(|it| !it.contains("<b>x") && !it.contains("forged ]]>")));
+    assert_eq!(serde_json::from_str::<Value>(&json).unwrap()["library"], TEXT);
+}

@@ -1,0 +1,135 @@
+//! The design file of an audited client.
+
+use std::time::Duration;
+
+use fencepost_reports::audit::DesignFile;
+use fencepost_scenarios::audit::{Audit, Check, LossDetection, Status};
+use fencepost_scenarios::review::Design;
+
+use super::samples::{broken, clean, set};
+
+const SERVERS: [&str; 5] = ["redis", "valkey", "redlock", "etcd", "postgres"];
+
+fn failing(server: &str, checks: &[Check]) -> Audit {
+    let mut audit = clean();
+    audit.server_kind = server.into();
+    checks.iter().for_each(|check| set(&mut audit, *check, Status::Failed, "It failed."));
+    audit
+}
+
+#[track_caller]
+fn opened(audit: &Audit) -> (Design, String) {
+    let file = DesignFile::new(audit).unwrap();
+    let design = Design::parse("audit.toml", &file.text).unwrap_or_else(|it| panic!("{it}\n{}", file.text));
+    (design, file.warnings[1..].join("\n"))
+}
+
+#[test]
+fn the_file_has_the_measurements_and_says_what_to_replace() {
+    insta::assert_snapshot!("audit_design", DesignFile::new(&broken()).unwrap().text);
+    let (design, differences) = opened(&clean());
+    assert_eq!((design.row().lock.name, differences.as_str()), ("redis", ""));
+    let production = design.amended(None, None, &["lease=30s".to_owned()]).unwrap();
+    assert_eq!(production.behaviour(), ["renews every 10 s", "checks before each write", "no token"]);
+}
+
+#[test]
+fn review_opens_every_behaviour_and_never_gets_a_stronger_client() {
+    let ms = Duration::from_millis;
+    let leases = [(None, None), (Some(1_000), None), (Some(1_000), Some(333)), (Some(2_000), Some(1_340))];
+    let losses =
+        [LossDetection::None, LossDetection::Renewal, LossDetection::Deadline, LossDetection::Server];
+    for (server, (lease, period)) in SERVERS.iter().flat_map(|server| leases.map(|it| (server, it))) {
+        // These bits cover every pair of the three switches.
+        for (loss, bits) in losses.iter().flat_map(|loss| [0, 3, 5, 6].map(|bits| (*loss, bits))) {
+            let mut audit = failing(server, &[]);
+            set(&mut audit, Check::TokenOrder, Status::Passed, "");
+            let it = &mut audit.behaviour;
+            (it.lease, it.renews, it.renewal_period) = (lease.map(ms), period.is_some(), period.map(ms));
+            (it.loss_detection, it.has_tokens, it.resends) = (loss, bits & 1 != 0, Some(bits & 2 != 0));
+            (it.request_timeout, it.retry_delay) =
+                ((bits & 4 != 0).then(|| ms(250)), (bits & 4 != 0).then(|| ms(9)));
+
+            let (design, differences) = opened(&audit);
+            let ([_, check, token], it) = (design.behaviour(), &audit.behaviour);
+            let context = format!("{server}: {it:?}\n{differences}");
+            assert!(design.renews() == it.renews || differences.contains("has no lease"), "{context}");
+            assert!(
+                (token == "fencing token") == it.has_tokens || differences.contains("tokens=on"),
+                "{context}"
+            );
+            let is_weak = matches!(loss, LossDetection::None | LossDetection::Renewal);
+            assert!(!is_weak || check == "no deadline check", "{context}");
+            let resends = design.row().lock.name == "redis-command-retry" || differences.contains("resends");
+            assert_eq!(Some(resends), it.resends, "{context}");
+        }
+    }
+}
+
+#[test]
+fn every_failed_check_is_modelled_or_declared() {
+    let by_parameter = [Check::Fencing, Check::LossReported, Check::LocalDeadline];
+    for (server, has_lease) in SERVERS.iter().flat_map(|server| [(server, true), (server, false)]) {
+        for checks in
+            Check::ALL.iter().map(std::slice::from_ref).chain(Check::ALL.windows(2)).chain([Check::ALL])
+        {
+            let mut audit = failing(server, checks);
+            audit.behaviour.lease = audit.behaviour.lease.filter(|_| has_lease);
+            audit.allow(checks);
+            let (text, (design, differences)) = (DesignFile::new(&audit).unwrap().text, opened(&audit));
+            for name in checks.iter().filter(|it| !by_parameter.contains(it)).map(|it| it.name()) {
+                let is_modelled = text.contains(&format!("stands for the failed check {name}."));
+                assert_ne!(is_modelled, differences.contains(&format!("fails the check {name},")), "{text}");
+            }
+            if checks.iter().any(|it| by_parameter[1..].contains(it)) {
+                assert_eq!(design.behaviour()[1], "no deadline check", "{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_defect_selects_its_counterpart() {
+    let counterparts: [(&str, &[Check], &str); 6] = [
+        ("valkey", &[Check::ReleaseOwner], "redis-plain-del"),
+        ("redis", &[Check::RenewOwner, Check::OwnKey], "redis-pexpire"),
+        ("redis", &[Check::RenewLost], "redis-extend-creates"),
+        ("redis", &[Check::Expiry], "redis-setnx"),
+        ("redlock", &[Check::LateGrant], "redlock-node"),
+        ("postgres", &[Check::ReleaseOwner], "postgres-lease-releases-any"),
+    ];
+    for (server, checks, lock) in counterparts {
+        assert_eq!(opened(&failing(server, checks)).0.row().lock.name, lock);
+    }
+    let (design, _) = opened(&failing("redis", &[Check::RenewOwner, Check::ReleaseOwner]));
+    assert!(design.settings().contains(&"owner_scope=shared".to_owned()));
+}
+
+#[test]
+fn unsound_tokens_never_reach_a_fence_as_sound_ones() {
+    for (server, status) in SERVERS.iter().flat_map(|it| [(it, Status::Failed), (it, Status::Inconclusive)]) {
+        let mut audit = failing(server, &[]);
+        audit.behaviour.has_tokens = true;
+        set(&mut audit, Check::TokenOrder, status, "");
+        let (design, _) = opened(&audit);
+        assert!(
+            design.row().lock.name == "redis-token-apart" || design.behaviour()[2] == "no token",
+            "{server}"
+        );
+    }
+}
+
+#[test]
+fn nothing_is_written_without_a_model_or_measurements() {
+    assert!(DesignFile::new(&failing("none", &[])).unwrap_err().contains("none for --server none"));
+    let mut audit = clean();
+    audit.interrupted = true;
+    assert!(DesignFile::new(&audit).unwrap_err().contains("before it had measured"));
+}
+
+#[test]
+fn a_library_name_cannot_add_a_key() {
+    let mut audit = clean();
+    audit.library = "x\nstorage = \"s3\"\n\u{7}".into();
+    assert_eq!(opened(&audit).0.storage(), None);
+}

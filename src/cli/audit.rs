@@ -1,0 +1,137 @@
+//! `fencepost audit`: faults each request of a real lock library, and prints its report card.
+
+mod progress;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{anyhow, ensure};
+use clap::{Args, value_parser};
+use fencepost_live::{Auditor, Error};
+use fencepost_reports::audit::{DesignFile, json, markdown};
+use fencepost_reports::numbers::wrapped;
+use fencepost_reports::{junit, page, terminal};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::audit::{Audit, Check, Status};
+use fencepost_scenarios::nearest::did_you_mean;
+
+use super::interrupt::{self, INTERRUPTED};
+use super::output::{Flag, NO_INPUTS, Outputs};
+use super::screen::Screen;
+use super::subject::SubjectArguments;
+use super::values;
+use progress::Progress;
+
+#[derive(Debug, Args)]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    subject: SubjectArguments,
+    /// The lease to request. A longer one tolerates a busier machine [default: 1s, or 2s on etcd]
+    #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
+    lease: Option<i64>,
+    /// Number of experiments at once [default: 3 to 6 per thread]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=64))]
+    parallel: Option<u8>,
+    /// Accept a failure of this check, so that it does not affect the exit code; repeatable or comma-separated
+    #[arg(long, value_name = "CHECK", value_delimiter = ',', value_parser = check)]
+    allow: Vec<Check>,
+    /// Also print the requests without a fault, the evidence for cautions and every adapter error
+    #[arg(long, short, conflicts_with = "quiet")]
+    verbose: bool,
+    /// Write the results as JSON; `-` writes them to stdout instead of the report card
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Write JUnit XML, with one test case per check
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// Write the report card as Markdown; `-` writes it to stdout instead of the text
+    #[arg(long, value_name = "FILE.md")]
+    markdown: Option<PathBuf>,
+    /// Write a self-contained HTML report
+    #[arg(long, value_name = "FILE.html")]
+    report: Option<PathBuf>,
+    /// Print the measured client as a design file for `fencepost review`, instead of the report card
+    #[arg(long, conflicts_with = "verbose")]
+    print_design: bool,
+}
+
+fn check(name: &str) -> Result<Check, String> {
+    Check::named(name.trim()).ok_or_else(|| {
+        let names = Vec::from_iter(Check::ALL.iter().map(|it| it.name()));
+        let nearest = did_you_mean(name, names.iter().copied()).map(|it| format!(": {it}"));
+        format!("there is no such check{}\navailable: {}", nearest.unwrap_or_default(), names.join(", "))
+    })
+}
+
+pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
+    let lease = arguments.lease.map(|ns| Duration::from_nanos(ns.unsigned_abs()));
+    let auditor =
+        Auditor::new(arguments.subject.subject()?, lease, arguments.parallel.map(usize::from), threads)?;
+    let Arguments { json, junit, markdown, report, .. } = arguments;
+    let flags =
+        [(Flag::Json, json), (Flag::Junit, junit), (Flag::Markdown, markdown), (Flag::Report, report)];
+    let outputs = Outputs::open(&flags, NO_INPUTS)?;
+    if arguments.print_design {
+        ensure!(
+            outputs.has_text(),
+            "--print-design and another output both write to stdout\nname a file for the other"
+        );
+        arguments
+            .subject
+            .server
+            .as_deref()
+            .map_or(Ok(()), DesignFile::check_server)
+            .map_err(|it| anyhow!(it))?;
+    }
+    interrupt::listen()?;
+    let exit = match measure(&auditor, &arguments.allow, screen) {
+        Ok(audit) => publish(&audit, &outputs, arguments, screen),
+        Err(error) => {
+            screen.error(&error.to_string());
+            error.exit()
+        }
+    };
+    Ok(exit.code())
+}
+
+fn measure(auditor: &Auditor, allowed: &[Check], screen: &Screen) -> Result<Audit, Error> {
+    let progress = Progress::new(screen);
+    let mut audit = auditor.run(&INTERRUPTED, &|finished, planned| progress.show(finished, planned))?;
+    audit.allow(allowed);
+    Ok(audit)
+}
+
+/// Writes every output, even if another one fails.
+fn publish(audit: &Audit, outputs: &Outputs, arguments: &Arguments, screen: &mut Screen) -> Exit {
+    outputs.write(Flag::Json, screen, || json(audit));
+    outputs.try_write(Flag::Junit, screen, || junit::audit::junit(audit));
+    outputs.write(Flag::Markdown, screen, || markdown(audit));
+    outputs.write(Flag::Report, screen, || page::audit::page(audit));
+    // A stale allowance would hide the return of a defect.
+    for result in audit.results.iter().filter(|it| it.is_allowed && !audit.interrupted) {
+        let state = match result.status {
+            Status::Passed => "passed",
+            Status::NotTested => "was not tested",
+            _ => continue,
+        };
+        outputs.note(format!("--allow {} is not needed: that check {state}", result.check.name()));
+    }
+    if arguments.print_design {
+        return print_design(audit, outputs, screen);
+    }
+    let text = if arguments.verbose { terminal::audit::verbose } else { terminal::audit::text };
+    outputs.finish(audit.exit(), screen, |it| text(audit, it.width, it.colour))
+}
+
+fn print_design(audit: &Audit, outputs: &Outputs, screen: &mut Screen) -> Exit {
+    match DesignFile::new(audit) {
+        Ok(file) => {
+            file.warnings.iter().for_each(|it| outputs.note(wrapped(it, screen.width, "", "  ")));
+            outputs.finish(audit.exit(), screen, |_| file.text)
+        }
+        Err(error) => {
+            screen.error(&error);
+            outputs.report(audit.exit().and(Exit::Inconclusive), screen)
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! The progress of an audit, whose plan grows as it runs: a bar on a terminal, lines otherwise.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+
+use crate::cli::screen::Screen;
+
+/// The interval between progress lines when there is no bar.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+
+const START: &str = "tracing the client without a fault";
+
+pub(super) struct Progress<'a> {
+    bar: ProgressBar,
+    /// The number of the latest heartbeat.
+    beats: AtomicU64,
+    screen: &'a Screen,
+}
+
+impl Progress<'_> {
+    pub(super) fn new(screen: &Screen) -> Progress<'_> {
+        let bar = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::no_length() };
+        let style =
+            ProgressStyle::with_template("audit {wide_bar} {msg}  {elapsed}").expect("the template is valid");
+        let bar = bar.with_style(style).with_finish(ProgressFinish::AndClear).with_message(START);
+        if bar.is_hidden() {
+            screen.note(&format!("audit: {START}"));
+        } else {
+            bar.enable_steady_tick(Duration::from_millis(200));
+        }
+        Progress { bar, beats: AtomicU64::new(0), screen }
+    }
+
+    pub(super) fn show(&self, finished: u64, planned: u64) {
+        let message = format!("{finished} of {planned} experiments");
+        let beats = self.bar.elapsed().as_secs() / HEARTBEAT.as_secs();
+        if self.bar.is_hidden() && self.beats.fetch_max(beats, Ordering::Relaxed) < beats {
+            self.screen.note(&format!("audit: {message}"));
+        }
+        self.bar.set_length(planned);
+        self.bar.set_position(finished);
+        self.bar.set_message(message);
+    }
+}

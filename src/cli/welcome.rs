@@ -19,7 +19,7 @@ const COMMANDS: [(&str, &str); 8] = [
     ("hunt --lock redis", "search for unscripted failures"),
     ("audit --library redis-py", "find defects in a real lock library"),
     ("teach", "learn how locks fail, in eight lessons"),
-    ("matrix", "compare locks under each class of fault"),
+    ("matrix", "compare locks under each fault class"),
     ("list", "list scenarios, locks and faults"),
 ];
 

@@ -100,9 +100,8 @@ fn add_ticks(scenario: &mut Scenario, design: &Design) -> Result<(), ReviewError
 fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
     let (lock, lease_ns) = (design.row().lock, nanos(probe.lease));
     let parameters = original.parameters_of(lock);
-    let capped = |work: Span, ns| {
-        if lease_ns > 0 && ns < work.high { Span { low: work.low.min(ns / 2), high: ns } } else { work }
-    };
+    let capped =
+        |work: Span, ns| if ns < work.high { Span { low: work.low.min(ns / 2), high: ns } } else { work };
     let work = parameters.work();
     let work = match lock.family.settings.iter().find(|it| FAILOVER_TIMERS.contains(&it.name)) {
         _ if original.name != FAILOVER => work,
@@ -114,17 +113,16 @@ fn job_lengths(original: &Scenario, design: &Design, probe: &Probe) -> Span {
             Span { low: work.low + longer_ns, high: work.high + longer_ns }
         }
         // The holder must write before a renewal reveals that its grant is gone.
-        None => capped(work, (lease_ns / 3 / SECOND).max(2) * SECOND),
+        None if lease_ns > 0 => capped(work, (lease_ns / 3 / SECOND).max(2) * SECOND),
+        None => work,
     };
-    let work = if probe.renews { work } else { capped(work, lease_ns * 4 / 5) };
-    // An idle timeout would end a stretched job. One that ends the design's own jobs is its defect.
-    let idle =
-        lock.profile().expiry_setting.filter(|_| lease_ns == 0).and_then(|it| design.parameters().get(it));
-    let longest_ns = idle.map(|it| it.span.low).filter(|ns| *ns > 0).map(|ns| ns * 4 / 5);
-    match longest_ns.map(|ns| ns.max(design.parameters().work().high)) {
-        Some(ns) if ns < work.high => Span { low: work.low.min(ns / 2), high: ns },
-        _ => work,
+    if lease_ns > 0 {
+        return if probe.renews { work } else { capped(work, lease_ns * 4 / 5) };
     }
+    // An idle timeout would end a stretched job. One that ends the design's own jobs is its defect.
+    let idle = lock.profile().expiry_setting.and_then(|it| design.parameters().get(it));
+    let longest_ns = idle.map(|it| it.span.low).filter(|ns| *ns > 0).map(|ns| ns * 4 / 5);
+    longest_ns.map_or(work, |ns| capped(work, ns.max(design.parameters().work().high)))
 }
 
 fn scale_load(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Result<(), ReviewError> {

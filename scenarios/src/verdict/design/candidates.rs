@@ -27,6 +27,11 @@ const IDLE_NS: u64 = 30 * SECOND;
 /// The settings that determine how long a failover takes.
 pub(crate) const FAILOVER_TIMERS: [&str; 2] = ["sentinel_down_after", "patroni_ttl"];
 
+/// Returns the values of `synchronous_commit` that flush a commit to disk, and to the disk of a standby if there is one.
+pub(crate) fn durable_commits(has_standby: bool) -> &'static [&'static str] {
+    if has_standby { &["on", "remote_apply"] } else { &["on", "remote_apply", "remote_write", "local"] }
+}
+
 impl Design {
     /// Returns a correction for each retry policy that can apply a write twice under this fence. That takes two
     /// faults at once, which a short hunt rarely finds.
@@ -48,11 +53,7 @@ impl Design {
             let is_own = self.holds_data() && self.row.lock.family.settings.iter().any(|it| it.name == name);
             self.parameters().get(name).filter(|_| is_own).map(|it| it.span.written(it.kind))
         };
-        // Without a standby, every mode but `off` flushes the commit to disk.
-        let commits: &[&str] = match value("patroni_synchronous_mode") {
-            Some(_) => &["on", "remote_apply"],
-            None => &["on", "remote_apply", "remote_write", "local"],
-        };
+        let commits = durable_commits(value("patroni_synchronous_mode").is_some());
         let settings: [(_, &[&str], _); 4] = [
             ("redis_maxmemory", &["enough", "noeviction"], "enough"),
             ("redis_persistence", &["always"], "always"),

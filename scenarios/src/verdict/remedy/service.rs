@@ -10,6 +10,7 @@ use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::execution::trial::Change;
 use crate::syntax::distinct::distinct;
 use crate::verdict::Case;
+use crate::verdict::design::candidates::durable_commits;
 
 pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -> Diagnosis {
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
@@ -56,11 +57,11 @@ fn lost_state(case: &Case<'_>, finding: &Finding) -> Diagnosis {
         return Diagnosis::new(cause);
     }
     let has_replicas = case.run.is_some_and(|run| run.config.lock.profile().has_async_replicas);
-    let is_unsynced = case.parameter("redis_persistence").is_some_and(|mode| mode != "always")
-        || case.parameter("postgres_synchronous_commit") == Some("off");
-    let skips_replica_fsync = case.waits_for_replica()
-        && matches!(case.parameter("postgres_synchronous_commit"), Some("off" | "local" | "remote_write"));
-    if skips_replica_fsync {
+    let commit = case.parameter("postgres_synchronous_commit");
+    let skips_fsync = |has_standby| commit.is_some_and(|it| !durable_commits(has_standby).contains(&it));
+    let is_unsynced =
+        case.parameter("redis_persistence").is_some_and(|mode| mode != "always") || skips_fsync(false);
+    if case.waits_for_replica() && skips_fsync(true) {
         Diagnosis::new(Cause::UnsyncedReplica).set("postgres_synchronous_commit", "on")
     } else if has_replicas && servers(case).len() > 1 {
         let is_synchronous = case.waits_for_replica();

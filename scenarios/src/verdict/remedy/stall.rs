@@ -40,12 +40,8 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
         return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
     }
     if case.liveness.is_some_and(|it| it.recovery == Recovery::Leaked) {
-        let diagnosis = match case.is_lease(None) {
-            true => Diagnosis::new(Cause::OrphanRenewal).with(corrected(case)),
-            false if client::has_pooler(case) => client::pin_session(),
-            false => Diagnosis::new(Cause::OtherConnection),
-        };
-        return Some((diagnosis, None));
+        let keeper = if case.is_lease(None) { Keeper::Renewals } else { Keeper::Session };
+        return Some((unused(case, keeper, Lapse::ReleasedElsewhere), None));
     }
     if let Some(diagnosis) = stall.as_ref().and_then(|it| refusing_server(case, it)) {
         return Some((diagnosis, stall));
@@ -60,7 +56,7 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
             unavailable(case)
         }
         Some(Some(blocker)) if unconfirmed.is_none() || blocker.lapse != Lapse::Unclaimed => {
-            let diagnosis = unused(case, blocker);
+            let diagnosis = unused(case, blocker.keeper, blocker.lapse);
             if is_disrupted { with_failover(case, diagnosis) } else { diagnosis }
         }
         Some(None) if is_clock_behind(case) => Diagnosis::new(Cause::ClockBehind).with(corrected(case)),
@@ -146,7 +142,7 @@ fn is_clock_behind(case: &Case<'_>) -> bool {
 }
 
 /// Diagnoses a grant that kept the lock while no client used it.
-fn unused(case: &Case<'_>, Blocker { lapse, keeper, .. }: Blocker) -> Diagnosis {
+fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
     let diagnosis = match (keeper, lapse) {
         (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(),
         (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::new(Cause::OtherConnection),

@@ -374,6 +374,28 @@ fn clients_find_out_that_a_restarted_host_has_forgotten_their_connections() {
 }
 
 #[test]
+fn only_tcp_keepalive_ends_a_wait_for_a_server_that_lost_power_during_the_request() {
+    let patient =
+        "clients = 2, jobs = 1, lease = '1s', work = '100ms', retry = '500ms..1s', give_up_after = '24h'";
+    let fault = "kind = 'power-off', target = 'majority of servers', at = { point = 'command', occurrence = 1 }, \
+                 duration = '100ms'";
+    let path = file("keepalive", "node-redlock", patient, fault);
+    let (code, text) = run(&format!("scenario {path} --seeds 32 --require jobs_unfinished=0"));
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn a_review_names_the_hangs_that_its_search_would_miss() {
+    let [power, driver, transaction] =
+        ["server power loss mid-request", "without TCP keepalive after 30", "cut off inside its transaction"];
+    let jdbc = "review --library shedlock-jdbc-db-time --fence cas";
+    assert_says(jdbc, &["PASSES", power, transaction], &[driver]);
+    let timeouts = "--set request_timeout=30s --set postgres_idle_timeout=1min";
+    assert_says(&format!("{jdbc} {timeouts}"), &["PASSES"], &[power, driver, transaction]);
+    assert_says("review --library node-redlock --fence cas", &["PASSES", driver], &[power, transaction]);
+}
+
+#[test]
 fn a_client_that_gives_up_at_once_can_still_take_a_free_database_lock() {
     let row = "--lock postgres-advisory --fence off --workload leader --seeds 2 --set give_up_after=0s";
     assert_eq!(run(&format!("scenario calm {row} --require jobs_unfinished=0")).0, 0);
@@ -393,6 +415,14 @@ fn the_outage_after_a_restart_counts_against_the_limit() {
     assert_eq!((code, &original["defects"]), (3, &json!(["long-outage"])));
     assert_eq!(original["outage_cause"], "blocked-waiters");
     assert_eq!(fix["changes"], json!(["--set give_up_after=15s"]));
+    assert_says(&format!("review {flags}"), &["that much silence also abandons a job"], &[]);
+}
+
+#[test]
+fn the_advice_for_blocked_waiters_states_its_cost() {
+    let fault = "kind = 'power-off', target = 'postgres', at = 'first-grant + 1s', duration = '100ms'";
+    let path = file("blocked", "postgres-advisory", "clients = 2, jobs = 1, work = '2s'", fault);
+    assert_says(&format!("replay {path} --seed 0"), &["also abandons a job", "--set give_up_after=15s"], &[]);
 }
 
 #[test]

@@ -5,6 +5,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use fencepost_sim::Keepalive;
+
 /// A client's handling of requests to the lock service, including that of the driver underneath it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -21,6 +23,8 @@ pub struct RequestPolicy {
     pub unanswered_acquire: UnansweredAcquire,
     /// The holders that share an owner value.
     pub owner: OwnerScope,
+    /// The TCP keepalive of a Redis driver that has no timeout. It ends a wait on a connection that the server has lost.
+    pub keepalive: Option<Keepalive>,
 }
 
 /// The source of a client's request timeout.
@@ -130,9 +134,10 @@ impl RequestPolicy {
         failed_renewal: FailedRenewal::Continues,
         unanswered_acquire: UnansweredAcquire::Released,
         owner: OwnerScope::Grant,
+        keepalive: None,
     };
 
-    /// Describes each field in a phrase, in the order of their declaration.
+    /// Describes each field but the keepalive in a phrase, in the order of their declaration.
     pub fn phrases(&self) -> [String; 6] {
         let timeout = match self.timeout {
             Timeout::Application => "the application sets the timeout".to_owned(),

@@ -111,6 +111,7 @@ pub struct Rpc<Out: Message, In: Message> {
     /// The connection of the latest call, while that waits for its response.
     in_flight: RefCell<Weak<Connection<Out, In>>>,
     is_probing: Cell<bool>,
+    keepalive: Option<Keepalive>,
     /// Whether this is background traffic, which does not keep the run alive.
     is_idle: bool,
 }
@@ -120,7 +121,22 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
     pub fn new(node: &Node, server: NodeId, service: &'static str, timeout: Duration) -> Self {
         let (node, server) = (node.clone(), Cell::new(server));
         let (connection, in_flight, is_probing) = Default::default();
-        Rpc { node, server, service, timeout, connection, in_flight, is_probing, is_idle: false }
+        Rpc {
+            node,
+            server,
+            service,
+            timeout,
+            connection,
+            in_flight,
+            is_probing,
+            keepalive: None,
+            is_idle: false,
+        }
+    }
+
+    /// Sets the TCP keepalive of each connection.
+    pub(crate) fn with_keepalive(self, keepalive: Option<Keepalive>) -> Self {
+        Rpc { keepalive, ..self }
     }
 
     /// Marks the requests as background traffic, which does not keep the run alive.
@@ -183,7 +199,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         };
         self.in_flight.take();
         if self.is_probing.take() {
-            connection.set_keepalive(None);
+            connection.set_keepalive(self.keepalive);
         }
         self.connection.replace(Some(connection));
         Ok(Replied { reply, sent_ns })
@@ -221,6 +237,10 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
         let opening = self.node.connect(self.server.get(), self.service);
         // The request has not been sent yet, so any failure is definite.
         let opened = self.node.timeout(self.timeout, opening).await.map_err(|_| NoReply::NotSent)?;
-        opened.map_err(|_| NoReply::NotSent)
+        let connection = opened.map_err(|_| NoReply::NotSent)?;
+        if self.keepalive.is_some() {
+            connection.set_keepalive(self.keepalive);
+        }
+        Ok(connection)
     }
 }

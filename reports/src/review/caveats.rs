@@ -127,8 +127,32 @@ fn untested(review: &Review) -> Vec<String> {
     };
     let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
     let tests = group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
-    let partitions = review.best().partition_max_ns().map(|ns| {
-        format!("A network failure of over {}, which can hang this client for good unless you set request_timeout.", exact(ns))
+    tests.chain(hangs(review.best())).collect()
+}
+
+/// Returns the known ways in which a lost connection stops work, which a short search is unlikely to find.
+fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
+    let no_timeout = it.partition_max_ns().map(|ns| {
+        format!(
+            "A server power loss mid-request or a partition over {}, which can hang this client for good \
+             unless you set request_timeout.",
+            exact(ns)
+        )
     });
-    tests.chain(partitions).collect()
+    let keepalive = it.keepalive_ns().map(|ns| {
+        format!(
+            "An older driver without TCP keepalive after {}, which can hang for hours after a server power loss \
+             unless you set request_timeout.",
+            exact(ns)
+        )
+    });
+    let has_no_idle_timeout = it.design.row().lock.family.settings.iter().any(|it| it.name == IDLE_TIMEOUT)
+        && it.design.parameters().get(IDLE_TIMEOUT).is_some_and(|it| it.span.high == 0);
+    let transaction = (it.lease_ns > 0 && has_no_idle_timeout).then(|| {
+        format!(
+            "A client cut off inside its transaction, which can block the lock for hours unless you set \
+             {IDLE_TIMEOUT}."
+        )
+    });
+    [no_timeout, keepalive, transaction].into_iter().flatten()
 }

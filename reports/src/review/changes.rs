@@ -75,7 +75,9 @@ fn setting(name: &str, value: &str) -> String {
         ("redis_maxmemory", "enough") => "use a Redis whose memory cannot fill".to_owned(),
         ("redis_loading", "0s") => "keep the lock on a Redis with little other data".to_owned(),
         ("give_up_after", _) => {
-            format!("give up a wait for the lock after {time}, with a socket timeout")
+            format!(
+                "give up a wait for the lock after {time}, with a socket timeout (that much silence also abandons a job)"
+            )
         }
         ("postgres_synchronous_commit", _) => format!("set synchronous_commit to {value} in PostgreSQL"),
         ("patroni_synchronous_mode", "strict") => "turn on synchronous_mode_strict in Patroni".to_owned(),

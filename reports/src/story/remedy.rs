@@ -53,6 +53,7 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         false => "Use a shorter lease, so that an unused grant expires sooner.",
     };
     let advice = [
+        (has("give_up_after"), "A client then also abandons a job after that long without a response."),
         (has("on_sigterm"), "Release the lock on SIGTERM, before the process exits."),
         (has("lease"), lease),
         (has("lease"), "A shorter pause can then outlast the lease, so protect the data with a fence."),

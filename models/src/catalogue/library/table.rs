@@ -67,6 +67,11 @@ impl Library {
         self
     }
 
+    fn keepalive(mut self, keepalive: fencepost_sim::Keepalive) -> Self {
+        self.profile.requests.keepalive = Some(keepalive);
+        self
+    }
+
     fn failed_renewal(mut self, effect: FailedRenewal) -> Self {
         self.profile.requests.failed_renewal = effect;
         self

@@ -94,7 +94,7 @@ impl Primary {
         Primary {
             node: node.clone(),
             locator: locator.clone(),
-            server: Rpc::new(node, first, SERVICE, timeout),
+            server: Rpc::new(node, first, SERVICE, timeout).with_keepalive(config.request_policy().keepalive),
             driver: Driver::new(node, config, traffic, |error| error == RedisError::Loading.message()),
         }
     }

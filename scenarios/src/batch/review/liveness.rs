@@ -1,13 +1,13 @@
 //! Searches a design for liveness failures, and finds the cause of its worst outage.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::base::policy::Timeout;
+use fencepost_models::base::policy::{RequestPolicy, Timeout};
 use fencepost_models::workload::WORKLOADS;
 
 use super::assessment::finished;
 use super::{Assessment, Condition, Design, Failure, FaultTest, ReviewError};
 use crate::batch::hunt::space::head;
-use crate::batch::hunt::trial::SECOND;
+use crate::batch::hunt::trial::{SECOND, nanos};
 use crate::batch::hunt::{Budget, Finding, Property};
 use crate::batch::shard::Shard;
 use crate::definition::expectation::Measure;
@@ -77,12 +77,23 @@ impl Assessment {
     /// Returns the longest network fault that the search for liveness failures injects, in nanoseconds, or `None` if it
     /// has no such limit.
     ///
-    /// A client without a request timeout can wait for ever once TCP has given up on its connection. That is true
-    /// under any lock, but only a long lease makes the search try so long a fault. A review states the risk for every
-    /// such client, instead of failing those with a long lease.
+    /// A client with neither a request timeout nor TCP keepalive can wait for ever once the server has lost its
+    /// connection, because TCP gave up or the host lost power during a request. That is true under any lock, but only a
+    /// long lease makes the search try so long a fault, and a short search rarely hits such a request. A review states
+    /// the risk for every such client, instead of failing those with a long lease.
     pub fn partition_max_ns(&self) -> Option<i64> {
+        self.untimed_requests()?.keepalive.is_none().then_some(PARTITION_MAX_NS)
+    }
+
+    /// Returns the idle time before the client's first TCP keepalive, in nanoseconds, if nothing else ends its wait on
+    /// a connection that the server has lost.
+    pub fn keepalive_ns(&self) -> Option<i64> {
+        self.untimed_requests()?.keepalive.map(|it| nanos(it.idle))
+    }
+
+    fn untimed_requests(&self) -> Option<RequestPolicy> {
         let config = self.design.scenario.run_config(self.design.row(), 0);
-        (config.request_policy().timeout == Timeout::Never).then_some(PARTITION_MAX_NS)
+        Some(config.request_policy()).filter(|it| it.timeout == Timeout::Never)
     }
 
     /// Returns the simplest liveness failure under a fault, if there is one.

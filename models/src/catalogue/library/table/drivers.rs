@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use fencepost_sim::Keepalive;
+
 use crate::base::policy::{Backoff, Reconnect, Resends, Timeout};
 
 /// A driver's timeout, resends and reaction to a broken connection.
@@ -41,6 +43,11 @@ pub(super) const LETTUCE: Driver =
 pub(super) const IOREDIS: Driver =
     (Timeout::Never, Resends::Never, Reconnect::Replays(Backoff::doubling_ms(50, 5_000).plus_up_to_ms(200)));
 
+/// `keepAlive` of ioredis 6.0.0, with the interval and count of Node's `socket.setKeepAlive`. Version 5 leaves the idle
+/// time to the kernel.
+pub(super) const IOREDIS_KEEPALIVE: Keepalive =
+    Keepalive { idle: Duration::from_secs(30), interval: Duration::from_secs(1), count: 10 };
+
 /// `SyncTimeout`, `BacklogPolicy` and `ReconnectRetryPolicy` of StackExchange.Redis. A request times out before the
 /// delay between connection attempts has grown.
 pub(super) const STACK_EXCHANGE: Driver =
@@ -50,5 +57,5 @@ pub(super) const STACK_EXCHANGE: Driver =
 pub(super) const REDIS_RB: Driver =
     (seconds(5), Resends::All(1, Backoff::doubling_ms(0, 0)), Reconnect::AfterFailure);
 
-/// A pool of JDBC connections. Neither library sets a socket or query timeout.
+/// A pool of JDBC connections. Neither library sets a socket or query timeout, and pgjdbc's `tcpKeepAlive` is off.
 pub(super) const JDBC: Driver = (Timeout::Never, Resends::Never, Reconnect::BeforeRequest);

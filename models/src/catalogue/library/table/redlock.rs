@@ -1,6 +1,6 @@
 //! Redlock libraries.
 
-use super::drivers::{GO_REDIS, IOREDIS, REDIS_PY_DRIVER, REDIS_PY_FROM_URL, REDIS_RB};
+use super::drivers::{GO_REDIS, IOREDIS, IOREDIS_KEEPALIVE, REDIS_PY_DRIVER, REDIS_PY_FROM_URL, REDIS_RB};
 use super::{Library, on};
 use crate::base::policy::{FailedRenewal, Variation};
 
@@ -29,6 +29,7 @@ pub(super) fn all() -> Vec<Library> {
         on("redlock-node-quorum", ("https://github.com/mike-marcacci/node-redlock", "5.0.0-beta.2"))
             .named("node-redlock", "node-redlock acquire() on ioredis (Node.js)")
             .driver(IOREDIS)
+            .keepalive(IOREDIS_KEEPALIVE)
             .failed_renewal(FailedRenewal::Continues)
             .measured(LIVE)
             .omits("using(), which renews, and giving up after 10 retries or 20 reconnections"),

@@ -1,6 +1,7 @@
 //! Finds the defects of a lock library by injecting a fault at each of its requests in turn.
 
-// The layers, from the bottom: log and finding; profile; experiment; trial; script and invariants; outcome; card.
+// The layers, from the bottom: log and finding; profile; experiment; trial; script and invariants; outcome; card;
+// queue.
 mod behaviour;
 mod card;
 mod evidence;
@@ -10,10 +11,11 @@ mod invariants;
 mod log;
 mod outcome;
 mod profile;
+mod queue;
 mod script;
 mod trial;
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
@@ -24,18 +26,18 @@ use crate::error::Error;
 use crate::process::lock;
 use crate::server::Kind;
 use crate::subject::Subject;
-use crate::testbed::{Pool, cancellable};
-use card::Card;
+use crate::testbed::{POLL, Pool, cancellable};
 use experiment::Experiment;
 use finding::span;
 use log::{A, B, Phase};
 use outcome::Outcome;
 use profile::Profile;
+use queue::{Purpose, Queue};
 
-/// The number of runs that an experiment gets to reach its goal, and that a finding gets to recur.
-const ATTEMPTS: usize = 3;
 /// Shorter leases drown in scheduling delays. Longer ones outlast the time limit of an adapter's call.
 const LEASES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
+/// The number of parallel experiments that remain on a busy machine.
+const PARALLEL_MIN: usize = 4;
 /// The largest number of requests in a trace.
 const TARGETS_MAX: usize = 60;
 
@@ -93,13 +95,13 @@ impl Auditor {
             subject: &self.subject,
             pools: (0..self.parallel).map(|_| Pool::new(2, 0)).collect(),
             profile: Profile::new(self.subject.server, self.lease),
-            card: Card::default(),
+            queue: Mutex::default(),
             stop,
             progress,
         };
         let result = session.run();
         audit.interrupted = stop.load(Ordering::Relaxed);
-        let Session { card, profile, .. } = &session;
+        let (card, profile) = (&lock(&session.queue).card, &session.profile);
         let Some(cycle) = card.last(&Experiment::Cycle).filter(|_| result.is_ok() || audit.interrupted)
         else {
             return Err(result.err().filter(|_| !audit.interrupted).unwrap_or(Error::Interrupted));
@@ -128,111 +130,104 @@ struct Session<'a> {
     subject: &'a Subject,
     pools: Vec<Pool>,
     profile: Profile,
-    card: Card,
+    queue: Mutex<Queue>,
     stop: &'a AtomicBool,
     progress: &'a (dyn Fn(u64, u64) + Sync),
 }
 
 impl Session<'_> {
     fn run(&mut self) -> Result<(), Error> {
-        self.trace()?;
-        self.conduct(Experiment::plan(&self.profile))?;
-        for round in 0..ATTEMPTS {
-            let repeated = self.card.to_repeat(round);
-            self.run_all(&repeated, true, |card| &mut card.repetitions)?;
-        }
-        Ok(())
-    }
-
-    fn trace(&mut self) -> Result<(), Error> {
         self.conduct(vec![Experiment::Cycle])?;
-        let Some(cycle) = self.card.last(&Experiment::Cycle) else { return Ok(()) };
-        self.profile.can_check = cycle.ready.can_check;
-        self.profile.learn_cycle(&cycle.log, cycle.observations.finding(Check::Release).is_none());
-        self.ensure_testable()?;
-        self.conduct(vec![Experiment::Overstay, Experiment::Kill(None)])?;
-        let log = |experiment| self.card.last(&experiment).map(|outcome| &outcome.log);
-        log(Experiment::Overstay).into_iter().for_each(|log| self.profile.learn_renewals(log));
-        log(Experiment::Cycle).into_iter().for_each(|log| self.profile.forget_coincidences(log));
-        log(Experiment::Kill(None)).into_iter().for_each(|log| self.profile.learn_takeover(log));
-        self.ensure_testable()
-    }
-
-    fn ensure_testable(&self) -> Result<(), Error> {
-        let profile = &self.profile;
-        let has_requests = profile.targets.iter().any(|target| target.phase == Phase::Acquire);
-        let problem = if profile.server.is_some() && !has_requests {
-            "the client acquired the lock without sending a request to the servers\n\
-             connect only to the `endpoints` of `setup`, without TLS, or use --server none"
-                .to_owned()
-        } else if profile.lease() > LEASES.1 || profile.lifetime() > profile.lease() * 3 {
-            format!(
-                "the client obtained a lease of {} instead of {}, which the faults would not outlast\n\
-                 use the `lease_ms` of `setup`, which is in milliseconds",
-                span(profile.lifetime()),
-                span(profile.requested)
-            )
-        } else if profile.targets.len() + profile.takeover.len() > TARGETS_MAX {
-            format!("the client sends over {TARGETS_MAX} requests for one lock, the limit of an audit")
-        } else {
-            return Ok(());
-        };
-        Err(Error::Refused(problem))
-    }
-
-    /// Runs experiments, and again those that leave a doubt.
-    fn conduct(&mut self, mut experiments: Vec<Experiment>) -> Result<(), Error> {
-        for attempt in 0..ATTEMPTS {
-            self.run_all(&experiments, attempt > 0, |card| &mut card.outcomes)?;
-            experiments.retain(|it| self.card.last(it).is_some_and(|outcome| !outcome.doubts.is_empty()));
+        if let Some(cycle) = lock(&self.queue).card.last(&Experiment::Cycle) {
+            self.profile.can_check = cycle.ready.can_check;
+            self.profile.learn_cycle(&cycle.log, cycle.observations.finding(Check::Release).is_none());
         }
-        Ok(())
+        ensure_testable(&self.profile)?;
+        self.conduct(vec![Experiment::Overstay, Experiment::Kill(None)])?;
+        let mut queue = lock(&self.queue);
+        let log = |experiment| queue.card.last(&experiment).map(|outcome| &outcome.log).into_iter();
+        log(Experiment::Overstay).for_each(|log| self.profile.learn_renewals(log));
+        log(Experiment::Cycle).for_each(|log| self.profile.forget_coincidences(log));
+        log(Experiment::Kill(None)).for_each(|log| self.profile.learn_takeover(log));
+        ensure_testable(&self.profile)?;
+        queue.confirms = true;
+        drop(queue);
+        self.conduct(Experiment::plan(&self.profile))
     }
 
-    /// Runs experiments in parallel, with new adapter processes if `is_fresh`, and adds their outcomes to a list.
-    fn run_all(
-        &mut self,
-        experiments: &[Experiment],
-        is_fresh: bool,
-        list: fn(&mut Card) -> &mut Vec<Outcome>,
-    ) -> Result<(), Error> {
-        let (next, finished, error) = (AtomicUsize::new(0), Mutex::new(Vec::new()), OnceLock::new());
-        let (before, cancelled) = (self.card.all().count(), AtomicBool::new(false));
-        let (subject, profile, progress) = (self.subject, &self.profile, self.progress);
-        let report = |done: usize| progress((before + done) as u64, (before + experiments.len()) as u64);
-        let work = |pool: &Pool| {
-            loop {
-                let index = next.fetch_add(1, Ordering::Relaxed);
-                let Some(experiment) = experiments.get(index).filter(|_| !cancelled.load(Ordering::Relaxed))
-                else {
-                    return;
-                };
-                [A, B].into_iter().filter(|_| is_fresh).for_each(|client| pool.discard(client));
-                match Outcome::of(experiment, (subject, profile), pool, &cancelled) {
-                    // After a cancellation, errors and findings may come from killed adapters.
-                    _ if cancelled.load(Ordering::Relaxed) => return,
-                    Ok(outcome) => lock(&finished).push((index, outcome)),
-                    Err(cause) => return drop(error.set(cause)),
-                }
-                report(lock(&finished).len());
-            }
-        };
+    /// Runs experiments in parallel, and then whatever their outcomes call for.
+    fn conduct(&self, experiments: Vec<Experiment>) -> Result<(), Error> {
+        let pools = &self.pools[..if lock(&self.queue).confirms {
+            self.pools.len()
+        } else {
+            experiments.len().min(self.pools.len())
+        }];
+        lock(&self.queue).add(experiments);
+        let (error, cancelled) = (OnceLock::new(), AtomicBool::new(false));
         let is_cancelled = || {
             let is_over = self.stop.load(Ordering::Relaxed) || error.get().is_some();
             cancelled.store(is_over, Ordering::Relaxed);
             is_over
         };
-        report(0);
-        let pools = &self.pools[..experiments.len().min(self.pools.len())];
+        let work = |pool| self.work(pool, &cancelled).map_err(|cause| error.set(cause));
         cancellable(pools, &is_cancelled, || {
-            thread::scope(|scope| pools.iter().for_each(|pool| drop(scope.spawn(|| work(pool)))));
+            thread::scope(|scope| pools.iter().for_each(|pool| drop(scope.spawn(|| drop(work(pool))))));
         });
-        let mut finished = std::mem::take(&mut *lock(&finished));
-        finished.sort_by_key(|(index, _)| *index);
-        list(&mut self.card).extend(finished.into_iter().map(|(_, outcome)| outcome));
         match error.into_inner() {
             _ if self.stop.load(Ordering::Relaxed) => Err(Error::Interrupted),
             error => error.map_or(Ok(()), Err),
         }
     }
+
+    fn work(&self, pool: &Pool, cancelled: &AtomicBool) -> Result<(), Error> {
+        while !cancelled.load(Ordering::Relaxed) && !lock(&self.queue).is_finished() {
+            let (job, (finished, planned)) = {
+                let mut queue = lock(&self.queue);
+                (queue.next(), queue.progress())
+            };
+            (self.progress)(finished, planned);
+            let Some(job) = job else {
+                thread::sleep(POLL);
+                continue;
+            };
+            // State that an earlier experiment left in a process must not decide a check.
+            [A, B]
+                .into_iter()
+                .filter(|_| job.purpose != Purpose::First)
+                .for_each(|client| pool.discard(client));
+            let outcome = Outcome::of(&job.experiment, (self.subject, &self.profile), pool, cancelled);
+            // After a cancellation, errors and findings may come from killed adapters.
+            if !cancelled.load(Ordering::Relaxed) {
+                let (outcome, mut queue) = (outcome?, lock(&self.queue));
+                let is_late = outcome.is_late;
+                queue.finish(&job, outcome);
+                // A busy machine gets fewer experiments at once, rather than inconclusive ones.
+                if is_late && queue.running() >= PARALLEL_MIN {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn ensure_testable(profile: &Profile) -> Result<(), Error> {
+    let has_requests = profile.targets.iter().any(|target| target.phase == Phase::Acquire);
+    let problem = if profile.server.is_some() && !has_requests {
+        "the client acquired the lock without sending a request to the servers\n\
+             connect only to the `endpoints` of `setup`, without TLS, or use --server none"
+            .to_owned()
+    } else if profile.lease() > LEASES.1 || profile.lifetime() > profile.lease() * 3 {
+        format!(
+            "the client obtained a lease of {} instead of {}, which the faults would not outlast\n\
+                 use the `lease_ms` of `setup`, which is in milliseconds",
+            span(profile.lifetime()),
+            span(profile.requested)
+        )
+    } else if profile.targets.len() + profile.takeover.len() > TARGETS_MAX {
+        format!("the client sends over {TARGETS_MAX} requests for one lock, the limit of an audit")
+    } else {
+        return Ok(());
+    };
+    Err(Error::Refused(problem))
 }

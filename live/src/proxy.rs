@@ -129,6 +129,11 @@ impl Network {
         self.close(|connection| connection.involves(node));
     }
 
+    /// Closes the connections that `peer` has opened, and discards the bytes in flight.
+    pub(crate) fn reset(&self, peer: Peer) {
+        self.close(|connection| connection.is_from(peer));
+    }
+
     /// Returns an error if a proxy has dropped a connection by itself, for example for lack of file descriptors.
     pub(crate) fn verify(&self) -> io::Result<()> {
         lock(&self.shared.state).error.take().map_or(Ok(()), Err)

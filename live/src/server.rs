@@ -223,6 +223,11 @@ impl Cluster {
         self.network.with_link(from, to, |link| link.cuts = link.cuts.saturating_sub(1));
     }
 
+    /// Closes a client's connections and discards the bytes in flight.
+    pub(crate) fn reset(&self, client: usize) {
+        self.network.reset(Peer::Client(client));
+    }
+
     /// Reverts every cut between a client and the nodes, including those that a tap has made.
     pub(crate) fn reconnect(&self, client: usize) {
         for node in 0..self.nodes.len() {

@@ -33,6 +33,10 @@ impl Pool {
         })
     }
 
+    pub(crate) fn is_running(&self, client: usize) -> bool {
+        locked(&self.adapters[client]).is_some()
+    }
+
     /// Kills a client's adapter, which ends any pending request. The next connection starts a new one.
     pub(crate) fn discard(&self, client: usize) {
         if let Some(adapter) = locked(&self.adapters[client]).take() {

@@ -7,10 +7,11 @@ import sys
 import threading
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from urllib.parse import urlsplit
 
-from redis import Redis, RedisError
+from redis import ConnectionError, Redis, RedisError, WatchError
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
@@ -27,6 +28,9 @@ FREE = IF_OWNER + "return redis.call('del', KEYS[1])"
 
 class Correct:
     protocol = 2
+    # The request timeout, and the longest time that a grant may take, as shares of the lease.
+    timeout_share = 0.25
+    late_share = 0.5
 
     def __init__(self, setup: dict[str, Any]) -> None:
         self.key: str = setup["lock"]
@@ -45,7 +49,7 @@ class Correct:
         return Redis(
             str(url.hostname),
             url.port or 0,
-            socket_timeout=self.lease / 4,
+            socket_timeout=self.lease * self.timeout_share,
             decode_responses=True,
             retry=Retry(NoBackoff(), 0),
             protocol=self.protocol,
@@ -67,7 +71,7 @@ class Correct:
         end = time.monotonic() + wait
         while True:
             sent = time.monotonic()
-            if self.take() and time.monotonic() < sent + self.lease / 2:
+            if self.take() and time.monotonic() < sent + self.lease * self.late_share:
                 self.deadline, self.stopped = sent + self.lease, threading.Event()
                 threading.Thread(target=self.watch, args=(self.owner, self.stopped), daemon=True).start()
                 return True
@@ -124,6 +128,224 @@ class NoRelease(Correct):
 class ReleaseRaises(Correct):
     def free(self, owner: str) -> bool:
         return bool(self.redis.eval("not lua", 0))
+
+
+class Transactional(Correct):
+    """Correct, over RESP3, with a transaction in place of a script and a token from the same step as the grant."""
+
+    protocol = 3
+
+    def take(self) -> bool:
+        with self.redis.pipeline() as transaction:
+            transaction.set(self.key, self.owner, nx=True, px=self.lease_ms).incr(self.key + ":token")
+            is_granted, self.token = transaction.execute()
+        return bool(is_granted)
+
+    def free(self, owner: str) -> bool:
+        with self.redis.pipeline() as transaction:
+            transaction.watch(self.key)
+            if transaction.get(self.key) != owner:
+                return False
+            transaction.multi()
+            try:
+                return bool(transaction.delete(self.key).execute())
+            except WatchError:
+                return False
+
+
+class Semaphore(Correct):
+    """Correct, although waiters write to the holder's key."""
+
+    ENTER = """
+    local now = redis.call('time')
+    now = now[1] * 1000 + now[2] / 1000
+    redis.call('zremrangebyscore', KEYS[1], '-inf', now)
+    if ARGV[3] == 'renew' and not redis.call('zscore', KEYS[1], ARGV[1]) then return 0 end
+    redis.call('zadd', KEYS[1], now + ARGV[2], ARGV[1])
+    return redis.call('zcard', KEYS[1])
+    """
+
+    def take(self) -> bool:
+        if self.redis.eval(self.ENTER, 1, self.key, self.owner, self.lease_ms, "take") == 1:
+            return True
+        self.redis.zrem(self.key, self.owner)
+        return False
+
+    def renew(self, owner: str) -> bool:
+        return bool(self.redis.eval(self.ENTER, 1, self.key, owner, self.lease_ms, "renew"))
+
+    def free(self, owner: str) -> bool:
+        return bool(self.redis.zrem(self.key, owner))
+
+
+class Redlock(Correct):
+    def quorum(self, responses: int) -> int:
+        return len(self.servers) // 2 + 1
+
+    def vote(self, script: str, owner: str) -> bool:
+        def ask(server: Any) -> int | None:
+            try:
+                return int(server.eval(script, 1, self.key, owner, self.lease_ms))
+            except RedisError:
+                return None
+
+        with ThreadPoolExecutor() as pool:
+            votes = [vote for vote in pool.map(ask, self.servers) if vote is not None]
+        if not votes:
+            raise ConnectionError("no server responds")
+        return sum(votes) >= self.quorum(len(votes))
+
+    def take(self) -> bool:
+        if self.vote(TAKE, self.owner):
+            return True
+        self.vote(FREE, self.owner)
+        return False
+
+    def renew(self, owner: str) -> bool:
+        return self.vote(RENEW, owner)
+
+    def free(self, owner: str) -> bool:
+        return self.vote(FREE, owner)
+
+
+class QuorumOfResponses(Redlock):
+    def quorum(self, responses: int) -> int:
+        return responses // 2 + 1
+
+
+class ErrorIsGrant(Correct):
+    def take(self) -> bool:
+        try:
+            return super().take()
+        except RedisError:
+            return True
+
+
+class ExistsSet(Correct):
+    def take(self) -> bool:
+        return not self.redis.exists(self.key) and bool(self.redis.set(self.key, self.owner, px=self.lease_ms))
+
+
+class DelAfterError(Correct):
+    """Has no timeout, so only a reset connection reaches its clean-up."""
+
+    timeout_share = 100
+
+    def take(self) -> bool:
+        try:
+            return super().take()
+        except RedisError:
+            self.redis.delete(self.key)
+            raise
+
+
+class BreaksStaleLock(Correct):
+    """Keeps the deadline in the value, and deletes an expired lock without comparing it."""
+
+    def take(self) -> bool:
+        value = self.redis.get(self.key)
+        if value and float(value) < time.time():
+            self.redis.delete(self.key)
+        self.owner = str(time.time() + self.lease)
+        return bool(self.redis.setnx(self.key, self.owner))
+
+    def watch(self, owner: str, stopped: threading.Event) -> None:
+        pass
+
+
+class GetPexpire(Correct):
+    def renew(self, owner: str) -> bool:
+        return bool(self.redis.get(self.key) == owner and self.redis.pexpire(self.key, self.lease_ms))
+
+
+class RenewalRetakes(Correct):
+    def renew(self, owner: str) -> bool:
+        return bool(self.redis.eval(TAKE, 1, self.key, owner, self.lease_ms))
+
+
+class IgnoresRefusal(Correct):
+    def renew(self, owner: str) -> bool:
+        super().renew(owner)
+        return True
+
+
+class LateToken(Correct):
+    timeout_share = 100
+    late_share = 100
+
+    def take(self) -> bool:
+        is_granted = super().take()
+        self.token = self.redis.incr(self.key + ":token") if is_granted else None
+        return is_granted
+
+
+class WaiterExtends(Correct):
+    def take(self) -> bool:
+        script = "local won = redis.call('setnx', KEYS[1], ARGV[1]) redis.call('pexpire', KEYS[1], ARGV[2]) return won"
+        return bool(self.redis.eval(script, 1, self.key, self.owner, self.lease_ms))
+
+
+class StopsRenewalLast(Correct):
+    def release(self) -> bool:
+        owner, self.owner, self.deadline = self.owner, uuid.uuid4().hex, 0
+        is_freed = self.free(owner)
+        self.stopped.set()
+        return is_freed
+
+
+class BusyAfterLoss(Correct):
+    is_busy = False
+
+    def take(self) -> bool:
+        if self.is_busy:
+            return False
+        self.is_busy = super().take()
+        return self.is_busy
+
+    def free(self, owner: str) -> bool:
+        self.is_busy = not super().free(owner)
+        return not self.is_busy
+
+
+class RegistersOnce(Correct):
+    """Relies on a key that it writes only at start-up."""
+
+    def __init__(self, setup: dict[str, Any]) -> None:
+        super().__init__(setup)
+        self.registration = f"client:{self.owner}"
+        self.redis.set(self.registration, 1)
+
+    def take(self) -> bool:
+        script = "if redis.call('exists', KEYS[2]) == 0 then return 0 end " + TAKE
+        return bool(self.redis.eval(script, 2, self.key, self.registration, self.owner, self.lease_ms))
+
+
+class LoadsScriptOnce(Correct):
+    digest = None
+
+    def free(self, owner: str) -> bool:
+        self.digest = self.digest or self.redis.script_load(FREE)
+        try:
+            return bool(self.redis.evalsha(self.digest, 1, self.key, owner))
+        except ConnectionError:
+            self.digest = None
+            raise
+
+
+class Careless(Correct):
+    """Has the weaknesses of most libraries, and no defect."""
+
+    timeout_share = 100
+    late_share = 100
+
+    def check(self) -> bool:
+        return self.deadline > 0
+
+    def renew(self, owner: str) -> bool:
+        try:
+            return super().renew(owner)
+        except RedisError:
+            return False
 
 
 def variants(base: type[Correct]) -> list[type[Correct]]:

@@ -31,32 +31,15 @@ impl Card {
         self.outcomes.iter().rfind(|outcome| outcome.experiment == *experiment)
     }
 
-    fn failing(&self, check: Check) -> impl Iterator<Item = &Outcome> {
+    pub(super) fn failing(&self, check: Check) -> impl Iterator<Item = &Outcome> {
         self.all().filter(move |outcome| outcome.observations.finding(check).is_some())
     }
 
     /// Returns the repetition of an experiment that has now failed a check twice.
-    fn confirmation(&self, check: Check) -> Option<&Outcome> {
+    pub(super) fn confirmation(&self, check: Check) -> Option<&Outcome> {
         let failures =
             |outcome: &Outcome| self.failing(check).filter(|it| it.experiment == outcome.experiment).count();
         self.repetitions.iter().find(|it| it.observations.finding(check).is_some() && failures(it) > 1)
-    }
-
-    /// Returns an experiment for each finding that is not yet confirmed. Each `round` prefers another one.
-    pub(super) fn to_repeat(&self, round: usize) -> Vec<Experiment> {
-        let mut experiments = Vec::new();
-        for &check in Check::ALL.iter().filter(|&&check| self.confirmation(check).is_none()) {
-            // The shortest proof is the easiest to read.
-            let mut failing: Vec<_> = self.failing(check).collect();
-            failing.sort_by_key(|it| {
-                it.observations.finding(check).map(|finding| {
-                    (finding.is_timed, !it.experiment.is_fault_free(), finding.at - it.log.started)
-                })
-            });
-            let chosen = failing.get(round % failing.len().max(1)).map(|outcome| outcome.experiment.clone());
-            experiments.extend(chosen.filter(|experiment| !experiments.contains(experiment)));
-        }
-        experiments
     }
 
     /// Returns the result of a check. Unless the audit `is_complete`, none has passed.
@@ -72,7 +55,13 @@ impl Card {
             .filter(is_last)
             .flat_map(|it| it.doubts.iter().map(move |doubt| (it, doubt)));
         let inconclusive = |explanation| CheckResult::new(check, Status::Inconclusive, explanation);
-        let mut result = if let Some(outcome) = self.confirmation(check) {
+        let mut result = if check == Check::Restart
+            && self.failing(check).next().is_some()
+            && self.confirmation(Check::Recovery).is_some()
+        {
+            let reason = "The client does not recover from a lost lock, whatever the cause.";
+            CheckResult::new(check, Status::NotTested, reason.to_owned())
+        } else if let Some(outcome) = self.confirmation(check) {
             failure(check, Status::Failed, outcome, profile)
         } else if let Some(outcome) = self.failing(check).next() {
             let mut result = failure(check, Status::Inconclusive, outcome, profile);
@@ -120,14 +109,7 @@ impl Card {
         let mut counts = BTreeMap::new();
         for Outcome { log, .. } in self.all() {
             for error in log.calls.iter().filter_map(|call| call.error()) {
-                // Each experiment has its own ports.
-                let text = log.generic(error);
-                let mut parts = text.split("127.0.0.1:");
-                let first = parts.next().unwrap_or_default().to_owned();
-                let text = parts.fold(first, |text, part| {
-                    text + "127.0.0.1" + part.trim_start_matches(|c: char| c.is_ascii_digit())
-                });
-                *counts.entry(text).or_insert(0) += 1;
+                *counts.entry(log.generic(error)).or_insert(0) += 1;
             }
         }
         let mut counts = Vec::from_iter(counts);
@@ -164,7 +146,7 @@ fn why_not_applicable(check: Check, profile: &Profile) -> Option<&'static str> {
     use Check::*;
     let is_redis = matches!(profile.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock));
     Some(match check {
-        Quorum if profile.server != Some(Kind::Redlock) => "It applies only to Redlock.",
+        Quorum | MinorityDown if profile.server != Some(Kind::Redlock) => "It applies only to Redlock.",
         ScriptFlush if !is_redis => "It applies only to Redis.",
         TokenOrder if !profile.has_tokens => "The client has no tokens.",
         LossReported | LocalDeadline if !profile.can_check => "The adapter has no check.",

@@ -11,7 +11,7 @@ use crate::process::printable;
 use crate::tap::{Change, Effect, Exchange, Interference};
 
 /// The number of steps that are kept from the start and from the end of a long proof.
-const KEPT: (usize, usize) = (7, 6);
+const KEPT: (usize, usize) = (8, 7);
 /// The time within which requests to several servers count as one step.
 const FAN_OUT: Duration = Duration::from_millis(100);
 
@@ -51,7 +51,8 @@ pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
         );
     }
     steps.retain(|step| log.started + step.time <= end);
-    let mut steps = merged(steps);
+    let last_success = ended.iter().filter(|call| call.is_ok()).filter_map(|call| call.ended()).max();
+    let mut steps = merged(steps, last_success.map_or(Duration::MAX, |time| time - log.started));
     if steps.len() > KEPT.0 + KEPT.1 + 1 {
         let omitted = KEPT.0..steps.len() - KEPT.1;
         let gap = step(steps[KEPT.0].time, "", format!("({} steps omitted)", omitted.len()), String::new());
@@ -67,15 +68,15 @@ pub(super) fn requests(log: &Log, profile: &Profile, exchanges: &[&Exchange]) ->
     exchanges.iter().filter_map(index).filter_map(|index| Writer { log, profile }.request(index)).collect()
 }
 
-/// Sorts steps, and joins those that repeat on several servers or in a loop.
-fn merged(mut steps: Vec<Step>) -> Vec<Step> {
+/// Sorts steps, and joins those that repeat on several servers, in a row, or in a loop that begins at `looping`.
+fn merged(mut steps: Vec<Step>, looping: Duration) -> Vec<Step> {
     steps.sort_by_key(|step| step.time);
     let mut merged: Vec<(Step, usize)> = Vec::new();
     for step in steps {
         let last = merged.len().saturating_sub(1);
         let is_same = |(index, (it, _)): &(usize, &mut (Step, usize))| {
             (&it.actor, &it.action, &it.result) == (&step.actor, &step.action, &step.result)
-                && (*index == last || step.time < it.time + FAN_OUT)
+                && (*index == last || step.time < it.time + FAN_OUT || it.time > looping)
         };
         match merged.iter_mut().enumerate().rfind(is_same) {
             Some((_, (_, count))) => *count += 1,
@@ -193,9 +194,10 @@ impl Writer<'_> {
                 Mark::Resume => "A resumes",
                 Mark::Kill(client) => &format!("{} is killed", name(client)),
                 Mark::Partition => "A's link stalls",
+                Mark::Reset => "A's connections are reset",
                 Mark::Heal => "A's link recovers",
                 Mark::Restart => "the server restarts",
-                Mark::KillMajority => "three of the five servers are killed",
+                Mark::KillServers(count) => &format!("{count} of the 5 servers are killed"),
                 Mark::FlushScripts => "SCRIPT FLUSH",
             };
             self.step(time, "fault", action, "")

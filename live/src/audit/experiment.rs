@@ -21,8 +21,8 @@ pub(super) enum Experiment {
     Outage(Outage, Rival),
     /// The servers forget their scripts before each call.
     FlushScripts,
-    /// A tries to acquire the lock while most servers are down.
-    Minority,
+    /// A tries to acquire the lock while this many of five servers are down.
+    ServersDown(usize),
 }
 
 /// The way in which A loses touch with the servers.
@@ -33,6 +33,9 @@ pub(super) enum Outage {
     Restart,
     /// A partition that begins at a request or at its response.
     Hold(Target, Interference),
+    /// A partition that begins at a request, and ends with a reset of A's connections. It takes a client without a
+    /// timeout down its error path while B holds the lock.
+    HoldAndReset(Target),
     /// A partition that begins at a request with which A takes over from a dead holder.
     HoldTakeover(Target),
 }
@@ -62,12 +65,13 @@ impl Experiment {
         {
             plan.extend(targets().map(|target| Self::Outage(Outage::Hold(target, hold), rival)));
         }
+        plan.extend(targets().map(|target| Self::Outage(Outage::HoldAndReset(target), Rival::Holds)));
         for loss in [LoseRequest, LoseResponse] {
             plan.extend(targets().map(|target| Self::Lose(target, loss)));
         }
         // These cost an adapter process, whose successor would have to start.
         plan.extend(targets().map(|target| Self::Kill(Some(target))));
-        plan.extend((kind == Kind::Redlock).then_some(Self::Minority));
+        plan.extend([2, 3].map(Self::ServersDown).into_iter().filter(|_| kind == Kind::Redlock));
         plan
     }
 
@@ -83,11 +87,13 @@ impl Experiment {
             Self::Kill(_) => Check::Expiry,
             Self::Lose(..) | Self::Outage(Outage::Pause | Outage::Partition, _) => Check::Recovery,
             Self::Outage(Outage::Restart, _) => Check::Restart,
-            Self::Outage(Outage::Hold(target, _) | Outage::HoldTakeover(target), _) => {
-                owner_check(target.phase)
-            }
+            Self::Outage(
+                Outage::Hold(target, _) | Outage::HoldAndReset(target) | Outage::HoldTakeover(target),
+                _,
+            ) => owner_check(target.phase),
             Self::FlushScripts => Check::ScriptFlush,
-            Self::Minority => Check::Quorum,
+            Self::ServersDown(..3) => Check::MinorityDown,
+            Self::ServersDown(_) => Check::Quorum,
         }
     }
 
@@ -106,11 +112,14 @@ impl Experiment {
             Self::Outage(Outage::Partition, _) => "A is partitioned beyond its lease".to_owned(),
             Self::Outage(Outage::Restart, _) => "the server restarts".to_owned(),
             Self::Outage(Outage::Hold(target, fault), _) => format!("{} is delayed", request(target, *fault)),
+            Self::Outage(Outage::HoldAndReset(target), _) => {
+                format!("{} is delayed and then lost", request(target, Interference::HoldRequest))
+            }
             Self::Outage(Outage::HoldTakeover(_), _) => {
                 "A is delayed while it takes over from a dead holder".to_owned()
             }
             Self::FlushScripts => "the server's script cache is flushed".to_owned(),
-            Self::Minority => "three of the five servers are down".to_owned(),
+            Self::ServersDown(count) => format!("{count} of the 5 servers are down"),
         }
     }
 }

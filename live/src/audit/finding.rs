@@ -25,17 +25,17 @@ pub(super) struct Finding {
     pub(super) explanation: String,
     /// The time of the last event that the proof needs.
     pub(super) at: Instant,
-    /// Whether it says that something did not happen in time, which a late machine can cause as well.
-    pub(super) is_timed: bool,
+    /// If it says that something did not happen in time, the delay of the machine that could explain that as well.
+    pub(super) tolerance: Option<Duration>,
 }
 
 impl Finding {
-    pub(super) fn timed(check: Check, explanation: String) -> Self {
-        Self { check, explanation, at: Instant::now(), is_timed: true }
+    pub(super) fn timed(check: Check, tolerance: Duration, explanation: String) -> Self {
+        Self { check, explanation, at: Instant::now(), tolerance: Some(tolerance) }
     }
 
     pub(super) fn proven(check: Check, at: Instant, explanation: String) -> Self {
-        Self { check, explanation, at, is_timed: false }
+        Self { check, explanation, at, tolerance: None }
     }
 }
 

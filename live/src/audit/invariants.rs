@@ -18,7 +18,8 @@ pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observation
     // A second holder that follows an intrusion is the same defect.
     let overlap = judge.overlap().filter(|overlap| intrusions.iter().all(|it| it.at > overlap.at));
     let retaken = judge.retaken_lock();
-    if retaken.is_some() {
+    // So is a check that succeeds because the client has taken or changed the lock.
+    if retaken.is_some() || overlap.is_some() || !intrusions.is_empty() {
         observations.findings.retain(|finding| finding.check != Check::LossReported);
     }
     let others = [overlap, retaken, judge.token_out_of_order(), judge.late_grant()];
@@ -105,7 +106,10 @@ impl Judge<'_> {
             let is_lost = matches!(it.fault, Some(Interference::LoseRequest | Interference::LoseResponse));
             is_lost && it.client == tenure.client && (tenure.granted..time).contains(&it.sent)
         });
-        let has_restarted = self.log.marked(Mark::Restart).is_some_and(is_meanwhile);
+        let has_restarted = [Mark::Restart, Mark::Reset]
+            .into_iter()
+            .filter_map(|mark| self.log.marked(mark))
+            .any(is_meanwhile);
         tenure.covers(time) && self.profile.is_valid(since, time) && !has_restarted && !has_lost_session
     }
 

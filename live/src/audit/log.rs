@@ -70,9 +70,10 @@ pub(super) enum Mark {
     Resume,
     Kill(usize),
     Partition,
+    Reset,
     Heal,
     Restart,
-    KillMajority,
+    KillServers(usize),
     FlushScripts,
 }
 
@@ -145,8 +146,13 @@ impl Log {
         Some(if is_idle && self.tenure_at(*client, *sent).is_some() { Phase::Renew } else { call.phase })
     }
 
-    /// Replaces the lock's name, which differs between experiments.
+    /// Replaces the lock's name and removes ports, which differ between experiments.
     pub(super) fn generic(&self, text: &str) -> String {
-        text.replace(&self.lock, "{lock}")
+        let text = text.replace(&self.lock, "{lock}");
+        let mut parts = text.split("127.0.0.1:");
+        let first = parts.next().unwrap_or_default().to_owned();
+        parts.fold(first, |text, part| {
+            text + "127.0.0.1" + part.trim_start_matches(|c: char| c.is_ascii_digit())
+        })
     }
 }

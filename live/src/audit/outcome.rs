@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::process;
 use crate::subject::Subject;
 use crate::testbed::{POLL, Pool};
+use crate::wire::Role;
 
 /// The results of one run of an experiment.
 pub(super) struct Outcome {
@@ -27,6 +28,8 @@ pub(super) struct Outcome {
     pub(super) observations: Observations,
     /// The checks that this run should have decided but did not, with the reason.
     pub(super) doubts: Vec<(Check, String)>,
+    /// Whether the machine was too busy for the tightest time limits.
+    pub(super) is_late: bool,
 }
 
 impl Outcome {
@@ -68,7 +71,7 @@ impl Outcome {
                          return from `acquire` after `wait_ms`"
                     )));
                 }
-                trial.fail(Check::Recovery, format!("{problem}, with the server in reach."));
+                trial.fail_after_waiting(Check::Recovery, format!("{problem}, with the server in reach."));
                 None
             }
             Err(Abort::Missed(reason)) => Some(reason),
@@ -77,19 +80,28 @@ impl Outcome {
         let (log, mut observations) = (trial.current_log(), std::mem::take(&mut trial.observations));
         invariants::judge(&log, profile, &mut observations);
         let mut doubts = Vec::from_iter(doubt.map(|reason| (experiment.main_check(), reason)));
-        if lag > profile.lease() / 4 {
-            let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
-            for finding in observations.findings.extract_if(.., |finding| finding.is_timed) {
-                observations.passed.remove(&finding.check);
-                doubts.push((finding.check, reason.clone()));
-            }
-            // A missed renewal would pass for a client that does not renew.
-            doubts.extend(
-                (*experiment == Experiment::Overstay && log.tenures().len() > 1)
-                    .then_some((Check::Exclusion, reason)),
-            );
+        // The servers and the tap compete for the processor more than a timer does.
+        let served =
+            log.traffic.exchanges.iter().filter(|it| it.requests.iter().all(|it| it.role != Role::MayBlock));
+        let lag = served.filter_map(|it| Some(it.ended? - it.delivered?)).fold(lag, Duration::max);
+        let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
+        for finding in observations.findings.extract_if(.., |it| it.tolerance.is_some_and(|it| lag > it)) {
+            observations.passed.remove(&finding.check);
+            doubts.push((finding.check, reason.clone()));
         }
-        Ok(Self { experiment: experiment.clone(), log, ready: trial.ready.clone(), observations, doubts })
+        let is_late = lag > profile.lease() / 8;
+        // A missed renewal would pass for a client that does not renew.
+        if is_late && *experiment == Experiment::Overstay && log.tenures().len() > 1 {
+            doubts.push((Check::RenewOwner, reason));
+        }
+        Ok(Self {
+            experiment: experiment.clone(),
+            log,
+            ready: trial.ready.clone(),
+            observations,
+            doubts,
+            is_late,
+        })
     }
 }
 

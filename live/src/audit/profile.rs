@@ -136,14 +136,23 @@ impl Profile {
         let end = held.ended.unwrap_or_else(Instant::now);
         self.renews = self.granted.is_some() && !tenures.iter().any(|it| it.client == B && it.granted < end);
         let renewals = trace(log, A, Phase::Renew, end);
-        let bursts: Vec<_> =
-            renewals.chunk_by(|one, next| next.sent < one.sent + self.lease() / 20).collect();
-        let Some(first) = bursts.first() else { return };
-        let starts: Vec<_> = bursts.iter().map(|burst| burst[0].sent).collect();
-        let period =
-            median(starts.windows(2).map(|pair| pair[1] - pair[0])).unwrap_or(starts[0] - held.granted);
-        self.renewal_period = Some(period).filter(|_| self.renews);
-        self.targets.extend(targets(Phase::Renew, first));
+        let mut bursts = renewals.chunk_by(|one, next| next.sent < one.sent + self.lease() / 20);
+        let Some(first) = bursts.next() else { return };
+        // A late machine can split a renewal, so every kind of request is a target, whenever it came.
+        let mut all = targets(Phase::Renew, &renewals);
+        let in_first = targets(Phase::Renew, first).len();
+        let later: Vec<_> = all.drain(in_first..).collect();
+        for target in later {
+            all.extend(all.iter().all(|it| it.signature != target.signature).then_some(target));
+        }
+        let is_start = |it: &&&Exchange| {
+            it.significant().next().map(|it| &it.signature) == all.first().map(|it| &it.signature)
+        };
+        let starts: Vec<_> = renewals.iter().filter(is_start).map(|it| it.sent).collect();
+        let periods = starts.windows(2).map(|pair| pair[1] - pair[0]).filter(|it| *it > self.lease() / 20);
+        self.renewal_period =
+            Some(median(periods).unwrap_or(first[0].sent - held.granted)).filter(|_| self.renews);
+        self.targets.extend(all);
     }
 
     /// Drops the requests that are renewals of a session, and that fell into a call by chance.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::audit::Check;
 
 use super::experiment::Experiment;
-use super::finding::span;
+use super::finding::{Finding, span};
 use super::log::{A, B, Mark, Phase};
 use super::trial::{Abort, Step, Trial};
 use crate::process::lock;
@@ -22,7 +22,7 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
         Experiment::Lose(target, fault) => faults::lose(trial, target, *fault),
         Experiment::Outage(outage, rival) => faults::outage(trial, outage, *rival),
         Experiment::FlushScripts => flush_scripts(trial),
-        Experiment::Minority => minority(trial),
+        Experiment::ServersDown(count) => servers_down(trial, *count),
     }
 }
 
@@ -31,8 +31,7 @@ fn cycle(trial: &mut Trial<'_>) -> Step {
     if trial.ready.can_check && !trial.check(A)? {
         return Err(Abort::NoGrant("`check` failed right after a grant".to_owned()));
     }
-    // The first handover is slow if the library loads code or connects, so only the second is timed.
-    if hand_over(trial, (A, B), Check::Release, false)? && hand_over(trial, (B, A), Check::Release, true)? {
+    if hand_over(trial, (A, B), Check::Release, true)? && hand_over(trial, (B, A), Check::Release, false)? {
         if trial.cluster.is_none() {
             probe_other_name(trial)?;
         }
@@ -54,8 +53,9 @@ fn probe_other_name(trial: &mut Trial<'_>) -> Step {
     Ok(())
 }
 
-/// Releases the lock, and returns `true` if the next client acquires it. `check` fails if that takes an expiry.
-fn hand_over(trial: &mut Trial<'_>, (from, to): (usize, usize), check: Check, is_timed: bool) -> Step<bool> {
+/// Releases the lock, and returns `true` if the next client acquires it. `check` fails if that takes an expiry,
+/// unless it `is_first`: a library may load code and connect in its first acquire.
+fn hand_over(trial: &mut Trial<'_>, (from, to): (usize, usize), check: Check, is_first: bool) -> Step<bool> {
     let (started, is_ok) = (Instant::now(), trial.let_go(from)?);
     let error = trial.last_error(from).map(|error| format!(" ({error})")).unwrap_or_default();
     // A Redlock client may return before its last request.
@@ -80,12 +80,14 @@ fn hand_over(trial: &mut Trial<'_>, (from, to): (usize, usize), check: Check, is
     let is_slow = waited > lease / 2 && (was_refused || !has_effect);
     if !is_ok {
         trial.fail(check, format!("{from}'s release of a lock that it holds fails{error}."));
+    } else if !is_taken && has_effect && !is_first {
+        trial.fail(Check::Recovery, format!("{to} cannot acquire the lock a second time."));
     } else if !is_taken {
         trial.fail(
             check,
             format!("{from}'s release succeeds, but {to} cannot acquire the lock for {}.", span(waited)),
         );
-    } else if is_timed && is_slow {
+    } else if !is_first && is_slow {
         trial.fail(
             check,
             format!("{from}'s release succeeds, but {to} has to wait {} for the lock.", span(waited)),
@@ -127,22 +129,33 @@ fn flush_scripts(trial: &mut Trial<'_>) -> Step {
     flush(trial)?;
     if aftermath::keeps_renewing(trial, check)? && profile.is_release_effective {
         flush(trial)?;
-        hand_over(trial, (A, B), check, true)?;
+        hand_over(trial, (A, B), check, false)?;
     }
     trial.let_go(A)?;
     trial.let_go(B).map(drop)
 }
 
-fn minority(trial: &mut Trial<'_>) -> Step {
-    trial.mark(Mark::KillMajority);
-    trial.cluster.iter().for_each(|cluster| (2..5).for_each(|node| cluster.kill(node)));
-    trial.begin(A, Phase::Acquire, trial.profile.lease() / 4)?;
+fn servers_down(trial: &mut Trial<'_>, count: usize) -> Step {
+    trial.mark(Mark::KillServers(count));
+    trial.cluster.iter().for_each(|cluster| (5 - count..5).for_each(|node| cluster.kill(node)));
+    trial.begin(A, Phase::Acquire, trial.profile.lease())?;
     // A driver may retry a dead server for a long time, which grants nothing either.
-    if trial.is_done_within(A, trial.profile.patience())? && trial.holds(A) {
-        let explanation = "A acquires the lock. A client on the other side of a partition could do so too.";
-        trial.fail(Check::Quorum, explanation.to_owned());
-        trial.kill(A);
+    let is_granted = trial.is_done_within(A, trial.profile.patience())? && trial.holds(A);
+    let check = Experiment::ServersDown(count).main_check();
+    match (check, is_granted) {
+        (Check::Quorum, true) => {
+            let explanation =
+                "A acquires the lock. A client on the other side of a partition could do so too.";
+            trial.observations.findings.push(Finding::proven(check, Instant::now(), explanation.to_owned()));
+        }
+        (Check::MinorityDown, false) => {
+            let lease = span(trial.profile.lease());
+            trial.fail(check, format!("A cannot acquire the free lock with a lease of {lease}."));
+        }
+        _ => {}
     }
-    trial.pass(Check::Quorum);
+    trial.pass(check);
+    // A release could wait for the dead servers, and without one A would go on renewing.
+    trial.pool.discard(A);
     Ok(())
 }

@@ -55,7 +55,7 @@ pub(super) struct Trial<'a> {
     pub(super) observations: Observations,
     pub(super) log: Arc<Mutex<Log>>,
     subject: &'a Subject,
-    pool: &'a Pool,
+    pub(super) pool: &'a Pool,
     stop: &'a AtomicBool,
     /// The result of each client's unfinished call.
     pending: [Option<Receiver<process::Result<()>>>; 2],
@@ -82,10 +82,19 @@ impl<'a> Trial<'a> {
             stop,
             pending: [None, None],
         };
+        let were_running = [A, B].map(|client| pool.is_running(client));
         // Both interpreters start at once.
         pool.adapter(B, &subject.launch)?;
-        trial.ready = trial.connect(A, "")?;
-        trial.connect(B, "")?;
+        for client in [A, B] {
+            trial.ready = match trial.connect(client, "") {
+                // An adapter need not outlive the servers of its previous experiment.
+                Err(_) if were_running[client] && trial.ensure_running().is_ok() => {
+                    pool.discard(client);
+                    trial.connect(client, "")?
+                }
+                ready => ready?,
+            };
+        }
         Ok(trial)
     }
 
@@ -276,9 +285,14 @@ impl<'a> Trial<'a> {
         self.observations.passed.insert(check);
     }
 
-    /// Records that a client did not do something in time.
+    /// Records that a client did not do something within a part of its lease.
     pub(super) fn fail(&mut self, check: Check, explanation: String) {
-        self.observations.findings.push(Finding::timed(check, explanation));
+        self.observations.findings.push(Finding::timed(check, self.profile.lease() / 8, explanation));
+    }
+
+    /// Records that a client did not do something within several leases.
+    pub(super) fn fail_after_waiting(&mut self, check: Check, explanation: String) {
+        self.observations.findings.push(Finding::timed(check, self.profile.lease() / 2, explanation));
     }
 }
 

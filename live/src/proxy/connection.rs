@@ -83,7 +83,11 @@ impl Connection {
     }
 
     pub(super) fn involves(&self, node: usize) -> bool {
-        self.route.node == node || self.source.get() == Some(&Peer::Node(node))
+        self.route.node == node || self.is_from(Peer::Node(node))
+    }
+
+    pub(super) fn is_from(&self, peer: Peer) -> bool {
+        self.source.get() == Some(&peer)
     }
 
     pub(super) fn close(&self) {
@@ -150,6 +154,9 @@ impl Connection {
         let _ = stream.set_nodelay(true);
         for chunk in queue {
             self.hold(direction, chunk.due);
+            if self.is_closed.load(Ordering::Relaxed) {
+                break;
+            }
             if matches!(direction, Direction::Response) && self.is_muted.load(Ordering::Relaxed) {
                 continue;
             }

@@ -31,7 +31,7 @@ pub(super) fn after_takeover(trial: &mut Trial<'_>) -> Step {
                     "B acquires the lock, but A's check still succeeds {} later, with the server in reach.",
                     span(started.elapsed())
                 );
-                trial.fail(Check::LossReported, explanation);
+                trial.fail_after_waiting(Check::LossReported, explanation);
                 break;
             }
             trial.sleep(POLL * 5)?;
@@ -72,16 +72,24 @@ pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
     let is_recent = |change: &Change| change.seen.elapsed() < trial.profile.lifetime();
     match remaining_lock(trial, &log) {
         Some(last) if is_recent(last) && author(last) == Some(A) => {
-            trial
-                .fail(Check::RenewalStops, format!("{blocked}: A has given it up, but goes on renewing it."));
+            trial.fail_after_waiting(
+                Check::RenewalStops,
+                format!("{blocked}: A has given it up, but goes on renewing it."),
+            );
         }
         Some(last) if is_recent(last) && last.owner == Some(A) => {
-            trial.fail(Check::Expiry, format!("{blocked}: its own attempts extend the lock that A left."));
+            trial.fail_after_waiting(
+                Check::Expiry,
+                format!("{blocked}: its own attempts extend the lock that A left."),
+            );
         }
         Some(last) if last.remaining.is_none() => {
-            trial.fail(Check::Expiry, format!("{blocked}: A leaves a lock without an expiry."));
+            trial.fail_after_waiting(Check::Expiry, format!("{blocked}: A leaves a lock without an expiry."));
         }
-        _ => trial.fail(check, format!("{blocked}{}, although A no longer holds it.", last_error(trial, B))),
+        _ => trial.fail_after_waiting(
+            check,
+            format!("{blocked}{}, although A no longer holds it.", last_error(trial, B)),
+        ),
     }
     Ok(false)
 }
@@ -99,7 +107,7 @@ pub(super) fn locks_again(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
     // A lock that B's release has left is the concern of another check.
     if last != Some(B) || trial.profile.is_release_effective {
         let waited = span(started.elapsed());
-        trial.fail(
+        trial.fail_after_waiting(
             check,
             format!("A cannot acquire the free lock again for {waited}{}.", last_error(trial, A)),
         );

@@ -115,6 +115,7 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
 fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Hold(target, fault) => reach(trial, target, *fault)?,
+        Outage::HoldAndReset(target) => reach(trial, target, Interference::HoldRequest)?,
         Outage::HoldTakeover(target) => {
             trial.must_acquire(B)?;
             trial.kill(B);
@@ -148,6 +149,10 @@ fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
         Outage::Restart => Ok(()),
         _ => {
             let healed = Instant::now();
+            if let (Outage::HoldAndReset(_), Some(cluster)) = (outage, &trial.cluster) {
+                trial.mark(Mark::Reset);
+                cluster.reset(A);
+            }
             trial.mark(Mark::Heal);
             trial.heal();
             let is_due = |it: &&Exchange| it.client == A && it.sent < healed && it.is_significant();

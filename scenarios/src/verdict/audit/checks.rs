@@ -111,6 +111,9 @@ checks! {
     OwnKey "own-key" Caution "A lost response does not block the client"
     "Keep the owner until the outcome is known, and treat a lock with that owner as a grant. Otherwise release \
      it after a failed attempt."
+
+    MinorityDown "minority-down" Caution "A majority of servers is enough"
+    "Count an unreachable server as one refusal, and ask all servers at once, with a timeout well below the lease."
 }
 
 impl Check {

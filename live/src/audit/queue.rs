@@ -1,0 +1,108 @@
+//! Decides which experiment runs next. A repetition starts as soon as its finding is known, beside the first runs.
+
+use std::collections::VecDeque;
+
+use fencepost_scenarios::audit::Check;
+
+use super::card::Card;
+use super::experiment::{Experiment, Outage};
+use super::outcome::Outcome;
+
+/// The number of runs that an experiment gets to reach its goal, and that a finding gets to recur.
+const ATTEMPTS: usize = 3;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Job {
+    pub(super) experiment: Experiment,
+    pub(super) purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    First,
+    /// The previous run left a doubt.
+    Retry,
+    /// An earlier run failed this check.
+    Confirm(Check),
+}
+
+#[derive(Default)]
+pub(super) struct Queue {
+    pub(super) card: Card,
+    /// Whether findings are repeated. They wait until the profile is complete.
+    pub(super) confirms: bool,
+    waiting: VecDeque<Job>,
+    running: Vec<Job>,
+    started: Vec<Job>,
+}
+
+impl Queue {
+    pub(super) fn add(&mut self, experiments: Vec<Experiment>) {
+        self.waiting
+            .extend(experiments.into_iter().map(|experiment| Job { experiment, purpose: Purpose::First }));
+        self.add_confirmations();
+    }
+
+    pub(super) fn next(&mut self) -> Option<Job> {
+        let job = self.waiting.pop_front()?;
+        self.running.push(job.clone());
+        self.started.push(job.clone());
+        Some(job)
+    }
+
+    pub(super) fn running(&self) -> usize {
+        self.running.len()
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.waiting.is_empty() && self.running.is_empty()
+    }
+
+    /// Returns the numbers of finished and of planned runs.
+    pub(super) fn progress(&self) -> (u64, u64) {
+        (self.card.all().count() as u64, (self.started.len() + self.waiting.len()) as u64)
+    }
+
+    pub(super) fn finish(&mut self, job: &Job, outcome: Outcome) {
+        self.running.retain(|running| running != job);
+        if let Purpose::Confirm(_) = job.purpose {
+            self.card.repetitions.push(outcome);
+        } else {
+            let retry = Job { purpose: Purpose::Retry, ..job.clone() };
+            if !outcome.doubts.is_empty()
+                && self.started.iter().filter(|it| **it == retry).count() + 1 < ATTEMPTS
+            {
+                self.waiting.push_back(retry);
+            }
+            self.card.outcomes.push(outcome);
+        }
+        self.add_confirmations();
+    }
+
+    fn add_confirmations(&mut self) {
+        for &check in Check::ALL.iter().filter(|_| self.confirms) {
+            let purpose = Purpose::Confirm(check);
+            let tries = self.started.iter().filter(|job| job.purpose == purpose).count();
+            let unfinished = || self.waiting.iter().chain(&self.running);
+            let failing: Vec<_> = self.card.failing(check).map(|outcome| &outcome.experiment).collect();
+            let is_under_way = unfinished().any(|job| {
+                job.purpose == purpose
+                    || matches!(job.purpose, Purpose::Confirm(_)) && failing.contains(&&job.experiment)
+            });
+            if tries == ATTEMPTS || is_under_way || self.card.confirmation(check).is_some() {
+                continue;
+            }
+            // A restart loses the lock by itself, so any other fault makes a clearer proof.
+            let is_restart = |it: &&Experiment| matches!(it, Experiment::Outage(Outage::Restart, _));
+            let mut candidates: Vec<_> = failing.iter().copied().filter(|it| !is_restart(it)).collect();
+            if candidates.is_empty()
+                && (check == Check::Restart || unfinished().all(|job| job.purpose != Purpose::First))
+            {
+                candidates = failing;
+            }
+            if let Some(&experiment) = candidates.get(tries % candidates.len().max(1)) {
+                self.waiting.push_front(Job { experiment: experiment.clone(), purpose });
+            }
+        }
+    }
+}

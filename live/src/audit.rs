@@ -33,6 +33,7 @@ use log::{A, B, Phase};
 use outcome::Outcome;
 use profile::Profile;
 use queue::{Purpose, Queue};
+use trial::Trial;
 
 /// Shorter leases drown in scheduling delays. Longer ones outlast the time limit of an adapter's call.
 const LEASES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
@@ -47,6 +48,7 @@ pub struct Auditor {
     subject: Subject,
     lease: Duration,
     parallel: usize,
+    processors: usize,
 }
 
 impl Auditor {
@@ -64,7 +66,7 @@ impl Auditor {
             None | Some(Kind::Redis | Kind::Valkey) => (1, 6),
             Some(Kind::Redlock | Kind::Postgres) => (1, 3),
             // etcd grants no shorter lease.
-            Some(Kind::Etcd) => (2, 3),
+            Some(Kind::Etcd) => (2, 2),
             Some(kind @ (Kind::Sentinel | Kind::PostgresStandby)) => {
                 let single = if kind == Kind::Sentinel { Kind::Redis } else { Kind::Postgres };
                 return Err(Error::Refused(format!(
@@ -80,7 +82,8 @@ impl Auditor {
             let (low, high) = (span(LEASES.0), span(LEASES.1));
             return Err(Error::Refused(format!("an audit needs a lease of {low} to {high}\nchange --lease")));
         }
-        Ok(Self { subject, lease, parallel: parallel.unwrap_or(processors.min(4) * per_processor).max(1) })
+        let parallel = parallel.unwrap_or(processors.min(4) * per_processor).max(1);
+        Ok(Self { subject, lease, parallel, processors: processors.max(1) })
     }
 
     /// Runs the experiments, and calls `progress` with the numbers of finished and planned ones. If `stop` is set, the
@@ -95,7 +98,7 @@ impl Auditor {
             subject: &self.subject,
             pools: (0..self.parallel).map(|_| Pool::new(2, 0)).collect(),
             profile: Profile::new(self.subject.server, self.lease),
-            queue: Mutex::default(),
+            queue: Mutex::new(Queue::new(self.processors)),
             stop,
             progress,
         };
@@ -183,7 +186,7 @@ impl Session<'_> {
         while !cancelled.load(Ordering::Relaxed) && !lock(&self.queue).is_finished() {
             let (job, (finished, planned)) = {
                 let mut queue = lock(&self.queue);
-                (queue.next(), queue.progress())
+                (queue.next(pool.is_running(A) && pool.is_running(B)), queue.progress())
             };
             (self.progress)(finished, planned);
             let Some(job) = job else {
@@ -195,7 +198,9 @@ impl Session<'_> {
                 .into_iter()
                 .filter(|_| job.purpose != Purpose::First)
                 .for_each(|client| pool.discard(client));
-            let outcome = Outcome::of(&job.experiment, (self.subject, &self.profile), pool, cancelled);
+            let trial = Trial::start(self.subject, &self.profile, pool, cancelled);
+            lock(&self.queue).set_up(&job);
+            let outcome = trial.map_err(Error::from).and_then(|trial| Outcome::of(&job.experiment, trial));
             // After a cancellation, errors and findings may come from killed adapters.
             if !cancelled.load(Ordering::Relaxed) {
                 let (outcome, mut queue) = (outcome?, lock(&self.queue));

@@ -19,6 +19,8 @@ const FAN_OUT: Duration = Duration::from_millis(100);
 pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
     let writer = Writer { log, profile };
     let mut steps = writer.faults();
+    let lapses = log.traffic.changes.iter().filter(|it| it.by.is_none() && profile.is_lock(log, it));
+    steps.extend(lapses.filter_map(|change| writer.lapse(change)));
     let is_relevant = |index: usize, exchange: &Exchange| {
         let is_faulted_call = log.traffic.exchanges.iter().any(|other| {
             let is_near = other.sent.max(exchange.sent) - other.sent.min(exchange.sent) < FAN_OUT;
@@ -36,8 +38,6 @@ pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
     };
     let exchanges = log.traffic.exchanges.iter().enumerate().filter(|(index, it)| is_relevant(*index, it));
     steps.extend(exchanges.filter_map(|(index, _)| writer.request(index)));
-    let lapses = log.traffic.changes.iter().filter(|it| it.by.is_none() && profile.is_lock(log, it));
-    steps.extend(lapses.filter_map(|change| writer.lapse(change)));
     let ended: Vec<_> =
         log.calls.iter().filter(|call| call.ended().is_some_and(|ended| ended <= end)).collect();
     for (index, call) in ended.iter().enumerate() {
@@ -110,18 +110,19 @@ impl Writer<'_> {
 
     /// Abbreviates random owners and digests.
     fn short(&self, text: &str) -> String {
-        let word = |word: &str| {
-            let is_random = word.chars().count() > 15
-                && word.contains(|c: char| c.is_ascii_digit())
-                && !word.contains("{lock}");
-            let end = if word.ends_with(';') { ";" } else { "" };
-            if is_random {
-                format!("{}…{end}", String::from_iter(word.chars().take(4)))
+        let is_in_word = |c: char| c.is_ascii_alphanumeric() || "+/=-_".contains(c);
+        let word = |piece: &str| {
+            let word = piece.trim_end_matches(|c| !is_in_word(c));
+            let is_random = word.len() > 15
+                && word.matches(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase()).count() > 3;
+            if is_random && word.contains(|c: char| c.is_ascii_digit()) {
+                format!("{}…{}", &word[..4], &piece[word.len()..])
             } else {
-                word.to_owned()
+                piece.to_owned()
             }
         };
-        printable(&self.log.generic(text).split_whitespace().map(word).collect::<Vec<_>>().join(" "))
+        let text: String = self.log.generic(text).split_inclusive(|c| !is_in_word(c)).map(word).collect();
+        printable(&text.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 
     fn changes(&self, exchange: usize) -> impl Iterator<Item = &Change> {
@@ -139,6 +140,8 @@ impl Writer<'_> {
         let responses =
             exchange.responses.iter().filter(|it| exchange.significant().any(|request| request.id == it.id));
         let mut parts: Vec<_> = responses.map(|response| response.text.clone()).collect();
+        // A request that waited for the lock belongs after the event that freed it.
+        let time = self.changes(index).map(|change| change.seen).min().unwrap_or(time);
         for change in self.changes(index) {
             let effect = describe(change, exchange.client);
             parts.extend((!parts.contains(&effect)).then_some(effect));

@@ -1,6 +1,5 @@
 //! Runs one experiment, and decides how far its results can be trusted.
 
-use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -10,14 +9,12 @@ use fencepost_scenarios::audit::Check;
 use super::experiment::Experiment;
 use super::finding::{Observations, span};
 use super::log::{Log, name};
-use super::profile::Profile;
 use super::trial::{Abort, HANG, Trial};
 use super::{invariants, script};
 use crate::adapter::Ready;
 use crate::error::Error;
 use crate::process;
-use crate::subject::Subject;
-use crate::testbed::{POLL, Pool};
+use crate::testbed::POLL;
 use crate::wire::Role;
 
 /// The results of one run of an experiment.
@@ -34,14 +31,9 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// # Errors
-    /// Fails if a server fails, if the client does not work without a fault, or if `stop` is set.
-    pub(super) fn of(
-        experiment: &Experiment,
-        (subject, profile): (&Subject, &Profile),
-        pool: &Pool,
-        stop: &AtomicBool,
-    ) -> Result<Self, Error> {
-        let mut trial = Trial::start(subject, profile, pool, stop)?;
+    /// Fails if a server fails, if the client does not work without a fault, or if the trial is cancelled.
+    pub(super) fn of(experiment: &Experiment, mut trial: Trial<'_>) -> Result<Self, Error> {
+        let profile = trial.profile;
         process::lock(&trial.log).started = Instant::now();
         let (result, lag) = with_lag(|| script::run(&mut trial, experiment));
         let is_fault_free = experiment.is_fault_free();

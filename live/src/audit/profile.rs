@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use super::log::{A, B, Log, Phase};
+use super::log::{A, B, Log, Mark, Phase};
 use crate::server::Kind;
 use crate::tap::{Change, Effect, Exchange};
 
@@ -176,14 +176,18 @@ impl Profile {
     /// Learns from a log in which B takes over from a dead holder.
     pub(super) fn learn_takeover(&mut self, log: &Log) {
         let Some(taken) = log.tenures().into_iter().find(|tenure| tenure.client == B) else { return };
+        let Some(killed) = log.marked(Mark::Kill(A)) else { return };
         let is_known = |new: &Target| {
             let mut known =
                 self.targets.iter().filter(|it| matches!(it.phase, Phase::Acquire | Phase::Renew));
             known.any(|it| it.signature == new.signature)
         };
-        let mut takeover = targets(Phase::Acquire, &trace(log, B, Phase::Acquire, taken.granted));
-        // The number of refused attempts varies.
-        takeover.retain(|target| target.occurrence == 0 && !is_known(target));
+        let attempts = trace(log, B, Phase::Acquire, taken.granted);
+        let refused =
+            attempts.iter().filter(|it| it.sent < killed + self.lease() / 2).flat_map(|it| it.significant());
+        let refused: Vec<_> = refused.map(|request| &request.signature).collect();
+        let mut takeover = targets(Phase::Acquire, &attempts);
+        takeover.retain(|it| it.occurrence == 0 && !is_known(it) && !refused.contains(&&it.signature));
         self.takeover = takeover;
     }
 }

@@ -31,23 +31,40 @@ pub(super) struct Queue {
     pub(super) card: Card,
     /// Whether findings are repeated. They wait until the profile is complete.
     pub(super) confirms: bool,
+    /// The number of jobs that may start adapters at once. Interpreters would starve each other and the experiments.
+    starts_max: usize,
     waiting: VecDeque<Job>,
+    starting: Vec<Job>,
     running: Vec<Job>,
     started: Vec<Job>,
 }
 
 impl Queue {
+    pub(super) fn new(starts_max: usize) -> Self {
+        Self { starts_max, ..Self::default() }
+    }
+
     pub(super) fn add(&mut self, experiments: Vec<Experiment>) {
         self.waiting
             .extend(experiments.into_iter().map(|experiment| Job { experiment, purpose: Purpose::First }));
         self.add_confirmations();
     }
 
-    pub(super) fn next(&mut self) -> Option<Job> {
-        let job = self.waiting.pop_front()?;
+    /// Returns a job for a worker that `has_adapters` running or not. After its adapters are set up, the worker must
+    /// call [`Queue::set_up`].
+    pub(super) fn next(&mut self, has_adapters: bool) -> Option<Job> {
+        let is_warm = |job: &Job| has_adapters && job.purpose == Purpose::First;
+        let index =
+            self.waiting.iter().position(|job| is_warm(job) || self.starting.len() < self.starts_max)?;
+        let job = self.waiting.remove(index)?;
+        self.starting.extend((!is_warm(&job)).then(|| job.clone()));
         self.running.push(job.clone());
         self.started.push(job.clone());
         Some(job)
+    }
+
+    pub(super) fn set_up(&mut self, job: &Job) {
+        self.starting.retain(|starting| starting != job);
     }
 
     pub(super) fn running(&self) -> usize {

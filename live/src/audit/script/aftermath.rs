@@ -6,8 +6,8 @@ use fencepost_scenarios::audit::Check;
 
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, Log};
-use crate::audit::trial::{Step, Trial};
-use crate::tap::{Change, Effect};
+use crate::audit::trial::{Abort, Step, Trial};
+use crate::tap::{Change, Effect, Exchange};
 use crate::testbed::POLL;
 
 /// Lets A go on after B has acquired the lock: it renews, checks, releases, and tries to acquire the lock again.
@@ -83,8 +83,11 @@ pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
                 format!("{blocked}: its own attempts extend the lock that A left."),
             );
         }
-        Some(last) if last.remaining.is_none() => {
-            trial.fail_after_waiting(Check::Expiry, format!("{blocked}: A leaves a lock without an expiry."));
+        Some(last) if last.owner.or(author(last)) == Some(A) => {
+            let lease = last
+                .remaining
+                .map_or("without an expiry".to_owned(), |it| format!("with a lease of {}", span(it)));
+            trial.fail_after_waiting(Check::Expiry, format!("{blocked}: A leaves a lock {lease}."));
         }
         _ => trial.fail_after_waiting(
             check,
@@ -120,8 +123,22 @@ pub(super) fn keeps_renewing(trial: &mut Trial<'_>, check: Check) -> Step<bool> 
     if !trial.profile.renews {
         return Ok(true);
     }
-    let is_lost = trial.acquire_within(B, trial.profile.lifetime() * 5 / 4)?;
+    let (started, lifetime) = (Instant::now(), trial.profile.lifetime());
+    let is_lost = trial.acquire_within(B, lifetime * 5 / 4)?;
     if is_lost {
+        // Some libraries renew so late that a small delay loses the lock, with or without a fault.
+        let is_renewal = |it: &Exchange| {
+            it.client == A
+                && it.sent > started
+                && it.is_significant()
+                && it.ended.is_some()
+                && !it.is_preliminary()
+        };
+        if check != Check::RenewalRetry
+            && trial.wait_for(lifetime / 2, |it| it.exchanges.iter().any(is_renewal))?
+        {
+            return Err(Abort::Missed("A still renewed, but too late to keep the lock".to_owned()));
+        }
         trial.fail(check, "A no longer renews the lock in time, and B acquires it.".to_owned());
     }
     trial.pass(check);

@@ -229,5 +229,10 @@ fn wait_for_fault(trial: &Trial<'_>) -> Step {
             span(patience)
         )));
     }
-    trial.sleep(FAN_OUT)
+    if trial.wait_for(FAN_OUT, |traffic| {
+        traffic.exchanges.iter().any(|it| it.fault.is_some() && it.is_preliminary())
+    })? {
+        return Err(Abort::Missed("the fault hit a request that the server did not run".to_owned()));
+    }
+    Ok(())
 }

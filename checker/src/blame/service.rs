@@ -43,7 +43,9 @@ pub(super) fn lock_was_granted_twice(case: &Case<'_>) -> Option<RuleMatch> {
     let (older, newer) = case.two_grants_of_one_lock()?;
     let blame = Blame::Service(ServiceFault::DoubleGrant);
     if !case.is_service_recorded(older) {
-        return case.was_acknowledged_within_anothers_lease().then_some(RuleMatch::blames(blame));
+        let is_intact = case.older.snapshot().is_none_or(|then| then.tampering.is_none());
+        return (is_intact && case.was_acknowledged_within_anothers_lease())
+            .then_some(RuleMatch::blames(blame));
     }
     let together = older.co_owners.iter().filter(|other| other.hold == newer.hold);
     let mut together =

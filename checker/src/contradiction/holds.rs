@@ -82,7 +82,11 @@ impl Holds {
     pub(super) fn end(&mut self, end: &End) -> Result<(), Found> {
         let End { server, hold, cause, .. } = *end;
         let Some(granted) = self.known.get_mut(&hold) else {
-            if self.ended.may_be_evicted(hold) {
+            // A history without the service's grants may still record that a client removed another's lock.
+            let is_lone_removal = self.known.is_empty()
+                && matches!(cause, EndCause::Deleted | EndCause::Extended)
+                && end.by.hold.is_some_and(|by| by != hold);
+            if is_lone_removal || self.ended.may_be_evicted(hold) {
                 return Ok(());
             }
             return Err((Conflict::EndWithoutGrant { hold, server }, None));

@@ -155,8 +155,13 @@ impl Overrun<'_> {
         let Overrun { grant, holder, .. } = *self;
         holder.renew_every_ns.filter(|every_ns| (1..grant.lease_ns).contains(every_ns))?;
         let deadline_ns = self.then.deadline_ns.filter(|&deadline_ns| deadline_ns <= self.from_ns)?;
-        let late = grant.renewals.iter().find(|it| it.given_up_ns.is_none_or(|ns| deadline_ns <= ns))?;
-        let until_sent = (deadline_ns < late.sent_ns).then_some(Overrun { to_ns: late.sent_ns, ..*self });
+        let late = grant.renewals.iter().find(|it| it.given_up_ns.is_none_or(|ns| deadline_ns <= ns));
+        // Without the records of the renewals and of the service, nothing shows that the holder stopped trying.
+        if late.is_none() && !(grant.renewals.is_empty() && grant.servers.is_empty()) {
+            return None;
+        }
+        let until_sent =
+            late.filter(|it| deadline_ns < it.sent_ns).map(|it| Overrun { to_ns: it.sent_ns, ..*self });
         let is_paused = holder.faults.was_paused_at(holder.node, deadline_ns);
         let is_disrupted = self.were_renewals_disrupted(deadline_ns)
             || grant.renewals.iter().any(|it| it.sent_ns < deadline_ns && holder.faults.was_held(it.op));

@@ -3,7 +3,7 @@
 //! An authority is a server that would currently acknowledge a renewal. A grant owns the lock while it has at
 //! least one authority. Two concurrent owners are a double grant.
 
-use crate::evidence::grants::{CoOwner, EarlyEnd, Grants, Slot, Tampering};
+use crate::evidence::grants::{CoOwner, EarlyEnd, Grant, Grants, Slot, Tampering};
 use crate::evidence::meter::{IntervalStats, Meter};
 use crate::evidence::moment::Moment;
 use crate::finding::ClientBug;
@@ -179,6 +179,10 @@ impl Owners {
         at: Moment,
     ) {
         let (cause, by) = why;
+        if !self.is_recorded && record_tampering(&mut grants[slot], cause, by) {
+            // One removal that was seen from outside is no view of the owners.
+            return;
+        }
         if !self.remove_authority(grants, slot, server, at) {
             return;
         }
@@ -200,15 +204,8 @@ impl Owners {
             grant.lost_ns = Some(at.time_ns);
             self.lost_ns = Some(at.time_ns);
         }
-        let is_early = grant.executed.is_none_or(|lease| at.time_ns < lease.until_ns);
-        let bug = match cause {
-            EndCause::Released | EndCause::Deleted => ClientBug::EndedAnothersTenure,
-            EndCause::Extended => ClientBug::ExtendedAnothersTenure,
-            EndCause::Expired | EndCause::Evicted | EndCause::Forgotten | EndCause::Clock => return,
-        };
-        let by_fast_clock = by.by_fast_clock && cause == EndCause::Extended;
-        if let Some(by) = by.worker.filter(|_| !by.is_own && is_early) {
-            grant.tampering = Some(Tampering { by, bug, by_fast_clock });
+        if grant.executed.is_none_or(|lease| at.time_ns < lease.until_ns) {
+            record_tampering(grant, cause, by);
         }
     }
 
@@ -232,6 +229,19 @@ impl Owners {
         }
         self.double_grant_meter.finish(end.time_ns, &mut self.double_grant);
     }
+}
+
+/// Records the end of a tenure as tampering if another client caused it. Returns `true` if so.
+fn record_tampering(grant: &mut Grant, cause: EndCause, by: Cause) -> bool {
+    let bug = match cause {
+        EndCause::Released | EndCause::Deleted => ClientBug::EndedAnothersTenure,
+        EndCause::Extended => ClientBug::ExtendedAnothersTenure,
+        EndCause::Expired | EndCause::Evicted | EndCause::Forgotten | EndCause::Clock => return false,
+    };
+    let Some(worker) = by.worker.filter(|_| !by.is_own) else { return false };
+    let by_fast_clock = by.by_fast_clock && cause == EndCause::Extended;
+    grant.tampering = Some(Tampering { by: worker, bug, by_fast_clock });
+    true
 }
 
 /// Returns `true` if both grants belong to the same worker, which may re-acquire a lock that it holds.

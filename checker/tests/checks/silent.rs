@@ -33,6 +33,42 @@ fn an_acknowledgement_within_another_lease_implies_a_double_grant() {
 }
 
 #[test]
+fn a_removal_without_grants_blames_its_client_and_leaves_the_service_unknown() {
+    for (cause, bug) in [
+        (EndCause::Deleted, ClientBug::EndedAnothersTenure),
+        (EndCause::Extended, ClientBug::ExtendedAnothersTenure),
+    ] {
+        let mut story = Story::new();
+        is_told_so(&mut story, 0, A, 1);
+        let acquire = story.asks(1_000, B, 2);
+        story.ends(1_001, 1, cause, By { op: Some(acquire.op), hold: Some(Hold(2)) });
+        story.acknowledge_grant(1_002, &acquire, 11_000, Some(2));
+        story.ceases(2_000, A, 1);
+        let analysis = story.analyse();
+        let finding = &analysis.findings[0];
+        assert_eq!((finding.blame, &finding.also[..]), (Blame::ClientBug { of: B, bug }, &[][..]));
+        assert_eq!((analysis.contract.exclusion, analysis.contract.tenure), (Line::Unknown, Line::Unknown));
+    }
+}
+
+#[test]
+fn a_partition_excuses_a_holder_whose_renewals_are_not_recorded() {
+    for (is_cut, renews, rule) in [(true, true, 8), (false, true, 7), (true, false, 7)] {
+        let mut story = Story::new();
+        story.habits(A).check = CheckDepth::BeforeWrite;
+        story.habits(A).renew_every_ns = renews.then_some(3_000 * MS);
+        is_told_so(&mut story, 0, A, 1);
+        if is_cut {
+            story.nemesis(1_000, Nemesis::Cut { from: node_of(A), to: SERVER });
+        }
+        is_told_so(&mut story, 11_000, B, 2);
+        story.checks(15_000, A, 1, false);
+        story.ceases(15_000, A, 1);
+        assert_eq!(overlap(&story).0, rule, "cut: {is_cut}, renews: {renews}");
+    }
+}
+
+#[test]
 fn service_records_take_precedence_over_responses() {
     let mut story = Story::new();
     is_told_so(&mut story, 0, A, 1);

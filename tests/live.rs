@@ -3,6 +3,7 @@
 #![cfg(target_os = "linux")]
 
 mod consensus;
+mod evidence;
 mod library_table;
 mod own_service;
 mod refusals;

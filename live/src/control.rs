@@ -1,5 +1,7 @@
 //! The control: shows that the lock works at all, and how long a grant lasts.
 
+mod release;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -26,6 +28,8 @@ pub struct Control {
     pub(crate) has_tokens: bool,
     pub(crate) can_check: bool,
     pub(crate) expiry: Expiry,
+    /// Whether a release was seen to free the lock. If not, the machine was too slow to tell.
+    pub(crate) is_release_proven: bool,
     pub(crate) took: Duration,
 }
 
@@ -72,7 +76,8 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     let (started, lease) = (Instant::now(), plan.control_lease());
     let server = plan.subject.server.map(Kind::version).transpose()?;
     let cluster = start_servers(plan, 2)?;
-    let [testbed, other_lock] = &[(); 2].map(|()| Testbed::new(plan, cluster.as_ref(), pool, lease));
+    let new_lock = || Testbed::new(plan, cluster.as_ref(), pool, lease);
+    let (testbed, other_lock) = (&new_lock(), &new_lock());
     let ((first, ready), (second, _)) = (testbed.connect(0)?, other_lock.connect(1)?);
 
     let grant = must_acquire(testbed, &first, "a client could not acquire a free lock")?;
@@ -89,14 +94,25 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     }
     probe_other_lock(other_lock, &second, lease)?;
     first.release()?;
-    testbed.connect(1)?;
-    must_acquire(testbed, &second, "a second client could not acquire the lock after its release")?;
+    let is_release_proven = release::probe(new_lock, lease)?;
+
+    let testbed = &new_lock();
+    testbed.connect_all(2)?;
+    must_acquire(testbed, &second, "a second client could not acquire a free lock")?;
     let expiry = probe_expiry(testbed, &second, &first, lease)?;
     if expiry == Expiry::Never && grant.lease != Some(Duration::ZERO) {
         return Err(Error::NoExpiry);
     }
     let (has_tokens, took) = (grant.token.is_some(), started.elapsed());
-    Ok(Control { server, library: ready.library, has_tokens, can_check: ready.can_check, expiry, took })
+    Ok(Control {
+        server,
+        library: ready.library,
+        has_tokens,
+        can_check: ready.can_check,
+        expiry,
+        is_release_proven,
+        took,
+    })
 }
 
 /// Checks that a lock of another name is free before the lease that was just granted expires. With a fixed name,

@@ -31,6 +31,12 @@ pub enum Error {
     /// A client could not obtain a free lock in the control.
     #[error("the control failed: without any fault, {0}\nruns with this client would test nothing")]
     NoGrant(String),
+    /// A release did not free the lock in the control.
+    #[error(
+        "the control failed: without any fault, {0}\n\
+         runs would only wait for leases to expire. `fencepost audit` with the same client shows what its release does"
+    )]
+    NoRelease(String),
     /// One lock blocked another in the control.
     #[error(
         "the control failed: while one lock was held, a lock of another name could not be acquired\n\
@@ -56,7 +62,9 @@ impl Error {
             Error::Refused(_) | Error::Process(_) | Error::Selection(_) => Exit::BadInput,
             Error::Run(error) => error.exit(),
             Error::NoExclusion => Exit::Safety,
-            Error::NoGrant(_) | Error::FixedName | Error::NoExpiry => Exit::Inconclusive,
+            Error::NoGrant(_) | Error::NoRelease(_) | Error::FixedName | Error::NoExpiry => {
+                Exit::Inconclusive
+            }
             Error::Interrupted => Exit::Interrupted,
         }
     }

@@ -14,7 +14,7 @@ use crate::control::Control;
 use crate::error::Error;
 use crate::expiry::has_outlived_lease;
 use crate::plan::Plan;
-use crate::run::{self, Recording};
+use crate::run::{self, Errors, Recording};
 use crate::server::{Cluster, Kind};
 use crate::testbed::{Pool, Testbed, cancellable, locked, start_servers};
 use crate::{notes, predict, process};
@@ -139,8 +139,10 @@ impl<'a> Batch<'a> {
 
         let mut measurement = notes::describe(self.plan, &self.control);
         measurement.notes.extend(notes::overload(self.plan, runs.iter().map(|it| it.2.lag)));
+        measurement.notes.extend(notes::removals(runs.iter().map(|it| &it.2.output)));
         measurement.advice = notes::advice(self.plan, &self.control, &results);
         measurement.unobserved = UNOBSERVED;
+        measurement.adapter_errors = Errors::sum(runs.iter().map(|it| &it.2.errors));
         measurement.error = queue.error.get().map(ToString::to_string);
         measurement.runs = runs.into_iter().map(|(row, seed, run)| (row, seed, run.output)).collect();
         if self.plan.subject.is_shipped() && !results.interrupted {

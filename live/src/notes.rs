@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use fencepost_checker::history::Event;
+use fencepost_models::harness::run::RunOutput;
 use fencepost_scenarios::expectation::Party;
 use fencepost_scenarios::measurement::Measurement;
 use fencepost_scenarios::{Results, Span, Verdict, quantity};
@@ -42,6 +44,19 @@ pub(crate) fn overload(plan: &Plan, lags: impl Iterator<Item = Duration>) -> Opt
          Lower --parallel or raise --lease.",
         lag.as_millis()
     ))
+}
+
+/// Reports the locks that a client was seen to take away from another.
+pub(crate) fn removals<'a>(runs: impl Iterator<Item = &'a RunOutput>) -> Option<String> {
+    let (all, affected) = runs.fold((0, 0), |(all, affected), run| {
+        (all + 1, affected + u64::from(run.entries.iter().any(|it| matches!(it.event, Event::End(_)))))
+    });
+    (affected > 0).then(|| {
+        format!(
+            "Seen on the server: in {affected} of {all} runs, a client removed another client's lock. \
+             `fencepost\u{a0}audit` shows the requests."
+        )
+    })
 }
 
 /// Warns against the two likely misreadings: that a clean result tested the lock, and that a check would fix it.
@@ -99,7 +114,11 @@ fn behaviour(control: &Control) -> String {
         Expiry::Renewed => "renews",
         Expiry::Never => "no lease",
     };
-    format!("Control without faults passed: {expiry}, {check}, {token}.")
+    let doubt = match control.is_release_proven {
+        true => "",
+        false => " Requests were too slow to show that a release frees the lock: raise --lease.",
+    };
+    format!("Control without faults passed: {expiry}, {check}, {token}.{doubt}")
 }
 
 fn emulated(plan: &Plan) -> Vec<String> {

@@ -2,6 +2,7 @@
 
 mod faults;
 mod parameters;
+mod premise;
 mod scale;
 
 use std::time::Duration;
@@ -16,7 +17,7 @@ use fencepost_scenarios::{Row, Scenario};
 use fencepost_sim::fault::FaultKind;
 
 use crate::error::Error;
-use crate::server::{Config, Persistence};
+use crate::server::{Config, Kind, Persistence};
 use crate::subject::Subject;
 pub(crate) use faults::{LEDGER, STREAM, is_at_stream, is_client};
 use scale::Scale;
@@ -42,7 +43,8 @@ impl Plan {
     /// default as briefly as the servers allow. Nothing is started.
     ///
     /// # Errors
-    /// Fails if a fault, parameter or workload cannot run on the subject.
+    /// Fails if a fault, parameter or workload cannot run on the subject, or if the scenario rests on something else
+    /// that a real run lacks.
     pub fn new(
         scenario: &Scenario,
         subject: Subject,
@@ -52,6 +54,7 @@ impl Plan {
         let model = subject.model();
         let mut omitted = Vec::new();
         let faults = faults::select(scenario, &subject, &mut omitted)?;
+        premise::check(scenario, &subject, &mut omitted)?;
         let own = scenario.rescaled(model, &[], &faults, |span| span);
         let values = parameters::adapt(&own, &subject, &mut omitted)?;
         let unscaled = own.rescaled(model, &values, &faults, |span| span);
@@ -67,6 +70,15 @@ impl Plan {
         // Only the control shows whether the client has tokens.
         plan.select(LockInfo { tokens: true, ..*model })?;
         Ok(plan)
+    }
+
+    /// Returns each value of `--server`, and whether the scenario can run with it as it is written.
+    pub fn servers_for(scenario: &Scenario) -> Vec<(&'static str, bool)> {
+        let can_run = |server| {
+            let subject = Subject::command("", server);
+            subject.and_then(|it| Plan::new(scenario, it, &RowFilter::default(), None)).is_ok()
+        };
+        Kind::ALL.into_iter().map(Kind::name).chain(["none"]).map(|it| (it, can_run(it))).collect()
     }
 
     /// Returns the simulated lock that stands in for the client.
@@ -92,6 +104,13 @@ impl Plan {
     /// Returns `true` if no fault touches a server or a link, so that all runs can use one cluster.
     pub(crate) fn shares_servers(&self) -> bool {
         self.scenario.faults.iter().all(faults::is_client_side)
+    }
+
+    /// Returns `true` if runs read the lock's state around each request. That would distort a run if a server could
+    /// stall or lose the read, or if requests waited in a server's queue.
+    pub(crate) fn is_tapped(&self) -> bool {
+        let spares_servers = self.scenario.faults.iter().all(|it| is_client(&it.target));
+        self.subject.uses_redis() && spares_servers
     }
 
     /// Returns the lease of the control, which need not outlast an election.

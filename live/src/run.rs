@@ -4,8 +4,10 @@
 
 mod deadlines;
 mod effects;
+mod errors;
 mod ledger;
 mod nemesis;
+mod removals;
 mod state;
 mod worker;
 
@@ -24,6 +26,7 @@ use crate::plan::LEDGER;
 use crate::process;
 use crate::server::Kind;
 use crate::testbed::{POLL, Testbed, locked};
+pub(crate) use errors::Errors;
 use state::{Node, State};
 
 /// A finished run.
@@ -31,6 +34,7 @@ pub(crate) struct Recording {
     pub(crate) output: RunOutput,
     /// The longest time by which the machine woke a thread or restarted a server late.
     pub(crate) lag: Duration,
+    pub(crate) errors: Errors,
 }
 
 /// The reason why a thread stops what it is doing.
@@ -69,6 +73,12 @@ pub(crate) fn record(
     let (subject, clients) = (&testbed.plan.subject, config.clients as usize);
     let servers = (0..).map(Node::Server).zip(subject.server_names());
     let workers = (0..clients).map(|client| (Node::Client(client), format!("client-{}", client + 1)));
+    let (plan, offset) = (testbed.plan, testbed.pool.offset);
+    let own_keys = plan.shares_servers().then_some(testbed.lock.as_str());
+    let tap = testbed
+        .cluster
+        .filter(|_| plan.is_tapped())
+        .and_then(|it| it.tap(offset..offset + clients, own_keys));
     let run = &Run {
         testbed,
         config,
@@ -96,9 +106,13 @@ pub(crate) fn record(
     let mut entries = std::mem::take(&mut state.entries);
     let header = run.header(compact::schema_for(&entries));
     deadlines::estimate(&header, &mut entries, expiry);
+    if let Some(tap) = tap {
+        let writes = tap.with_traffic(|traffic| removals::writes(traffic, offset, |at| state.time_ns(at)));
+        removals::record(&mut entries, &writes);
+    }
     let struck = state.faults.iter().map(|fault| fault.has_fired).collect();
     let output = RunOutput { workload: config.workload, header, entries, end, struck, engine_digest: 0 };
-    Ok(Some(Recording { output, lag: state.lag }))
+    Ok(Some(Recording { output, lag: state.lag, errors: std::mem::take(&mut state.errors) }))
 }
 
 impl Run<'_> {

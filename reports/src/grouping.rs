@@ -1,5 +1,6 @@
 //! Groups the rows of a result.
 
+use fencepost_checker::analysis::{Contract, Line};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Party;
 use fencepost_scenarios::{Results, RowResult};
@@ -34,6 +35,25 @@ pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
         .into_iter()
         .map(|(workload, _)| workload)
         .collect()
+}
+
+/// Returns `true` if rows blame the service, although their histories lack its records.
+pub(crate) fn is_service_suspected(rows: &[&RowResult]) -> bool {
+    let is_unproven = |row: &&&RowResult| {
+        let Contract { exclusion, tenure, truth, delay, .. } = row.contract;
+        tenure == Line::Unknown && ![exclusion, truth, delay].contains(&Line::Broken)
+    };
+    let mut blaming = rows.iter().filter(|row| row.blamed_seeds(Party::Service) > 0).peekable();
+    blaming.peek().is_some() && blaming.all(|row| is_unproven(&row))
+}
+
+/// Names the parties blamed in any of these rows, for a table.
+pub(crate) fn blame_names(rows: &[&RowResult]) -> Vec<&'static str> {
+    let name = |party: Party| match party {
+        Party::Service if is_service_suspected(rows) => "service?",
+        _ => party.name(),
+    };
+    blamed(rows).into_iter().map(name).collect()
 }
 
 /// Returns the parties blamed in any of these rows.

@@ -20,6 +20,7 @@ mod injected;
 pub mod junit;
 pub mod lesson;
 mod markdown;
+mod measured;
 mod mistake;
 pub mod numbers;
 pub mod page;

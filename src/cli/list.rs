@@ -1,6 +1,7 @@
 //! `fencepost list`: the names that flags and scenario files accept.
 
 use clap::{Args, ValueEnum};
+use fencepost_live::Plan;
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_reports::terminal::listing::{Item, Listing};
@@ -74,13 +75,31 @@ fn system(scenario: &Scenario) -> Option<&'static str> {
 }
 
 fn scenarios(listing: &mut Listing, headline: &[Scenario], others: &[Scenario]) {
-    let item = |scenario: &Scenario| Item::new(&scenario.name, scenario.title());
+    let item = |scenario: &Scenario| {
+        let item = Item::new(&scenario.name, scenario.title());
+        live_servers(scenario).into_iter().fold(item, |item, it| item.with_facts(format!("live: {it}")))
+    };
     listing.add("Headline scenarios: fencepost scenario NAME", headline.iter().map(item).collect());
     for family in catalogue::families().map(|family| Some(family.name)).chain([None]) {
         let items: Vec<Item> = others.iter().filter(|it| system(it) == family).map(item).collect();
         if !items.is_empty() {
             listing.add(&format!("Scenarios for {}", family.unwrap_or("several systems")), items);
         }
+    }
+    let legend = "Those marked `live` also run on real servers: fencepost live NAME --server KIND";
+    listing.add(legend, Vec::new());
+}
+
+/// Names the values of `--server` with which `fencepost live` accepts a scenario, if there are any.
+fn live_servers(scenario: &Scenario) -> Option<String> {
+    let servers = Plan::servers_for(scenario);
+    let [yes, no] =
+        [true, false].map(|runs| Vec::from_iter(servers.iter().filter(|it| it.1 == runs).map(|it| it.0)));
+    match (yes.len(), no.len()) {
+        (0, _) => None,
+        (_, 0) => Some("any server".to_owned()),
+        (more, fewer) if more > fewer => Some(format!("any server except {}", no.join(", "))),
+        _ => Some(yes.join(", ")),
     }
 }
 

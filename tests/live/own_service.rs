@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Sandbox, assert_says, nonzero};
 use crate::json_schema::{assert_described, scenario_schema};
-use crate::support::names_in;
+use crate::support::{Ran, names_in};
 
 const PAUSE: &str = "gc-pause --workload ledger --set jobs=2 --set work=1s --set pause=20s";
 
@@ -46,6 +46,10 @@ fn every_output_shows_the_recorded_runs_as_a_measurement() {
     sandbox.run(sandbox.command(&format!("replay {saved} --trace -")), 2);
     sandbox.run(sandbox.command(&format!("report {saved}")), 0);
     let replay = sandbox.run(sandbox.command(&format!("replay {saved}")), 0).stdout;
+    for text in [&replay, &sandbox.read("report.html"), &sandbox.read("out.html")] {
+        assert_says(text, &["lease estimated to end at", "Probably no code is at fault"]);
+        assert!(!text.contains("lease until") && !text.contains("its own clock"), "{text}");
+    }
     let files = ["out.json", "out.xml", "out.html", "report.html"].map(|name| sandbox.read(name));
     for text in files.into_iter().chain([screen, replay]) {
         assert_says(&text, &["Measured on", "file-lease 1.0", "a lease of 10 s lasts 1 s"]);
@@ -59,6 +63,8 @@ fn a_lock_that_does_not_work_fails_the_control() {
         ("always-grants", 1, "a second client acquired"),
         ("private-lock", 1, "a second client acquired"),
         ("never-grants", 5, "could not acquire a free lock"),
+        ("no-release", 5, "reported success, but a second client could not acquire the lock"),
+        ("release-raises", 5, "`release` failed: <bad> script"),
         ("fixed-name", 5, "another name"),
         ("wrong-unit", 5, "check the units"),
     ] {
@@ -67,6 +73,49 @@ fn a_lock_that_does_not_work_fails_the_control() {
             .run(live(&sandbox, defect, "gc-pause --lease 1s --fence cas --require lost_debits=0"), code);
         assert_says(&ran.stderr, &[reason]);
     }
+}
+
+#[test]
+fn a_slow_release_passes_the_control() {
+    for defect in ["slow", "stalls-once"] {
+        let sandbox = Sandbox::new(defect);
+        sandbox.write_scenario("redis", "10ms", "");
+        let ran = sandbox.run(live(&sandbox, defect, "own.toml --seeds 1"), 0);
+        assert_says(&ran.stdout, &["Control without faults passed"]);
+    }
+}
+
+#[test]
+fn adapter_errors_are_counted_in_every_output() {
+    let sandbox = Sandbox::new("noisy");
+    sandbox.write_scenario("redis", "500ms", "");
+    let screen =
+        sandbox.run(live(&sandbox, "noisy", "own.toml --seeds 2 --json out.json --report out.html"), 0);
+    let document: Value = serde_json::from_str(&sandbox.read("out.json")).unwrap();
+    let [error] = &document["live"]["adapter_errors"].as_array().unwrap()[..] else { panic!("{document}") };
+    let sentence = format!("`acquire` ended in an error {} times in 2 runs:", error["count"]);
+    assert_says(&screen.stdout, &[&format!("{sentence} <busy> ./LOCK after")]);
+    let page = sandbox.read("out.html");
+    assert_says(&page, &[&sentence, "./LOCK after"]);
+    assert!(!page.contains("<busy>"));
+    assert_described(&scenario_schema(), document, "/live");
+}
+
+#[test]
+fn an_unseen_removal_is_not_blamed_on_the_service_as_a_fact() {
+    let sandbox = Sandbox::new("releases-any");
+    let line = "plain-del --fence off --set jobs=1 --set work=6s --set pause=7s --seeds 3 --save runs";
+    let screen = sandbox.run(live(&sandbox, "releases-any", line), 0).stdout;
+    assert_says(&screen, &["service?", "unless a client removed it unseen"]);
+    let checked = names_in(&sandbox.path("runs")).into_iter().map(|run| {
+        let text = Ran::of(sandbox.command(&format!("check runs/{run}")).output().unwrap()).stdout;
+        (run, text.split_whitespace().collect::<Vec<_>>().join(" "))
+    });
+    let (run, text) = checked.into_iter().find(|it| it.1.contains("the lock service or a client")).unwrap();
+    assert!(!text.contains("(blame: the lock service)"), "{text}");
+    let line = text.split(" at ").position(|it| it.contains("the lock service or a client")).unwrap();
+    let replay = sandbox.run(sandbox.command(&format!("replay runs/{run} --finding {line}")), 0).stdout;
+    assert_says(&replay, &["Blame Unknown: a second client", "or a client removed it unseen"]);
 }
 
 #[test]
@@ -125,12 +174,12 @@ fn a_crashed_holder_finishes_its_job_only_if_it_restarts() {
 #[test]
 fn finished_runs_survive_a_crash_of_the_adapter() {
     let sandbox = Sandbox::new("crashes");
-    let line = "calm --workload ledger --fence off --set jobs=1 --set work=100ms --seeds 5 --parallel 1 \
+    let line = "calm --workload ledger --fence off --set jobs=1 --set work=100ms --seeds 7 --parallel 1 \
                 --require lost_debits=0 --save runs --junit out.xml";
     let ran = sandbox.run(live(&sandbox, "crashes", line), 2);
-    assert_says(&ran.stderr, &["stopped after 2 finished runs", "out of luck"]);
+    assert_says(&ran.stderr, &["stopped after 4 finished runs", "out of luck"]);
     assert!(ran.stdout.contains("INTERRUPTED") && !ran.stdout.contains("required holds"), "{}", ran.stdout);
-    assert_eq!(names_in(&sandbox.path("runs")).len(), 2);
+    assert_eq!(names_in(&sandbox.path("runs")).len(), 4);
     assert_says(&sandbox.run(live(&sandbox, "", line), 2).stderr, &["already has runs of calm"]);
     let replay = sandbox.run(sandbox.command("replay runs/calm-your-client-off-ledger-0"), 0);
     assert_says(&replay.stdout, &["mutual exclusion held"]);

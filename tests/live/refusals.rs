@@ -23,6 +23,12 @@ fn what_cannot_run_is_refused_with_the_reason() {
         ("clock-step --library etcd-concurrency", "libfaketime"),
         ("lying-disk --library redis-py", "`lying-fsync` needs"),
         ("lock-in-a-cache --library redis-py", "redis_maxmemory"),
+        ("two-keys --library redis-py", "one client uses another lock name"),
+        ("pooled-sessions --library psycopg", "through a pooler"),
+        ("etcd-is-owner --library etcd-concurrency", "stores and guards the data"),
+        ("returning-primary --library redis-py --server sentinel", "the primary's address"),
+        ("lock-in-a-cache --library psycopg", "it is about redis"),
+        ("chubby-lock-delay --server none --client true", "it is about chubby"),
         ("failover --server none --client true", "controls neither the service"),
     ] {
         let mut command = sandbox.command(&format!("live {line}"));
@@ -43,4 +49,12 @@ fn every_builtin_scenario_is_planned_or_refused_on_every_server() {
             }
         }
     }
+}
+
+#[test]
+fn a_copy_of_a_scenario_is_refused_for_the_same_premise() {
+    let sandbox = Sandbox::new("premise");
+    sandbox.write_scenario("redis-other-name", "10ms", "");
+    let ran = sandbox.run(sandbox.command("live own.toml --server none --client true"), 2);
+    assert_says(&ran.stderr, &["another lock name", "remove redis-other-name from `locks`"]);
 }

@@ -3,7 +3,7 @@
 //! The checker blames the service for a second grant before the deadline, and the holder or its client for one after
 //! it. Counts of holders and debits do not depend on the estimate.
 
-use fencepost_checker::history::{Entry, Event, F, Header, Nemesis, NodeId, Op};
+use fencepost_checker::history::{CheckDepth, Entry, Event, F, Header, Nemesis, NodeId, Op};
 
 use crate::control::Expiry;
 
@@ -25,8 +25,13 @@ fn deadline_ns(header: &Header, grant: &Op, entries: &[Entry], expiry: Expiry) -
     let unrenewed_ns = grant.sent_ns.unwrap_or(granted_ns).saturating_add(lease_ns);
     // A check that passed before the next grant shows that the lease lasted until then.
     let alone = entries[1..].iter().take_while(|it| !matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
-    let checks =
-        alone.filter(|it| matches!(&it.event, Event::Check(it) if it.passed && Some(it.hold) == grant.hold));
+    let has_check = header.workers[grant.worker.0 as usize].check != CheckDepth::None;
+    let checks = alone.filter(|it| match &it.event {
+        Event::Check(check) => check.passed && Some(check.hold) == grant.hold,
+        // A deadline between a check and the write that follows it would accuse the client of checking too early.
+        Event::Invoke(op) => has_check && matches!(op.f, F::Write | F::Charge) && op.hold == grant.hold,
+        _ => false,
+    });
     let checked_ns = checks.last().map_or(0, |check| check.time_ns + 1);
     if expiry == Expiry::Fixed {
         return unrenewed_ns.max(checked_ns.min(granted_ns.saturating_add(lease_ns)));

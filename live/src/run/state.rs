@@ -9,6 +9,7 @@ use fencepost_models::base::rpc::Traced;
 use fencepost_models::resources::ledger::{Request, Response};
 use fencepost_sim::fault::{Fault, Trigger};
 
+use super::Errors;
 use crate::adapter::Adapter;
 use crate::plan::is_at_stream;
 use crate::process;
@@ -38,6 +39,7 @@ pub(super) struct State {
     /// Whether the PostgreSQL standby has replaced the primary.
     pub is_promoted: bool,
     pub lag: Duration,
+    pub errors: Errors,
     pub error: Option<process::Error>,
     pub is_over: bool,
     last_id: u64,
@@ -103,6 +105,7 @@ impl State {
             responses: BTreeMap::new(),
             is_promoted: false,
             lag: Duration::ZERO,
+            errors: Errors::default(),
             error: None,
             is_over: false,
             last_id: 0,

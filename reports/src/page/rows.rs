@@ -30,7 +30,7 @@ pub(super) fn lines(lock: &LockVerdict<'_>) -> Vec<Line> {
     let line = |row: &&RowResult| {
         let count = Count::harm_of(row.row.workload);
         let (worst, _) = worst(row, count);
-        let blame = row.blamed().iter().map(|party| party.name()).collect::<Vec<_>>().join(", ");
+        let blame = crate::grouping::blame_names(&[row]).join(", ");
         let claim = label(lock.basis(row.row.fence));
         Line {
             lock: row.row.lock.name,

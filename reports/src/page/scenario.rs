@@ -148,6 +148,7 @@ fn headline(
     }
     if let Some(measurement) = scenario.measurement() {
         notes.extend(measurement.notes.first().cloned());
+        notes.extend(crate::measured::adapter_errors(measurement));
         notes.extend(measurement.error.iter().map(|error| format!("The measurement ended early: {error}.")));
     }
     if results.interrupted {

@@ -11,6 +11,7 @@ use super::narrator::Narrator;
 use super::plot::Plot;
 use super::wording::{enumeration, in_words};
 use super::{outcome, stall};
+use crate::measured::Certainty;
 
 /// The heading of the section.
 pub(crate) const TITLE: &str = "Blame";
@@ -38,9 +39,9 @@ pub(super) fn section(
         Some(finding) => {
             paragraphs.push(match cause {
                 Some(Cause::PooledSession) => POOLED.to_owned(),
-                _ => verdict(plot, finding),
+                _ => qualified_verdict(plot, finding),
             });
-            paragraphs.extend(also(finding));
+            paragraphs.extend(also(finding, plot.cast.is_measured()));
             let stall = plot.stall.as_ref().filter(|_| plot.case.fails_liveness());
             paragraphs.extend(
                 stall.map(|it| format!("The lock also stalled. {}", stall::paragraphs(plot, it).join(" "))),
@@ -87,6 +88,26 @@ fn breaches(analysis: &Analysis) -> Option<String> {
     let what = enumeration(&breaches);
     (!breaches.is_empty())
         .then(|| format!("The contract was violated, although no anomaly resulted: {what}."))
+}
+
+/// Returns the verdict, and says so if it rests on an estimate.
+fn qualified_verdict(plot: &Plot<'_>, finding: &Finding) -> String {
+    const EARLY: &str = "a second client acquired the lock before the estimated end of the first one's lease";
+    match (Certainty::of(plot.cast.header(), plot.entries, finding), finding.blame) {
+        (Certainty::Known, _) => verdict(plot, finding),
+        (Certainty::Undecided, _) => format!(
+            "Unknown: {EARLY}. Either the lock service lost the grant, or a client removed it unseen. \
+             `fencepost\u{a0}audit` tests the client for that."
+        ),
+        (Certainty::Estimated, Blame::Service(_)) => {
+            format!("Probably the lock service: after a fault of a server, {EARLY}.")
+        }
+        (Certainty::Estimated, _) => {
+            let verdict = verdict(plot, finding);
+            let (first, rest) = verdict.split_at(1);
+            format!("Probably {}{rest} This rests on the estimated end of the lease.", first.to_lowercase())
+        }
+    }
 }
 
 fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
@@ -214,7 +235,7 @@ fn late_holder(plot: &Plot<'_>, finding: &Finding) -> Option<WorkerId> {
 }
 
 /// Lists the other matching rules, omitting those that repeat a party and cause.
-fn also(finding: &Finding) -> Option<String> {
+fn also(finding: &Finding, is_estimated: bool) -> Option<String> {
     let mut seen = vec![(finding.blame.party(), clause(finding.blame))];
     let mut clauses = Vec::new();
     let is_tampered = finding.rule == 1 || finding.also.iter().any(|&(rule, _)| rule == 1);
@@ -240,7 +261,8 @@ fn also(finding: &Finding) -> Option<String> {
             seen.push((party, clause));
         }
     }
-    (!clauses.is_empty()).then(|| format!("In addition, {}.", enumeration(&clauses)))
+    let basis = if is_estimated { " going by the estimates," } else { "" };
+    (!clauses.is_empty()).then(|| format!("In addition,{basis} {}.", enumeration(&clauses)))
 }
 
 pub(crate) fn name(party: Party) -> &'static str {

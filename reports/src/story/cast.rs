@@ -144,6 +144,11 @@ impl<'a> Cast<'a> {
         self.resource_info(None).map_or(FencePromise::NOTHING, Resource::promise)
     }
 
+    /// Returns `true` for a run on real servers, whose deadlines and renewals are estimates.
+    pub(super) fn is_measured(&self) -> bool {
+        fencepost_scenarios::measurement::is_measured(self.header)
+    }
+
     pub(super) fn header(&self) -> &'a Header {
         self.header
     }

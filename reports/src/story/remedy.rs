@@ -25,6 +25,11 @@ pub(super) fn text(
 ) -> String {
     let Some(finding) = finding else { return shorten(plot, remedy) };
     let text = match (remedy.cause, finding.blame) {
+        // A real run does not show how the grant was lost.
+        (_, Blame::Service(_)) if plot.cast.is_measured() => {
+            "A lock that can end early needs a fence at the resource, such as a check of the record's version (cas)."
+                .to_owned()
+        }
         (Cause::Blamed(_), Blame::Holder) => return holder::text(plot, narrator, finding),
         (Cause::Blamed(_), Blame::ClientBug { bug, .. }) => return blamed::client(plot, finding, bug),
         (Cause::Blamed(_), Blame::Token(_)) => return blamed::TOKEN.to_owned(),

@@ -14,11 +14,17 @@ const NAMED_MAX: usize = 4;
 
 pub(super) fn section(plot: &Plot<'_>) -> Section {
     let header = plot.cast.header();
-    let paragraphs = vec![
+    let mut paragraphs = vec![
         job(plot, header),
         lock(plot, header),
         format!("{} {}", policy(plot, header), fence(plot)).trim().to_owned(),
     ];
+    if plot.cast.is_measured() {
+        paragraphs.push(
+            "This is a real run. The times of its steps were measured, but the end of each lease is an estimate."
+                .to_owned(),
+        );
+    }
     Section { title: "Setup".to_owned(), paragraphs }
 }
 
@@ -47,6 +53,10 @@ fn lock(plot: &Plot<'_>, header: &Header) -> String {
     let servers = if servers.len() > 1 { format!(" ({})", enumeration(&servers)) } else { String::new() };
     let lease = match lock.ttl_ns {
         0 => String::new(),
+        ttl_ns if plot.cast.is_measured() => format!(
+            " It asks for a lease of {}, so that a crashed client cannot block the others forever.",
+            span(ttl_ns)
+        ),
         ttl_ns if lock.by_session => format!(
             " The lock has no lease: it lasts until its holder releases it or its session ends. Only \
              after a client has been silent for at least {} may {service} end its session.",
@@ -101,6 +111,14 @@ fn policy(plot: &Plot<'_>, header: &Header) -> String {
     }
     if is_granted_without_ttl(plot) && !is_renewed(plot) && worker.check == CheckDepth::None {
         return format!("A client does not check that it still holds the lock before it {act}s.");
+    }
+    if plot.cast.is_measured() {
+        let renewal = match worker.renew_every_ns {
+            Some(_) => "keeps its lock beyond one lease, by renewals that are not recorded",
+            None => "was not seen to renew its lease",
+        };
+        let check = if worker.check == CheckDepth::None { "does not check" } else { "asks its library" };
+        return format!("A client {renewal}. It {check} whether it still holds the lock before it {act}s.");
     }
     let lease_ns = header.locks.first().map(|lock| lock.ttl_ns).filter(|&ttl_ns| ttl_ns > 0);
     let renewal = match worker.renew_every_ns {

@@ -107,9 +107,9 @@ fn seeds_with(row: &RowResult, count: Count) -> String {
 }
 
 fn blame(row: &RowResult) -> String {
-    let blamed = row.blamed();
+    let blamed = crate::grouping::blame_names(&[row]);
     if blamed.is_empty() {
         return "-".to_owned();
     }
-    blamed.iter().map(|party| party.name()).collect::<Vec<_>>().join(", ")
+    blamed.join(", ")
 }

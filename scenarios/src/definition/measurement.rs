@@ -5,6 +5,7 @@ use std::panic::RefUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use fencepost_checker::history::Header;
 use fencepost_models::harness::run::RunOutput;
 use serde::Serialize;
 
@@ -29,6 +30,8 @@ pub struct Measurement {
     pub unobserved: &'static [&'static str],
     /// The measured and simulated rates. Empty if the client has no model.
     pub comparisons: Vec<Comparison>,
+    /// The errors that the adapter reported in the runs, the most important first.
+    pub adapter_errors: Vec<AdapterError>,
     /// The error that ended the measurement early, if any.
     pub error: Option<String>,
     /// The command-line arguments that started the measurement, without the program.
@@ -45,6 +48,38 @@ pub struct Measurement {
 // Only the steps of a row's workload, a trait object, withhold the automatic implementation, and they have no state.
 // The JSON documents borrow a measurement, and their unwind safety is public API.
 impl RefUnwindSafe for Measurement {}
+
+/// The responses of an adapter that reported one kind of error.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct AdapterError {
+    /// The request: `acquire`, `check` or `release`.
+    pub op: &'static str,
+    /// The outcome: `fail`, or `info` if it is unknown.
+    pub outcome: &'static str,
+    /// The first of the messages, which may differ in their numbers.
+    pub message: String,
+    /// The number of responses.
+    pub count: u64,
+    /// The number of runs that had any.
+    pub runs: u64,
+}
+
+impl AdapterError {
+    /// Creates an error that has not been counted yet.
+    pub fn new(op: &'static str, outcome: &'static str, message: &str) -> Self {
+        AdapterError { op, outcome, message: message.to_owned(), count: 0, runs: 0 }
+    }
+}
+
+/// Returns `true` for the history of a run on real servers, whose deadlines and renewal intervals are estimates.
+///
+/// Such a history can be read without its `run.json`, so it is recognised by the name that every release has given its
+/// lock: `fencepost-TIME-PROCESS-NUMBER`.
+pub fn is_measured(header: &Header) -> bool {
+    let numbers = header.locks.first().and_then(|lock| lock.name.strip_prefix("fencepost-"));
+    numbers.is_some_and(|it| it.split('-').map(|it| u64::from_str_radix(it, 16).is_ok()).eq([true; 3]))
+}
 
 /// The measured and the simulated rate of one anomaly in one row.
 #[derive(Clone, Copy, Debug, Serialize)]

@@ -29,7 +29,7 @@ impl Worker<'_> {
         let mut failing_since = None;
         loop {
             let requested = Instant::now();
-            match self.call(|adapter| adapter.acquire(self.run.testbed.acquire_wait()))? {
+            match self.operate("acquire", |adapter| adapter.acquire(self.run.testbed.acquire_wait()))? {
                 Outcome::Ok(grant) => {
                     self.accept(op, &grant, requested)?;
                     return Ok(Some(Held { hold, token: grant.token, job }));
@@ -72,7 +72,7 @@ impl Worker<'_> {
         if self.run.config.lock.check == CheckDepth::None {
             return Ok(true);
         }
-        let passed = matches!(self.call(Adapter::check)?, Outcome::Ok(()));
+        let passed = matches!(self.operate("check", Adapter::check)?, Outcome::Ok(()));
         self.record(Event::Check(Check {
             worker: self.id(),
             lock: LOCK,
@@ -87,7 +87,7 @@ impl Worker<'_> {
         let op = self.lock_op(F::Release, held.hold)?;
         self.enter(None, Event::Invoke(op.clone()))?;
         self.pass("release")?;
-        match self.call(Adapter::release)? {
+        match self.operate("release", Adapter::release)? {
             Outcome::Ok(()) => self.record(Event::Ok(op)).and_then(|()| self.pass(STREAM)),
             Outcome::Fail(error) => self.record(Event::Fail(Op { error: Some(error), ..op })),
             Outcome::Info(error) => self.record(Event::Info(Op { error: Some(error), ..op })),
@@ -103,6 +103,17 @@ impl Worker<'_> {
         let mut state = self.state()?;
         state.clients[self.client].adapter = connected?.0;
         Ok(())
+    }
+
+    /// Sends a request for a lock operation, and counts its error.
+    fn operate<T>(
+        &self,
+        op: &'static str,
+        request: impl FnOnce(&Adapter) -> process::Result<Outcome<T>>,
+    ) -> Step<Outcome<T>> {
+        let outcome = self.call(request)?;
+        self.state()?.errors.count(op, &outcome, &self.run.testbed.lock);
+        Ok(outcome)
     }
 
     /// Sends a request. An adapter that a fault or the end of the run killed has not failed.

@@ -100,8 +100,13 @@ impl Narrator<'_> {
                 format!("learns that its session with {service} has ended, along with the lock")
             }
         };
+        let is_measured = self.plot.cast.is_measured();
         let line = self.push_line(entry, self.plot.cast.worker(lost.worker), format!("{how}, and stops"));
         line.about(Some(lost.hold)).action(Action::GaveUp);
+        if is_measured {
+            // Only the service knows whether it is right.
+            return;
+        }
         if is_wrong && lost.reason != LossReason::SessionLost {
             line.note(Emphasis::Turn, "in fact it still holds the lock");
         } else if !knew {
@@ -140,6 +145,7 @@ impl Narrator<'_> {
         let what = self.plot.words().job;
         let why = match give_up.reason {
             GiveUpReason::Attempts => "it reached its attempt limit",
+            GiveUpReason::NoAnswer if self.plot.cast.is_measured() => "its library kept reporting errors",
             GiveUpReason::NoAnswer => "it timed out waiting for a response",
             GiveUpReason::Refused => "a service rejects its requests",
         };

@@ -70,6 +70,7 @@ impl Narrator<'_> {
             let lease = deadline_ns
                 .filter(|_| op.ttl_ns.is_some() && cast.is_lease(op.lock) && !status.work.is_endless);
             let lease = lease.map(|until_ns| match self.stops_early(op.hold, until_ns) {
+                _ if cast.is_measured() => format!("lease estimated to end at {}", instant(until_ns)),
                 true => format!("may work until {}", instant(until_ns)),
                 false => format!("lease until {}", instant(until_ns)),
             });
@@ -231,6 +232,9 @@ impl Narrator<'_> {
             Some(Outcome::Failed) if mistake == Some(Mistake::UnbalancedReentry) => {
                 format!("finishes its work, but has released {name} less often than it acquired it")
             }
+            Some(Outcome::Failed) if cast.is_measured() => {
+                format!("tries to release {name}, but its library reports a failure")
+            }
             Some(Outcome::Failed) => {
                 note = self.first_sign(entry, op);
                 format!(
@@ -272,6 +276,11 @@ impl Narrator<'_> {
         let service = self.plot.cast.service(op.lock);
         let what =
             if op.f == F::Release { "there is nothing to release" } else { "its renewal was rejected" };
+        if self.plot.cast.is_measured() {
+            let text = "learns from its library that the release failed".to_owned();
+            self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
+            return;
+        }
         let text = format!("learns from {service} that {what}: it no longer holds the lock");
         let note = self.first_sign(entry, op);
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
@@ -321,6 +330,9 @@ impl Narrator<'_> {
         let noun = noun(op.f);
         let silences = [NoReply::TimedOut, NoReply::Disconnected, NoReply::NotSent].map(NoReply::message);
         let text = match op.error.as_deref().map(plain).filter(|why| !why.is_empty()) {
+            Some(why) if op.lock.is_some() && self.plot.cast.is_measured() => {
+                format!("gets an error from its library for its {noun}: {why}")
+            }
             Some(why) if op.f == F::Renew && !silences.contains(&why.as_str()) => {
                 format!("cannot renew its lease: {why}")
             }

@@ -131,6 +131,9 @@ impl Narrator<'_> {
                 format!("{whose}'s lease expires{early}: the lock is free{waiting}")
             }
             EndCause::Released => format!("releases {whose}'s lock{requested_by}: it is free{waiting}"),
+            EndCause::Deleted if self.plot.cast.is_measured() => {
+                format!("deletes {whose}'s lock{requested_by}")
+            }
             EndCause::Deleted => format!("deletes {whose}'s lock{requested_by}, without checking the owner"),
             EndCause::Extended => match requester.filter(|_| self.plot.is_acquire(end.by.op)) {
                 Some(requester) if requester == whose => {

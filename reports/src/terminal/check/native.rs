@@ -5,8 +5,10 @@ use fencepost_checker::finding::{FindingKind, Party};
 use fencepost_checker::history::{Entry, Event, F, Header, Hold, Op};
 use fencepost_checker::linearizability::{self, Verdict};
 use fencepost_checker::{Analysis, Finding};
+use fencepost_scenarios::measurement::is_measured;
 
 use super::{View, counted, is_fine};
+use crate::measured::Certainty;
 use crate::numbers::wrapped;
 use crate::story::blame;
 use crate::story::wording::{harm, instant, span};
@@ -41,6 +43,11 @@ impl<'h> Native<'h> {
     /// waited for the lock may really have had a later lease, which the service then cut short.
     pub fn blame(self, finding: &Finding) -> Option<Party> {
         let party = finding.blame.party();
+        match self.certainty(finding) {
+            Certainty::Undecided => return None,
+            Certainty::Known if finding.rule == 1 => return Some(party),
+            Certainty::Known | Certainty::Estimated => {}
+        }
         let rests_on_lease =
             self.analysis.contract.tenure == Line::Unknown && matches!(party, Party::Client | Party::Holder);
         let Some((older, newer)) = finding.older.zip(finding.newer).filter(|_| rests_on_lease) else {
@@ -52,6 +59,10 @@ impl<'h> Native<'h> {
         let ttl_ns = last.ttl_ns.unwrap_or(header.locks.get(last.lock?.0 as usize)?.ttl_ns);
         (last.f == F::Release || last.sent_ns.unwrap_or(time_ns).saturating_add(ttl_ns) <= granted_ns)
             .then_some(party)
+    }
+
+    fn certainty(self, finding: &Finding) -> Certainty {
+        self.history.map_or(Certainty::Known, |(header, entries)| Certainty::of(header, entries, finding))
     }
 
     /// Returns the successful lock operations of a hold, with their completion times.
@@ -104,6 +115,11 @@ impl<'h> Native<'h> {
                 _ => "unknown",
             };
             lines.push(format!("Lock service, as its clients saw it: {verdict}"));
+            if is_measured(header) {
+                lines.push(
+                    "Measured on real servers: `sent_ns`, deadlines and renewals are estimates".to_owned(),
+                );
+            }
         }
         lines.push(match analysis.counts.double_holders {
             0 => "Double holders: 0".to_owned(),
@@ -115,8 +131,13 @@ impl<'h> Native<'h> {
         for (number, finding) in (1..).zip(&analysis.findings) {
             let (when, what) = (instant(finding.time_ns), harm(finding.kind));
             let who = self.holders(finding).unwrap_or_default();
-            let party =
-                self.blame(finding).map_or("unknown without the service's records or `sent_ns`", blame::name);
+            let party = match (self.blame(finding).map(blame::name), self.certainty(finding)) {
+                (_, Certainty::Undecided) => "the lock service or a client".to_owned(),
+                (None, Certainty::Known) => "unknown without the service's records or `sent_ns`".to_owned(),
+                (None, Certainty::Estimated) => "unknown without the service's records".to_owned(),
+                (Some(party), Certainty::Known) => party.to_owned(),
+                (Some(party), Certainty::Estimated) => format!("probably {party}"),
+            };
             lines.push(format!("{number}  at {when}: {what}{who} (blame:\u{a0}{party})"));
         }
         lines

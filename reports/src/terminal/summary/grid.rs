@@ -7,7 +7,7 @@ use fencepost_scenarios::verdict::{Claim, Verdicts};
 use fencepost_scenarios::{Results, RowResult, Verdict, fence_name};
 
 use crate::conclusion::{anomaly_name, either, wrong_debits};
-use crate::grouping::{blamed, group};
+use crate::grouping::{blame_names, blamed, group, is_service_suspected};
 use crate::numbers::grouped;
 use crate::terminal::paint::Paint;
 
@@ -151,7 +151,7 @@ fn debits(rows: &[&RowResult], verdicts: &Verdicts<'_>, fence: FenceMode) -> Opt
 
 /// Returns the words of the blame cell, which may be spread over several lines.
 fn blame(rows: &[&RowResult]) -> Vec<String> {
-    let parties: Vec<&str> = blamed(rows).iter().map(|party| party.name()).collect();
+    let parties = blame_names(rows);
     let text = match parties.is_empty() {
         true if rows.iter().any(|row| row.is_inconclusive()) => "inconclusive".to_owned(),
         true if rows.iter().any(|row| row.is_unexpectedly_stuck()) => "stuck".to_owned(),
@@ -193,6 +193,10 @@ pub(super) fn legend(grids: &[Grid<'_>]) -> String {
         (has_mark(NOT_APPLICABLE), "A\u{a0}- marks a lock without tokens."),
         (is_mixed, "A wrong debit is lost, doubled or invented."),
         (blamed(&rows).contains(&Party::Holder), "A blamed holder was late, but had no bug."),
+        (
+            is_service_suspected(&rows),
+            "A\u{a0}service? lost a grant early, unless a client removed it unseen.",
+        ),
     ];
     entries.iter().filter(|(is_used, _)| *is_used).map(|(_, text)| *text).collect::<Vec<_>>().join(" ")
 }

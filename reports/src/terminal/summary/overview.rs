@@ -9,6 +9,7 @@ use super::{View, prediction, verdicts};
 use crate::conclusion::{self, CleanNote};
 use crate::grouping::{by_lock, locks_by, workloads};
 use crate::injected::injected;
+use crate::measured::adapter_errors;
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;
 use crate::terminal::story::command_lines;
@@ -51,6 +52,11 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
             + &paragraphs(injected(scenario, results), width),
         tables.join("\n") + &paint.faint(&wrapped(&legend(&grids), width, "", "")),
         paragraphs(findings, width),
+        measurement
+            .into_iter()
+            .flat_map(adapter_errors)
+            .map(|it| wrapped(&it, width, "", "  ") + "\n")
+            .collect(),
         conclusion::clean_notes(scenario, results, &verdicts, view.program).into_iter().map(note).collect(),
         paragraphs(measurement.and_then(|it| it.advice.clone()), width),
         measurement.map(|it| prediction::table(&it.comparisons, width, paint)).unwrap_or_default(),

@@ -207,7 +207,11 @@ fn blame_line(rows: &[&RowResult]) -> Option<String> {
         true => String::new(),
         false => format!("; violated assumptions: {}", broken.join(", ")),
     };
-    Some(format!("blamed on {}: {}{broken}", parties.join(" and "), reasons.join("; ")))
+    let doubt = match crate::grouping::is_service_suspected(rows) {
+        true => "; the service is only a suspect, since its records are missing",
+        false => "",
+    };
+    Some(format!("blamed on {}: {}{broken}{doubt}", parties.join(" and "), reasons.join("; ")))
 }
 
 fn party_name(party: Party) -> &'static str {

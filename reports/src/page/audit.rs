@@ -23,7 +23,7 @@ pub fn page(audit: &Audit) -> String {
     let headline = Headline {
         kind: "Audit".to_owned(),
         title: card.subject.clone(),
-        question: "Does this lock client have a defect that a single fault exposes?".to_owned(),
+        question: "Which defects of this lock client does a single fault expose?".to_owned(),
         signal: card.conclusion.signal,
         answer: card.conclusion.answer.clone(),
         reason: card.conclusion.reason.clone(),

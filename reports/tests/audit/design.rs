@@ -6,7 +6,7 @@ use fencepost_reports::audit::DesignFile;
 use fencepost_scenarios::audit::{Audit, Check, LossDetection, Status};
 use fencepost_scenarios::review::Design;
 
-use super::samples::{broken, clean, set};
+use super::samples::{broken, clean, set, step};
 
 const SERVERS: [&str; 5] = ["redis", "valkey", "redlock", "etcd", "postgres"];
 
@@ -103,6 +103,16 @@ fn a_defect_selects_its_counterpart() {
     }
     let (design, _) = opened(&failing("redis", &[Check::RenewOwner, Check::ReleaseOwner]));
     assert!(design.settings().contains(&"owner_scope=shared".to_owned()));
+}
+
+#[test]
+fn the_lease_of_an_advisory_lock_is_an_idle_timeout() {
+    let mut audit = failing("postgres", &[]);
+    audit.trace = vec![step(1, "A", "acquire: SELECT pg_advisory_lock($1)", "takes the lock")];
+    let (design, differences) = opened(&audit);
+    assert_eq!(design.row().lock.name, "postgres-advisory-elsewhere");
+    assert!(design.settings().contains(&"postgres_idle_timeout=1s".to_owned()));
+    assert!(differences.contains("keeps its session from idling"), "{differences}");
 }
 
 #[test]

@@ -1,10 +1,12 @@
 //! The progress of an audit, whose plan grows as it runs: a bar on a terminal, lines otherwise.
 
+use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 
+use crate::cli::interrupt::INTERRUPTED;
 use crate::cli::screen::Screen;
 
 /// The interval between progress lines when there is no bar.
@@ -22,8 +24,13 @@ pub(super) struct Progress<'a> {
 impl Progress<'_> {
     pub(super) fn new(screen: &Screen) -> Progress<'_> {
         let bar = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::no_length() };
-        let style =
-            ProgressStyle::with_template("audit {wide_bar} {msg}  {elapsed}").expect("the template is valid");
+        let stopping = |_: &ProgressState, text: &mut dyn Write| {
+            if INTERRUPTED.load(Ordering::Relaxed) {
+                let _ = text.write_str("  stopping the servers");
+            }
+        };
+        let style = ProgressStyle::with_template("audit {wide_bar} {msg}  {elapsed}{stopping}");
+        let style = style.expect("the template is valid").with_key("stopping", stopping);
         let bar = bar.with_style(style).with_finish(ProgressFinish::AndClear).with_message(START);
         if bar.is_hidden() {
             screen.note(&format!("audit: {START}"));

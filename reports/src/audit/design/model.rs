@@ -19,8 +19,8 @@ pub(super) struct Model {
     required: usize,
     /// Whether its driver resends requests. It then stands only for a client that does.
     pub(super) resends: bool,
-    /// Whether it stands only for a lock without a lease.
-    is_leaseless: bool,
+    /// A further condition on the client.
+    applies: fn(&Audit) -> bool,
 }
 
 const fn plain(lock: &'static str) -> Model {
@@ -28,11 +28,11 @@ const fn plain(lock: &'static str) -> Model {
 }
 
 const fn failing(lock: &'static str, covers: &'static [Check]) -> Model {
-    Model { lock, setting: None, covers, required: covers.len(), resends: false, is_leaseless: false }
+    Model { lock, setting: None, covers, required: covers.len(), resends: false, applies: |_| true }
 }
 
 const fn leaseless(model: Model) -> Model {
-    Model { is_leaseless: true, ..model }
+    Model { applies: |audit| audit.behaviour.lease.is_none(), ..model }
 }
 
 /// With one owner value for all clients, both a renewal and a release affect another's lock.
@@ -64,13 +64,19 @@ const ETCD: &[Model] = &[plain("etcd")];
 
 const POSTGRES: &[Model] = &[
     leaseless(failing("postgres-flag", &[Expiry])),
-    leaseless(plain("postgres-advisory-elsewhere")),
+    Model { applies: is_session_lock, ..plain("postgres-advisory-elsewhere") },
     failing("postgres-lease-by-id", &[AcquireOwner]),
     ownerless("postgres-lease", &[RenewOwner, ReleaseOwner]),
     failing("postgres-lease-releases-any", &[ReleaseOwner]),
     failing("postgres-lease-renews-any", &[RenewOwner]),
     plain("postgres-lease"),
 ];
+
+/// Returns `true` if PostgreSQL itself keeps the lock. Its lease, if any, is then an idle timeout.
+fn is_session_lock(audit: &Audit) -> bool {
+    audit.behaviour.lease.is_none()
+        || audit.trace.iter().any(|it| it.action.to_lowercase().contains("advisory"))
+}
 
 fn table(server_kind: &str) -> &'static [Model] {
     match server_kind {
@@ -92,7 +98,7 @@ impl Model {
         let fits = |model: &&Model| {
             model.covers[..model.required].iter().all(|check| has_failed(audit, *check))
                 && (!model.resends || audit.behaviour.resends == Some(true))
-                && (!model.is_leaseless || audit.behaviour.lease.is_none())
+                && (model.applies)(audit)
         };
         *table(&audit.server_kind).iter().find(fits).expect("the last model of a table fits every client")
     }

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use fencepost_models::catalogue::behaviour::{has_lease, has_own_retry_delay};
+use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::audit::{Audit, Behaviour, Check, LossDetection, Status};
 use fencepost_scenarios::quantity::written_duration;
 use fencepost_scenarios::review::Design;
 
-use super::{Model, has_failed, status};
+use super::{Model, status};
 use crate::audit::measured::time;
 
 /// The checks that the parameters `tokens` and `deadline_check` account for.
@@ -27,15 +28,15 @@ pub(super) struct Draft {
 pub(super) fn apply(design: Design, model: &Model, audit: &Audit) -> Draft {
     let mut draft = Draft { design, instructions: Vec::new(), differences: Vec::new() };
     let behaviour = &audit.behaviour;
-    match behaviour.lease {
-        Some(lease) => draft.lease(lease, behaviour),
-        None if has_lease(draft.design.row().lock) => {
-            draft.differ("The client's lock has no lease, but that of the model expires.");
-        }
-        None => {}
+    let lock = draft.design.row().lock;
+    match (behaviour.lease, has_lease(lock)) {
+        (Some(lease), true) => draft.lease(lease, behaviour),
+        (Some(lease), false) => draft.idle_timeout(lease, behaviour),
+        (None, true) => draft.differ("The client's lock has no lease, but that of the model expires."),
+        (None, false) => {}
     }
-    // A session lock blocks in the server, so it has no retry delay or request timeout.
-    if behaviour.lease.is_some() || has_failed(audit, Check::Expiry) {
+    // The model of a session lock blocks in the server, so it has no retry delay or request timeout.
+    if lock.profile().lifetime != Lifetime::Connection {
         draft.retry(behaviour);
         draft.timeout(behaviour);
     }
@@ -84,6 +85,20 @@ impl Draft {
             _ if !behaviour.renews => drop(self.set("renew", "off")),
             Some(period) => self.renewal(period, lease),
             None => self.differ("The renewal period was not measured, so the model uses its own."),
+        }
+    }
+
+    fn idle_timeout(&mut self, lease: Duration, behaviour: &Behaviour) {
+        const NAME: &str = "postgres_idle_timeout";
+        self.set(NAME, &written(rounded(lease, behaviour.requested_lease)));
+        self.instructions.push(format!(
+            "The server ended an idle holder's session after {}, when the audit asked for a lease of {}. Replace \
+             {NAME} with your production value, or remove it if you set none.",
+            time(lease),
+            time(behaviour.requested_lease)
+        ));
+        if behaviour.renews {
+            self.differ("The client keeps its session from idling during a job, but the model does not.");
         }
     }
 

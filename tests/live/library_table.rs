@@ -71,6 +71,9 @@ fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String
     }
 
     let period = model.renew_every().map(|it| lease.mul_f64(it.div_duration_f64(model.lease)));
+    // The Go client for etcd, like its model, looks for a due keepalive only twice a second.
+    let tick = if model.lock.family.name == "etcd" { 500 } else { 1 };
+    let period = period.map(|it| Duration::from_millis((it.as_millis() as u64).next_multiple_of(tick)));
     let retry = match model.lock.profile().renews_session {
         // The waiters of a session lock watch a key.
         true => None,

@@ -101,6 +101,9 @@ fn a_defect_selects_its_counterpart() {
     for (server, checks, lock) in counterparts {
         assert_eq!(opened(&failing(server, checks)).0.row().lock.name, lock);
     }
+    let mut audit = failing("redlock", &[Check::MinorityDown]);
+    audit.behaviour.renews = false;
+    assert_eq!(opened(&audit).0.row().lock.name, "redlock-py");
     let (design, _) = opened(&failing("redis", &[Check::RenewOwner, Check::ReleaseOwner]));
     assert!(design.settings().contains(&"owner_scope=shared".to_owned()));
 }

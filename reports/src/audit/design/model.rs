@@ -2,8 +2,8 @@
 
 use fencepost_scenarios::audit::Audit;
 use fencepost_scenarios::audit::Check::{
-    self, AcquireOwner, Expiry, LateGrant, OwnKey, ReleaseOwner, RenewLost, RenewOwner, RenewalRetry,
-    RenewalStops, ScriptFlush, TokenOrder,
+    self, AcquireOwner, Expiry, LateGrant, MinorityDown, OwnKey, ReleaseOwner, RenewLost, RenewOwner,
+    RenewalRetry, RenewalStops, ScriptFlush, TokenOrder,
 };
 
 use super::has_failed;
@@ -58,7 +58,11 @@ const REDIS: &[Model] = &[
     plain("redis"),
 ];
 
-const REDLOCK: &[Model] = &[failing("redlock-node", &[LateGrant]), plain("redlock")];
+const REDLOCK: &[Model] = &[
+    failing("redlock-node", &[LateGrant]),
+    Model { applies: |audit| !audit.behaviour.renews, ..failing("redlock-py", &[MinorityDown]) },
+    plain("redlock"),
+];
 
 const ETCD: &[Model] = &[plain("etcd")];
 

@@ -2,6 +2,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod audit_stores;
 mod consensus;
 mod evidence;
 mod library_table;

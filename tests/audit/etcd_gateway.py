@@ -42,15 +42,20 @@ class Lock:
 
     def acquire(self, wait_ms: int) -> bool:
         deadline = time.monotonic() + wait_ms / 1000
-        while (sent := time.monotonic()) < deadline:
-            lease = self.post("lease/grant", {"TTL": self.ttl})["ID"]
-            response = self.if_created_at(0, {"request_put": {"key": self.key, "lease": lease}})
-            if response.get("succeeded") and time.monotonic() < sent + self.ttl / 2:
-                self.revision, self.held_until = int(response["header"]["revision"]), sent + self.ttl
-                return True
-            self.post("lease/revoke", {"ID": lease})
+        while "kvs" in self.post("kv/range", {"key": self.key}) or not self.take():
+            if time.monotonic() > deadline:
+                return False
             time.sleep(self.setup["retry_ms"] / 1000)
-        return False
+        return True
+
+    def take(self) -> bool:
+        sent = time.monotonic()
+        lease = self.post("lease/grant", {"TTL": self.ttl})["ID"]
+        response = self.if_created_at(0, {"request_put": {"key": self.key, "lease": lease}})
+        if not response.get("succeeded") or time.monotonic() > sent + self.ttl / 2:
+            return False
+        self.revision, self.held_until = int(response["header"]["revision"]), sent + self.ttl
+        return True
 
     def release(self) -> bool:
         self.held_until = 0.0

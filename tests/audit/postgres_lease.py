@@ -53,12 +53,14 @@ class Lease:
 
     def acquire(self, wait_ms: int) -> int | None:
         deadline, lease = time.monotonic() + wait_ms / 1000, self.setup["lease_ms"] / 1000
-        while (sent := time.monotonic()) < deadline:
+        while True:
+            sent = time.monotonic()
             if (row := self.take()) and time.monotonic() < sent + lease / 2:
                 self.held_until = sent + lease
                 return row[0]
+            if time.monotonic() > deadline:
+                return None
             time.sleep(self.setup["retry_ms"] / 1000)
-        return None
 
     def release(self) -> bool:
         self.held_until = 0.0

@@ -4,7 +4,7 @@ use super::message::{Field, Message};
 use crate::wire::{Request, Response, Role, shorten};
 
 /// The characters shown of a key, and of an error.
-const KEY_WIDTH: usize = 48;
+const KEY_WIDTH: usize = 96;
 const ERROR_WIDTH: usize = 80;
 
 /// The methods that can concern a lock, with the end of their path on the gateway.

@@ -1,5 +1,6 @@
 //! Reads the keys and their leases through the JSON gateway.
 
+use std::collections::HashMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -10,15 +11,25 @@ use super::http::Parser;
 use super::message::Message;
 use crate::wire::{Record, Snapshot, connect};
 
+/// Each query of a lease costs a round trip to the leader.
+const LEASE_QUERY_INTERVAL: Duration = Duration::from_millis(200);
+
 pub(super) struct Reader {
     port: u16,
     lock: Option<String>,
     client: Option<Client>,
+    leases: HashMap<i64, Lease>,
+}
+
+#[derive(Clone, Copy)]
+struct Lease {
+    queried: Instant,
+    earliest_end: Instant,
 }
 
 impl Reader {
     pub(super) fn new(port: u16, lock: Option<&str>) -> Self {
-        Self { port, lock: lock.map(str::to_owned), client: None }
+        Self { port, lock: lock.map(str::to_owned), client: None, leases: HashMap::new() }
     }
 
     pub(super) fn read(&mut self) -> Option<Snapshot> {
@@ -30,7 +41,6 @@ impl Reader {
     }
 
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
-        let started = Instant::now();
         // From key `\0` to `\0` means all keys. The read is linearizable, so it includes writes through other members.
         let range = client.post("kv/range", &json!({ "key": "AA==", "range_end": "AA==" }))?;
         let mut snapshot = Snapshot::new();
@@ -43,20 +53,30 @@ impl Reader {
                 (pair.integer((2, "create_revision")), pair.integer((3, "mod_revision")));
             let mut record = Record::default();
             record.value = format!("{value:?}, created at revision {created}, modified at {modified}");
-            if let lease @ (..0 | 1..) = pair.integer((6, "lease")) {
-                // etcd rounds the time down to whole seconds. It is negative once the lease has expired.
-                let response = client.post("lease/timetolive", &json!({ "ID": lease.to_string() }))?;
-                let seconds = Message::Json(&response).integer((3, "TTL")).try_into().unwrap_or(0);
+            let lease = pair.integer((6, "lease"));
+            if lease != 0 {
                 record.value += &format!(", lease {lease:x}");
-                record.remaining = Some(Duration::from_secs(seconds));
+                let end = self.earliest_end(&mut client, lease)?;
+                record.remaining = Some(end.saturating_duration_since(Instant::now()));
             }
             snapshot.insert(key, record);
         }
-        for remaining in snapshot.values_mut().filter_map(|record| record.remaining.as_mut()) {
-            *remaining = remaining.saturating_sub(started.elapsed());
-        }
         self.client = Some(client);
         Some(snapshot)
+    }
+
+    /// Returns a time before which a lease cannot expire. It stays true, because renewals and elections only extend it.
+    fn earliest_end(&mut self, client: &mut Client, id: i64) -> Option<Instant> {
+        let (now, known) = (Instant::now(), self.leases.get(&id).copied());
+        if let Some(lease) = known.filter(|lease| now < lease.queried + LEASE_QUERY_INTERVAL) {
+            return Some(lease.earliest_end);
+        }
+        // etcd rounds the time down to whole seconds. It is negative once the lease has expired.
+        let response = client.post("lease/timetolive", &json!({ "ID": id.to_string() }))?;
+        let seconds = Message::Json(&response).integer((3, "TTL")).try_into().unwrap_or(0);
+        let earliest_end = (now + Duration::from_secs(seconds)).max(known.map_or(now, |it| it.earliest_end));
+        self.leases.insert(id, Lease { queried: now, earliest_end });
+        Some(earliest_end)
     }
 }
 

@@ -8,7 +8,7 @@ use super::sql::{Kind, Statement, statements};
 use crate::wire::{Decoder, Request, Response, Role, shorten};
 
 /// The characters shown of a request or response.
-const WIDTH: usize = 160;
+const WIDTH: usize = 400;
 
 /// The codes of `SSLRequest` and `GSSENCRequest`, to which the server responds with a single byte.
 const NEGOTIATIONS: [i32; 2] = [80_877_103, 80_877_104];

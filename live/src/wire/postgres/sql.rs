@@ -3,7 +3,7 @@
 use crate::wire::shorten;
 
 /// The characters shown of one literal.
-const LITERAL_WIDTH: usize = 16;
+const LITERAL_WIDTH: usize = 64;
 
 /// The first words of statements that neither read nor change a lock.
 const SETUP: [&str; 13] = [
@@ -135,7 +135,7 @@ fn summarise(tokens: &[(Token, &str)], parameters: &[Option<String>]) -> Stateme
 fn literal(source: &str) -> String {
     match source.strip_suffix('\'') {
         Some(open) => shorten(open, LITERAL_WIDTH) + "'",
-        None if source.starts_with('$') => shorten(source, 4 * LITERAL_WIDTH),
+        None if source.starts_with('$') => shorten(source, LITERAL_WIDTH),
         None => source.to_owned(),
     }
 }

@@ -1,0 +1,96 @@
+//! Audits of correct and defective locks on PostgreSQL and etcd.
+
+use std::sync::{Mutex, PoisonError};
+
+use serde_json::Value;
+
+use super::Sandbox;
+
+/// An audit runs many servers at once, and would make another one late.
+static MACHINE: Mutex<()> = Mutex::new(());
+
+/// The checks that every lock of these tests can be put to.
+const COMMON: [&str; 7] =
+    ["exclusion", "acquire-owner", "release-owner", "release", "expiry", "recovery", "restart"];
+
+/// Audits a shipped adapter, or a variant of one in `tests/audit`. Asserts that exactly the `defects` fail, apart from
+/// cautions, and that no check is inconclusive.
+#[track_caller]
+fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
+    let _alone = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let sandbox = Sandbox::new(&format!("audit-{}", client.replace(' ', "-")));
+    let mut command = sandbox.command(&format!("audit --server {server}"));
+    if client.contains(".py ") {
+        command.env("PLANTED", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/audit"));
+        command.args(["--client", &format!("python3 \"$PLANTED\"/{client}")]);
+    } else {
+        command.args(["--library", client]);
+    }
+    let card = sandbox.json(command, i32::from(!defects.is_empty()));
+    let checks = card["checks"].as_array().unwrap();
+    let names = |is_selected: fn(&Value) -> bool| -> Vec<_> {
+        checks.iter().filter(|it| is_selected(it)).map(|it| it["name"].as_str().unwrap()).collect()
+    };
+    assert_eq!(names(|it| it["status"] == "failed" && it["severity"] != "caution"), defects, "{card:#}");
+    assert_eq!(names(|it| it["status"] == "inconclusive"), [""; 0], "{card:#}");
+    let passed = names(|it| it["status"] == "passed");
+    assert!(COMMON.iter().all(|name| passed.contains(name) || defects.contains(name)), "{card:#}");
+    card
+}
+
+/// Asserts that a request of A, which starts with `request`, is among the evidence of a check.
+#[track_caller]
+fn assert_blames(card: &Value, check: &str, request: &str) {
+    let check = card["checks"].as_array().unwrap().iter().find(|it| it["name"] == check).unwrap();
+    let mut steps = check["evidence"].as_array().unwrap().iter();
+    assert!(
+        steps.any(|it| it["actor"] == "A" && it["action"].as_str().unwrap().starts_with(request)),
+        "{check:#}"
+    );
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and psycopg: .ci/full runs it"]
+fn real_postgres_advisory_lock_passes_its_audit() {
+    audit("postgres", "psycopg", &[]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and psycopg: .ci/full runs it"]
+fn real_postgres_lease_table_passes_its_audit() {
+    audit("postgres", "postgres_lease.py correct", &[]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and psycopg: .ci/full runs it"]
+fn real_postgres_release_without_an_owner_check_is_found() {
+    let card = audit("postgres", "postgres_lease.py unchecked-release", &["release-owner"]);
+    assert_blames(&card, "release-owner", "UPDATE leases SET owner = NULL");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL and psycopg: .ci/full runs it"]
+fn real_postgres_select_before_an_update_is_found() {
+    let card = audit("postgres", "postgres_lease.py select-then-update", &["acquire-owner"]);
+    assert_blames(&card, "acquire-owner", "UPDATE leases SET owner = '");
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl: .ci/full runs it"]
+fn real_etcd_mutex_passes_its_audit() {
+    let card = audit("etcd", "etcd-concurrency", &[]);
+    assert_eq!(card["behaviour"]["renews"], true);
+}
+
+#[test]
+#[ignore = "needs etcd: .ci/full runs it"]
+fn real_etcd_gateway_lock_passes_its_audit() {
+    audit("etcd", "etcd_gateway.py correct", &[]);
+}
+
+#[test]
+#[ignore = "needs etcd: .ci/full runs it"]
+fn real_etcd_deletion_without_a_comparison_is_found() {
+    let card = audit("etcd", "etcd_gateway.py unchecked-release", &["release-owner"]);
+    assert_blames(&card, "release-owner", "DeleteRange");
+}

@@ -7,6 +7,7 @@ mod consensus;
 mod evidence;
 mod library_table;
 mod own_service;
+mod planted;
 mod refusals;
 mod report_card;
 mod servers;

@@ -182,7 +182,7 @@ class Redlock(Correct):
     def quorum(self, responses: int) -> int:
         return len(self.servers) // 2 + 1
 
-    def vote(self, script: str, owner: str) -> bool:
+    def votes(self, script: str, owner: str) -> list[int]:
         def ask(server: Any) -> int | None:
             try:
                 return int(server.eval(script, 1, self.key, owner, self.lease_ms))
@@ -193,6 +193,10 @@ class Redlock(Correct):
             votes = [vote for vote in pool.map(ask, self.servers) if vote is not None]
         if not votes:
             raise ConnectionError("no server responds")
+        return votes
+
+    def vote(self, script: str, owner: str) -> bool:
+        votes = self.votes(script, owner)
         return sum(votes) >= self.quorum(len(votes))
 
     def take(self) -> bool:
@@ -211,6 +215,16 @@ class Redlock(Correct):
 class QuorumOfResponses(Redlock):
     def quorum(self, responses: int) -> int:
         return responses // 2 + 1
+
+
+class RenewsOnMinority(Redlock):
+    def renew(self, owner: str) -> bool:
+        return self.votes(RENEW, owner).count(1) > 0
+
+
+class NeedsEveryServer(Redlock):
+    def quorum(self, responses: int) -> int:
+        return len(self.servers)
 
 
 class ErrorIsGrant(Correct):

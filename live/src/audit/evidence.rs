@@ -50,7 +50,8 @@ pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
             }),
         );
     }
-    steps.retain(|step| log.started + step.time <= end);
+    // The requests of `setup` precede the start.
+    steps.retain(|step| !step.time.is_zero() && log.started + step.time <= end);
     let last_success = ended.iter().filter(|call| call.is_ok()).filter_map(|call| call.ended()).max();
     let mut steps = merged(steps, last_success.map_or(Duration::MAX, |time| time - log.started));
     if steps.len() > KEPT.0 + KEPT.1 + 1 {

@@ -30,6 +30,8 @@ pub(super) enum Experiment {
 pub(super) enum Outage {
     Pause,
     Partition,
+    /// A still reaches two of five servers.
+    PartialPartition,
     Restart,
     /// A partition that begins at a request or at its response.
     Hold(Target, Interference),
@@ -59,6 +61,7 @@ impl Experiment {
             profile.takeover.iter().map(|it| Self::Outage(Outage::HoldTakeover(it.clone()), Rival::Holds)),
         );
         plan.extend(matches!(kind, Kind::Redis | Kind::Valkey | Kind::Redlock).then_some(Self::FlushScripts));
+        plan.extend((kind == Kind::Redlock).then_some(Self::Outage(Outage::PartialPartition, Rival::Holds)));
         let targets = || profile.targets.iter().filter(|it| it.phase != Phase::Check).cloned();
         for (hold, rival) in
             [(HoldRequest, Rival::Holds), (HoldRequest, Rival::HasReleased), (HoldResponse, Rival::Holds)]
@@ -85,7 +88,10 @@ impl Experiment {
             Self::Cycle => Check::Release,
             Self::Overstay => Check::Exclusion,
             Self::Kill(_) => Check::Expiry,
-            Self::Lose(..) | Self::Outage(Outage::Pause | Outage::Partition, _) => Check::Recovery,
+            Self::Lose(..)
+            | Self::Outage(Outage::Pause | Outage::Partition | Outage::PartialPartition, _) => {
+                Check::Recovery
+            }
             Self::Outage(Outage::Restart, _) => Check::Restart,
             Self::Outage(
                 Outage::Hold(target, _) | Outage::HoldAndReset(target) | Outage::HoldTakeover(target),
@@ -110,6 +116,7 @@ impl Experiment {
             Self::Lose(target, fault) => format!("{} is lost", request(target, *fault)),
             Self::Outage(Outage::Pause, _) => "A is paused beyond its lease".to_owned(),
             Self::Outage(Outage::Partition, _) => "A is partitioned beyond its lease".to_owned(),
+            Self::Outage(Outage::PartialPartition, _) => "A is cut off from 3 of the 5 servers".to_owned(),
             Self::Outage(Outage::Restart, _) => "the server restarts".to_owned(),
             Self::Outage(Outage::Hold(target, fault), _) => format!("{} is delayed", request(target, *fault)),
             Self::Outage(Outage::HoldAndReset(target), _) => {

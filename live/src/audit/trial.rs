@@ -228,10 +228,10 @@ impl<'a> Trial<'a> {
         self.pending[client] = None;
     }
 
-    /// Holds back everything between A and the servers.
-    pub(super) fn partition(&self) {
+    /// Holds back everything between A and the servers, except the first `spared` ones.
+    pub(super) fn partition(&self, spared: usize) {
         let (Some(cluster), Some(tap)) = (&self.cluster, &self.tap) else { return };
-        for node in (0..tap.nodes()).map(Peer::Node) {
+        for node in (spared..tap.nodes()).map(Peer::Node) {
             cluster.cut(Peer::Client(A), node);
             cluster.cut(node, Peer::Client(A));
         }

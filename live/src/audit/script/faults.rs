@@ -124,7 +124,9 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
             wait_for_fault(trial)?;
             trial.connect(B, "")?;
         }
-        Outage::Pause | Outage::Partition | Outage::Restart => trial.must_acquire(A)?,
+        Outage::Pause | Outage::Partition | Outage::PartialPartition | Outage::Restart => {
+            trial.must_acquire(A)?
+        }
     }
     match (outage, &trial.cluster, &trial.tap) {
         (Outage::Pause, ..) => trial.pause()?,
@@ -134,9 +136,11 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
             (0..tap.nodes()).try_for_each(|node| cluster.restart(node))?;
             cluster.wait_until_joined()?;
         }
-        _ => trial.partition(),
+        // A client that asks its servers in turn must get to those that it reaches.
+        (Outage::PartialPartition, ..) => trial.partition(2),
+        _ => trial.partition(0),
     }
-    if *outage == Outage::Partition {
+    if matches!(outage, Outage::Partition | Outage::PartialPartition) {
         trial.mark(Mark::Partition);
     }
     Ok(())

@@ -33,7 +33,6 @@ acquire() {
 }
 
 release() {
-    while [ "$defect" = releases-latest ] && [ -e "$lock.$((token + 1))" ]; do token=$((token + 1)); done
     releases=$((releases + 1))
     case $defect in
     no-release) return ;;

@@ -127,7 +127,7 @@ fn real_audit_without_a_server_runs_the_checks_that_need_only_the_adapter() {
     let passed =
         ["exclusion", "release-owner", "loss-reported", "token-order", "release", "expiry", "recovery"];
     assert_eq!(named(&card, "passed", false), passed);
-    assert_audit(&sandbox, audit("releases-latest"), &["release-owner"]);
+    assert_audit(&sandbox, audit("releases-any"), &["release-owner"]);
     assert_audit(&sandbox, audit("no-lease"), &["expiry"]);
     assert_says(&sandbox.run(audit("fixed-name"), 5).stderr, &["a lock of another name"]);
     assert_says(&sandbox.run(audit("never-grants"), 5).stderr, &["could not acquire a free lock"]);

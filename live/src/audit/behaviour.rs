@@ -51,7 +51,9 @@ fn retry_delay(log: &Log) -> Option<Duration> {
         let took = it.ended.unwrap_or(end).saturating_duration_since(it.sent);
         took > RETRY * 2 && it.requests.iter().any(|request| request.role == Role::MayBlock)
     };
-    if attempts.iter().any(has_waited) {
+    let mut signatures = attempts.iter().flat_map(|it| it.significant()).map(|request| &request.signature);
+    let first = signatures.next()?;
+    if attempts.iter().any(has_waited) || !signatures.any(|other| other == first) {
         return None;
     }
     // An attempt may take several requests, which follow each other at once.
@@ -82,10 +84,13 @@ fn resends(log: &Log) -> Option<bool> {
     )
 }
 
-/// Returns the time after which the client reconnected or returned, if that was before the link recovered.
+/// Returns the time after which the client reconnected, resent or returned, if that was before the link recovered.
 fn request_timeout(log: &Log) -> Option<Duration> {
     let (held, mut later) = after_fault(log)?;
-    let reconnected = later.find(|it| it.session != held.session).map(|it| it.sent);
+    let is_resent = |it: &Exchange| {
+        it.significant().any(|new| held.significant().any(|old| old.signature == new.signature))
+    };
+    let reconnected = later.find(|it| it.session != held.session || is_resent(it)).map(|it| it.sent);
     let returned = log.calls_of(A).find(|call| call.phase == Phase::Release)?.ended();
     let gave_up =
         reconnected.into_iter().chain(returned).min().filter(|time| Some(*time) < log.marked(Mark::Heal))?;

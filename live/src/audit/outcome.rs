@@ -8,7 +8,8 @@ use fencepost_scenarios::audit::Check;
 
 use super::experiment::Experiment;
 use super::finding::{Observations, span};
-use super::log::{Log, name};
+use super::log::{A, Log, Phase, name};
+use super::profile::trace;
 use super::trial::{Abort, HANG, Trial};
 use super::{invariants, script};
 use crate::adapter::Ready;
@@ -82,6 +83,10 @@ impl Outcome {
             doubts.push((finding.check, reason.clone()));
         }
         let is_late = lag > profile.lease() / 8;
+        // The attempts of a client that rejects a late grant would pass for the steps of one acquire.
+        if is_late && *experiment == Experiment::Cycle && has_second_attempt(&log) {
+            doubts.push((Check::AcquireOwner, reason.clone()));
+        }
         // A missed renewal would pass for a client that does not renew.
         if is_late && *experiment == Experiment::Overstay && log.tenures().len() > 1 {
             doubts.push((Check::RenewOwner, reason));
@@ -95,6 +100,13 @@ impl Outcome {
             is_late,
         })
     }
+}
+
+fn has_second_attempt(log: &Log) -> bool {
+    let end = log.tenures().first().map_or(log.started, |tenure| tenure.granted);
+    let exchanges = trace(log, A, Phase::Acquire, end).into_iter().filter(|it| !it.is_preliminary());
+    let mut signatures = exchanges.flat_map(|it| it.significant()).map(|request| &request.signature);
+    signatures.next().is_some_and(|first| signatures.any(|other| other == first))
 }
 
 fn crash(error: &process::Error) -> String {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use super::log::{A, B, Log, Mark, Phase};
+use super::log::{A, B, Log, Phase};
 use crate::server::Kind;
 use crate::tap::{Change, Effect, Exchange};
 
@@ -37,7 +37,7 @@ pub(super) struct Profile {
     pub(super) renewal_period: Option<Duration>,
     /// The requests of an acquire, a check, a renewal and a release.
     pub(super) targets: Vec<Target>,
-    /// The further requests of a client that takes over from a dead holder.
+    /// The further requests with which a client removes the lock of a dead holder.
     pub(super) takeover: Vec<Target>,
     /// The records that clients write but that are not the lock, such as a counter of tokens.
     bystanders: BTreeSet<String>,
@@ -176,18 +176,19 @@ impl Profile {
     /// Learns from a log in which B takes over from a dead holder.
     pub(super) fn learn_takeover(&mut self, log: &Log) {
         let Some(taken) = log.tenures().into_iter().find(|tenure| tenure.client == B) else { return };
-        let Some(killed) = log.marked(Mark::Kill(A)) else { return };
         let is_known = |new: &Target| {
             let mut known =
                 self.targets.iter().filter(|it| matches!(it.phase, Phase::Acquire | Phase::Renew));
             known.any(|it| it.signature == new.signature)
         };
-        let attempts = trace(log, B, Phase::Acquire, taken.granted);
-        let refused =
-            attempts.iter().filter(|it| it.sent < killed + self.lease() / 2).flat_map(|it| it.significant());
-        let refused: Vec<_> = refused.map(|request| &request.signature).collect();
-        let mut takeover = targets(Phase::Acquire, &attempts);
-        takeover.retain(|it| it.occurrence == 0 && !is_known(it) && !refused.contains(&&it.signature));
+        let removes = |change: &&Change| {
+            change.owner == Some(A) && matches!(change.effect, Effect::Deleted | Effect::Overwritten)
+        };
+        let exchanges =
+            log.traffic.changes.iter().filter(removes).filter_map(|it| Some(&log.traffic.exchanges[it.by?]));
+        let removals: Vec<_> = exchanges.filter(|it| it.client == B && it.sent < taken.granted).collect();
+        let mut takeover = targets(Phase::Acquire, &removals);
+        takeover.retain(|it| it.occurrence == 0 && !is_known(it));
         self.takeover = takeover;
     }
 }

@@ -12,8 +12,9 @@ from redlock import MultipleRedlockException, Redlock  # type: ignore[import-unt
 
 class Client:
     def __init__(self, setup: dict[str, Any]) -> None:
-        # The library calls the servers in turn, so each needs a timeout below the lease.
-        servers = [Redis.from_url(url, socket_timeout=0.5) for url in setup["endpoints"]]
+        # The library calls the servers in turn, so the timeouts of a minority must add up to less than the lease.
+        timeout = min(0.5, setup["lease_ms"] / 5000)
+        servers = [Redis.from_url(url, socket_timeout=timeout) for url in setup["endpoints"]]
         # Its `retry_count` counts attempts, and it sleeps after each failed one.
         self.manager = Redlock(servers, retry_count=1, retry_delay=setup["retry_ms"] / 1000)
         self.setup = setup

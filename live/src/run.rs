@@ -105,6 +105,7 @@ pub(crate) fn record(
     testbed.cluster.map(|cluster| cluster.verify()).transpose()?;
     let mut entries = std::mem::take(&mut state.entries);
     let header = run.header(compact::schema_for(&entries));
+    deadlines::stop_at_once(&mut entries);
     deadlines::estimate(&header, &mut entries, expiry);
     if let Some(tap) = tap {
         let writes = tap.with_traffic(|traffic| removals::writes(traffic, offset, |at| state.time_ns(at)));

@@ -29,7 +29,8 @@ mod state;
 mod summary;
 pub(crate) mod wording;
 
-use fencepost_checker::finding::FindingKind;
+use fencepost_checker::analysis::Line;
+use fencepost_checker::finding::{FindingKind, Party};
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::run::RunOutput;
@@ -116,6 +117,13 @@ pub fn listed(analysis: &Analysis) -> Vec<String> {
     let line = |(number, finding): (usize, &Finding)| {
         let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
         let party = blame::name(finding.blame.party());
+        // Without the service's records, these rules rest on deadlines that may be estimates.
+        let is_inferred = analysis.contract.tenure == Line::Unknown && matches!(finding.rule, 2 | 7 | 8);
+        let party = match finding.blame.party() {
+            Party::Service if is_inferred => format!("{party} or a client"),
+            _ if is_inferred => format!("probably {party}"),
+            _ => party.to_owned(),
+        };
         format!("  {number}  at {when}: {what} (blame: {party})").replace('\u{a0}', " ")
     };
     (1..).zip(&analysis.findings).map(line).collect()

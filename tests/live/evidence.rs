@@ -55,7 +55,8 @@ fn real_redis_client_that_deletes_another_lock_is_blamed_in_the_saved_run_too() 
     let runs = names_in(&sandbox.path("runs"));
     let stories = String::from_iter(runs.iter().flat_map(|run| (1..=4).map(|finding| replay(run, finding))));
     assert_says(&stories, &["redis deletes client-", "it ended another holder's tenure"]);
-    assert!(!stories.contains("Unknown:") && !stories.contains("falls on the lock service"), "{stories}");
+    assert!(!stories.contains("some blame falls"), "the victim is accused: {stories}");
+    assert!(!stories.contains("Unknown:"), "{stories}");
 }
 
 #[test]

@@ -10,6 +10,25 @@ use crate::control::Expiry;
 /// A client that renews is assumed to do so before less than this fraction of its lease remains.
 const RESERVE_DIVISOR: u64 = 5;
 
+/// Moves each sign of a lost lock to the release that follows it. The time between them is the harness's own, but the
+/// checker would accuse the client of working on.
+pub(super) fn stop_at_once(entries: &mut [Entry]) {
+    for index in (0..entries.len()).rev() {
+        let hold = match &entries[index].event {
+            Event::Check(check) if !check.passed => check.hold,
+            Event::Lost(lost) => lost.hold,
+            _ => continue,
+        };
+        let mut until_fault = entries[index..].iter().take_while(|it| !matches!(it.event, Event::Nemesis(_)));
+        let is_release = |it: &Entry| matches!(&it.event, Event::Invoke(op) if op.f == F::Release && op.hold == Some(hold));
+        if let Some(distance) = until_fault.position(is_release) {
+            entries[index].time_ns = entries[index + distance].time_ns;
+            entries[index..index + distance].rotate_left(1);
+        }
+    }
+    (0..).zip(entries).for_each(|(index, entry)| entry.index = index);
+}
+
 /// Sets the deadline of every acknowledged acquire.
 pub(super) fn estimate(header: &Header, entries: &mut [Entry], expiry: Expiry) {
     for index in 0..entries.len() {

@@ -114,7 +114,8 @@ impl<'h> Native<'h> {
                 Verdict::Illegal => "not linearizable",
                 _ => "unknown",
             };
-            lines.push(format!("Lock service, as its clients saw it: {verdict}"));
+            let basis = if is_measured(header) { "going by the estimates" } else { "as its clients saw it" };
+            lines.push(format!("Lock service, {basis}: {verdict}"));
             if is_measured(header) {
                 lines.push(
                     "Measured on real servers: `sent_ns`, deadlines and renewals are estimates".to_owned(),

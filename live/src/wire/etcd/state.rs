@@ -51,8 +51,8 @@ impl Reader {
             }
             let (created, modified) =
                 (pair.integer((2, "create_revision")), pair.integer((3, "mod_revision")));
-            let mut record = Record::default();
-            record.value = format!("{value:?}, created at revision {created}, modified at {modified}");
+            let value = format!("{value:?}, created at revision {created}, modified at {modified}");
+            let mut record = Record { value, ..Record::default() };
             let lease = pair.integer((6, "lease"));
             if lease != 0 {
                 record.value += &format!(", lease {lease:x}");

@@ -56,6 +56,8 @@ pub(crate) enum Interference {
 pub(crate) struct Traffic {
     pub(crate) exchanges: Vec<Exchange>,
     pub(crate) changes: Vec<Change>,
+    /// Whether a read of the state has failed, so that changes may be missing.
+    pub(crate) has_gap: bool,
 }
 
 /// Chooses the fault of each new exchange.
@@ -205,8 +207,10 @@ impl Tap {
     /// Reads a store, and attributes the changes since the last read to the exchange `by`.
     fn observe(&self, view: &mut View, store: usize, by: Option<usize>) -> Option<Snapshot> {
         let started = Instant::now();
-        let snapshot = self.wire.read(store)?;
+        let snapshot = self.wire.read(store);
         let traffic = &mut lock(&self.state).traffic;
+        traffic.has_gap |= snapshot.is_none();
+        let snapshot = snapshot?;
         // Between turns, only a request that was blocked can write.
         let mut blocked = traffic.exchanges.iter().enumerate().filter(|(_, it)| {
             it.delivered.is_some() && it.ended.is_none() && it.is_significant() && it.store == store

@@ -234,6 +234,10 @@ impl Judge<'_> {
         let has_takeover =
             self.log.marked(Mark::Heal).is_some_and(|healed| self.log.tenure_at(B, healed).is_some());
         tested.extend((has_takeover && exchanges.iter().any(is_late_response)).then_some(Check::LateGrant));
+        // Without a record on the server, no change of the lock could have been seen.
+        if !exchanges.is_empty() && self.lock_changes().next().is_none() {
+            tested.retain(|check| *check == Check::Exclusion);
+        }
         tested.extend(self.token_pairs().first().map(|_| Check::TokenOrder));
         tested
     }

@@ -8,7 +8,7 @@ use fencepost_scenarios::audit::Check;
 
 use super::experiment::Experiment;
 use super::finding::{Observations, span};
-use super::log::{A, Log, Phase, name};
+use super::log::{A, Log, Mark, Phase, name};
 use super::profile::trace;
 use super::trial::{Abort, HANG, Trial};
 use super::{invariants, script};
@@ -73,6 +73,11 @@ impl Outcome {
         let (log, mut observations) = (trial.current_log(), std::mem::take(&mut trial.observations));
         invariants::judge(&log, profile, &mut observations);
         let mut doubts = Vec::from_iter(doubt.map(|reason| (experiment.main_check(), reason)));
+        let has_stopped_servers =
+            log.marks.iter().any(|it| matches!(it.1, Mark::Restart | Mark::KillServers(_)));
+        if log.traffic.has_gap && !has_stopped_servers {
+            doubts.push((experiment.main_check(), "the server's state could not be read".to_owned()));
+        }
         // The servers and the tap compete for the processor more than a timer does.
         let served =
             log.traffic.exchanges.iter().filter(|it| it.requests.iter().all(|it| it.role != Role::MayBlock));

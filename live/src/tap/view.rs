@@ -1,6 +1,5 @@
 //! Turns successive snapshots of a server into changes with an author and an owner.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -9,6 +8,8 @@ use crate::wire::{Record, Snapshot};
 
 /// The rounding error of a server's remaining time.
 const TOLERANCE: Duration = Duration::from_millis(2);
+/// The error of a deadline that is computed from the remaining time.
+const DEADLINE_ERROR_MS: u64 = 5;
 
 /// A change of one record.
 #[derive(Clone, Debug)]
@@ -114,12 +115,9 @@ impl View {
 }
 
 fn change_of_expiry(old: &Record, new: &Record) -> Option<Effect> {
-    let never = |deadline_ms: Option<i64>| deadline_ms.unwrap_or(i64::MAX);
-    match never(new.deadline_ms).cmp(&never(old.deadline_ms)) {
-        Ordering::Greater => Some(Effect::Extended),
-        Ordering::Less => Some(Effect::Shortened),
-        Ordering::Equal => None,
-    }
+    let [old, new] = [old, new].map(|record| record.deadline_ms.unwrap_or(i64::MAX));
+    let effect = if new > old { Effect::Extended } else { Effect::Shortened };
+    (old.abs_diff(new) > DEADLINE_ERROR_MS).then_some(effect)
 }
 
 #[cfg(test)]

@@ -14,16 +14,20 @@ use frame::Frame;
 
 /// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
 /// A member of a collection is a record, because several clients may share the key.
-/// Redis 6 has no `PEXPIRETIME`, so changes of expiry go unseen there.
+/// Redis 6 has no `PEXPIRETIME`.
 const READ_KEYS: &str = "
 local records = {}
 for db = 0, 15 do
     redis.call('select', db)
     for _, key in ipairs(redis.call('keys', ARGV[1])) do
         local kind, ttl, deadline = redis.call('type', key).ok, redis.call('pttl', key), redis.pcall('pexpiretime', key)
+        if type(deadline) ~= 'number' then
+            local now = redis.call('time')
+            deadline = ttl < 0 and -1 or now[1] * 1000 + math.floor(now[2] / 1000) + ttl
+        end
         local function add(member, value)
             local name = (db > 0 and 'db' .. db .. ' ' or '') .. key .. (member and ' ' .. member or '')
-            records[#records + 1] = {name, value, ttl, type(deadline) == 'number' and deadline or -1}
+            records[#records + 1] = {name, value, ttl, deadline}
         end
         local function add_all(items, step)
             for i = 1, #items, step do add(items[i], step == 2 and items[i + 1] or '') end

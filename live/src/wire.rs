@@ -28,6 +28,11 @@ pub(crate) trait Wire: Send + Sync {
         false
     }
 
+    /// Removes every record that has an expiry, as a long idle time would. Returns `false` if that is not supported.
+    fn expire_all(&self, _node: usize) -> bool {
+        false
+    }
+
     /// Empties a node's script cache. Returns `false` if it has none, or does not respond.
     fn flush_scripts(&self, _node: usize) -> bool {
         false

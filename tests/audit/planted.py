@@ -179,6 +179,8 @@ class Semaphore(Correct):
 
 
 class Redlock(Correct):
+    workers = 5
+
     def quorum(self, responses: int) -> int:
         return len(self.servers) // 2 + 1
 
@@ -189,7 +191,7 @@ class Redlock(Correct):
             except RedisError:
                 return None
 
-        with ThreadPoolExecutor() as pool:
+        with ThreadPoolExecutor(self.workers) as pool:
             votes = [vote for vote in pool.map(ask, self.servers) if vote is not None]
         if not votes:
             raise ConnectionError("no server responds")
@@ -220,6 +222,13 @@ class QuorumOfResponses(Redlock):
 class RenewsOnMinority(Redlock):
     def renew(self, owner: str) -> bool:
         return self.votes(RENEW, owner).count(1) > 0
+
+
+class SequentialRedlock(Redlock):
+    """Correct, and still has requests to send when its first one is held."""
+
+    workers = 1
+    timeout_share = 0.1
 
 
 class NeedsEveryServer(Redlock):
@@ -291,6 +300,14 @@ class LateToken(Correct):
         is_granted = super().take()
         self.token = self.redis.incr(self.key + ":token") if is_granted else None
         return is_granted
+
+
+class ExpiringCounter(Correct):
+    def take(self) -> bool:
+        count = "local token = redis.call('incr', KEYS[2]) redis.call('expire', KEYS[2], 3600) return token"
+        keys = [self.key, self.key + ":token"]
+        self.token = self.redis.eval(TAKE.replace("return 1", count), 2, *keys, self.owner, self.lease_ms)
+        return bool(self.token)
 
 
 class WaiterExtends(Correct):

@@ -21,6 +21,7 @@ const PLANTED: &[(&str, &[&str])] = &[
     ("ignores-refusal", &["loss-reported"]),
     ("renews-on-minority", &["loss-reported"]),
     ("late-token", &["token-order"]),
+    ("expiring-counter", &["token-order"]),
     ("quorum-of-responses", &["quorum"]),
     ("no-release", &["release"]),
     ("release-raises", &["release"]),
@@ -65,7 +66,8 @@ fn assert_planted(variant: &str, expected: &[&str]) -> Value {
     let sandbox = Sandbox::new(variant);
     fs::write(sandbox.path("planted.py"), include_str!("../audit/planted.py")).unwrap();
     let is_redlock =
-        ["redlock", "renews-on-minority", "quorum-of-responses", "needs-every-server"].contains(&variant);
+        ["redlock", "sequential-redlock", "renews-on-minority", "quorum-of-responses", "needs-every-server"]
+            .contains(&variant);
     let mut command =
         sandbox.command(if is_redlock { "audit --server redlock" } else { "audit --server redis" });
     command.args(["--client", &format!("python3 planted.py {variant}")]);
@@ -110,6 +112,7 @@ fn real_planted_defects_fail_their_own_checks() {
 fn real_unusual_but_correct_clients_are_not_accused() {
     assert!(named(&assert_planted("transactional", &[]), "passed", true).contains(&"token-order"));
     assert!(named(&assert_planted("redlock", &[]), "passed", true).contains(&"quorum"));
+    assert_planted("sequential-redlock", &[]);
     assert_planted("semaphore", &[]);
 }
 

@@ -144,10 +144,9 @@ fn fencing(profile: &Profile) -> CheckResult {
 
 fn why_not_applicable(check: Check, profile: &Profile) -> Option<&'static str> {
     use Check::*;
-    let is_redis = matches!(profile.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock));
     Some(match check {
         Quorum | MinorityDown if profile.server != Some(Kind::Redlock) => "It applies only to Redlock.",
-        ScriptFlush if !is_redis => "It applies only to Redis.",
+        ScriptFlush if !profile.uses_redis() => "It applies only to Redis.",
         TokenOrder if !profile.has_tokens => "The client has no tokens.",
         LossReported | LocalDeadline if !profile.can_check => "The adapter has no check.",
         RenewOwner | RenewLost | RenewalStops | RenewalRetry if !profile.renews => {

@@ -202,6 +202,7 @@ impl Writer<'_> {
                 Mark::Heal => "A's link recovers",
                 Mark::Restart => "the server restarts",
                 Mark::KillServers(count) => &format!("{count} of the 5 servers are killed"),
+                Mark::ExpireAll => "every key with an expiry expires",
                 Mark::FlushScripts => "SCRIPT FLUSH",
             };
             self.step(time, "fault", action, "")

@@ -21,6 +21,8 @@ pub(super) enum Experiment {
     Outage(Outage, Rival),
     /// The servers forget their scripts before each call.
     FlushScripts,
+    /// The lock is unused for so long that every key with an expiry is gone.
+    Idle,
     /// A tries to acquire the lock while this many of five servers are down.
     ServersDown(usize),
 }
@@ -60,7 +62,8 @@ impl Experiment {
         plan.extend(
             profile.takeover.iter().map(|it| Self::Outage(Outage::HoldTakeover(it.clone()), Rival::Holds)),
         );
-        plan.extend(matches!(kind, Kind::Redis | Kind::Valkey | Kind::Redlock).then_some(Self::FlushScripts));
+        plan.extend(profile.uses_redis().then_some(Self::FlushScripts));
+        plan.extend((profile.uses_redis() && profile.has_tokens).then_some(Self::Idle));
         plan.extend((kind == Kind::Redlock).then_some(Self::Outage(Outage::PartialPartition, Rival::Holds)));
         let targets = || profile.targets.iter().filter(|it| it.phase != Phase::Check).cloned();
         for (hold, rival) in
@@ -97,6 +100,7 @@ impl Experiment {
                 Outage::Hold(target, _) | Outage::HoldAndReset(target) | Outage::HoldTakeover(target),
                 _,
             ) => owner_check(target.phase),
+            Self::Idle => Check::TokenOrder,
             Self::FlushScripts => Check::ScriptFlush,
             Self::ServersDown(..3) => Check::MinorityDown,
             Self::ServersDown(_) => Check::Quorum,
@@ -125,6 +129,7 @@ impl Experiment {
             Self::Outage(Outage::HoldTakeover(_), _) => {
                 "A is delayed while it takes over from a dead holder".to_owned()
             }
+            Self::Idle => "the lock is unused until its keys expire".to_owned(),
             Self::FlushScripts => "the server's script cache is flushed".to_owned(),
             Self::ServersDown(count) => format!("{count} of the 5 servers are down"),
         }

@@ -75,6 +75,7 @@ pub(super) enum Mark {
     Restart,
     KillServers(usize),
     FlushScripts,
+    ExpireAll,
 }
 
 /// The time during which a client believes that it holds the lock.

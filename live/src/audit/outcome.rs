@@ -82,6 +82,12 @@ impl Outcome {
         let served =
             log.traffic.exchanges.iter().filter(|it| it.requests.iter().all(|it| it.role != Role::MayBlock));
         let lag = served.filter_map(|it| Some(it.ended? - it.delivered?)).fold(lag, Duration::max);
+        // No client is to blame for a request that a healthy link did not deliver.
+        let healed = log.marked(Mark::Heal);
+        let stuck = log.traffic.exchanges.iter().filter(|it| {
+            healed.is_some_and(|healed| healed < it.sent) && it.delivered.or(it.ended).is_none()
+        });
+        let lag = stuck.map(|it| it.sent.elapsed()).fold(lag, Duration::max);
         let reason = format!("the machine was {} late; lower --parallel or raise --lease", span(lag));
         for finding in observations.findings.extract_if(.., |it| it.tolerance.is_some_and(|it| lag > it)) {
             observations.passed.remove(&finding.check);

@@ -61,6 +61,10 @@ impl Profile {
         }
     }
 
+    pub(super) fn uses_redis(&self) -> bool {
+        matches!(self.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock))
+    }
+
     pub(super) fn has_queue(&self) -> bool {
         self.server.is_some_and(Kind::has_queue)
     }
@@ -83,8 +87,7 @@ impl Profile {
     /// Returns the time after its request for which a grant is certainly valid, or `None` for ever. A lease that
     /// belongs to a session starts before the request, and is renewed after a third of its length.
     pub(super) fn validity(&self) -> Option<Duration> {
-        let tenths =
-            if matches!(self.server, Some(Kind::Redis | Kind::Valkey | Kind::Redlock)) { 9 } else { 6 };
+        let tenths = if self.uses_redis() { 9 } else { 6 };
         self.granted.map(|lease| lease * tenths / 10)
     }
 

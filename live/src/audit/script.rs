@@ -21,6 +21,7 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
         Experiment::Kill(target) => faults::kill(trial, target.as_ref()),
         Experiment::Lose(target, fault) => faults::lose(trial, target, *fault),
         Experiment::Outage(outage, rival) => faults::outage(trial, outage, *rival),
+        Experiment::Idle => idle(trial),
         Experiment::FlushScripts => flush_scripts(trial),
         Experiment::ServersDown(count) => servers_down(trial, *count),
     }
@@ -108,6 +109,19 @@ fn overstay(trial: &mut Trial<'_>) -> Step {
         aftermath::after_takeover(trial)?;
     }
     trial.let_go(A)?;
+    trial.let_go(B).map(drop)
+}
+
+fn idle(trial: &mut Trial<'_>) -> Step {
+    trial.must_acquire(A)?;
+    trial.let_go(A)?;
+    // A counter may start again from the time in seconds.
+    trial.sleep(Duration::from_secs(2))?;
+    trial.mark(Mark::ExpireAll);
+    if !trial.tap.iter().all(|tap| (0..tap.nodes()).all(|node| tap.wire.expire_all(node))) {
+        return Err(Abort::Missed("a server did not respond".to_owned()));
+    }
+    trial.must_acquire(B)?;
     trial.let_go(B).map(drop)
 }
 

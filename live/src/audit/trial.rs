@@ -230,6 +230,7 @@ impl<'a> Trial<'a> {
 
     /// Holds back everything between A and the servers, except the first `spared` ones.
     pub(super) fn partition(&self, spared: usize) {
+        self.disarm();
         let (Some(cluster), Some(tap)) = (&self.cluster, &self.tap) else { return };
         for node in (spared..tap.nodes()).map(Peer::Node) {
             cluster.cut(Peer::Client(A), node);

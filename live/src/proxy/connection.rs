@@ -143,6 +143,11 @@ impl Connection {
         true
     }
 
+    fn is_cut(&self, direction: Direction) -> bool {
+        self.ends(direction)
+            .is_some_and(|ends| lock(&self.shared.state).links.entry(ends).or_default().cuts > 0)
+    }
+
     fn cut(&self, direction: Direction) {
         if let Some(ends) = self.ends(direction) {
             lock(&self.shared.state).links.entry(ends).or_default().cuts += 1;
@@ -162,7 +167,8 @@ impl Connection {
             }
             if let (Some(tapped), Some((exchange, fault))) = (&self.tapped, chunk.exchange) {
                 tapped.tap.begin(exchange);
-                if fault == Some(Interference::HoldResponse) {
+                // A request that another fault held back may arrive after both have ended.
+                if fault == Some(Interference::HoldResponse) && self.is_cut(Direction::Response) {
                     self.cut(direction);
                 }
             }

@@ -4,11 +4,11 @@ mod decoder;
 mod frame;
 
 use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpStream};
+use std::net::TcpStream;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::{Decoder, Record, Snapshot, Wire};
+use super::{Decoder, Record, Snapshot, Wire, connect};
 use crate::process::lock;
 use frame::Frame;
 
@@ -42,7 +42,14 @@ for db = 0, 15 do
 end
 return records";
 
-const TIMEOUT: Duration = Duration::from_secs(1);
+const EXPIRE_ALL: &str = "
+for db = 0, 15 do
+    redis.call('select', db)
+    for _, key in ipairs(redis.call('keys', '*')) do
+        if redis.call('pttl', key) >= 0 then redis.call('del', key) end
+    end
+end
+return 0";
 
 pub(crate) struct Redis {
     /// The port of each node, and the open connection to it.
@@ -80,6 +87,10 @@ impl Wire for Redis {
         records.iter().map(record).collect()
     }
 
+    fn expire_all(&self, node: usize) -> bool {
+        matches!(self.call(node, &["EVAL", EXPIRE_ALL, "0"]), Some(Frame::Number(_)))
+    }
+
     fn flush_scripts(&self, node: usize) -> bool {
         matches!(self.call(node, &["SCRIPT", "FLUSH"]), Some(Frame::Text(_)))
     }
@@ -99,12 +110,6 @@ fn record(frame: &Frame) -> Option<(String, Record)> {
         session: None,
     };
     Some((name.clone(), record))
-}
-
-fn connect(port: u16) -> Option<TcpStream> {
-    let stream = TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), TIMEOUT).ok()?;
-    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
-    Some(stream)
 }
 
 fn exchange(mut stream: TcpStream, arguments: &[&str]) -> Option<(TcpStream, Frame)> {

@@ -88,7 +88,7 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
     // A's deadline may lie a little after the server's, and an extension of B's lock must be large enough to see.
     trial.sleep(profile.lease() / 20)?;
     if is_taken && !matches!(outage, Outage::Pause | Outage::Restart) {
-        check_while_partitioned(trial)?;
+        check_beyond_deadline(trial)?;
     }
     if rival == Rival::HasReleased {
         trial.let_go(B)?;
@@ -96,6 +96,13 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
     end_outage(trial, outage)?;
     if trial.holds(B) && !profile.renews && !profile.is_valid(taken, Instant::now()) {
         return Err(Abort::Missed("the machine was too slow to end the fault within B's lease".to_owned()));
+    }
+    // A client that counts its lease from the response believes again in a lease that ended long ago.
+    if is_taken
+        && matches!(outage, Outage::Hold(target, Interference::HoldResponse) if target.phase == Phase::Renew)
+    {
+        trial.sleep(FAN_OUT)?;
+        check_beyond_deadline(trial)?;
     }
     // An acquire may be waiting for B.
     if trial.is_done_within(A, profile.lease() / 4)? && is_taken {
@@ -171,12 +178,12 @@ fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
     }
 }
 
-fn check_while_partitioned(trial: &mut Trial<'_>) -> Step {
+fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
     if !(trial.profile.can_check && trial.is_done_within(A, Duration::ZERO)? && trial.holds(A)) {
         return Ok(());
     }
     trial.begin(A, Phase::Check, Duration::ZERO)?;
-    // A check that asks the server cannot return yet, and claims nothing.
+    // A check that asks the server may not return yet, and claims nothing.
     if trial.is_done_within(A, trial.profile.lease() / 6)?
         && trial.last_call(A).is_some_and(|call| call.is_ok())
     {

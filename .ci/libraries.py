@@ -100,8 +100,8 @@ def table(header: list[str], rows: Iterable[list[str]]) -> str:
 
 
 def matrix(cards: list[Record], severity: str) -> str:
-    passed, failed = ("yes", "no") if severity == "caution" else ("pass", "**FAIL**")
-    words = {"passed": passed, "failed": failed, "not-tested": "n/a", "inconclusive": "inconclusive"}
+    failed = "caution" if severity == "caution" else "**FAIL**"
+    words = {"passed": "pass", "failed": failed, "not-tested": "n/a", "inconclusive": "inconclusive"}
     rows = {card["adapter"]: [it for it in card["checks"] if it["severity"] == severity] for card in cards}
     checks = next(iter(rows.values()))
     legend = "\n".join(f"- `{check['name']}`: {check['claim']}." for check in checks)

@@ -131,15 +131,14 @@ fn fencing(profile: &Profile) -> CheckResult {
     if profile.has_tokens {
         return CheckResult::new(Check::Fencing, Status::Passed, String::new());
     }
-    let explanation = match profile.granted {
-        Some(_) => {
-            "A holder that is paused beyond its lease overlaps with the next one, and has no token by which a resource could reject it."
-        }
-        None => {
-            "A holder that loses its session overlaps with the next one, and has no token by which a resource could reject it."
-        }
+    let limit = if profile.granted.is_some() {
+        "A pause can outlast any lease"
+    } else {
+        "Any session can end unnoticed"
     };
-    CheckResult::new(Check::Fencing, Status::Failed, explanation.to_owned())
+    let explanation =
+        format!("{limit}, and this client has no token by which a resource could reject the stale holder.");
+    CheckResult::new(Check::Fencing, Status::Failed, explanation)
 }
 
 fn why_not_applicable(check: Check, profile: &Profile) -> Option<&'static str> {

@@ -44,11 +44,8 @@ pub(super) fn proof(log: &Log, profile: &Profile, end: Instant) -> Vec<Step> {
         let is_last = index + 1 == ended.len();
         let is_polling = call.phase == Phase::Check
             || call.phase == Phase::Acquire && !call.is_ok() && call.error().is_none();
-        steps.extend(
-            writer.call(call).filter(|_| {
-                is_last && (!is_polling || call.ended() >= end.checked_sub(FAN_OUT)) || !is_polling
-            }),
-        );
+        let is_conclusion = is_last && call.ended() >= end.checked_sub(FAN_OUT);
+        steps.extend(writer.call(call).filter(|_| is_conclusion || !is_polling));
     }
     // The requests of `setup` precede the start.
     steps.retain(|step| !step.time.is_zero() && log.started + step.time <= end);

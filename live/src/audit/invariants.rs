@@ -183,18 +183,22 @@ impl Judge<'_> {
     }
 
     fn is_renewal(&self, exchange: &Exchange) -> bool {
-        exchange.client == A && self.profile.phase(self.log, exchange) == Some(Phase::Renew)
+        self.profile.renews
+            && exchange.client == A
+            && self.profile.phase(self.log, exchange) == Some(Phase::Renew)
     }
 
     fn retaken_lock(&self) -> Option<Finding> {
         let (tenure, since) = self.interruption()?;
         let mut writes =
             self.lock_changes().filter(|it| matches!(it.effect, Effect::Created | Effect::Overwritten));
-        let retaken = writes.find(|it| {
-            it.seen > since
-                && tenure.covers(it.seen)
-                && self.exchange(it).is_some_and(|it| self.is_renewal(it))
-        })?;
+        // An acquire that returned at a quorum may reach its other servers only after a pause.
+        let was_held = |write: &Change| {
+            self.lock_changes().any(|it| it.node == write.node && it.owner == Some(A) && it.seen < since)
+        };
+        let is_retaken = |it: &&Change| it.seen > since && tenure.covers(it.seen) && was_held(it);
+        let retaken =
+            writes.find(|it| is_retaken(it) && self.exchange(it).is_some_and(|it| self.is_renewal(it)))?;
         // A client that knows of the loss only leaves a lock behind.
         let check = self.log.calls_of(A).rfind(|it| it.phase == Phase::Check && tenure.covers(it.invoked));
         let explanation =

@@ -45,7 +45,13 @@ impl Audit {
 
     /// Returns the exit status.
     pub fn exit(&self) -> Exit {
-        let start = if self.interrupted { Exit::Interrupted } else { Exit::AsExpected };
+        let is_decided =
+            |it: &CheckResult| it.status != Status::NotTested && it.check.severity() != Severity::Caution;
+        let start = match self.interrupted {
+            true => Exit::Interrupted,
+            false if self.results.iter().any(is_decided) => Exit::AsExpected,
+            false => Exit::Inconclusive,
+        };
         self.results.iter().map(CheckResult::exit).fold(start, Exit::and)
     }
 }

@@ -44,10 +44,8 @@ pub(super) fn lose(trial: &mut Trial<'_>, target: &Target, fault: Interference) 
                 trial.acquire_within(B, Duration::ZERO)?;
             }
         }
-        Phase::Renew if trial.profile.renews => {
-            if !aftermath::keeps_renewing(trial, Check::RenewalRetry)? {
-                aftermath::after_takeover(trial)?;
-            }
+        Phase::Renew if !aftermath::keeps_renewing(trial, Check::RenewalRetry)? => {
+            aftermath::after_takeover(trial)?
         }
         _ => {}
     }

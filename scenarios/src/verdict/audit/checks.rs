@@ -95,8 +95,7 @@ checks! {
     "On NOSCRIPT, send the script again with EVAL."
 
     Fencing "fencing" Caution "Grants carry a fencing token"
-    "No client can prevent this. If two holders would do damage, have the resource check a fencing token or a \
-     version: `fencepost review` gives the steps."
+    "Have the resource check a version or a token: `fencepost review` gives the steps."
 
     LateGrant "late-grant" Caution "A grant that arrives too late is refused"
     "Measure the time since the request was sent, and fail if it exceeds the lease. A request timeout well \

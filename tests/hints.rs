@@ -71,8 +71,8 @@ fn introduction_suite_and_errors_use_the_invoked_name() {
     let dir = installed("screens");
     let first = shell(&dir, "./fencepost").stdout;
     for line in [
-        "  ./fencepost scenario gc-pause     compare",
-        "  ./fencepost list                  list",
+        "  ./fencepost scenario gc-pause          compare",
+        "  ./fencepost list                       list",
         "`./fencepost help`",
     ] {
         assert!(first.contains(line), "{line:?} is missing in\n{first}");

@@ -35,6 +35,8 @@ pub(crate) struct Exchange {
     pub(crate) delivered: Option<Instant>,
     /// The time of the last response, or of the end of the connection.
     pub(crate) ended: Option<Instant>,
+    /// The time at which the client closed the connection without a response.
+    pub(crate) abandoned: Option<Instant>,
     pub(crate) fault: Option<Interference>,
 }
 
@@ -133,6 +135,7 @@ impl Tap {
             sent,
             delivered: None,
             ended: None,
+            abandoned: None,
             fault: None,
         };
         let fault = state.trigger.as_mut().and_then(|trigger| trigger(&exchange));
@@ -167,6 +170,14 @@ impl Tap {
         let (is_complete, fault) = (exchange.responses.len() == exchange.requests.len(), exchange.fault);
         drop(state);
         is_complete.then(|| self.end(index)).and(fault)
+    }
+
+    /// Records that a client has closed a connection. The proxy still delivers what it has sent.
+    pub(crate) fn hang_up(&self, connection: (usize, u16)) {
+        let exchanges = &mut lock(&self.state).traffic.exchanges;
+        for exchange in exchanges.iter_mut().filter(|it| (it.node, it.session) == connection) {
+            exchange.abandoned = exchange.ended.is_none().then(Instant::now);
+        }
     }
 
     /// Ends the exchanges of a connection that has closed.

@@ -62,7 +62,7 @@ impl Card {
             groups: vec![
                 group(Severity::Safety, "Safety (a defect exits with 1)"),
                 group(Severity::Availability, "Availability (a defect exits with 3)"),
-                group(Severity::Caution, "Cautions and limits of every lease (not defects; exit 0)"),
+                group(Severity::Caution, "Cautions (common weaknesses and limits of every lease; exit 0)"),
             ],
             trace: audit.trace.iter().map(cells).collect(),
             behaviour: measured::sentences(audit),

@@ -37,14 +37,14 @@ class Correct:
         self.lease_ms: int = setup["lease_ms"]
         self.lease = self.lease_ms / 1000
         self.retry: float = setup["retry_ms"] / 1000
-        self.servers = [self.connect(url) for url in setup["endpoints"]]
+        self.servers: list[Any] = [self.connect(url) for url in setup["endpoints"]]
         self.redis = self.servers[0]
         self.owner = uuid.uuid4().hex
         self.token: int | None = None
         self.deadline = 0.0
         self.stopped = threading.Event()
 
-    def connect(self, endpoint: str) -> Any:
+    def connect(self, endpoint: str) -> Redis:
         url = urlsplit(endpoint)
         return Redis(
             str(url.hostname),
@@ -185,14 +185,14 @@ class Redlock(Correct):
         return len(self.servers) // 2 + 1
 
     def votes(self, script: str, owner: str) -> list[int]:
-        def ask(server: Any) -> int | None:
+        def ask(index: int) -> int | None:
             try:
-                return int(server.eval(script, 1, self.key, owner, self.lease_ms))
+                return int(self.servers[index].eval(script, 1, self.key, owner, self.lease_ms))
             except RedisError:
                 return None
 
         with ThreadPoolExecutor(self.workers) as pool:
-            votes = [vote for vote in pool.map(ask, self.servers) if vote is not None]
+            votes = [vote for vote in pool.map(ask, range(len(self.servers))) if vote is not None]
         if not votes:
             raise ConnectionError("no server responds")
         return votes
@@ -242,6 +242,20 @@ class ErrorIsGrant(Correct):
             return super().take()
         except RedisError:
             return True
+
+
+class ReentersAfterError(Correct):
+    timeout_share = 100
+    is_held = False
+
+    def acquire(self, wait: float) -> bool:
+        self.is_held = self.is_held or super().acquire(wait)
+        return self.is_held
+
+    def release(self) -> bool:
+        is_freed = super().release()
+        self.is_held = False
+        return is_freed
 
 
 class ExistsSet(Correct):

@@ -31,7 +31,7 @@ fn blame(document: &Value) -> [bool; 2] {
 }
 
 #[test]
-#[ignore = "needs Redis: .ci/run runs it"]
+#[ignore = "needs Redis: .ci/full runs it"]
 fn real_redis_release_that_does_not_work_fails_the_control() {
     for (defect, reason) in [("no-release", "reported success"), ("release-raises", "`release` failed: ")] {
         let sandbox = Sandbox::new(&format!("planted-{defect}"));
@@ -41,7 +41,7 @@ fn real_redis_release_that_does_not_work_fails_the_control() {
 }
 
 #[test]
-#[ignore = "needs Redis: .ci/run runs it"]
+#[ignore = "needs Redis: .ci/full runs it"]
 fn real_redis_client_that_deletes_another_lock_is_blamed_in_the_saved_run_too() {
     let sandbox = pause_before_write("plain-del");
     let document = sandbox.json(live(&sandbox, "plain-del", LATE_RELEASE), 0);
@@ -60,7 +60,7 @@ fn real_redis_client_that_deletes_another_lock_is_blamed_in_the_saved_run_too() 
 }
 
 #[test]
-#[ignore = "needs Redis: .ci/run runs it"]
+#[ignore = "needs Redis: .ci/full runs it"]
 fn real_redis_correct_client_is_not_accused_after_a_pause_or_a_partition() {
     let paused = pause_before_write("correct-paused");
     let partitioned = Sandbox::new("correct-partitioned");

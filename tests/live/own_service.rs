@@ -18,6 +18,15 @@ fn live(sandbox: &Sandbox, defect: &str, line: &str) -> Command {
 }
 
 #[test]
+fn blame_that_rests_on_an_estimate_is_only_probable() {
+    let sandbox = Sandbox::new("estimates");
+    let mut command = sandbox.command("replay");
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/7fe7864/live-gc-pause-redis-py"));
+    let replay = sandbox.run(command, 0).stdout;
+    assert_says(&replay, &["Probably the code of client-2", "This rests on the estimated end of the lease."]);
+}
+
+#[test]
 fn every_output_shows_the_recorded_runs_as_a_measurement() {
     let sandbox = Sandbox::new("outputs");
     let flags = "--fence off --fence read-write --fence cas --seeds 1 --require lost_debits=0 \
@@ -47,7 +56,9 @@ fn every_output_shows_the_recorded_runs_as_a_measurement() {
     sandbox.run(sandbox.command(&format!("report {saved}")), 0);
     let replay = sandbox.run(sandbox.command(&format!("replay {saved}")), 0).stdout;
     for text in [&replay, &sandbox.read("report.html"), &sandbox.read("out.html")] {
-        assert_says(text, &["lease estimated to end at", "Probably no code is at fault"]);
+        assert_says(text, &["lease estimated to end at"]);
+        // A busy machine can change the blame, but never makes it certain.
+        assert!(!text.contains("No code is at fault"), "{text}");
         assert!(!text.contains("lease until") && !text.contains("its own clock"), "{text}");
     }
     let files = ["out.json", "out.xml", "out.html", "report.html"].map(|name| sandbox.read(name));

@@ -11,6 +11,7 @@ use super::{Sandbox, assert_says};
 /// The variants of `tests/audit/planted.py` with a defect or a weakness, and the checks that each must fail.
 const PLANTED: &[(&str, &[&str])] = &[
     ("error-is-grant", &["exclusion"]),
+    ("reenters-after-error", &["exclusion"]),
     ("exists-set", &["acquire-owner"]),
     ("del-after-error", &["acquire-owner"]),
     ("breaks-stale-lock", &["acquire-owner"]),
@@ -83,7 +84,7 @@ fn every_check_has_a_planted_defect_and_a_line_in_the_manual() {
 }
 
 #[test]
-#[ignore = "needs redis-server and redis-py"]
+#[ignore = "needs Redis and redis-py: .ci/run runs it"]
 fn real_audit_passes_a_correct_client() {
     let card = assert_planted("correct", &[]);
     assert_eq!(named(&card, "failed", true), ["fencing"]);
@@ -91,7 +92,7 @@ fn real_audit_passes_a_correct_client() {
 }
 
 #[test]
-#[ignore = "needs redis-server and redis-py"]
+#[ignore = "needs Redis and redis-py: .ci/run runs it"]
 fn real_audit_proves_that_get_and_del_is_not_atomic() {
     let card = assert_planted("get-del", &["release-owner"]);
     let check = card["checks"].as_array().unwrap().iter().find(|it| it["name"] == "release-owner").unwrap();
@@ -100,7 +101,7 @@ fn real_audit_proves_that_get_and_del_is_not_atomic() {
 }
 
 #[test]
-#[ignore = "needs redis-server and redis-py"]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
 fn real_planted_defects_fail_their_own_checks() {
     for (variant, expected) in PLANTED {
         assert_planted(variant, expected);
@@ -108,7 +109,7 @@ fn real_planted_defects_fail_their_own_checks() {
 }
 
 #[test]
-#[ignore = "needs redis-server and redis-py"]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
 fn real_unusual_but_correct_clients_are_not_accused() {
     assert!(named(&assert_planted("transactional", &[]), "passed", true).contains(&"token-order"));
     assert!(named(&assert_planted("redlock", &[]), "passed", true).contains(&"quorum"));
@@ -117,7 +118,7 @@ fn real_unusual_but_correct_clients_are_not_accused() {
 }
 
 #[test]
-#[ignore = "depends on timing"]
+#[ignore = "depends on timing: .ci/full runs it"]
 fn real_audit_without_a_server_runs_the_checks_that_need_only_the_adapter() {
     let sandbox = Sandbox::new("planted-none");
     fs::write(sandbox.path("adapter.sh"), include_str!("file_lease.sh")).unwrap();

@@ -84,15 +84,18 @@ fn resends(log: &Log) -> Option<bool> {
     )
 }
 
-/// Returns the time after which the client reconnected, resent or returned, if that was before the link recovered.
+/// Returns the time after which the client hung up, resent or returned, if that was before the link recovered.
 fn request_timeout(log: &Log) -> Option<Duration> {
     let (held, mut later) = after_fault(log)?;
     let is_resent = |it: &Exchange| {
         it.significant().any(|new| held.significant().any(|old| old.signature == new.signature))
     };
-    let reconnected = later.find(|it| it.session != held.session || is_resent(it)).map(|it| it.sent);
+    let resent = later.find(|it| is_resent(it)).map(|it| it.sent);
     let returned = log.calls_of(A).find(|call| call.phase == Phase::Release)?.ended();
-    let gave_up =
-        reconnected.into_iter().chain(returned).min().filter(|time| Some(*time) < log.marked(Mark::Heal))?;
+    let gave_up = [held.abandoned, resent, returned]
+        .into_iter()
+        .flatten()
+        .min()
+        .filter(|time| Some(*time) < log.marked(Mark::Heal))?;
     gave_up.checked_duration_since(held.sent)
 }

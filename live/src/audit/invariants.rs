@@ -22,7 +22,8 @@ pub(super) fn judge(log: &Log, profile: &Profile, observations: &mut Observation
     if retaken.is_some() || overlap.is_some() || !intrusions.is_empty() {
         observations.findings.retain(|finding| finding.check != Check::LossReported);
     }
-    let others = [overlap, retaken, judge.token_out_of_order(), judge.late_grant()];
+    let tokens = judge.token_out_of_order().filter(|_| overlap.is_none());
+    let others = [overlap, retaken, tokens, judge.late_grant()];
     observations.findings.extend(intrusions.into_iter().chain(others.into_iter().flatten()));
     observations.passed.extend(judge.tested());
 }
@@ -106,10 +107,9 @@ impl Judge<'_> {
             let is_lost = matches!(it.fault, Some(Interference::LoseRequest | Interference::LoseResponse));
             is_lost && it.client == tenure.client && (tenure.granted..time).contains(&it.sent)
         });
-        let has_restarted = [Mark::Restart, Mark::Reset]
-            .into_iter()
-            .filter_map(|mark| self.log.marked(mark))
-            .any(is_meanwhile);
+        let is_marked = |mark| self.log.marked(mark).is_some_and(is_meanwhile);
+        let has_restarted = is_marked(Mark::Restart);
+        let has_lost_session = has_lost_session || tenure.client == A && is_marked(Mark::Reset);
         tenure.covers(time) && self.profile.is_valid(since, time) && !has_restarted && !has_lost_session
     }
 

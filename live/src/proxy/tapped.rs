@@ -23,8 +23,11 @@ impl Tapped {
         Some(Self { decoder: Mutex::new(tap.wire.decoder()), tap, client, node: route.node, session })
     }
 
-    /// Returns the exchange whose requests end in `chunk`, and its fault.
+    /// Returns the exchange whose requests end in `chunk`, and its fault. An empty chunk ends the stream.
     pub(super) fn requests(&self, chunk: &[u8]) -> Option<(usize, Option<Interference>)> {
+        if chunk.is_empty() {
+            self.tap.hang_up((self.node, self.session));
+        }
         let requests = lock(&self.decoder).requests(chunk);
         (!requests.is_empty()).then(|| self.tap.arrive((self.client, self.node, self.session), requests))
     }

@@ -146,6 +146,7 @@ mod tests {
             sent: Instant::now(),
             delivered: None,
             ended: None,
+            abandoned: None,
             fault: None,
         };
         let (mut view, exchanges) = (View::default(), [0, 1].map(exchange));

@@ -63,7 +63,7 @@ impl DesignFile {
         let differences = [unmodelled_checks(audit, &model), draft.differences].concat();
         let mut comments = vec![format!("{}. {conclusion}", card.title()), card.behaviour];
         comments.extend(model.covers.iter().filter(|it| has_failed(audit, **it)).map(|check| {
-            format!("{} stands for the failed check {}.", model.setting.unwrap_or(model.lock), check.name())
+            format!("{} stands for the finding {}.", model.setting.unwrap_or(model.lock), check.name())
         }));
         comments.extend(draft.instructions);
         let mut text = String::from_iter(comments.iter().map(|it| wrapped(it, WIDTH, "# ", "# ") + "\n#\n"));

@@ -78,7 +78,7 @@ fn every_failed_check_is_modelled_or_declared() {
             audit.allow(checks);
             let (text, (design, differences)) = (DesignFile::new(&audit).unwrap().text, opened(&audit));
             for name in checks.iter().filter(|it| !by_parameter.contains(it)).map(|it| it.name()) {
-                let is_modelled = text.contains(&format!("stands for the failed check {name}."));
+                let is_modelled = text.contains(&format!("stands for the finding {name}."));
                 assert_ne!(is_modelled, differences.contains(&format!("fails the check {name},")), "{text}");
             }
             if checks.iter().any(|it| by_parameter[1..].contains(it)) {

@@ -53,18 +53,22 @@ pub(super) fn recover(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
     if !lock_is_freed(trial, check)? {
         return Ok(false);
     }
+    // A failed call may have left A believing that it still holds the lock.
+    trial.acquire_within(A, Duration::ZERO)?;
+    trial.let_go(B)?;
+    trial.let_go(A)?;
     if trial.profile.renews {
         trial.pass(Check::RenewalStops);
     }
     locks_again(trial, check)
 }
 
-/// Requires that B obtain a lock that A no longer wants, and releases it. `check` fails if no cause is apparent.
+/// Requires that B obtain a lock that A no longer wants. `check` fails if no cause is apparent.
 pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
     let started = Instant::now();
     if trial.acquire_within(B, trial.profile.patience())? {
         trial.pass(Check::Expiry);
-        return trial.let_go(B).map(|_| true);
+        return Ok(true);
     }
     let (log, blocked) =
         (trial.current_log(), format!("B cannot acquire the lock for {}", span(started.elapsed())));

@@ -26,7 +26,8 @@ pub(super) fn kill(trial: &mut Trial<'_>, target: Option<&Target>) -> Step {
     }
     trial.kill(A);
     trial.heal();
-    aftermath::lock_is_freed(trial, Check::Expiry).map(drop)
+    aftermath::lock_is_freed(trial, Check::Expiry)?;
+    trial.let_go(B).map(drop)
 }
 
 pub(super) fn lose(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {

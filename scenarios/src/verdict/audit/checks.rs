@@ -51,7 +51,7 @@ macro_rules! checks {
 checks! {
     Exclusion "exclusion" Safety "A held lock is refused to others"
     "Report success only after the server has confirmed the grant, and request the whole lease. Treat an error \
-     or a timeout as a refusal."
+     or a timeout as a refusal, and forget a grant even if its release fails."
 
     AcquireOwner "acquire-owner" Safety "An acquire leaves another's lock alone"
     "Test and set in one atomic step, such as SET with NX and PX, or one script or statement."
@@ -68,10 +68,10 @@ checks! {
 
     LossReported "loss-reported" Safety "A holder learns that it lost the lock"
     "Mark the lock as lost when a renewal is refused, or when a lease has passed since the last successful \
-     request was sent."
+     request was sent. A check on the server must compare the owner."
 
     TokenOrder "token-order" Safety "Later grants have higher tokens"
-    "Take the token in the same atomic step as the lock."
+    "Take the token in the same atomic step as the lock, from a counter that never expires."
 
     Quorum "quorum" Safety "A minority of servers grants nothing"
     "Require a majority of all configured servers, not of those that respond."
@@ -80,7 +80,7 @@ checks! {
     "Check the release's key, owner and script arguments, and report its errors."
 
     Expiry "expiry" Availability "The lock of a dead client expires"
-    "Set the lease in the same atomic step as the lock, and do not let a waiter extend it."
+    "Set the lease in the same atomic step as the lock, check its unit in every request, and do not let a waiter extend it."
 
     RenewalStops "renewal-stops" Availability "Renewal stops when the client lets go"
     "Stop renewing before sending the release, whatever its result, and after an acquire that fails."

@@ -89,7 +89,11 @@ fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String
         ("retry_delay_ns", retry),
     ];
     match policy.timeout {
-        Timeout::After(it) => times.push(("request_timeout_ns", (it < lease).then(|| exactly(it)))),
+        // A client that keeps its connection shows a timeout only by its next attempt.
+        Timeout::After(it) => {
+            let latest = it + time("retry_delay_ns").unwrap_or_default();
+            times.push(("request_timeout_ns", (it < lease).then_some(it..=latest)));
+        }
         Timeout::Never => times.push(("request_timeout_ns", None)),
         // The table has no value.
         _ => {}

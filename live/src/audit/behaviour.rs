@@ -32,7 +32,7 @@ pub(super) fn measure(profile: &Profile, outcomes: &[Outcome], results: &[CheckR
     behaviour.renewal_period = profile.renewal_period;
     behaviour.retry_delay = logs(|it| *it == Experiment::Overstay).find_map(retry_delay);
     behaviour.resends = lost.filter_map(resends).max();
-    behaviour.request_timeout = held.filter_map(request_timeout).min();
+    behaviour.request_timeout = held.filter_map(|log| request_timeout(log, profile)).min();
     behaviour.has_tokens = profile.has_tokens;
     behaviour.loss_detection = match () {
         () if !has_passed(Check::LossReported) => LossDetection::None,
@@ -84,13 +84,14 @@ fn resends(log: &Log) -> Option<bool> {
     )
 }
 
-/// Returns the time after which the client hung up, resent or returned, if that was before the link recovered.
-fn request_timeout(log: &Log) -> Option<Duration> {
-    let (held, mut later) = after_fault(log)?;
-    let is_resent = |it: &Exchange| {
-        it.significant().any(|new| held.significant().any(|old| old.signature == new.signature))
-    };
-    let resent = later.find(|it| is_resent(it)).map(|it| it.sent);
+/// Returns the time after which the client hung up, tried again or returned, if that was before the link recovered.
+fn request_timeout(log: &Log, profile: &Profile) -> Option<Duration> {
+    let (held, later) = after_fault(log)?;
+    // A pipelining client sends its next request without waiting.
+    let mut later = later.filter(|it| it.sent > held.sent + profile.lease() / 10);
+    let resent = later
+        .find(|it| it.is_significant() && profile.phase(log, it) == Some(Phase::Release))
+        .map(|it| it.sent);
     let returned = log.calls_of(A).find(|call| call.phase == Phase::Release)?.ended();
     let gave_up = [held.abandoned, resent, returned]
         .into_iter()

@@ -108,6 +108,9 @@ pub(crate) fn record(
     deadlines::stop_at_once(&mut entries);
     deadlines::estimate(&header, &mut entries, expiry);
     if let Some(tap) = tap {
+        let expiries =
+            tap.with_traffic(|traffic| removals::expiries(traffic, offset, |at| state.time_ns(at)));
+        deadlines::correct(&mut entries, &expiries);
         let writes = tap.with_traffic(|traffic| removals::writes(traffic, offset, |at| state.time_ns(at)));
         removals::record(&mut entries, &writes);
     }

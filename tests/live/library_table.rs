@@ -89,6 +89,8 @@ fn compare(shipped: &Shipped, model: &RunConfig, measured: &Value) -> Vec<String
         ("retry_delay_ns", retry),
     ];
     match policy.timeout {
+        // Such an adapter sets a timeout of its own, which the table does not have.
+        _ if shipped.driver.is_none() => {}
         // A client that keeps its connection shows a timeout only by its next attempt.
         Timeout::After(it) => {
             let latest = it + time("retry_delay_ns").unwrap_or_default();

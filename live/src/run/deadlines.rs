@@ -3,7 +3,7 @@
 //! The checker blames the service for a second grant before the deadline, and the holder or its client for one after
 //! it. Counts of holders and debits do not depend on the estimate.
 
-use fencepost_checker::history::{CheckDepth, Entry, Event, F, Header, Nemesis, NodeId, Op};
+use fencepost_checker::history::{CheckDepth, Entry, Event, F, Header, Nemesis, NodeId, Op, WorkerId};
 
 use crate::control::Expiry;
 
@@ -35,6 +35,24 @@ pub(super) fn estimate(header: &Header, entries: &mut [Entry], expiry: Expiry) {
         let Event::Ok(op @ Op { f: F::Acquire, .. }) = &entries[index].event else { continue };
         let deadline_ns = Some(deadline_ns(header, op, &entries[index..], expiry));
         entries[index].event = Event::Ok(Op { deadline_ns, ..op.clone() });
+    }
+}
+
+/// Moves a deadline back to the time at which a server showed the holder's lock as expired, if another client acquired
+/// it before the estimate. A slow acquire starts its lease earlier than estimated, and the service would be blamed.
+pub(super) fn correct(entries: &mut [Entry], expiries: &[(WorkerId, u64)]) {
+    let is_grant = |it: &&Entry| matches!(it.event, Event::Ok(Op { f: F::Acquire, .. }));
+    for index in 0..entries.len() {
+        let Some(next_ns) = entries[index + 1..].iter().find(is_grant).map(|it| it.time_ns) else { break };
+        let Entry { time_ns, event: Event::Ok(op @ Op { f: F::Acquire, .. }), .. } = &mut entries[index]
+        else {
+            continue;
+        };
+        let mut own =
+            expiries.iter().filter(|(worker, ns)| *worker == op.worker && (*time_ns..=next_ns).contains(ns));
+        if let Some(&(_, expired_ns)) = own.next().filter(|_| op.deadline_ns > Some(next_ns)) {
+            op.deadline_ns = Some(expired_ns);
+        }
     }
 }
 
@@ -72,4 +90,29 @@ fn deadline_ns(header: &Header, grant: &Op, entries: &[Entry], expiry: Expiry) -
     let renewed_ns =
         entries.iter().find(may_end_renewals).or(entries.last()).map_or(granted_ns, |it| it.time_ns);
     unrenewed_ns.max(checked_ns).max(renewed_ns + lease_ns / RESERVE_DIVISOR)
+}
+
+#[cfg(test)]
+mod tests {
+    use fencepost_checker::history::OpId;
+
+    use super::*;
+
+    /// Returns the deadline of client 0, which acquires at time 10, if client 1 acquires at 90.
+    fn corrected(estimate_ns: u64, expiries: &[(WorkerId, u64)]) -> Option<u64> {
+        let grant = |worker: u32, time_ns| {
+            let op = Op::new(OpId(worker.into()), WorkerId(worker), F::Acquire);
+            Entry { index: 0, time_ns, event: Event::Ok(Op { deadline_ns: Some(estimate_ns), ..op }) }
+        };
+        let mut entries = [grant(0, 10), grant(1, 90)];
+        correct(&mut entries, expiries);
+        if let Event::Ok(op) = &entries[0].event { op.deadline_ns } else { None }
+    }
+
+    #[test]
+    fn only_an_expiry_of_the_holders_own_lock_corrects_a_late_estimate() {
+        assert_eq!(corrected(100, &[(WorkerId(0), 85)]), Some(85));
+        assert_eq!(corrected(100, &[(WorkerId(0), 5), (WorkerId(1), 85), (WorkerId(0), 95)]), Some(100));
+        assert_eq!(corrected(70, &[(WorkerId(0), 85)]), Some(70));
+    }
 }

@@ -36,6 +36,16 @@ pub(super) fn writes(traffic: &Traffic, offset: usize, time_ns: impl Fn(Instant)
     traffic.changes.iter().filter_map(write).collect()
 }
 
+/// Lists the owner of each record that expired, and the time by which it had.
+pub(super) fn expiries(
+    traffic: &Traffic,
+    offset: usize,
+    time_ns: impl Fn(Instant) -> u64,
+) -> Vec<(WorkerId, u64)> {
+    let expired = traffic.changes.iter().filter(|change| change.effect == Effect::Expired);
+    expired.filter_map(|it| Some((WorkerId((it.owner? - offset) as u32), time_ns(it.seen)))).collect()
+}
+
 /// Adds an `end` for the first removal of each grant. The deadlines must have been estimated.
 pub(super) fn record(entries: &mut Vec<Entry>, writes: &[Write]) {
     for (index, write) in writes.iter().enumerate() {

@@ -43,6 +43,14 @@ pub struct Analysis {
     pub waiting_at_end: u64,
 }
 
+impl Analysis {
+    /// Returns `true` if concurrent acquires took their tokens in the opposite order to their grants. The contract
+    /// allows this, but a fence then rejects the current holder.
+    pub fn has_misordered_tokens(&self) -> bool {
+        self.counts.token_faults > 0 && self.contract.tokens != Line::Broken
+    }
+}
+
 /// Event and anomaly counts for one history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {

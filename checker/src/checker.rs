@@ -1,5 +1,6 @@
 //! The single-pass checker, which dispatches each entry to the views it affects.
 
+mod beliefs;
 mod chronicler;
 mod client;
 mod nemesis;

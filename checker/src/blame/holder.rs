@@ -11,10 +11,10 @@ use crate::history::{EndCause, FenceMode};
 
 /// Rule 7: blames *A*'s client for a protocol violation.
 ///
-/// Matches if *A* assumed a longer lease than the service gave it; acted after releasing, after learning of the loss, or after running past its deadline
-/// without a check; released with an indeterminate write pending; retried without idempotence; read the data
-/// before acquiring, or not at all; or used a different lock from *B*. A lock without a service is no lock,
-/// and always counts as a client bug.
+/// Matches if *A* assumed a longer lease than the service gave it; acted after releasing, after learning of the
+/// loss, or after running past its deadline without a check; released with an indeterminate write pending;
+/// retried without idempotence; read the data before acquiring, or not at all; or used a different lock from
+/// *B*. A lock without a service is no lock, and always counts as a client bug.
 ///
 /// *B* is blamed instead if its own early read or retry caused the finding.
 pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<RuleMatch> {

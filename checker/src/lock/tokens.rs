@@ -43,7 +43,7 @@ impl Tokens {
         }
     }
 
-    /// Records that an acquire has won the lock anew before it responded. The token that it returns belongs to this grant.
+    /// Records that an acquire has won the lock again before it responded. The token that it returns belongs to this grant.
     pub(crate) fn granted_again(&mut self, hold: Hold, rank: u64) {
         if let Some(unknown) = self.unknown.iter_mut().find(|(_, other)| *other == hold) {
             unknown.0 = rank;

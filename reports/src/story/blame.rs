@@ -1,6 +1,5 @@
 //! The closing section that explains the checker's blame.
 
-use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFault};
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
@@ -93,11 +92,10 @@ fn breaches(analysis: &Analysis) -> Option<String> {
         .then(|| format!("The contract was violated, although no anomaly resulted: {what}."))
 }
 
-/// The contract lets concurrent acquires take their tokens in either order, so this is not among its violations.
 fn misordered_token(analysis: &Analysis) -> Option<String> {
     let text = "The tokens are out of order: a grant's token did not exceed that of an earlier grant. A fence would reject \
                 the current holder, or accept the earlier one.";
-    (analysis.counts.token_faults > 0 && analysis.contract.tokens != Line::Broken).then(|| text.to_owned())
+    analysis.has_misordered_tokens().then(|| text.to_owned())
 }
 
 /// Returns the verdict, and says so if it rests on an estimate.

@@ -92,10 +92,10 @@ fn a_regrant_of_an_old_id_respects_the_delay_and_becomes_the_latest() {
         takes_again(&mut story, granted - 1);
         assert_eq!(story.analyse().contract.delay, line, "granted at {granted}");
     }
-    for is_anew in [true, false] {
+    for wins_again in [true, false] {
         let mut story = Story::new();
         story.takes(0, A, 1);
-        if is_anew {
+        if wins_again {
             story.expires(10_001, 1);
         }
         story.takes(11_000, B, 2);
@@ -104,7 +104,7 @@ fn a_regrant_of_an_old_id_respects_the_delay_and_becomes_the_latest() {
         story.granted_by(12_001, &op, OTHER_SERVER);
         story.writes(12_500, B, 2, (0, 1), &[2]);
         let counts = story.analyse().counts;
-        assert_eq!(counts.stale_accepted, u64::from(is_anew), "B is the latest otherwise");
+        assert_eq!(counts.stale_accepted, u64::from(wins_again), "B is the latest otherwise");
     }
 }
 

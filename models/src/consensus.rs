@@ -6,6 +6,7 @@
 //! - `server.rs` serves clients, and `lessor.rs` expires leases.
 //! - `invariants.rs` checks Raft's safety invariants across all members after each step, in every run.
 
+mod disk_wait;
 mod flaw;
 mod group;
 mod ids;
@@ -19,6 +20,7 @@ mod storage;
 
 use crate::base::aims::{Named, Role};
 
+pub(crate) use disk_wait::DiskWait;
 pub use flaw::Flaw;
 pub use group::{Applied, Group, Machine};
 pub use ids::Ids;

@@ -26,6 +26,7 @@ mod redis_node;
 mod redlock;
 mod restarts;
 mod sentinel;
+mod stalled_disk;
 mod storage;
 mod support;
 mod swarm;

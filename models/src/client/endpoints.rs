@@ -96,6 +96,11 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
         }
     }
 
+    /// Opens a new connection for the next request, to the server that `other` uses.
+    pub(crate) fn reconnect_like(&self, other: &Self) {
+        self.switch_to(other.current.get());
+    }
+
     fn fail_over(&self) {
         self.switch_to((self.current.get() + 1) % self.servers.len());
     }

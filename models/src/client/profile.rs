@@ -48,6 +48,8 @@ pub struct Profile {
     pub lease_limits: (Duration, Duration),
     /// Whether renewals start with a session that spans many grants, instead of with each grant.
     pub renews_session: bool,
+    /// Whether a server can acknowledge a renewal that arrives too late to prevent the expiry.
+    pub acknowledges_late_renewals: bool,
     /// Whether the client ignores the `retry` parameter while it waits for the lock.
     pub has_own_retry_delay: bool,
     /// Whether the holder can acquire the lock again, and must then release it as often.
@@ -74,7 +76,7 @@ pub struct Profile {
     pub keepalive_setting: Option<&'static str>,
     /// The setting for the time in which a restarted server loads its data and grants nothing.
     pub startup_setting: Option<&'static str>,
-    /// The time after which a client that is blocked on a session lock notices that its server is gone.
+    /// The time after which a client that is blocked on a session or row lock notices that its server is gone.
     pub waiter_timeout: Duration,
     /// The client's handling of its requests to the lock service.
     pub(crate) requests: RequestPolicy,
@@ -92,6 +94,7 @@ impl Profile {
             renewal_interval: None,
             lease_limits: (Duration::ZERO, Duration::MAX),
             renews_session: false,
+            acknowledges_late_renewals: false,
             has_own_retry_delay: false,
             is_reentrant: false,
             is_row_lock: false,

@@ -8,6 +8,7 @@ use fencepost_sim::{Message, Node, NodeId, Probe, World};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::DiskWait;
 use super::invariants::{Breach, InvariantChecker};
 use super::raft::{self, Config, LogPosition};
 use super::storage::Storage;
@@ -45,6 +46,7 @@ type Observer<M> = Box<dyn Fn(&Applied<'_, M>)>;
 pub struct Group<M: Machine> {
     names: Vec<String>,
     pub(super) rules: Config,
+    pub(super) disk_wait: DiskWait,
     pub(super) invariants: RefCell<InvariantChecker>,
     observer: RefCell<Option<Observer<M>>>,
 }
@@ -63,8 +65,18 @@ impl<M: Machine> Group<M> {
     /// If `trusts_disks` is set, an invariant violation is an internal error and panics. Otherwise it is
     /// recorded as a [`Breach`].
     pub fn new(probe: &Probe, names: Vec<String>, rules: Config, trusts_disks: bool) -> Rc<Self> {
+        Self::with_disk_wait(probe, names, rules, trusts_disks, DiskWait::Everything)
+    }
+
+    pub(crate) fn with_disk_wait(
+        probe: &Probe,
+        names: Vec<String>,
+        rules: Config,
+        trusts_disks: bool,
+        disk_wait: DiskWait,
+    ) -> Rc<Self> {
         let invariants = RefCell::new(InvariantChecker::new(probe, names.len(), trusts_disks));
-        Rc::new(Group { names, rules, invariants, observer: RefCell::default() })
+        Rc::new(Group { names, rules, disk_wait, invariants, observer: RefCell::default() })
     }
 
     /// Prepares the disk of a member that has not run yet.

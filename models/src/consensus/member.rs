@@ -1,8 +1,12 @@
 //! The I/O driver of a Raft member.
 //!
 //! Source: `raftNode` in `server/etcdserver/raft.go` of etcd-io/etcd. One task receives messages. Another
-//! ticks and handles each [`Ready`], blocking on the disk. A member with a stalled disk therefore keeps
-//! receiving, but sends nothing and does not notice that it was deposed.
+//! ticks and handles each `Ready`, blocking on the disk. [`DiskWait`] says what else a service does meanwhile.
+//!
+//! `member/driver.rs` is the second task, and `member/link.rs` detects the exit of a leader.
+
+mod driver;
+mod link;
 
 use std::cell::{Cell, Ref, RefCell};
 use std::collections::BTreeMap;
@@ -13,30 +17,19 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use fencepost_sim::{Datagrams, Disconnected, DiskError, Inbox, Node, NodeId};
+use fencepost_sim::{Datagrams, DiskError, Node, NodeId};
 use futures_channel::oneshot;
-use futures_util::future::{Either, select};
+use futures_util::future::select;
 
-use super::raft::{Entry, HardState, MemberId, Message, Proposal, Raft, Ready, Snapshot};
+use super::raft::{MemberId, Message, Proposal, Raft, Rpc, Snapshot};
 use super::sessions::Sessions;
 use super::storage::Storage;
-use super::{Applied, ELECTED, Group, LEADER, Machine};
+use super::{DiskWait, ELECTED, Group, LEADER, Machine};
 use crate::base::signal::Signal;
 
 const PORT: &str = "raft";
-const LINK: &str = "raft-link";
-/// Delay before the first member of a new group campaigns.
-const BOOTSTRAP_DELAY: Duration = Duration::from_millis(20);
-/// The least time that a connection-based member waits for a leader to appear before it campaigns.
-const LOOKING_TICKS: u32 = 2;
 /// Timeout after which a ReadIndex request is retried.
 const READ_RETRY: Duration = Duration::from_millis(500);
-
-/// The message type of a connection that only detects leader failure. It is never sent.
-#[derive(Debug)]
-struct Link;
-
-impl fencepost_sim::Message for Link {}
 
 /// A process's view of the leadership, which may be stale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,6 +57,10 @@ pub struct Member<M: Machine> {
     standing: Cell<LeaderStatus>,
     /// Monotonic time of the last tick.
     ticked_ns: Cell<u64>,
+    /// Monotonic time at which the next tick is due.
+    next_tick_ns: Cell<u64>,
+    /// Whether the driver is waiting for an fsync of the log.
+    is_saving: Cell<bool>,
     /// The session ID that, with `serial`, identifies this process's proposals.
     session: u64,
     serial: Cell<u64>,
@@ -115,6 +112,8 @@ impl<M: Machine> Member<M> {
             applied,
             standing: Cell::default(),
             ticked_ns: Cell::new(node.monotonic_ns()),
+            next_tick_ns: Cell::new(0),
+            is_saving: Cell::new(false),
             session: node.draw(0..=u64::MAX),
             serial: Cell::new(0),
             proposals: RefCell::default(),
@@ -154,60 +153,6 @@ impl<M: Machine> Member<M> {
         .await
     }
 
-    /// Keeps a connection to the leader and campaigns early if it closes, as connection-based servers do.
-    async fn watch_leader(&self) {
-        let _links: Inbox<Link, Link> = self.node.bind(LINK).ignoring_endings();
-        loop {
-            self.look_for_leader().await;
-            let change = self.changed.next();
-            let Some(leader) = self.standing.get().leader.filter(|leader| *leader != self.node.id()) else {
-                change.await;
-                continue;
-            };
-            if let Ok(link) = self.node.connect_idly::<Link, Link>(leader, LINK).await {
-                let leader_changed = async {
-                    while self.standing.get().leader == Some(leader) {
-                        self.changed.next().await;
-                    }
-                };
-                if let Either::Left((ended, _)) = select(pin!(link.closed()), pin!(leader_changed)).await
-                    && ended != Disconnected::TimedOut
-                {
-                    self.step(|raft| raft.lose_leader(self.campaign_delay_ticks()));
-                }
-            }
-            self.node.idle(self.group.rules.tick).await;
-        }
-    }
-
-    /// Campaigns until there is a leader, without waiting for the election timeout. Like ZooKeeper's
-    /// `FastLeaderElection`, it doubles the interval after each attempt.
-    async fn look_for_leader(&self) {
-        let rules = self.group.rules;
-        let mut ticks = LOOKING_TICKS + self.campaign_delay_ticks();
-        let mut found = pin!(async {
-            while self.standing.get().leader.is_none() {
-                self.changed.next().await;
-            }
-        });
-        while ticks < rules.election {
-            if let Either::Left(_) = select(found.as_mut(), pin!(self.node.idle(rules.tick * ticks))).await {
-                return;
-            }
-            // The status lags behind Raft while the driver waits for the disk.
-            if self.raft.borrow().leader().is_none() && self.is_on_time() {
-                self.step(Raft::campaign);
-            }
-            ticks *= 2;
-        }
-        found.await;
-    }
-
-    /// Staggers campaigns, so that the member with the highest ID goes first and wins.
-    fn campaign_delay_ticks(&self) -> u32 {
-        (self.nodes.len() - 1) as u32 - u32::from(self.me.0)
-    }
-
     async fn listen(&self) {
         loop {
             let (from, message) = self.datagrams.recv().await;
@@ -215,132 +160,28 @@ impl<M: Machine> Member<M> {
                 self.nodes.iter().position(|node| *node == from).expect("only members send to the Raft port");
             // `run` polls the driver next, so it needs no wake-up.
             self.is_driver_idle.set(false);
-            self.step(|raft| raft.receive(MemberId(from as u8), message));
+            let from = MemberId(from as u8);
+            self.answer_heartbeat_while_saving(from, &message);
+            self.step(|raft| raft.receive(from, message));
         }
     }
 
-    /// Ticks and handles each `Ready`. No ticks occur while it waits for the disk.
-    async fn drive(&self) -> DiskError {
-        let tick = self.group.rules.tick;
-        if self.raft.borrow().term() == 0 && self.me == MemberId(0) {
-            // Elect a leader early, because the run models a cluster that is already up.
-            self.node.idle(BOOTSTRAP_DELAY).await;
-            self.step(Raft::campaign);
+    /// Responds to a heartbeat without acknowledging any entry, if the service does so during an fsync.
+    fn answer_heartbeat_while_saving(&self, from: MemberId, message: &Message<M::Command>) {
+        if self.is_saving.get()
+            && self.group.disk_wait == DiskWait::AllButHeartbeats
+            && let Message { term, rpc: Rpc::AppendEntries { ref entries, round, .. } } = *message
+            && entries.is_empty()
+            && term == self.raft.borrow().term()
+        {
+            self.send([(from, Message { term, rpc: Rpc::Appended { outcome: Ok(0), round } })]);
         }
-        let mut next_tick = self.node.monotonic_ns();
-        let mut ticker = pin!(self.node.idle(Duration::ZERO));
-        loop {
-            let now = self.node.monotonic_ns();
-            if now >= next_tick {
-                self.ticked_ns.set(now);
-                next_tick = now.max(next_tick + tick.as_nanos() as u64);
-                ticker.set(self.node.idle(Duration::from_nanos(next_tick - now)));
-                self.step(Raft::tick);
-            }
-            self.update_leader_status();
-            if self.raft.borrow().is_settled() {
-                self.send(self.raft.borrow_mut().drain_messages());
-            } else if let Some(ready) = self.ready() {
-                match self.handle_ready(ready).await {
-                    Ok(()) => continue,
-                    Err(error) => return error,
-                }
-            }
-            self.is_driver_idle.set(now < next_tick);
-            poll_fn(|cx| if self.is_driver_idle.get() { ticker.as_mut().poll(cx) } else { Poll::Ready(()) })
-                .await;
-            self.is_driver_idle.set(false);
-        }
-    }
-
-    fn ready(&self) -> Option<Ready<M::Command>> {
-        self.raft.borrow_mut().ready()
-    }
-
-    async fn handle_ready(&self, ready: Ready<M::Command>) -> Result<(), DiskError> {
-        let Ready { mut messages, snapshot, committed, hard_state, entries, reads } = ready;
-        self.send(messages.extract_if(.., |(_, message)| message.rpc.may_overtake_the_disk()));
-        if let Some(snapshot) = snapshot {
-            self.install(&snapshot).await?;
-        }
-        committed.iter().for_each(|entry| self.apply(entry));
-        let last = entries.last().map(|entry| entry.place);
-        if hard_state.is_some() || last.is_some() {
-            self.storage.save(hard_state, entries).await?;
-            self.record_durable(hard_state, last.map(|place| place.index));
-        }
-        self.send(messages);
-        if let Some(last) = last {
-            self.step(|raft| raft.saved(last));
-        }
-        for (read, index) in reads {
-            if let Some(reader) = self.reads.borrow_mut().remove(&read) {
-                let _ = reader.send(index);
-            }
-        }
-        self.compact().await
     }
 
     fn send(&self, messages: impl IntoIterator<Item = (MemberId, Message<M::Command>)>) {
         for (to, message) in messages {
             self.datagrams.send(self.nodes[usize::from(to.0)], message);
         }
-    }
-
-    fn apply(&self, entry: &Entry<M::Command>) {
-        let is_first = self.group.invariants.borrow_mut().record_apply(self.me, entry);
-        let output = self.state.borrow_mut().apply(entry);
-        self.notify_observer(entry, is_first, output.as_ref());
-        if let (Some(proposal), Some(output)) = (entry.proposal, output)
-            && let Some(proposer) = self.proposals.borrow_mut().remove(&proposal)
-        {
-            let _ = proposer.send(output);
-        }
-        self.applied.set(entry.place.index);
-        self.update_leader_status();
-        self.changed.notify_all();
-    }
-
-    fn notify_observer(&self, entry: &Entry<M::Command>, is_first: bool, output: Option<&M::Output>) {
-        let leader = self.group.invariants.borrow().leader_of(entry.place.term).unwrap_or(self.me);
-        self.group.notify_observer(&Applied {
-            member: self.node.id(),
-            leader: self.nodes[usize::from(leader.0)],
-            is_first,
-            done: entry.command.as_ref().zip(output),
-            state: &self.state.borrow().state,
-        });
-    }
-
-    /// Persists a snapshot from the leader and restores the state machine from it.
-    async fn install(&self, snapshot: &Snapshot) -> Result<(), DiskError> {
-        let hard_state = self.raft.borrow().hard_state();
-        self.storage.compact::<M::Command>(snapshot, hard_state, &[]).await?;
-        self.record_durable(Some(hard_state), Some(snapshot.last.index));
-        self.group.invariants.borrow_mut().installed(self.me, snapshot.last.index);
-        self.state.replace(restore(snapshot));
-        self.applied.set(snapshot.last.index);
-        self.changed.notify_all();
-        Ok(())
-    }
-
-    /// Compacts the log if enough entries have been applied since the last snapshot.
-    async fn compact(&self) -> Result<(), DiskError> {
-        let applied = self.applied.get();
-        if applied.saturating_sub(self.raft.borrow().log().start().index) < self.group.rules.snapshot_every {
-            return Ok(());
-        }
-        let state = || serde_json::to_vec(&*self.state.borrow()).expect("serializable as JSON");
-        let Some(snapshot) = self.raft.borrow_mut().compact(applied, state) else { return Ok(()) };
-        let (hard_state, log) = {
-            let raft = self.raft.borrow();
-            (raft.hard_state(), raft.log().after(applied).to_vec())
-        };
-        self.storage.compact(&snapshot, hard_state, &log).await
-    }
-
-    fn record_durable(&self, hard_state: Option<HardState>, last_index: Option<u64>) {
-        self.group.invariants.borrow_mut().written(self.me, hard_state, last_index);
     }
 
     /// Runs one Raft step, checks the invariants and wakes the driver.

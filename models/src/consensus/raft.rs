@@ -328,6 +328,26 @@ impl<C: Clone> Raft<C> {
         self.messages.drain(..)
     }
 
+    /// Removes the messages that [need no prior write](Rpc::may_overtake_the_disk).
+    pub(super) fn drain_early_messages(&mut self) -> impl Iterator<Item = (MemberId, Message<C>)> {
+        self.messages.extract_if(.., |(_, message)| message.rpc.may_overtake_the_disk())
+    }
+
+    /// Returns the committed entries to apply next, even if only other members have persisted them.
+    pub(super) fn take_committed(&mut self) -> Vec<Entry<C>> {
+        let applied = self.cursor.applied;
+        if self.cursor.must_install || self.commit_index <= applied {
+            return Vec::new();
+        }
+        self.cursor.applied = self.commit_index;
+        self.log.after(applied)[..(self.commit_index - applied) as usize].to_vec()
+    }
+
+    /// Returns `true` if [`ready`](Raft::ready) has returned the entry at `index` for persisting.
+    pub(super) fn is_written(&self, index: u64) -> bool {
+        index <= self.cursor.written
+    }
+
     /// Returns the pending work, if any. The caller must finish each batch before requesting the next.
     pub fn ready(&mut self) -> Option<Ready<C>> {
         let hard_state = self.hard_state();

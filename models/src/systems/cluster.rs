@@ -14,7 +14,7 @@ use fencepost_sim::{FaultEvent, Node, NodeId, World};
 use crate::base::aims::{FaultTargets, NodeInfo, Point, SERVERS};
 use crate::consensus::raft::Config;
 use crate::consensus::server::{self, RequestHandler};
-use crate::consensus::{ELECTED, Group, LEADER, Member};
+use crate::consensus::{DiskWait, ELECTED, Group, LEADER, Member};
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
 use registry::{LockState, Registry};
@@ -41,6 +41,7 @@ pub(crate) struct ClusterConfig {
     pub(crate) service: &'static str,
     pub(crate) aims: &'static FaultTargets,
     pub(crate) rules: Config,
+    pub(crate) disk_wait: DiskWait,
     /// Range of fsync latencies.
     pub(crate) fsync: RangeInclusive<Duration>,
     /// Delay before a server restarts after exiting on a disk error.
@@ -56,7 +57,8 @@ impl ClusterConfig {
         servers: u64,
         fsync: RangeInclusive<Duration>,
     ) -> Self {
-        ClusterConfig { name: aims.nodes[0].name, servers, service, aims, rules, fsync, restart: RESTART }
+        let (name, disk_wait) = (aims.nodes[0].name, DiskWait::Everything);
+        ClusterConfig { name, servers, service, aims, rules, disk_wait, fsync, restart: RESTART }
     }
 }
 
@@ -81,7 +83,8 @@ impl Cluster {
     {
         let names: Vec<String> = (1..=plan.servers).map(|number| format!("{}-{number}", plan.name)).collect();
         let can_trust = config.trusts_disks() && plan.rules.flaw.is_none();
-        let group = Group::new(recorder.probe(), names.clone(), plan.rules, can_trust);
+        let group =
+            Group::with_disk_wait(recorder.probe(), names.clone(), plan.rules, can_trust, plan.disk_wait);
         let registry = Registry::new(recorder);
         let add = |name: &String| {
             let (plan, group, registry, new_handler) =

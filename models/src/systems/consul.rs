@@ -22,6 +22,7 @@ use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, DataPlacement, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
+use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -103,6 +104,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         // `RenewPeriodic` in `api/session.go`.
         renewal_interval: Some((1, 2)),
         lease_limits: SESSION_TTLS,
+        // `session_ttl.go` renews a session whose invalidation is being committed.
+        acknowledges_late_renewals: true,
         has_own_retry_delay: true,
         expiry_setting: Some(LOCK_DELAY.name),
         ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)
@@ -167,7 +170,10 @@ impl Service for Consul {
 
     fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) -> Self {
         let fsync = config.settings.durations(&FSYNC);
-        let plan = ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
+        let plan = ClusterConfig {
+            disk_wait: DiskWait::AllButHeartbeats,
+            ..ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync)
+        };
         let fails_after = check_fails_after(config);
         let new_handler =
             move |node: &_, member: &_, registry: &_| Server::new(node, member, registry, fails_after);

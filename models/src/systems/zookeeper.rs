@@ -29,6 +29,7 @@ use crate::base::setting::Setting;
 use crate::client::lock::LockInfo;
 use crate::client::lock::{Family, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile};
+use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -68,7 +69,12 @@ const FAMILY: Family =
 
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
-    let session = Profile { lease_limits: SESSION_TIMEOUTS, ..Profile::session(Lifetime::Heartbeats) };
+    let session = Profile {
+        lease_limits: SESSION_TIMEOUTS,
+        // A follower responds first, and reports to the leader up to half a tick later.
+        acknowledges_late_renewals: true,
+        ..Profile::session(Lifetime::Heartbeats)
+    };
     match variants::behaviour(lock).0 {
         Recipe::Mutex => Profile { is_reentrant: true, ..session.corrected_by("zookeeper", lock) },
         Recipe::Latch => session.corrected_by(variants::LATCH, lock),
@@ -97,7 +103,10 @@ impl Service for ZooKeeper {
             recorder.discard_tokens();
         }
         let fsync = config.settings.durations(&FSYNC);
-        let plan = ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync);
+        let plan = ClusterConfig {
+            disk_wait: DiskWait::Acknowledgements,
+            ..ClusterConfig::new(SERVICE, &AIMS, RULES, config.settings.count(&COUNT), fsync)
+        };
         ZooKeeper { cluster: Cluster::start(world, recorder, config, &plan, Server::new) }
     }
 

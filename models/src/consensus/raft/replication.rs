@@ -1,7 +1,7 @@
 //! Log replication (§5.3), the commit rule (§5.4.2) and snapshots for lagging followers (§7).
 
 use super::reads::Reads;
-use super::{Entry, LogPosition, MemberId, Proposal, Raft, Role, Rpc, Snapshot};
+use super::{Entry, LogPosition, MemberId, Message, Proposal, Raft, Role, Rpc, Snapshot};
 use crate::consensus::Flaw;
 
 /// "Volatile state on leaders."
@@ -87,6 +87,21 @@ impl<C: Clone> Raft<C> {
         if leadership.heartbeat_elapsed >= self.rules.heartbeat {
             self.broadcast_append();
         }
+    }
+
+    /// Advances only a leader's heartbeat timer. When it fires, returns heartbeats that carry neither entries nor a
+    /// commit index.
+    pub(crate) fn tick_heartbeat(&mut self) -> Vec<(MemberId, Message<C>)> {
+        let Role::Leader(leadership) = &mut self.role else { return Vec::new() };
+        leadership.heartbeat_elapsed = (leadership.heartbeat_elapsed + 1) % self.rules.heartbeat;
+        if leadership.heartbeat_elapsed > 0 {
+            return Vec::new();
+        }
+        let (prev_log, round) = (LogPosition::default(), leadership.round);
+        let rpc = Rpc::AppendEntries { prev_log, entries: Vec::new(), leader_commit: 0, round };
+        self.others()
+            .map(|follower| (follower, Message { term: self.current_term, rpc: rpc.clone() }))
+            .collect()
     }
 
     pub(super) fn broadcast_append(&mut self) {

@@ -140,6 +140,8 @@ impl ConsulLock {
 
     /// `monitorLock`.
     async fn monitor_lock(self, header: Traced<()>, id: SessionId) {
+        // Go's `http.Transport` repeats a GET that fails on an idle connection, so an earlier fault cannot end this monitor.
+        self.monitor.reconnect_like(&self.endpoints);
         let (mut index, mut retries) = (0, self.monitor_retries);
         loop {
             let get = Request::Get { key: self.key.clone(), index, wait: WAIT_TIME };

@@ -1,0 +1,92 @@
+//! The behaviour of each consensus service while a disk stalls. The expectations for ZooKeeper and Consul are those
+//! measured on real servers: see "Consensus-based locks" in `docs/which-lock.md`.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use fencepost_checker::history::{Entry, Event, F, FenceMode};
+use fencepost_models::catalogue;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run;
+use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
+
+const SECOND: i64 = 1_000_000_000;
+const SEEDS: Range<u64> = 0..12;
+const STALL: FaultKind = FaultKind::SlowDisk { by_ns: 120 * SECOND };
+
+fn role(name: &str) -> Target {
+    Target::Role(name.to_owned())
+}
+
+fn fault(what: FaultKind, target: Target, at_s: i64) -> Fault {
+    Fault { what, target, when: Trigger::Time { ns: at_s * SECOND }, lasts_ns: Some(120 * SECOND) }
+}
+
+fn history(lock: &str, seed: u64, (jobs, work_s): (u32, u64), faults: Vec<Fault>) -> Vec<Entry> {
+    let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
+    let (work, base) = (Duration::from_secs(work_s), RunConfig::new(seed, lock, workload, FenceMode::Off));
+    let output = run(&RunConfig { clients: 2, jobs, work: work..=work, faults, ..base });
+    assert!(output.struck.iter().all(|struck| *struck));
+    output.entries
+}
+
+fn within(entries: &[Entry], seconds: Range<u64>) -> impl Iterator<Item = &Event> {
+    let is_within = move |it: &&Entry| seconds.contains(&(it.time_ns / SECOND as u64));
+    entries.iter().filter(is_within).map(|it| &it.event)
+}
+
+/// Returns whether the leader changes during a stall of its disk, and whether the service grants the lock meanwhile.
+fn during_a_stall(lock: &str, seed: u64) -> (bool, bool) {
+    let entries = history(lock, seed, (30, 1), vec![fault(STALL, role("leader"), 5)]);
+    let is_replaced = within(&entries, 5..100).any(|it| matches!(it, Event::Authority(_)));
+    (is_replaced, within(&entries, 8..100).any(|it| matches!(it, Event::Grant(_))))
+}
+
+#[test]
+fn a_stalled_etcd_leader_is_replaced() {
+    for seed in SEEDS {
+        assert!(during_a_stall("etcd", seed).0, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_stalled_zookeeper_leader_stays_and_commits_through_its_followers() {
+    for seed in SEEDS {
+        assert_eq!(during_a_stall("zookeeper", seed), (false, true), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_stalled_consul_leader_stays_and_commits_nothing() {
+    for seed in SEEDS {
+        assert_eq!(during_a_stall("consul", seed), (false, false), "seed {seed}");
+    }
+}
+
+/// Returns the number of renewals that succeed long after the faults. The waiter's session expires, and so causes a write.
+fn late_renewals(lock: &str, seed: u64, mut faults: Vec<Fault>) -> usize {
+    faults.push(Fault { lasts_ns: None, ..fault(FaultKind::Kill, role("waiter"), 5) });
+    let entries = history(lock, seed, (1, 150), faults);
+    within(&entries, 100..120).filter(|it| matches!(it, Event::Ok(op) if op.f == F::Renew)).count()
+}
+
+#[test]
+fn stalled_consul_followers_answer_heartbeats() {
+    for seed in SEEDS {
+        // The first server is the first leader.
+        let faults = ["consul-2", "consul-3"].map(|name| fault(STALL, Target::Node(name.to_owned()), 4));
+        assert!(late_renewals("consul", seed, faults.to_vec()) > 0, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_stalled_leader_without_a_quorum_steps_down_in_zookeeper_but_not_in_consul() {
+    let faults = || {
+        let servers = Target::Some { role: "server".to_owned(), share: Share::All };
+        let mut faults = vec![fault(STALL, role("leader"), 4)];
+        faults.push(fault(FaultKind::Cut { to: servers.clone(), both_ways: true }, servers, 50));
+        faults
+    };
+    assert!(SEEDS.into_iter().all(|seed| late_renewals("zookeeper", seed, faults()) == 0));
+    assert!(SEEDS.into_iter().any(|seed| late_renewals("consul", seed, faults()) > 0));
+}

@@ -98,7 +98,7 @@ checks! {
     "On NOSCRIPT, send the script again with EVAL."
 
     Fencing "fencing" Caution "Grants carry a fencing token"
-    "Have the resource check a version or a token: `fencepost review` gives the steps."
+    "Have the resource check a version or a token. The review command gives the steps."
 
     LateGrant "late-grant" Caution "A grant that arrives too late is refused"
     "Measure the time since the request was sent, and fail if it exceeds the lease. A request timeout well \

@@ -49,8 +49,13 @@ impl KvLock for TestLock {
     }
 
     async fn release(&self, kv: &Kv) -> Result<bool, NoReply> {
-        let Some(item) = kv.get().await? else { return Ok(false) };
-        Ok(kv.owns(&item) && kv.delete_if_version(item.version).await?)
+        // A renewal that is still in progress can change the version.
+        while let Some(item) = kv.get().await?.filter(|item| kv.owns(item)) {
+            if kv.delete_if_version(item.version).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 

@@ -153,6 +153,62 @@ fn a_lease_row_needs_an_idle_timeout_to_survive_a_cut_inside_its_transaction() {
     assert!(!causes(&json(&format!("{flags} postgres-flag"), 1), "defect").is_empty());
 }
 
+/// A real ZooKeeper follower also answers a request of a session that the leader then expires.
+#[test]
+fn an_expiry_that_overtakes_a_late_renewal_is_no_defect_of_zookeeper() {
+    let document = json("--lock zookeeper --faults slow-disk,partition,cut,pause --property contract", 1);
+    assert!(causes(&document, "inherent").contains(&"tenure: a grant ended early"), "{document}");
+    assert_eq!(causes(&document, "defect"), [""; 0]);
+}
+
+#[test]
+fn a_paused_leader_that_steps_down_at_its_renewal_deadline_has_no_defect() {
+    let flags = "--lock kubernetes --faults pause --property exclusion --set latency=50ms..100ms --seeds 600";
+    let document = json(flags, 1);
+    assert!(causes(&document, "inherent").contains(&"client: kept running past its deadline"), "{document}");
+    assert_eq!(causes(&document, "defect"), [""; 0]);
+}
+
+#[test]
+fn a_slow_network_or_disk_is_no_defect() {
+    for flags in ["redis --set latency=5ms..80ms", "redis --set fsync=100ms", "etcd --set etcd_fsync=80ms"] {
+        json(&format!("--defects-only --faults pause --seeds 1000 --lock {flags}"), 0);
+    }
+}
+
+#[test]
+fn a_wait_for_a_long_timer_of_the_service_is_no_defect() {
+    let flags = "--lock redis-sentinel-wait --property liveness --set latency=5ms..80ms --seeds 1000";
+    let document = json(flags, 1);
+    let expected = "the service recovers only after its `sentinel_failover_timeout`";
+    assert!(causes(&document, "inherent").contains(&expected), "{document}");
+    assert_eq!(causes(&document, "defect"), [""; 0]);
+}
+
+#[test]
+fn a_lease_that_a_jump_of_the_servers_clock_ends_before_its_commit_is_no_defect() {
+    let flags = "--lock postgres-lease --faults clock-strobe --property exclusion --set latency=5ms..80ms";
+    let document = json(&format!("{flags} --seeds 1500"), 1);
+    let expected = "client: wrongly concluded that it holds the lock";
+    assert!(causes(&document, "inherent").contains(&expected), "{document}");
+    assert_eq!(causes(&document, "defect"), [""; 0]);
+}
+
+#[test]
+fn a_restart_of_the_servers_leaves_no_defect_in_a_correct_client() {
+    json("--lock consul --defects-only --faults power-off --set clients=6 --set jobs=3 --seeds 200", 0);
+    json("--lock postgres-lease --defects-only --faults power-off --set lease=2s --seeds 3000", 0);
+}
+
+#[test]
+fn a_timer_that_fires_during_a_request_to_the_ledger_is_no_defect() {
+    let flags =
+        "--lock redis-timer --faults pause --property exclusion --set lease=1s --set latency=50ms..150ms";
+    let document = json(&format!("{flags} --seeds 2000"), 1);
+    assert!(causes(&document, "inherent").contains(&"client: kept running past its deadline"), "{document}");
+    assert_eq!(causes(&document, "defect"), [""; 0]);
+}
+
 /// `zookeeper-latch` is not among them: like `consul-monitor-only`, it never checks its deadline.
 #[test]
 #[ignore = "slow: .ci/full runs it"]
@@ -169,5 +225,16 @@ fn every_correct_lock_passes_a_hunt_for_defects() {
     }
     for lock in ["redis-waitaof", "redis-sentinel-waitaof"] {
         json(&format!("--lock {lock} --defects-only --set redis_persistence=always"), 0);
+    }
+}
+
+/// Redlock is not among them: its own timeout of 50 ms is too short for this network.
+#[test]
+#[ignore = "slow: .ci/full runs it"]
+fn correct_locks_pass_with_the_latency_of_another_region() {
+    let correct =
+        "redis redis-timer redis-sentinel-wait etcd zookeeper consul chubby kubernetes postgres-lease-here";
+    for lock in correct.split(' ') {
+        json(&format!("--lock {lock} --defects-only --set latency=5ms..80ms"), 0);
     }
 }

@@ -1,5 +1,7 @@
 //! A hunt finds the defects of a custom lock that need a fault at one message, or two faults.
 
+use std::collections::BTreeSet;
+
 use fencepost::prelude::*;
 use fencepost::scenarios::hunt::{Budget, Finding, Hunt, Nature, Property, Request, defaults};
 use fencepost::scenarios::runner::Options;
@@ -16,6 +18,7 @@ const BUG: Setting = Setting::choice(
         "resends-takeover",
         "forces-release",
         "racy-release",
+        "releases-once",
     ],
     "the defect",
 );
@@ -73,7 +76,11 @@ async fn release(kv: &Kv) -> Result<bool, NoReply> {
         if kv.delete_if_version(item.version).await? {
             return Ok(true);
         }
-        // Only the client's own renewal can have changed the record. This wipes out the next holder's.
+        // Only the client's own renewal can have changed the record.
+        if kv.settings().choice(&BUG) == "releases-once" {
+            break;
+        }
+        // This wipes out the next holder's record.
         if kv.settings().choice(&BUG) == "racy-release" && release_again(kv).await? {
             kv.node().sleep(kv.lease() / 5).await;
             return kv.delete().await.map(|_| true);
@@ -93,6 +100,19 @@ fn defects(bug: &str, max_faults: usize) -> Vec<Vec<String>> {
         .into_iter()
         .map(|it| it.counterexample.faults)
         .collect()
+}
+
+/// Asserts that the faults of some defect include one whose description contains each of `parts`.
+#[track_caller]
+fn assert_exposed(found: &[Vec<String>], parts: &[&str]) {
+    let has_all = |faults: &Vec<String>| parts.iter().all(|part| faults.iter().any(|it| it.contains(part)));
+    assert!(found.iter().any(has_all), "no defect has {parts:?}: {found:?}");
+}
+
+/// Returns the distinct checks of `audit` after which the defects are named.
+fn checks(found: Vec<Finding>) -> Vec<String> {
+    let checks = BTreeSet::from_iter(found.into_iter().filter_map(|it| it.counterexample.check));
+    checks.into_iter().collect()
 }
 
 fn search(bug: &str, property: Property, max_faults: usize, faults: &str) -> Vec<Finding> {
@@ -127,22 +147,22 @@ fn a_link_that_fails_between_two_requests_exposes_a_renewal() {
 
 #[test]
 fn a_lost_put_and_then_a_cut_expose_a_renewal_that_trusts_a_read() {
-    assert!(!defects("rereads", 2).is_empty());
+    assert_exposed(&defects("rereads", 2), &["renew re", "cut"]);
 }
 
 #[test]
-fn a_takeover_within_a_late_renewal_exposes_one_that_ignores_a_conflict() {
-    assert!(!search("conflict-renews", Property::Any, 2, "pause hold-message").is_empty());
+fn a_renewal_that_ignores_a_conflict_fails_to_report_a_loss() {
+    assert_eq!(checks(search("conflict-renews", Property::Any, 2, "pause hold-message")), ["loss-reported"]);
 }
 
 #[test]
-fn a_delay_in_a_takeover_exposes_an_unconditional_put() {
-    assert!(!defects("blind-takeover", 2).is_empty());
+fn an_unconditional_takeover_replaces_another_owner() {
+    assert_eq!(checks(search("blind-takeover", Property::Any, 2, "hold-message kill")), ["acquire-owner"]);
 }
 
 #[test]
 fn a_second_waiter_exposes_a_takeover_that_is_resent_unconditionally() {
-    assert!(!defects("resends-takeover", 2).is_empty());
+    assert_exposed(&defects("resends-takeover", 2), &["acquire re"]);
 }
 
 #[test]
@@ -151,8 +171,16 @@ fn a_cut_that_outlasts_three_attempts_exposes_the_last_resort_of_a_release() {
 }
 
 #[test]
-fn a_delayed_renewal_exposes_a_release_that_conflicts_with_it() {
-    assert!(!defects("racy-release", 1).is_empty());
+fn a_release_that_deletes_after_a_conflict_with_its_renewal_ends_a_grant_early() {
+    let found = search("racy-release", Property::Contract, 1, "hold-message");
+    assert!(found.iter().any(|it| it.cause == "tenure: a grant ended early"), "{found:?}");
+}
+
+#[test]
+fn a_release_that_gives_up_after_a_conflict_with_its_renewal_stalls_without_a_fault() {
+    let found = search("releases-once", Property::Any, 1, "hold-message");
+    let found = Vec::from_iter(found.iter().map(|it| (&*it.anomaly, it.counterexample.faults.len())));
+    assert_eq!(found, [("stall", 0)]);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use fencepost_checker::analysis::{Availability, Outage};
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind};
-use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis, NodeId};
+use fencepost_checker::history::{EndCause, Entry, Event, F, Header, Lock, LockId, Nemesis, NodeId, OpId};
 use fencepost_checker::{Analysis, Chronicle, Finding};
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::Mistake;
@@ -129,15 +129,14 @@ impl<'a> Case<'a> {
 
     /// Returns `true` if an acquire replaced the finding's older grant.
     pub fn is_takeover(&self, finding: &Finding) -> bool {
-        let is_acquire =
-            |id| self.has(|it| matches!(it, Event::Invoke(op) if (op.op, op.f) == (id, F::Acquire)));
+        let is_acquire = |op| operation_kind(self.entries, op) == Some(F::Acquire);
         self.has(|event| {
             matches!(event, Event::End(end)
                 if Some(end.hold) == finding.older && end.cause == EndCause::Extended && end.by.op.is_some_and(is_acquire))
         })
     }
 
-    /// Returns `true` if the client's read is outdated because its renewal acquired the lock anew.
+    /// Returns `true` if the client's read is outdated because its renewal acquired the lock again.
     pub fn is_retaken(&self, finding: &Finding) -> bool {
         is_retaken(self.entries, finding)
     }
@@ -184,15 +183,20 @@ impl<'a> Case<'a> {
 
 /// See [`Case::is_retaken`].
 pub(crate) fn is_retaken(entries: &[Entry], finding: &Finding) -> bool {
-    let is_renewal = |id| {
-        entries.iter().any(|it| matches!(&it.event, Event::Invoke(op) if (op.op, op.f) == (id, F::Renew)))
-    };
+    let is_renewal = |op| operation_kind(entries, op) == Some(F::Renew);
     let is_retaking = |it: &Entry| {
         matches!(&it.event, Event::Grant(tenure)
             if [finding.older, finding.newer].contains(&Some(tenure.hold)) && tenure.by.op.is_some_and(is_renewal))
     };
     matches!(finding.blame, Blame::ClientBug { bug: ClientBug::ReadBeforeLock, .. })
         && entries.iter().any(is_retaking)
+}
+
+pub(crate) fn operation_kind(entries: &[Entry], op: OpId) -> Option<F> {
+    entries.iter().find_map(|entry| match &entry.event {
+        Event::Invoke(it) if it.op == op => Some(it.f),
+        _ => None,
+    })
 }
 
 /// Ranks a kind of finding. 0 is the most severe.

@@ -235,6 +235,9 @@ impl Narrator<'_> {
             Some(Outcome::Failed) if cast.is_measured() => {
                 format!("tries to release {name}, but its library reports a failure")
             }
+            Some(Outcome::Failed) if self.outlives(op, lifecycle.completed_ns) => {
+                format!("tries to release {name}, but the release fails and the grant remains")
+            }
             Some(Outcome::Failed) => {
                 note = self.first_sign(entry, op);
                 format!(
@@ -281,6 +284,11 @@ impl Narrator<'_> {
             self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
             return;
         }
+        if op.f == F::Release && self.outlives(op, Some(entry.time_ns)) {
+            let text = "learns that its release failed, although the grant remains".to_owned();
+            self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
+            return;
+        }
         let text = format!("learns from {service} that {what}: it no longer holds the lock");
         let note = self.first_sign(entry, op);
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
@@ -312,6 +320,11 @@ impl Narrator<'_> {
             false => "the first sign that it lost the lock",
         };
         Some(format!("{sign}{}", late.unwrap_or_default()))
+    }
+
+    /// Returns `true` if the operation's grant is known to end after `time_ns`.
+    fn outlives(&self, op: &Op, time_ns: Option<u64>) -> bool {
+        op.hold.and_then(|hold| self.plot.end_ns(hold)).zip(time_ns).is_some_and(|(end_ns, ns)| end_ns > ns)
     }
 
     /// Returns `true` if the client has lost the lock, but passed its check and has yet to write.

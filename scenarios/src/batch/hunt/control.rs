@@ -2,10 +2,12 @@
 
 use fencepost_checker::finding::{Blame, ClientBug, Party};
 use fencepost_checker::history::CheckDepth;
+use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, has_lease};
 use fencepost_models::harness::config::RunConfig;
 
+use super::nature::is_in_service;
 use super::oracle::{Observation, Stop};
 use super::trial::{Knob, Trial, is_at_message, nanos};
 use super::violation::Violation;
@@ -55,23 +57,32 @@ impl Hunt {
         self.control_service(config, &control, run, stop)
     }
 
-    /// Excuses a stall that the server's idle timeout ends. Any lease row is exposed to it while a client changes it.
+    /// Excuses a stall that a shorter timer of the service ends, because every client waits for that timer.
     fn control_stall(&self, config: &RunConfig, violations: &mut [Violation], stop: Stop) -> Option<()> {
-        let timeout = config.lock.family.settings.iter().find(|it| it.name == IDLE_TIMEOUT);
-        let is_silenced = config.faults.iter().any(is_silencing);
-        let timeout = timeout
-            .filter(|it| is_silenced && has_lease(config.lock) && config.settings.duration(it).is_zero());
-        let Some((timeout, stall)) = timeout.zip(violations.iter_mut().find(|it| it.is_stall())) else {
-            return Some(());
-        };
-        let (mut control, lease_ns) = (config.clone(), nanos(config.lease));
-        control.settings.set(timeout, lease_ns, lease_ns);
-        let observed = self.observe_alone(&control, stop)?;
-        if observed.is_judged && !observed.violations.iter().any(Violation::is_stall) {
-            stall.cause = "the server keeps the open transaction of a client that has vanished".to_owned();
-            stall.nature = Some(Nature::Inherent);
+        let Some(stall) = violations.iter_mut().find(|it| it.is_stall()) else { return Some(()) };
+        for timer in config.lock.family.settings {
+            let Some(cause) = self.awaited_as(config, timer) else { continue };
+            let (mut control, lease_ns) = (config.clone(), nanos(config.lease));
+            control.settings.set(timer, lease_ns, lease_ns);
+            let observed = self.observe_alone(&control, stop)?;
+            if observed.is_judged && !observed.violations.iter().any(Violation::is_stall) {
+                (stall.cause, stall.nature) = (cause, Some(Nature::Inherent));
+                break;
+            }
         }
         Some(())
+    }
+
+    /// Returns the cause of a stall, if the faults can make the clients wait for this timer.
+    fn awaited_as(&self, config: &RunConfig, timer: &Setting) -> Option<String> {
+        if timer.name == IDLE_TIMEOUT {
+            // Any lease row is exposed to this while a client changes it.
+            let is_exposed = has_lease(config.lock) && config.faults.iter().any(is_silencing);
+            return (is_exposed && config.settings.duration(timer).is_zero())
+                .then(|| "the server keeps the open transaction of a client that has vanished".to_owned());
+        }
+        (self.space.ignores(timer) && config.faults.iter().any(is_in_service))
+            .then(|| format!("the service recovers only after its `{}`", timer.name))
     }
 
     fn control_client(&self, control: &RunConfig, violations: &mut Vec<Violation>, stop: Stop) -> Option<()> {

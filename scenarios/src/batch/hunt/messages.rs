@@ -7,7 +7,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
 use super::model::FaultModel;
 use super::paths::{Paths, Site, work_until_renewal_ns};
-use super::space::Space;
+use super::space::{DELAYS_PER_WAIT, Space};
 use super::trial::{Knob, MS, PAUSE, SECOND, Trial, is_at_message};
 use crate::definition::fault::scene::Scene;
 use crate::syntax::distinct::distinct;
@@ -15,6 +15,9 @@ use crate::syntax::quantity::Span;
 
 /// The number of seeds in which a whole cluster loses power at a commit. Chance decides what each disk keeps.
 const BLACKOUT_SEEDS: u64 = 4;
+
+/// The number of seeds in which a release meets a renewal without a fault. Chance decides the order of their messages.
+const RACE_SEEDS: u64 = 16;
 
 /// The number of requests in a row that a cut makes time out, at most, before it lets the next one through.
 const RETRIES_MAX: i64 = 5;
@@ -70,6 +73,7 @@ impl AtMessages {
             openings.extend(planner.trials(load, planner.openings(&sites)));
         }
         singles.extend(planner.release_races(&loads[1]));
+        singles.extend((0..RACE_SEEDS).filter_map(|seed| planner.calm_release_race(&loads[1], seed)));
         singles.extend(planner.takeover_races(&loads[1]));
         let mut pairs = Vec::new();
         for opening in &openings {
@@ -132,6 +136,20 @@ impl Planner<'_> {
         let singles = self.with_each_delayed(&load, F::Renew);
         let pairs = Vec::from_iter(singles.iter().flat_map(|it| self.with_each_delayed(it, F::Release)));
         [singles, pairs].concat()
+    }
+
+    /// Returns a trial without a fault in which the release begins just after a renewal. A fault would excuse the wait
+    /// for a lock that this race leaves behind, so an uneven latency has to reorder the messages.
+    fn calm_release_race(&self, long: &Trial, seed: u64) -> Option<Trial> {
+        let (mut trial, Span { low, high }) = (Trial { seed, ..long.clone() }, long[Knob::Latency]);
+        self.space.set(
+            &mut trial,
+            Knob::Latency,
+            Span { low, high: high.max(self.sizes.within_timeout / DELAYS_PER_WAIT) },
+        );
+        let work_ns = work_until_renewal_ns(self.space, &trial)?;
+        self.space.set(&mut trial, Knob::Work, Span::exactly((work_ns / MS + 1) * MS));
+        Some(trial)
     }
 
     /// Returns the trials in which a holder renews just before its lease ends, and a delay lets a rival in meanwhile.

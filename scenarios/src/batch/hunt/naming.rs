@@ -6,7 +6,7 @@ use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
 
 use crate::audit::Check;
-use crate::verdict::is_retaken;
+use crate::verdict::{is_retaken, operation_kind};
 
 /// Returns the check that a finding fails, if `audit` has one.
 pub(super) fn of_finding(finding: &Finding, entries: &[Entry]) -> Option<Check> {
@@ -17,7 +17,7 @@ pub(super) fn of_finding(finding: &Finding, entries: &[Entry]) -> Option<Check> 
     };
     match bug {
         ClientBug::EndedAnothersTenure | ClientBug::ExtendedAnothersTenure => {
-            match kind(intruder(finding, entries)?, entries)? {
+            match operation_kind(entries, intruder(finding, entries)?)? {
                 // An acquire that deletes is cleaning up after itself, as a release does.
                 F::Acquire if bug == ClientBug::EndedAnothersTenure => Some(Check::ReleaseOwner),
                 F::Acquire => Some(Check::AcquireOwner),
@@ -62,12 +62,5 @@ fn has_unconfirmed_renewal(finding: &Finding, entries: &[Entry]) -> bool {
         |op| entries.iter().any(|it| matches!(&it.event, Event::Renew(tenure) if tenure.by.op == Some(op)));
     entries.iter().any(|it| {
         matches!(&it.event, Event::Ok(op) if op.f == F::Renew && op.hold == finding.older && !is_executed(op.op))
-    })
-}
-
-fn kind(op: OpId, entries: &[Entry]) -> Option<F> {
-    entries.iter().find_map(|entry| match &entry.event {
-        Event::Invoke(it) if it.op == op => Some(it.f),
-        _ => None,
     })
 }

@@ -178,7 +178,8 @@ impl Hunt {
         let (analysis, counts) = (&result.analysis, &result.analysis.counts);
         let is_kept = |promise: &Promise| analysis.contract.line(*promise) == Line::Kept;
         let run = Run { config, entries: &output.entries, analysis };
-        let breach = |promise| Violation { nature: Some(nature::of_breach(config)), ..breach(promise) };
+        let breach =
+            |promise| Violation { nature: Some(nature::of_promise(run, promise)), ..breach(promise) };
         let (mut violations, mut is_tested, overlaps) = (Vec::new(), false, overlaps(run));
         for property in Property::ALL.iter().filter(|it| self.property.includes(**it)) {
             let (found, could_find) = match property {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use fencepost_checker::history::Lock;
-use fencepost_models::base::setting::SettingKind;
+use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
@@ -27,6 +27,9 @@ const RUNNING_TIMER_MAX: i64 = 600 * SECOND;
 /// The largest starting duration. Its multiples stay within the range of a scenario file.
 const START_MAX: i64 = 24 * 3_600 * SECOND;
 
+/// The least ratio of a varied lease or timeout to the latency of one message or fsync.
+pub(super) const DELAYS_PER_WAIT: i64 = 33;
+
 const LIMIT: &str = "limit";
 
 #[derive(Clone, Debug)]
@@ -46,7 +49,7 @@ pub(super) struct Space {
     baselines: Vec<Trial>,
     /// The service's own timers, such as a failure detection timeout or a lock-delay.
     timers_ns: Vec<i64>,
-    ignored_timers: Vec<String>,
+    ignored_timers: Vec<(&'static str, i64)>,
 }
 
 impl Space {
@@ -102,7 +105,7 @@ impl Space {
                 || self.written.contains_key(setting.name)
                 || ns <= RUNNING_TIMER_MAX && self.is_running(setting.name);
             if !is_outlasted {
-                self.ignored_timers.push(format!("{} ({})", setting.name, written_duration(ns)));
+                self.ignored_timers.push((setting.name, ns));
             } else if ns > 0 {
                 self.timers_ns.push(ns);
             }
@@ -164,6 +167,20 @@ impl Space {
         [&[trial[Knob::Timeout].low, trial[Knob::Lease].low][..], &self.timers_ns].concat()
     }
 
+    /// Returns the shortest lease or timeout that leaves room for requests in a healthy system, given its latency and disks.
+    pub fn shortest_wait_ns(&self, trial: &Trial) -> i64 {
+        let config = &self.configs[0];
+        let delays =
+            self.row.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration && it.varies);
+        let delays = delays.map(|it| *config.settings.durations(it).end()).chain([*config.fsync.end()]);
+        delays.map(nanos).fold(trial[Knob::Latency].high, i64::max).saturating_mul(DELAYS_PER_WAIT)
+    }
+
+    /// Returns `true` if a setting is a timer that is too long for the hunt to outlast.
+    pub fn ignores(&self, setting: &Setting) -> bool {
+        self.ignored_timers.iter().any(|(name, _)| *name == setting.name)
+    }
+
     pub fn longest_timer_ns(&self) -> i64 {
         self.timers_ns.iter().copied().max().unwrap_or(0)
     }
@@ -209,7 +226,8 @@ impl Space {
     /// Describes the parameters and durations that are not searched.
     pub fn excluded(&self) -> Vec<String> {
         let permanent = "faults that never heal";
-        let long = match self.ignored_timers.as_slice() {
+        let described = |&(name, ns): &(&str, i64)| format!("{name} ({})", written_duration(ns));
+        let long = match Vec::from_iter(self.ignored_timers.iter().map(described)).as_slice() {
             [] => permanent.to_owned(),
             timers => format!("{permanent}, or are sized to outlast {}", timers.join(" or ")),
         };

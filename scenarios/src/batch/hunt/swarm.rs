@@ -108,19 +108,24 @@ impl<'a> Swarm<'a> {
     fn vary_load(&mut self) {
         let usual = self.space.baseline(self.trial.seed);
         let (lease, timeout) = (usual[Knob::Lease].low, usual[Knob::Timeout].low);
+        // Any lock fails if its requests cannot finish in time. That is a finding only with the user's own values.
+        let shortest = self.space.shortest_wait_ns(&self.trial);
+        let (least_lease, least_timeout) = (lease.min(shortest), timeout.min(shortest));
         let lease = match self.draw(0..4) {
             0 => self.percent(lease, 20, 100),
             // A failover can fit between two renewals of such a lease.
             1 => self.percent((lease / 2).max(self.space.longest_timer_ns()), 200, 800),
             _ => lease,
-        };
+        }
+        .max(least_lease);
         self.set(Knob::Lease, lease, lease);
         let lease = self.trial[Knob::Lease].low;
         let timeout = match self.draw(0..10) {
             0 => self.percent(timeout, 10, 100),
             1 => self.percent(lease, 30, 200),
             _ => timeout,
-        };
+        }
+        .max(least_timeout);
         self.set(Knob::Timeout, timeout, timeout);
         let (work, jobs_max) = match self.draw(0..8) {
             0 => (self.percent(lease, 0, 5), 6),

@@ -18,7 +18,8 @@ impl Hunt {
     /// Returns the trials of the systematic pass that are wanted, the most damaging first: a long fault at the grant
     /// of a long job.
     pub(crate) fn single_faults(&self, is_wanted: impl Fn(&[Fault]) -> bool) -> Vec<Trial> {
-        let mut wanted = Vec::from_iter(self.placements().iter().filter(|it| is_wanted(&it.faults)).cloned());
+        let is_wanted = |it: &&Trial| !it.faults.is_empty() && is_wanted(&it.faults);
+        let mut wanted = Vec::from_iter(self.placements().iter().filter(is_wanted).cloned());
         let is_at_grant =
             |it: &Trial| matches!(&it.faults[0].when, Trigger::Event { name, .. } if name == "grant");
         wanted.sort_by_key(|it| (!is_at_grant(it), it[Knob::Jobs].low > 1));

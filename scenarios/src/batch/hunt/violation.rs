@@ -1,6 +1,6 @@
 //! The violations of each property that a checked run shows, with their causes.
 
-use fencepost_checker::analysis::{Line, Promise};
+use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::{Blame, FindingKind, Party, ServiceFault};
 use fencepost_checker::history::{Entry, Event, F};
 use fencepost_checker::{Analysis, Finding};
@@ -177,7 +177,7 @@ fn findings(run: Run<'_>, anomaly: fn(&Finding) -> Anomaly) -> Vec<Violation> {
 }
 
 /// Returns the cause of a finding, and its nature unless a control shows otherwise.
-fn explain(Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (String, Nature) {
+fn explain(run @ Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (String, Nature) {
     let Finding { blame, assumption, .. } = *finding;
     if let Some(cause) = application_cause(config, finding) {
         return (format!("application: {cause}"), Nature::Inherent);
@@ -187,7 +187,7 @@ fn explain(Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (String, 
         None if is_retaken(entries, finding) => "client: its renewal took a lost lock again".to_owned(),
         None => cause(blame),
     };
-    (cause, nature::of_blame(config, blame, assumption))
+    (cause, nature::of_finding(run, finding))
 }
 
 pub(super) fn overlaps(run: Run<'_>) -> Vec<Violation> {
@@ -206,15 +206,12 @@ pub(super) fn overlaps(run: Run<'_>) -> Vec<Violation> {
     violations
 }
 
-/// The contract lets concurrent acquires take their tokens in either order, but a fence then rejects the current holder.
 pub(super) fn misordered_token(run: Run<'_>) -> Option<Violation> {
-    (run.analysis.counts.token_faults > 0 && run.analysis.contract.tokens != Line::Broken).then(|| {
-        Violation {
-            nature: Some(nature::of_breach(run.config)),
-            check: Some(Check::TokenOrder),
-            exceeds: Some((Count::TokenFaults.name(), 0)),
-            ..Violation::new("token out of order", "an earlier grant has the higher token")
-        }
+    run.analysis.has_misordered_tokens().then(|| Violation {
+        nature: Some(nature::of_breach(run.config)),
+        check: Some(Check::TokenOrder),
+        exceeds: Some((Count::TokenFaults.name(), 0)),
+        ..Violation::new("token out of order", "an earlier grant has the higher token")
     })
 }
 

@@ -8,8 +8,7 @@ use fencepost_sim::fault::FaultKind;
 use super::probe::{INSTANTS, Probe};
 use super::{Design, Outage, ReviewError};
 use crate::batch::hunt::search::in_order;
-use crate::batch::hunt::trial::PAUSE;
-use crate::batch::hunt::trial::{SECOND, nanos};
+use crate::batch::hunt::trial::{PAUSE, SECOND, nanos};
 use crate::execution::runner::{Options, RunError};
 
 /// Leases that a team would choose, in seconds.

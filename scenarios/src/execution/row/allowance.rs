@@ -46,11 +46,16 @@ pub(crate) fn is_silencing(fault: &Fault) -> bool {
 /// Allows for a service that expires a lease late, its lock-delay, and a client at its longest backoff.
 fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnce() -> bool) -> u64 {
     let [ttl, lock_delay] = lock.map_or([0, 0], |it| [it.ttl_ns, it.lock_delay_ns]).map(Duration::from_nanos);
-    let is_exposed = lock.is_some_and(|it| it.by_session) && is_silenced();
-    let tenure = if is_exposed { ttl.max(silence(config)) } else { ttl };
+    let (by_session, waiter_timeout) =
+        (lock.is_some_and(|it| it.by_session), config.lock.profile().waiter_timeout);
+    let is_exposed = (by_session || !waiter_timeout.is_zero()) && is_silenced();
+    let tenure = if is_exposed && by_session { ttl.max(silence(config)) } else { ttl };
+    // A client that waits for a lease's row takes as long as any other waiter to notice that its server is gone.
+    let blocked = if is_exposed && !by_session { waiter_timeout } else { Duration::ZERO };
     nanos(
         2 * (tenure.max(config.lock_at_least) + config.timeout)
             + lock_delay
+            + blocked
             + 32 * *config.retry.end()
             + config.lateness()
             + SETTLING,

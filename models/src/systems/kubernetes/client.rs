@@ -17,6 +17,7 @@
 //! leaders until it elapses. The package documents that it provides no fencing.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ pub struct LeaseLock {
     renew_deadline: Option<Duration>,
     give_up_after: Duration,
     observed: Rc<Observed>,
+    /// The views of other Lease objects. They outlive an attempt, or the client would never see one expire.
+    observed_others: Rc<RefCell<BTreeMap<LockId, Rc<Observed>>>>,
 }
 
 /// The client's view of the Lease object.
@@ -81,6 +84,7 @@ impl LeaseLock {
             renew_deadline: is_bounded.then_some(renew_deadline),
             give_up_after: config.give_up_after,
             observed: Rc::default(),
+            observed_others: Rc::default(),
         }
     }
 
@@ -158,7 +162,8 @@ impl Lock for LeaseLock {
     type Way = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
-        LeaseLock { name: lease_name(lock), observed: Rc::default(), ..self.clone() }
+        let observed = self.observed_others.borrow_mut().entry(lock).or_default().clone();
+        LeaseLock { name: lease_name(lock), observed, ..self.clone() }
     }
 
     async fn try_acquire(

@@ -201,6 +201,36 @@ fn a_restart_of_the_servers_leaves_no_defect_in_a_correct_client() {
 }
 
 #[test]
+fn a_tick_that_runs_twice_after_a_clock_step_is_no_defect_of_the_lock() {
+    let document = json("--lock redis --workload tick --faults clock-step --seeds 200", 1);
+    let expected = "application: did not check whether the tick had already run";
+    assert!(causes(&document, "inherent").contains(&expected), "{document}");
+    assert_eq!(causes(&document, "defect"), [""; 0]);
+}
+
+#[test]
+fn a_batch_survives_the_crash_of_a_kubernetes_holder() {
+    json("--lock kubernetes --workload batch --defects-only --faults kill --seeds 100", 0);
+}
+
+#[test]
+fn a_client_that_has_given_up_is_in_no_livelock() {
+    let dir = scratch("given-up");
+    let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['postgres-lease']\nworkloads = ['batch']\n\
+                fences = ['off']\nseeds = 1\n\
+                parameters = { clients = 1, jobs = 3, work = '500ms..4s', give_up_after = '0s', limit = '6min' }\n\
+                faults = [{ kind = 'slow-link', target = 'postgres', by = '500ms', at = 'first-grant', duration = '5s' }, \
+                          { kind = 'isolate', target = 'holder', at = '10ms', duration = '100ms' }]";
+    fs::write(dir.join("t.toml"), text).unwrap();
+    let ran = run(&dir, "replay t.toml --seed 0");
+    assert!(
+        ran.stdout.contains("abandons account 2") && !ran.stdout.contains("LIVENESS FAILURE"),
+        "{}",
+        ran.stdout
+    );
+}
+
+#[test]
 fn a_timer_that_fires_during_a_request_to_the_ledger_is_no_defect() {
     let flags =
         "--lock redis-timer --faults pause --property exclusion --set lease=1s --set latency=50ms..150ms";

@@ -19,6 +19,7 @@ const BUG: Setting = Setting::choice(
         "forces-release",
         "racy-release",
         "releases-once",
+        "skips-renewal",
     ],
     "the defect",
 );
@@ -48,6 +49,9 @@ impl KvLock for Subtle {
 
     async fn renew(&self, kv: &Kv) -> Result<bool, NoReply> {
         let Some(item) = kv.get().await?.filter(|item| kv.owns(item)) else { return Ok(false) };
+        if kv.settings().choice(&BUG) == "skips-renewal" && kv.age(&item) < kv.lease() / 10 {
+            return Ok(true);
+        }
         match kv.put_if_version(item.version, ()).await {
             Err(NoReply::TimedOut) if kv.settings().choice(&BUG) == "timeout-renews" => Ok(true),
             Err(NoReply::TimedOut) if kv.settings().choice(&BUG) == "rereads" => {
@@ -115,10 +119,11 @@ fn checks(found: Vec<Finding>) -> Vec<String> {
     checks.into_iter().collect()
 }
 
+/// Hunts with a bug, which further settings may follow.
 fn search(bug: &str, property: Property, max_faults: usize, faults: &str) -> Vec<Finding> {
     Catalogue::builtin().with(kv_lock::<Subtle>()).unwrap().install().unwrap();
     let (mut scenario, mut request) = (defaults(), Request::for_defects("subtle"));
-    scenario.set(&format!("subtle_bug={bug}")).unwrap();
+    format!("subtle_bug={bug}").split(' ').for_each(|setting| scenario.set(setting).unwrap());
     (request.faults, request.max_faults) = (faults.split(' ').map(String::from).collect(), max_faults);
     request.property = property;
     let hunt = Hunt::new(&scenario, &request).unwrap();
@@ -146,8 +151,14 @@ fn a_link_that_fails_between_two_requests_exposes_a_renewal() {
 }
 
 #[test]
-fn a_lost_put_and_then_a_cut_expose_a_renewal_that_trusts_a_read() {
-    assert_exposed(&defects("rereads", 2), &["renew re", "cut"]);
+fn a_lost_put_and_a_failed_renewal_expose_a_renewal_that_trusts_a_read() {
+    assert_exposed(&defects("rereads", 2), &["renew re"]);
+    assert_exposed(&defects("rereads lease=60s", 2), &["renew re"]);
+}
+
+#[test]
+fn a_late_renewal_and_then_a_cut_expose_one_that_skips_a_fresh_record() {
+    assert_exposed(&defects("skips-renewal", 2), &["hold-message", "cut"]);
 }
 
 #[test]

@@ -114,7 +114,7 @@ impl<'a> Case<'a> {
         self.run?.config.mistake()
     }
 
-    /// Returns `true` if the application causes this finding with any lock, because it computes until its next check.
+    /// Returns `true` if the application causes this finding with any lock, as by computing until its next check.
     pub fn is_due_to_application(&self, finding: &Finding) -> bool {
         self.run.is_some_and(|run| super::application_cause(run.config, finding).is_some())
     }

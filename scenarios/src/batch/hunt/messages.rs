@@ -8,7 +8,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use super::model::FaultModel;
 use super::paths::{Paths, Site, work_until_renewal_ns};
 use super::space::{DELAYS_PER_WAIT, Space};
-use super::trial::{Knob, MS, PAUSE, SECOND, Trial, is_at_message};
+use super::trial::{Knob, MS, PAUSE, SECOND, Trial, is_at_message, nanos};
 use crate::definition::fault::scene::Scene;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Span;
@@ -18,6 +18,9 @@ const BLACKOUT_SEEDS: u64 = 4;
 
 /// The number of seeds in which a release meets a renewal without a fault. Chance decides the order of their messages.
 const RACE_SEEDS: u64 = 16;
+
+/// The greatest number of jobs per client in the run of short jobs.
+const SHORT_JOBS_MAX: i64 = 10;
 
 /// The number of requests in a row that a cut makes time out, at most, before it lets the next one through.
 const RETRIES_MAX: i64 = 5;
@@ -75,7 +78,7 @@ impl AtMessages {
         singles.extend(planner.release_races(&loads[1]));
         singles.extend((0..RACE_SEEDS).filter_map(|seed| planner.calm_release_race(&loads[1], seed)));
         singles.extend(planner.takeover_races(&loads[1]));
-        let mut pairs = Vec::new();
+        let mut pairs = planner.late_renewals(&loads[1]);
         for opening in &openings {
             let sites = paths.explore(space, opening);
             singles.extend(planner.longer_cuts(opening, &sites));
@@ -110,10 +113,13 @@ impl Planner<'_> {
     /// Returns a run of short jobs, and one whose jobs outlast a failed renewal and the expiry that follows.
     fn loads(&self) -> [Trial; 2] {
         let (mut short, mut long) = (self.space.baseline(0), self.space.baseline(0));
-        self.space.set(&mut short, Knob::Jobs, Span::exactly(1));
         // A rival must still hold the lock when a client reacts to a timeout, so this is not left to chance.
         let work_ns = short[Knob::Work].high.min(self.sizes.past_timeout * 5 / 2).max(short[Knob::Work].low);
         self.space.set(&mut short, Knob::Work, Span::exactly(work_ns));
+        // If the user has fixed a shorter job, several of them keep the lock as busy.
+        let jobs = (work_ns.max(self.sizes.past_timeout * 5 / 2) / short[Knob::Work].high.max(1))
+            .clamp(1, SHORT_JOBS_MAX);
+        self.space.set(&mut short, Knob::Jobs, Span::exactly(jobs));
         self.space.set(&mut long, Knob::Jobs, Span::exactly(1));
         self.space.set(&mut long, Knob::Clients, Span::exactly(2));
         self.space.set(&mut long, Knob::Work, Span::exactly(self.sizes.past_all));
@@ -159,6 +165,29 @@ impl Planner<'_> {
         self.space.set(&mut load, Knob::Retry, self.space.baseline(0)[Knob::Retry]);
         let late = self.trials(&load, [at_work(PAUSE, lease_ns - self.sizes.within_timeout / 4)]);
         late.iter().flat_map(|it| self.with_each_delayed(it, F::Renew)).collect()
+    }
+
+    /// Returns the trials in which a renewal arrives shortly before the next one, which may then skip its write, and the
+    /// link fails afterwards.
+    fn late_renewals(&self, long: &Trial) -> Vec<Trial> {
+        let Some(period) = self.space.config(long).renew_every() else { return Vec::new() };
+        let requests = |trial: &Trial| {
+            let sites = Paths::default().explore(self.space, trial).into_iter();
+            Vec::from_iter(sites.filter(|it| it.f == F::Renew && it.is_request && it.is_in_first_tenure))
+        };
+        let Some(write) = requests(long).pop() else { return Vec::new() };
+        // The next renewal is due one period after this one has timed out.
+        let due_ns = long[Knob::Timeout].low + nanos(period);
+        let delays = [12, 6].map(|divisor| (due_ns - long[Knob::Lease].low / divisor) / MS * MS);
+        let late =
+            self.trials(long, delays.into_iter().filter(|ns| *ns > 0).map(|ns| self.delay(&write, ns)));
+        let cut = |site: &Site| self.cut(site, self.sizes.past_all);
+        late.iter().flat_map(|it| self.trials(it, requests(it).iter().map(cut))).collect()
+    }
+
+    /// Returns a fault that cuts the client off from all servers at a message.
+    fn cut(&self, site: &Site, ns: i64) -> Fault {
+        fault(FaultKind::Cut { to: self.servers(site).1, both_ways: true }, client(), &site.when, ns)
     }
 
     /// Returns `base` with a brief delay of each message that the first holder exchanges in an operation.
@@ -248,8 +277,7 @@ impl Planner<'_> {
         let Sizes { past_timeout, past_all, .. } = self.sizes;
         let mut faults = Vec::new();
         for site in sites.iter().filter(|it| it.is_in_first_tenure) {
-            let cut = FaultKind::Cut { to: self.servers(site).1, both_ways: true };
-            faults.push(fault(cut, client(), &site.when, past_timeout));
+            faults.push(self.cut(site, past_timeout));
             // Unlike a cut, this lets a retry through, and the original stays lost until the lease is over.
             faults.extend(site.is_request.then(|| self.delay(site, past_all)));
         }

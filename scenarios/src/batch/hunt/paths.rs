@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
 use fencepost_models::harness::messages::{MarkedMessage, run_listing_messages};
 use fencepost_models::harness::run::run_compact;
-use fencepost_sim::fault::Trigger;
+use fencepost_sim::fault::{Fault, Trigger};
 
 use super::panic;
 use super::space::Space;
@@ -52,8 +52,9 @@ struct Path {
     requests: usize,
     /// The fault's trigger, if it fired at one of this operation's messages.
     interrupted_at: Option<Trigger>,
-    /// The same, if the operation is the renewal after such a renewal. It decides whether a wrong deadline does harm.
-    resumes_after: Option<Trigger>,
+    /// The fault, if the operation is the renewal after one that it interrupted. A delay and a cut can look alike to the
+    /// client, but differ in whether the lease was extended.
+    resumes_after: Option<Fault>,
 }
 
 /// The paths that earlier runs took.
@@ -80,7 +81,8 @@ impl Paths {
             path.interrupted_at = when.filter(|when| own.iter().any(|(it, _)| it == *when)).cloned();
             if path.f == F::Renew {
                 path.is_needed_renewal = trial[Knob::Work].low > trial[Knob::Lease].low;
-                path.resumes_after = std::mem::replace(&mut interrupted_renewal, path.interrupted_at.clone());
+                let fault = trial.faults.first().filter(|_| path.interrupted_at.is_some());
+                path.resumes_after = std::mem::replace(&mut interrupted_renewal, fault.cloned());
             }
             let ends = [own.first(), own.last()].map(|it| it.map(|(_, message)| message.server));
             own.retain(|(_, it)| Some(it.time_ns) > fault_ns && ends.contains(&Some(it.server)));

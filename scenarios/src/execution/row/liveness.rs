@@ -163,8 +163,8 @@ fn is_dead_at_end(output: &RunOutput, worker: NodeId) -> bool {
     is_dead == Some(true)
 }
 
-/// Returns how the run ended for its clients. A server that keeps probing a dead one reaches the time limit long after
-/// the others have finished.
+/// Returns how the run ended for its clients. A server that keeps probing one that has died or given up reaches the time
+/// limit long after the others have finished.
 pub(crate) fn end_of_work(config: &RunConfig, output: &RunOutput) -> RunEnd {
     if output.end != RunEnd::TimeLimit {
         return output.end;
@@ -181,7 +181,8 @@ pub(crate) fn end_of_work(config: &RunConfig, output: &RunOutput) -> RunEnd {
     };
     let workers = output.header.workers.iter().zip(0..);
     let (dead, live): (Vec<_>, Vec<_>) = workers.partition(|(it, _)| is_dead_at_end(output, it.node));
-    let is_over = !dead.is_empty() && live.iter().all(|(_, id)| has_finished(*id));
+    let has_given_up = output.entries.iter().any(|it| matches!(it.event, Event::GiveUp(_)));
+    let is_over = (!dead.is_empty() || has_given_up) && live.iter().all(|(_, id)| has_finished(*id));
     if is_over { RunEnd::Quiescent } else { output.end }
 }
 

@@ -33,9 +33,9 @@ const VALUE_COPIES: usize = 3;
 pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
     let mut doubts = Vec::new();
     let mut report = check_once(sources, options, &mut doubts)?;
-    for Doubt { question, flags: [chosen, other], options } in doubts {
+    for Doubt { question, flags: [chosen, other], options: other_options } in doubts {
         // A reading under which the history is malformed or proves nothing is no alternative.
-        let Ok(alternative) = check_once(sources, &options, &mut Vec::new()) else { continue };
+        let Ok(alternative) = check_once(sources, &other_options, &mut Vec::new()) else { continue };
         let (first, second) = (report.outline(), alternative.outline());
         let finds_more = alternative.double_holders() > report.double_holders();
         if first != second && (alternative.status() != Status::Unknown || finds_more) {
@@ -44,7 +44,7 @@ pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
             )));
         }
         // In the wrong order, any log has releases without a grant.
-        let hides_more = other != "--order lines"
+        let hides_more = other_options.order == options.order
             && (alternative.blind_spots.len() > report.blind_spots.len()
                 || alternative.count("double_holders").map(|it| *it.end())
                     > report.count("double_holders").map(|it| *it.end()));
@@ -53,7 +53,6 @@ pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
             report
                 .blind_spots
                 .push(format!("There may be more double holders, because {question}. {advice}"));
-            report.reaches.push(Reach::Holders);
         }
     }
     Ok(report)
@@ -111,7 +110,7 @@ fn qualify(mut report: Report, mut context: Context, options: &Options) -> Repor
             context.assumptions.add("allowed", format!("{cause} (--allow {gap})"));
         } else {
             report.blind_spots.push(format!("{cause}. {advice}"));
-            report.reaches.push(reach);
+            report.lacks_operations |= reach == Reach::Verdict;
         }
     }
     let Assumptions { list: mut assumptions, records, .. } = context.assumptions;
@@ -158,12 +157,13 @@ fn stream_or_load(
     doubts: &mut Vec<Doubt>,
 ) -> Result<Report> {
     let (mut store, mut stream) = (Store::default(), None::<Stream<'_>>);
-    let flow = scan(sources, options, context, &mut |event, context| {
+    let flow = scan(sources, options, context, &mut |events, context| {
         if let Some(stream) = &mut stream {
-            return stream.push(event, context);
+            return stream.push(events, context);
         }
-        store.push(event, options)?;
-        if store.events.len() == PREFIX_EVENTS {
+        let before = store.events.len();
+        store.take(events, options)?;
+        if (before + 1..=store.events.len()).contains(&PREFIX_EVENTS) {
             stream = Stream::start(&store.events, options, context);
         }
         CONTINUE
@@ -248,7 +248,7 @@ fn pair(events: &mut [Event], context: &mut Context) -> Result<()> {
 
 fn load(sources: &[Source<'_>], options: &Options, context: &mut Context) -> Result<Vec<Event>> {
     let mut store = Store::default();
-    let _ = scan(sources, options, context, &mut |event, _| store.push(event, options).and(CONTINUE))?;
+    let _ = scan(sources, options, context, &mut |events, _| store.take(events, options).and(CONTINUE))?;
     Ok(store.events)
 }
 
@@ -260,14 +260,16 @@ struct Store {
 }
 
 impl Store {
-    fn push(&mut self, event: Event, options: &Options) -> Result<()> {
-        let values = [Some(&event.value), event.key.as_deref(), event.error.as_deref()];
-        self.bytes +=
-            EVENT_BYTES + VALUE_COPIES * values.into_iter().flatten().map(heap_bytes).sum::<usize>();
-        if self.bytes > options.budget.memory {
-            return Err(Error::TooLarge(self.events.len()));
+    fn take(&mut self, events: &mut Vec<Event>, options: &Options) -> Result<()> {
+        for event in events.drain(..) {
+            let values = [Some(&event.value), event.key.as_deref(), event.error.as_deref()];
+            self.bytes +=
+                EVENT_BYTES + VALUE_COPIES * values.into_iter().flatten().map(heap_bytes).sum::<usize>();
+            if self.bytes > options.budget.memory {
+                return Err(Error::TooLarge(self.events.len()));
+            }
+            self.events.push(event);
         }
-        self.events.push(event);
         Ok(())
     }
 }

@@ -25,6 +25,7 @@ mod history;
 mod labels;
 mod names;
 mod options;
+mod pattern;
 pub mod pauses;
 mod read;
 

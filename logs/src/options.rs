@@ -163,6 +163,17 @@ named! {
 }
 
 impl Unit {
+    /// Reads the word by which a heading such as `ttl_ms` names its unit.
+    pub(crate) fn of_word(word: &str) -> Option<Unit> {
+        Some(match word {
+            "ns" | "nanos" | "nanoseconds" => Unit::Nanoseconds,
+            "us" | "µs" | "micros" | "microseconds" => Unit::Microseconds,
+            "ms" | "millis" | "milliseconds" => Unit::Milliseconds,
+            "s" | "sec" | "secs" | "seconds" => Unit::Seconds,
+            _ => return None,
+        })
+    }
+
     pub(crate) fn ns(self) -> i64 {
         match self {
             Unit::Nanoseconds => 1,

@@ -31,15 +31,7 @@ use list::List;
 use log::Log;
 use openj9::OpenJ9;
 
-/// Returns a regular expression that is compiled once.
-macro_rules! pattern {
-    ($text:literal) => {{
-        static PATTERN: std::sync::LazyLock<regex::Regex> =
-            std::sync::LazyLock::new(|| regex::Regex::new($text).expect("the pattern is valid"));
-        &*PATTERN
-    }};
-}
-use pattern;
+use crate::pattern::pattern;
 
 /// A pause longer than a day is a timestamp, or has the wrong unit.
 const LONGEST_NS: i64 = 86_400_000_000_000;

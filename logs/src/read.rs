@@ -6,6 +6,7 @@ mod datum;
 mod format;
 mod identity;
 mod json;
+mod lines;
 mod mapping;
 mod meaning;
 mod phrase;
@@ -31,12 +32,16 @@ use format::Format;
 use mapping::{Fate, Mapper};
 use source::Source;
 use survey::Survey;
+pub(crate) use table::HEADER_ROWS;
 pub(crate) use text::Library;
 
 /// The result of passing an item to a consumer, which may stop the reader.
 pub(crate) type Flow = Result<ControlFlow<()>>;
 pub(crate) const CONTINUE: Flow = Ok(ControlFlow::Continue(()));
 pub(crate) const STOP: Flow = Ok(ControlFlow::Break(()));
+
+/// A consumer of the events of one record. It may take them, or use them in place, which saves a stream their copying.
+type Consumer<'c> = dyn FnMut(&mut Vec<Event>, &mut Context) -> Flow + 'c;
 
 /// Everything learnt about a history besides its events.
 #[derive(Debug, Default)]
@@ -51,8 +56,6 @@ pub(crate) struct Context {
     pub(crate) has_holds: bool,
     /// Whether a record is a whole operation with one timestamp, as in the log of an application.
     pub(crate) has_instants: bool,
-    /// Whether the user has declared that a holder may acquire its lock again.
-    pub(crate) is_reentrant: bool,
     /// Whether the lines come from several writers, so that they give no order.
     pub(crate) has_writers: bool,
     /// The library whose own messages the log consists of.
@@ -91,16 +94,16 @@ pub(crate) fn scan(
     sources: &[Source<'_>],
     options: &Options,
     context: &mut Context,
-    sink: &mut dyn FnMut(Event, &mut Context) -> Flow,
+    sink: &mut Consumer<'_>,
 ) -> Flow {
-    let is_merged = sources.len() > 1;
-    context.is_reentrant = options.allows(Gap::Reentry);
+    let (is_merged, mut first) = (sources.len() > 1, None);
     for source in sources {
         let used = context.assumptions.records.used;
         context.labels.files.extend(is_merged.then(|| source.name().to_owned()));
         let name =
             |error: Error| if is_merged { error.map(|it| format!("{}: {it}", source.name())) } else { error };
         let (format, encodings) = Format::detect(source, options).map_err(name)?;
+        context.library = format.library();
         if scan_file(source, &format, &encodings, options, context, sink).map_err(name)?.is_break() {
             return STOP;
         }
@@ -111,8 +114,21 @@ pub(crate) fn scan(
                 let advice = "Check that host's logging, or pass --allow empty-files if it took no lock.";
                 context.assumptions.blind_spot(Gap::EmptyFiles, Reach::Verdict, cause, advice);
             }
+        } else {
+            // A library's log is checked by rules of its own, which must not apply to other files.
+            let (other, other_format) = first.get_or_insert_with(|| (source.name(), format));
+            if other_format.library() != context.library {
+                let kind = |it: Option<Library>| it.map_or("other records".to_owned(), |it| it.to_string());
+                return Err(Error::new(format!(
+                    "cannot merge {other} ({}) with {} ({}); check them separately, or read both with --pattern",
+                    kind(other_format.library()),
+                    source.name(),
+                    kind(context.library)
+                )));
+            }
         }
     }
+    context.library = first.and_then(|(_, format)| format.library());
     if let Some(error) = context.unknown.take().filter(|_| context.assumptions.records.used == 0) {
         return Err(error);
     }
@@ -132,7 +148,7 @@ fn scan_file(
     encodings: &[&str],
     options: &Options,
     context: &mut Context,
-    sink: &mut dyn FnMut(Event, &mut Context) -> Flow,
+    sink: &mut Consumer<'_>,
 ) -> Flow {
     let name = source.converted_from.map_or_else(|| format.to_string(), str::to_owned);
     context.assumptions.add("format", [&[&*name], encodings].concat().join(", "));
@@ -144,10 +160,7 @@ fn scan_file(
         survey.add(record, options).and_then(|flow| if is_jepsen { STOP } else { Ok(flow) })
     })?;
     context.is_sequenced = matches!(format, Format::Edn) || survey.has("index");
-    if let Format::Text(text) = format {
-        context.library = context.library.or(text.library());
-        context.has_writers |= text.has_writers();
-    }
+    context.has_writers |= matches!(format, Format::Text(text) if text.has_writers());
     if survey.has_only_messages() && options.patterns.is_empty() && !options.maps(Field::F) {
         context.assumptions.records.ignore(text::UNRELATED, survey.records as u64);
         context.unknown = context.unknown.take().or_else(|| Some(text::explain_unknown(source)));
@@ -163,12 +176,9 @@ fn scan_file(
             Fate::Ignored(reason) => fates.records.ignore(reason, 1),
             Fate::Unread => fates.leave_unread(line, &datum::summary(record)),
         }
-        for event in events.drain(..) {
-            if sink(event, context)?.is_break() {
-                return STOP;
-            }
-        }
-        CONTINUE
+        let flow = sink(&mut events, context);
+        events.clear();
+        flow
     })?;
     columns.report_ignored(&mut remarks);
     let offset = context.labels.files.len() as u64 * LINES_PER_FILE;

@@ -115,7 +115,11 @@ fn distorted(
     let mut options = Options::default();
     options.ttl_ns = has(Lease).then_some(10_000_000_000);
     options.allowed.extend((has(Reentrant) && !has(NoHostColumn)).then_some(Gap::Reentry));
-    check(&sources, &options).ok()
+    // Any other refusal would let the gate fail for the wrong reason.
+    let is_expected = |error: &str| {
+        error.contains("the verdict depends on it") || (has(OtherWording) && error.contains("--field type="))
+    };
+    check(&sources, &options).inspect_err(|error| assert!(is_expected(&error.to_string()), "{error}")).ok()
 }
 
 fn log() -> impl Strategy<Value = (Vec<usize>, usize, usize)> {

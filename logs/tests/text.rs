@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use fencepost_logs::{Field, Options, Report, Source, Status, check};
+use fencepost_logs::{Field, Options, Order, Report, Source, Status, check};
 
 use crate::{assert_refused, overlaps, report, try_check};
 
@@ -192,6 +192,7 @@ fn the_time_of_a_line_is_its_own_and_keeps_its_zone() {
     for second in [
         "2025-03-04 10:00:03.500 UTC+1",
         "2025-03-04 04:00:03:500 GMT-05:00",
+        "04/Mar/2025:10:00:03.500 +0100",
         "1.7410788035e+09 deadline=2025-03-04T09:30:00Z",
         "expires=2025-03-04T09:30:00Z time=2025-03-04T09:00:03.5Z",
     ] {
@@ -214,4 +215,75 @@ fn a_log_without_years_may_cross_new_year() {
                [pod/b/c] I0101 00:00:10.000000 1 l.go:1] successfully acquired lease ns/x\n\
                [pod/b/c] I0101 00:00:30.000000 1 l.go:1] failed to renew lease ns/x: timeout\n";
     assert_eq!(overlaps(&report(log)), ["a/c/1 b/c/1 10000"]);
+}
+
+fn merged(files: [&str; 2], configure: impl FnOnce(&mut Options)) -> Result<Report, String> {
+    let mut options = Options::default();
+    configure(&mut options);
+    check(&[Source::bytes("a", files[0]), Source::bytes("b", files[1])], &options)
+        .map_err(|it| it.to_string())
+}
+
+#[test]
+fn one_host_may_repeat_an_hour_on_any_day() {
+    for day in ["2025-03-04 ", "Mar  4 ", ""] {
+        let file = |rows: &[&str]| format!("time,event\n{day}{}", rows.join(&format!("\n{day}")));
+        let mut rows = ["01:10:00,acquired", "01:50:00,released", "01:20:00,acquired", "01:25:00,released"];
+        let other = file(&["03:00:00,acquired", "03:01:00,released"]);
+        let error = merged([&file(&rows), &other], |_| {}).unwrap_err();
+        assert!(error.contains("line 4") && error.contains("--order time"), "{error}");
+        assert!(merged([&file(&rows), &other], |it| it.order = Some(Order::Time)).is_ok());
+        // Newest first.
+        rows = ["01:50:00,released", "01:40:00,acquired", "01:25:00,released", "01:20:00,acquired"];
+        assert_eq!(merged([&file(&rows), &other], |_| {}).unwrap().count("double_holders"), Some(0..=0));
+    }
+}
+
+#[test]
+fn the_twelve_hour_clock_is_read() {
+    let log = "time,host,event\n2025-03-04 11:59:59 AM,a,acquired\n2025-03-04 12:00:01 PM,b,acquired\n\
+               2025-03-04 01:00:01 PM,a,released\n2025-03-04 02:00:00 PM,b,released";
+    assert_eq!(overlaps(&report(log)), ["a b 3600000"]);
+}
+
+const SHEDLOCK: &str = "2025-03-04 09:00:00 [a] Locked 'job', lock will be held at most until 2025-03-04T09:01:00Z\n\
+                        2025-03-04 09:00:05 [a] Task finished, lock 'job' released\n";
+
+#[test]
+fn another_lock_in_the_log_of_a_library_is_a_gap() {
+    let client_go = "I0304 09:00:00.000000 1 l.go:1] successfully acquired lease ns/x\n";
+    for (log, line, is_gap) in [
+        (SHEDLOCK, "2025-03-04 09:00:06 [b] c.e.Billing - Acquired lock invoice-7", true),
+        (SHEDLOCK, "2025-03-04 09:00:06 [b] n.j.s.support.KeepAliveLockProvider : Unlocking lock job", false),
+        (client_go, "I0304 09:00:01.000000 1 sync.go:1] released mutex volume-7", true),
+        (client_go, "I0304 09:00:01.000000 1 event.go:1] kind=Lease message=\"a became leader\"", false),
+    ] {
+        let report = report(format!("{log}{line}"));
+        assert_eq!(report.blind_spots.concat().contains("--allow unread-lines"), is_gap, "{line}");
+        assert_eq!(report.status() == Status::Unknown, is_gap, "{line}");
+    }
+}
+
+#[test]
+fn the_log_of_a_library_does_not_turn_off_the_check_of_other_files() {
+    let table = "time,event\n2025-03-04 09:00:01,acquired\n2025-03-04 09:00:02,released";
+    for files in [[SHEDLOCK, table], [table, SHEDLOCK]] {
+        assert!(merged(files, |_| {}).unwrap_err().contains("check them separately"));
+    }
+    let idle = "2025-03-04 09:00:00 [a] Not executing 'job'. It's locked.";
+    for files in [[idle, table], [table, idle]] {
+        assert!(merged(files, |_| {}).unwrap().lock.is_some());
+    }
+}
+
+#[test]
+fn unreadable_layouts_are_refused_with_their_cause() {
+    for (text, cause) in [
+        ("00:41:43.091 [1 172.19.0.5:56280] \"set\" \"lock\" \"x\" \"nx\"", "redis-cli monitor."),
+        ("09:00:00 acquired lock x\r09:00:01 released lock x\r", "carriage return"),
+        ("{\"time\":1,\"host\":\"a\",\"event\":\"acquired\"}\n# rotated\n", "line 2: JSON has no comments"),
+    ] {
+        let error = try_check(text, |_| {}).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
 }

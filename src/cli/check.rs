@@ -72,7 +72,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         parts.extend(checked.part);
     }
     if !arguments.no_merge
-        && verdicts.iter().filter(|it| it.get("lock").or(it.get("grants")).is_some()).count() > 1
+        && verdicts.iter().filter(|it| it.get("grants").is_some()).count() > 1
     {
         screen.note("note: each file was checked alone; --merge finds double holders across files");
     }

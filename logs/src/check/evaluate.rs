@@ -37,7 +37,7 @@ pub(super) fn evaluate(mut events: Vec<Event>, options: &Options, context: &mut 
     }
     if let Some(model) = plan.lock {
         let rules = plan.rules().unwrap_or(Locks::OWNER);
-        let mut tracker = Tracker::new(rules, true);
+        let mut tracker = Tracker::new(rules, options, true);
         (0..).zip(&mut events).for_each(|(index, event)| tracker.push(index, event, context));
         let holders =
             report.holders.insert(gaps::conclude(tracker.finish(), rules, &mut events, options, context));

@@ -55,7 +55,7 @@ pub(super) fn conclude(
 /// Returns `true` if a second acquire by a holder is read as re-entry.
 pub(super) fn may_reenter(options: &Options, context: &Context) -> bool {
     let is_forbidden = options.model.as_deref().is_some_and(|it| it.ends_with("mutex"));
-    context.is_reentrant || (context.has_instants && !is_forbidden && context.library.is_none())
+    options.allows(Gap::Reentry) || (context.has_instants && !is_forbidden && context.library.is_none())
 }
 
 fn lock_name(hold: &Hold) -> String {

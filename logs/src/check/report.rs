@@ -7,7 +7,7 @@ use fencepost_linear::judge::{Judgement, Verdict};
 
 use super::holders::Holders;
 use super::writes::{Debits, Write};
-use crate::assumptions::{Assumption, Reach, Records};
+use crate::assumptions::{Assumption, Records};
 use crate::labels::Labels;
 
 /// Everything that a history shows.
@@ -30,7 +30,8 @@ pub struct Report {
     pub blind_spots: Vec<String>,
     /// The number of records that were used and ignored.
     pub records: Records,
-    pub(super) reaches: Vec<Reach>,
+    /// Whether a blind spot puts more than the number of double holders in doubt.
+    pub(super) lacks_operations: bool,
     /// The choices made in reading and checking the history.
     pub assumptions: Vec<Assumption>,
     /// The names behind the process and line numbers in the other fields.
@@ -88,13 +89,13 @@ impl Report {
     /// Returns the worst verdict. Double holders alone do not affect it. A history that seems valid is unknown if
     /// operations may be missing from it.
     pub fn status(&self) -> Status {
-        let floor = if self.reaches.contains(&Reach::Verdict) { Status::Unknown } else { Status::Ok };
+        let floor = if self.lacks_operations { Status::Unknown } else { Status::Ok };
         self.status_as_read().max(floor)
     }
 
     /// Returns `true` if a [blind spot](Report::blind_spots) may hide cases of this count.
     pub fn may_exceed(&self, count: &str) -> bool {
-        self.reaches.iter().any(|it| *it == Reach::Verdict || count == "double_holders")
+        self.lacks_operations || (count == "double_holders" && !self.blind_spots.is_empty())
     }
 
     pub(super) fn status_as_read(&self) -> Status {

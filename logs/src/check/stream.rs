@@ -64,46 +64,50 @@ impl<'o> Stream<'o> {
             inversions,
             pairer: Pairer::default(),
             monitor: Monitor::new(rules),
-            tracker: Tracker::new(rules, false),
+            tracker: Tracker::new(rules, options, false),
         };
-        prefix.iter().all(|event| stream.check(event.clone(), context) == CONTINUE).then(|| {
+        prefix.iter().all(|event| stream.check(&mut event.clone(), context) == CONTINUE).then(|| {
             stream.plan.report(&paired, &mut context.assumptions);
             stream
         })
     }
 
-    /// Adds an event. Stops if the history turns out to need a check in memory.
+    /// Adds events. Stops if the history turns out to need a check in memory.
     #[inline]
-    pub(super) fn push(&mut self, event: Event, context: &mut Context) -> Flow {
-        if event.process != Process::Nemesis {
-            let options = self.plan.options;
-            self.inversions.push(&event);
-            let is_inferred = options.model.is_none() && options.permits.is_none();
-            let changes_model =
-                is_inferred && (has_ttl(&event) || (!self.rules.fenced && grants_token(&event)));
-            if changes_model
-                || !is_plain(&event, context)
-                || !self.inversions.allow_line_order(options, context)
-            {
+    pub(super) fn push(&mut self, events: &mut [Event], context: &mut Context) -> Flow {
+        for event in events {
+            if !self.admits(event, context) || self.check(event, context)?.is_break() {
                 return STOP;
             }
         }
-        self.check(event, context)
+        CONTINUE
     }
 
-    fn check(&mut self, mut event: Event, context: &mut Context) -> Flow {
+    #[inline]
+    fn admits(&mut self, event: &Event, context: &Context) -> bool {
+        if event.process == Process::Nemesis {
+            return true;
+        }
+        let options = self.plan.options;
+        self.inversions.push(event);
+        let is_inferred = options.model.is_none() && options.permits.is_none();
+        let changes_model = is_inferred && (has_ttl(event) || (!self.rules.fenced && grants_token(event)));
+        !changes_model && is_plain(event, context) && self.inversions.allow_line_order(options, context)
+    }
+
+    fn check(&mut self, event: &mut Event, context: &mut Context) -> Flow {
         let index = self.monitor.events();
-        if self.pairer.push(index as usize, &mut event, context)?.is_some() {
+        if self.pairer.push(index as usize, event, context)?.is_some() {
             return STOP;
         }
-        self.tracker.push(index, &mut event, context);
+        self.tracker.push(index, event, context);
         if self.tracker.has_repeats() && may_reenter(self.plan.options, context) {
             return STOP;
         }
         if self.lock_options.failed_release_ends {
-            event = self.lock_options.normalize(event);
+            *event = self.lock_options.normalize(event.clone());
         }
-        self.monitor.push(&event).map_err(Error::new)?;
+        self.monitor.push(event).map_err(Error::new)?;
         CONTINUE
     }
 

@@ -12,6 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::holders::{Hold, Origin};
 use crate::history::{amend, disregard, fields, is_lock, is_write};
+use crate::options::{Gap, Options};
 use crate::read::Context;
 
 /// An open hold: its lock, its client, its process or its record, and the index of its grant.
@@ -20,6 +21,8 @@ type Key = (usize, Name, i64, u64);
 /// A collector of holds.
 pub(super) struct Tracker {
     rules: Locks,
+    /// Whether the user has declared that a holder may acquire its lock again.
+    is_reentrant: bool,
     keeps_all: bool,
     ids: FxHashMap<Name, usize>,
     locks: Vec<LockState>,
@@ -74,9 +77,22 @@ enum Pending {
 
 impl Tracker {
     /// Unless `keeps_all`, the tracker drops each hold that overlaps no other, and ignores writes.
-    pub(super) fn new(rules: Locks, keeps_all: bool) -> Self {
+    pub(super) fn new(rules: Locks, options: &Options, keeps_all: bool) -> Self {
         let (ids, locks, open, threads, latest, pending, processes, tracks) = Default::default();
-        Tracker { rules, keeps_all, ids, locks, open, threads, latest, pending, processes, tracks }
+        let is_reentrant = options.allows(Gap::Reentry);
+        Tracker {
+            rules,
+            is_reentrant,
+            keeps_all,
+            ids,
+            locks,
+            open,
+            threads,
+            latest,
+            pending,
+            processes,
+            tracks,
+        }
     }
 
     pub(super) fn has_repeats(&self) -> bool {
@@ -148,7 +164,7 @@ impl Tracker {
         if let Some(key) = own.filter(|it| self.rules.depth == 1 && self.open[it].process == hold.process) {
             self.tracks.has_repeats = true;
             // A test client that acquires again has given up its hold. An application may be re-entering it.
-            if !context.has_holds && !context.has_instants && !context.is_reentrant {
+            if !context.has_holds && !context.has_instants && !self.is_reentrant {
                 let abandoned = self.close(&key, context);
                 self.locks[lock].was_abandoned = true;
                 self.tracks.holds.extend(abandoned);

@@ -15,13 +15,6 @@ const PROCESS_NAMES: [&str; 7] = ["pod", "host", "hostname", "instance", "node",
 /// The columns in which a monitoring system says what the value of a row is.
 const METRIC_NAMES: [&str; 9] =
     ["metric", "__name__", "series", "labels", "stat", "statistic", "aggregation", "field", "_field"];
-/// The words by which a heading such as `pause_ms` names its unit.
-const UNIT_WORDS: [(Unit, &[&str]); 4] = [
-    (Unit::Nanoseconds, &["ns", "nanos", "nanoseconds"]),
-    (Unit::Microseconds, &["us", "µs", "micros", "microseconds"]),
-    (Unit::Milliseconds, &["ms", "millis", "milliseconds"]),
-    (Unit::Seconds, &["s", "sec", "secs", "seconds"]),
-];
 
 pub(super) struct Columns {
     delimiter: char,
@@ -50,7 +43,7 @@ pub(super) fn names_pauses(heading: &str) -> bool {
 pub(super) fn unit_of(heading: &str) -> Option<Unit> {
     let heading = heading.replace("pause(s)", "");
     let last = heading.rsplit(|it: char| !it.is_alphabetic()).find(|it| !it.is_empty())?;
-    UNIT_WORDS.iter().find(|(_, words)| words.contains(&last)).map(|(unit, _)| *unit)
+    Unit::of_word(last)
 }
 
 impl Columns {

@@ -7,9 +7,7 @@ use super::summary::{ADVICE, Series, is_statistic, snake_case};
 use super::{LONGEST_NS, Pauses, decimal_ns, pattern};
 use crate::error::{Error, Result};
 use crate::options::Unit;
-
-/// The header must be among this many rows.
-const HEADER_ROWS: usize = 50;
+use crate::read::HEADER_ROWS;
 
 #[derive(Default)]
 pub(super) struct List {

@@ -1,15 +1,15 @@
 //! Detects the format of a history and splits it into records.
 
 use std::fmt;
-use std::io::{BufRead, Read};
 
 use fencepost_linear::event::Process;
-use fencepost_linear::formats::{LogParser, MAX_RECORD_BYTES, Problem, edn_maps};
+use fencepost_linear::formats::{LogParser, edn_maps};
 
 use super::datum::{Datum, Record};
-use super::source::{BYTE_ORDER_MARK, Input, Source};
+use super::lines::lines;
+use super::source::{Input, Source};
 use super::table::Table;
-use super::text::Text;
+use super::text::{Library, Text};
 use super::{CONTINUE, Flow, STOP, json};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
@@ -33,19 +33,15 @@ impl Format {
     /// Detects the format, and returns it with the encodings that were removed. File names play no part.
     pub(super) fn detect(source: &Source<'_>, options: &Options) -> Result<(Format, Vec<&'static str>)> {
         let (head, encodings) = source.head()?;
-        let structured = Format::of_head(&head, options)?;
-        let is_text = match structured {
-            None => true,
-            Some(Format::Edn | Format::Jepsen) => !options.patterns.is_empty(),
-            Some(_) => Text::may_apply(&head, options),
+        let Some(structured) = Format::of_head(&head, options)? else {
+            return Ok((Format::Text(Text::detect(source, options)?), encodings));
         };
-        let text = is_text.then(|| Text::detect(source, options)).transpose()?;
-        let format = match (text, structured) {
-            (Some(text), Some(structured)) if !text.is_certain() => structured,
-            (Some(text), _) => Format::Text(text),
-            (None, structured) => structured.unwrap_or(Format::JsonLines),
+        let may_be_text = match structured {
+            Format::Edn | Format::Jepsen => !options.patterns.is_empty(),
+            _ => Text::may_apply(&head, options),
         };
-        Ok((format, encodings))
+        let text = may_be_text.then(|| Text::detect(source, options)).transpose()?;
+        Ok((text.filter(Text::is_certain).map_or(structured, Format::Text), encodings))
     }
 
     /// Returns the format that the start of the text shows, or `None` for any other text.
@@ -74,9 +70,18 @@ impl Format {
             _ => match Table::detect(head, options) {
                 Some(table) => Format::Table(table),
                 None if has("jepsen") => Format::Jepsen,
+                None if !head.contains(&b'\n') && head.trim_ascii().contains(&b'\r') => {
+                    return Err(Error::new(
+                        "the lines end with a carriage return alone; convert them with tr '\\r' '\\n'",
+                    ));
+                }
                 None => return Ok(None),
             },
         }))
+    }
+
+    pub(super) fn library(&self) -> Option<Library> {
+        if let Format::Text(text) = self { text.library() } else { None }
     }
 
     /// Explains why a file has no lock operations, unless its format is certain.
@@ -92,7 +97,7 @@ impl Format {
         sink: &mut Sink<'_>,
     ) -> Flow {
         match self {
-            Format::JsonLines => lines(input, |line, text| sink(line, &json::record(text, line)?)),
+            Format::JsonLines => json::lines(input, sink),
             Format::Json => json::objects(input, remarks, sink),
             Format::Edn => edn(input, sink),
             Format::Jepsen => jepsen(input, remarks, sink),
@@ -112,38 +117,6 @@ impl fmt::Display for Format {
             Format::Table(table) => table.name,
             Format::Text(text) => return text.fmt(f),
         })
-    }
-}
-
-/// Passes each line that is not blank to `sink`.
-pub(super) fn lines(mut input: Input<'_>, mut sink: impl FnMut(u64, &[u8]) -> Flow) -> Flow {
-    let (mut buffer, mut line) = (Vec::new(), 0);
-    let mut pass = |line, text: &[u8]| {
-        // Each of several concatenated files may start with a byte order mark.
-        let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text).trim_ascii_end();
-        if text.is_empty() { CONTINUE } else { sink(line, text) }
-    };
-    loop {
-        // Most lines lie within the reader's buffer, and need no copy.
-        let (available, mut start) = (input.fill_buf()?, 0);
-        for end in memchr::memchr_iter(b'\n', available) {
-            line += 1;
-            if pass(line, &available[start..end])?.is_break() {
-                return STOP;
-            }
-            start = end + 1;
-        }
-        input.consume(start);
-        buffer.clear();
-        line += 1;
-        match input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', &mut buffer)? {
-            0 => return CONTINUE,
-            1..=MAX_RECORD_BYTES => {}
-            _ => return Err(Error::at(line, Problem::too_long())),
-        }
-        if pass(line, &buffer)?.is_break() {
-            return STOP;
-        }
     }
 }
 

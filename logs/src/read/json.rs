@@ -6,21 +6,48 @@ use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem, ReadError};
 
 use super::datum::Datum;
 use super::format::Sink;
+use super::lines::blocks;
+use super::plain::Entries;
 use super::source::Input;
 use super::{CONTINUE, Flow, STOP, plain};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 
 /// Parses the object that starts on `line`.
-pub(super) fn record(text: &[u8], line: u64) -> Result<Vec<(Datum<'_>, Datum<'_>)>> {
+pub(super) fn record(text: &[u8], line: u64) -> Result<Entries<'_>> {
+    let mut record = Vec::with_capacity(8);
+    parse(text, line, &mut record).map(|()| record)
+}
+
+/// Passes the object on each line to `sink`.
+pub(super) fn lines(input: Input<'_>, sink: &mut Sink<'_>) -> Flow {
+    blocks(input, |block| {
+        let mut record = Vec::new();
+        for (line, text) in block {
+            parse(text, line, &mut record)?;
+            if sink(line, &record)?.is_break() {
+                return STOP;
+            }
+        }
+        CONTINUE
+    })
+}
+
+fn parse<'t>(text: &'t [u8], line: u64, record: &mut Entries<'t>) -> Result<()> {
     let text = str::from_utf8(text)
         .map_err(|_| Error::at(line, "invalid UTF-8; save the file as UTF-8 or UTF-16"))?;
-    if let Some(record) = plain::object(text) {
-        return Ok(record);
+    if plain::object(text, record).is_some() {
+        return Ok(());
     }
     match serde_json::from_str(text) {
-        Ok(Datum::Map(record)) => Ok(record),
+        Ok(Datum::Map(entries)) => {
+            *record = entries;
+            Ok(())
+        }
         Ok(other) => Err(Error::at(line, format!("expected a JSON object, found {other}"))),
+        Err(_) if text.trim_start().starts_with(['#', '/']) => {
+            Err(Error::at(line, "JSON has no comments; remove this line, for example with grep -v"))
+        }
         Err(error) => {
             let message = error.to_string();
             let problem = match message.rsplit_once(" at line ").map_or(&*message, |(cause, _)| cause) {

@@ -52,14 +52,7 @@ pub(super) fn split_unit(name: &str) -> Option<(&str, Unit)> {
     let camel_case = || name.rfind(char::is_uppercase).filter(|at| name[..*at].ends_with(char::is_lowercase));
     let (stem, unit) =
         name.rsplit_once(['_', '-', ' ', '(', '[']).or_else(|| Some(name.split_at(camel_case()?)))?;
-    let unit = match &*unit.to_lowercase() {
-        "ns" | "nanos" => Unit::Nanoseconds,
-        "us" | "micros" => Unit::Microseconds,
-        "ms" | "millis" => Unit::Milliseconds,
-        "s" | "sec" | "secs" | "seconds" => Unit::Seconds,
-        _ => return None,
-    };
-    Some((stem, unit))
+    Some((stem, Unit::of_word(&unit.to_lowercase())?))
 }
 
 /// A part of a client's identity. A name lists the parts in this order.

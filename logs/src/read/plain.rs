@@ -2,42 +2,46 @@
 //!
 //! Parsing dominates the time of a streamed check. Any other value or line, valid or not, is left to `serde_json`.
 
+use std::borrow::Cow;
+
 use super::datum::Datum;
 
-type Entries<'t> = Vec<(Datum<'t>, Datum<'t>)>;
+pub(super) type Entries<'t> = Vec<(Datum<'t>, Datum<'t>)>;
 
-/// Parses an object. Returns `None` if the text needs the full parser.
-pub(super) fn object(text: &str) -> Option<Entries<'_>> {
-    // One pass that the compiler can vectorize saves a test on each byte of each string.
-    let is_special = text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'\\'));
-    let mut cursor = (!is_special).then_some(Cursor { text, at: 0 })?;
+/// Parses an object over the `entries` of an earlier one, because consecutive lines mostly have the same structure.
+/// Returns `None`, and leaves them unspecified, if the text needs the full parser.
+pub(super) fn object<'t>(text: &'t str, entries: &mut Entries<'t>) -> Option<()> {
+    let mut cursor = Cursor { text, at: 0 };
     cursor.expect(b'{')?;
-    cursor.entries(true).filter(|_| cursor.at == text.len())
+    cursor.entries(entries, true).filter(|()| cursor.at == text.len())
 }
 
-/// Builds an entry in place. `Vec::push` would build it on the stack and copy it.
+/// Avoids the destructor where the slot owns nothing.
 #[inline(always)]
-fn push<'t>(entries: &mut Entries<'t>, name: &'t str, value: impl FnOnce() -> Datum<'t>) {
-    entries.extend(std::iter::once_with(|| (name.into(), value())));
+fn set_text<'t>(slot: &mut Datum<'t>, text: &'t str) {
+    if let Datum::Text(Cow::Borrowed(old)) = slot { *old = text } else { *slot = text.into() }
 }
 
-/// Finds the first quote, eight bytes at a time: most strings are no longer than that.
+/// Finds the first quote, backslash or control character, eight bytes at a time: most strings are no longer than that.
 #[inline(always)]
-fn quote(bytes: &[u8]) -> Option<usize> {
+fn special(bytes: &[u8]) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
-    let mut at = 0;
-    while let Some(chunk) = bytes[at..].first_chunk() {
-        // Each quote becomes a zero byte, and the lowest of those is the first to borrow.
-        let word = u64::from_le_bytes(*chunk) ^ (ONES * u64::from(b'"'));
-        let zeros = word.wrapping_sub(ONES) & !word & (ONES << 7);
-        if zeros != 0 {
-            return Some(at + zeros.trailing_zeros() as usize / 8);
+    // The lowest byte that is below the limit is the first to borrow.
+    let below = |word: u64, limit: u8| word.wrapping_sub(ONES * u64::from(limit)) & !word;
+    let mut rest = bytes;
+    while let Some((chunk, later)) = rest.split_first_chunk() {
+        let word = u64::from_le_bytes(*chunk);
+        let equal = |byte: u8| below(word ^ (ONES * u64::from(byte)), 1);
+        let found = (equal(b'"') | equal(b'\\') | below(word, b' ')) & (ONES << 7);
+        if found != 0 {
+            return Some(bytes.len() - rest.len() + found.trailing_zeros() as usize / 8);
         }
-        at += 8;
+        rest = later;
     }
-    Some(at + bytes[at..].iter().position(|byte| *byte == b'"')?)
+    Some(bytes.len() - rest.len() + rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | ..b' '))?)
 }
 
+#[derive(Clone, Copy)]
 struct Cursor<'t> {
     text: &'t str,
     at: usize,
@@ -47,10 +51,8 @@ impl<'t> Cursor<'t> {
     /// Consumes the next byte, after at most one space.
     #[inline(always)]
     fn next(&mut self) -> Option<u8> {
-        let bytes = self.text.as_bytes();
-        let at = self.at + usize::from(*bytes.get(self.at)? == b' ');
-        self.at = at + 1;
-        bytes.get(at).copied()
+        let mut take = || self.text.as_bytes().get(self.at).copied().inspect(|_| self.at += 1);
+        take().and_then(|byte| if byte == b' ' { take() } else { Some(byte) })
     }
 
     #[inline(always)]
@@ -59,37 +61,71 @@ impl<'t> Cursor<'t> {
     }
 
     /// Parses the rest of an object, after its opening brace.
-    fn entries(&mut self, may_nest: bool) -> Option<Entries<'t>> {
-        let mut entries = Vec::with_capacity(8);
+    fn entries(&mut self, entries: &mut Entries<'t>, may_nest: bool) -> Option<()> {
+        // A local copy stays in registers.
+        let (mut cursor, mut count) = (*self, 0);
         loop {
-            self.expect(b'"')?;
-            let name = self.string()?;
-            self.expect(b':')?;
-            let start = self.at;
-            match self.next()? {
-                b'"' => self.string().map(|text| push(&mut entries, name, || text.into()))?,
-                b'{' if may_nest => {
-                    self.entries(false).map(|inner| push(&mut entries, name, || Datum::Map(inner)))?
-                }
-                first => match self.integer(first) {
-                    Some(number) => push(&mut entries, name, || Datum::Int(number)),
-                    None => self.any_value(start).map(|value| push(&mut entries, name, || value))?,
-                },
+            if count == entries.len() {
+                entries.push(("".into(), Datum::Int(0)));
             }
-            match self.next()? {
+            let (name, value) = &mut entries[count];
+            count += 1;
+            cursor.expect(b'"')?;
+            set_text(name, cursor.string()?);
+            cursor.expect(b':')?;
+            cursor.value(value, may_nest)?;
+            match cursor.next()? {
                 b',' => {}
-                last => return (last == b'}').then_some(entries),
+                b'}' => break,
+                _ => return None,
             }
         }
+        entries.truncate(count);
+        *self = cursor;
+        Some(())
     }
 
-    /// Parses the rest of a string, after its opening quote.
+    #[inline(always)]
+    fn value(&mut self, slot: &mut Datum<'t>, may_nest: bool) -> Option<()> {
+        let mut whole = *self;
+        match (self.next()?, &mut *slot) {
+            (b'"', _) => {
+                if let Some(text) = self.string() {
+                    set_text(slot, text);
+                    return Some(());
+                }
+            }
+            (b'{', old) if may_nest => {
+                let mut inner = *self;
+                if !matches!(old, Datum::Map(_)) {
+                    *old = Datum::Map(Vec::new());
+                }
+                let Datum::Map(entries) = old else { return None };
+                return inner.entries(entries, false).map(|()| *self = inner);
+            }
+            (first, old) => {
+                if let Some(number) = self.integer(first) {
+                    if let Datum::Int(old) = old {
+                        *old = number
+                    } else {
+                        *old = Datum::Int(number)
+                    }
+                    return Some(());
+                }
+            }
+        }
+        *slot = whole.any_value()?;
+        *self = whole;
+        Some(())
+    }
+
+    /// Parses the rest of a string without escapes, after its opening quote.
     #[inline(always)]
     fn string(&mut self) -> Option<&'t str> {
-        let start = self.at;
-        let end = start + quote(&self.text.as_bytes()[start..])?;
-        self.at = end + 1;
-        self.text.get(start..end)
+        let rest = self.text.get(self.at..)?;
+        let length = special(rest.as_bytes()).filter(|at| rest.as_bytes().get(*at) == Some(&b'"'))?;
+        self.at += length + 1;
+        rest.get(..length)
     }
 
     /// Parses the rest of a non-negative integer that ends its entry.
@@ -105,12 +141,13 @@ impl<'t> Cursor<'t> {
         matches!(bytes.get(at), Some(b',' | b'}')).then_some(number)
     }
 
-    /// Parses the value at `start` with the full parser.
+    /// Parses the next value with the full parser.
     #[inline(never)]
-    fn any_value(&mut self, start: usize) -> Option<Datum<'t>> {
-        let mut values = serde_json::Deserializer::from_str(self.text.get(start..)?).into_iter::<Datum<'t>>();
+    fn any_value(&mut self) -> Option<Datum<'t>> {
+        let mut values =
+            serde_json::Deserializer::from_str(self.text.get(self.at..)?).into_iter::<Datum<'t>>();
         let value = values.next()?.ok()?;
-        self.at = start + values.byte_offset();
+        self.at += values.byte_offset();
         Some(value)
     }
 }
@@ -122,12 +159,17 @@ mod tests {
     #[test]
     fn agrees_with_serde_json_after_any_single_edit() {
         let line = r#"{"a":0, "b": {"c":"x y","d":null},"f":[-1.5,true],"e":922337203685477580}"#;
-        assert!(object(line).is_some());
+        let mut earlier = Vec::new();
+        assert!(object(line, &mut earlier).is_some());
         for at in 0..line.len() {
             for inserted in ('\0'..='é').map(String::from).chain([String::new()]) {
                 for text in [at, at + 1].map(|rest| [&line[..at], &inserted, &line[rest..]].concat()) {
-                    let Some(entries) = object(&text) else { continue };
-                    assert_eq!(Some(Datum::Map(entries)), serde_json::from_str(&text).ok(), "{text}");
+                    let mut entries = earlier.clone();
+                    if object(&text, &mut entries).is_some() {
+                        let parsed = Some(Datum::Map(entries.clone()));
+                        assert_eq!(parsed, serde_json::from_str(&text).ok(), "{text}");
+                    }
+                    assert_eq!(object(line, &mut entries).map(|()| &entries), Some(&earlier), "after {text}");
                 }
             }
         }

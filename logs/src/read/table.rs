@@ -20,7 +20,7 @@ use crate::options::Options;
 const DELIMITERS: [(u8, &str); 4] =
     [(b',', "CSV"), (b';', "CSV with semicolons"), (b'\t', "TSV"), (b'|', "CSV with vertical bars")];
 /// The header must be among this many rows.
-const HEADER_ROWS: usize = 50;
+pub(crate) const HEADER_ROWS: usize = 50;
 /// Spellings of a missing value.
 const NULLS: [&str; 6] = ["", "null", "nil", "n/a", "#n/a", "\\n"];
 

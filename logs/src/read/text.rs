@@ -134,7 +134,7 @@ impl Text {
             let line = Line::of(frame);
             let reading = match &self.dialect {
                 Dialect::Patterns(patterns) => patterns.read(&line, options, &mut locks),
-                Dialect::Library(_) => messages.read(&line),
+                Dialect::Library(library) => messages.read(*library, &line),
                 Dialect::Records if !line.json.is_empty() => Reading::Records(vec![line.whole()]),
                 Dialect::Records | Dialect::Unknown => line.unmatched(&locks),
             };

@@ -10,7 +10,7 @@ use super::Context;
 use super::datum::Datum;
 use crate::error::{Error, Result};
 use crate::labels::{DATELESS_YEAR, YEARLESS_YEAR};
-use crate::options::{Options, Unit};
+use crate::options::{Options, Order, Unit};
 
 /// The years 2010 to 2040, in seconds since the Unix epoch.
 pub(crate) const EPOCH_SECONDS: RangeInclusive<i64> = 1_262_304_000..=2_240_000_000;
@@ -167,6 +167,10 @@ pub(super) struct Clock {
     is_logical: bool,
     ttl_unit: Option<Unit>,
     previous_ns: Option<i64>,
+    /// Whether some time was later than the one before it, so that the file is not newest first.
+    has_advanced: bool,
+    /// Whether the user has declared that the timestamps give the order.
+    is_trusted: bool,
 }
 
 impl Clock {
@@ -202,6 +206,8 @@ impl Clock {
             is_logical: numbers.count > 0 && !is_epoch && numbers.span() < SHORTEST_HISTORY_NS / unit.ns(),
             ttl_unit: options.ttl_unit,
             previous_ns: None,
+            has_advanced: false,
+            is_trusted: options.order == Some(Order::Time),
         })
     }
 
@@ -256,9 +262,9 @@ impl Clock {
                     "the time {value} is in {zone}, but another is in {first}; convert them to one zone"
                 ));
             }
-        } else if scale == Scale::Local && self.previous_ns.is_some_and(|it| is_clock_change(it, ns)) {
+        } else if self.may_repeat_an_hour(ns, scale, context) {
             return Err(format!(
-                "the time goes back to {value}, as when daylight saving time ends; log the zone, or cut the log there"
+                "the time goes back to {value}, as when daylight saving time ends; log the zone, cut the log there, or pass --order time if the clock did not change"
             ));
         }
         let previous_ns = self.previous_ns.or(context.first_ns);
@@ -273,6 +279,7 @@ impl Clock {
                 "the time {value} may be on the next day; log the date, or cut the log at midnight"
             ));
         }
+        self.has_advanced |= self.previous_ns.is_some_and(|it| it < ns);
         (self.previous_ns, context.first_ns) = (Some(ns), context.first_ns.or(Some(ns)));
         let reading = match scale {
             Scale::Local => "ISO 8601 without a time zone, all read as UTC",
@@ -282,6 +289,25 @@ impl Clock {
         };
         context.assumptions.add("time", reading);
         Ok((ns, scale))
+    }
+
+    /// Returns `true` if a time without a zone has gone back as it does when daylight saving time ends.
+    fn may_repeat_an_hour(&self, ns: i64, scale: Scale, context: &Context) -> bool {
+        let Some(previous_ns) = self.previous_ns.filter(|_| scale != Scale::Absolute && !self.is_trusted)
+        else {
+            return false;
+        };
+        let (time, previous) =
+            (DateTime::from_timestamp_nanos(ns), DateTime::from_timestamp_nanos(previous_ns));
+        // Clocks go back at night, and both times then lie in the repeated hour.
+        let is_repeated = (60..3_600).contains(&(previous - time).num_seconds())
+            && time.hour() == previous.hour()
+            && matches!(time.hour(), 0..=3 | 23);
+        // A file with several hosts goes back for other reasons, so only the usual dates count there.
+        let is_usual_date =
+            scale == Scale::Local && time.weekday() == Weekday::Sun && [4, 10, 11].contains(&time.month());
+        let is_one_host = !context.labels.files.is_empty() && !context.has_spans && self.has_advanced;
+        is_repeated && (is_usual_date || is_one_host)
     }
 
     /// Reads a TTL, in nanoseconds. A bare number has the unit in its field's name, or else that of the timestamps.
@@ -352,14 +378,6 @@ fn regularized(text: &str) -> Cow<'_, str> {
     text
 }
 
-/// Returns `true` if a local time has gone back as it does when daylight saving time ends.
-fn is_clock_change(previous_ns: i64, ns: i64) -> bool {
-    let time = DateTime::from_timestamp_nanos(ns);
-    (60..=3_600).contains(&(previous_ns.saturating_sub(ns) / Unit::Seconds.ns()))
-        && (time.weekday(), time.hour() < 4) == (Weekday::Sun, true)
-        && [4, 10, 11].contains(&time.month())
-}
-
 /// Parses a timestamp as loggers write it, even without a year or a date.
 pub(super) fn stamp(text: &str) -> Option<(i64, Scale)> {
     if let Ok(time) = DateTime::parse_from_rfc3339(text) {
@@ -369,16 +387,21 @@ pub(super) fn stamp(text: &str) -> Option<(i64, Scale)> {
     date(text).or_else(|| {
         let ns = |time: NaiveDateTime| time.and_utc().timestamp_nanos_opt();
         let text = text.replace(',', ".");
+        // Apache and nginx.
+        if let Ok(time) = DateTime::parse_from_str(&text, "%d/%b/%Y:%T%.f %z") {
+            return Some((time.timestamp_nanos_opt()?, Scale::Absolute));
+        }
         if let Ok(time) = NaiveTime::parse_from_str(&text, "%T%.f") {
             return Some((ns(NaiveDate::from_yo_opt(DATELESS_YEAR, 2)?.and_time(time))?, Scale::Dateless));
         }
         let with_year = format!("{YEARLESS_YEAR} {text}");
-        // syslog, klog, Tomcat and Redis.
+        // syslog, klog, Tomcat, Redis and the 12-hour clock.
         let layouts = [
             (&with_year, "%Y %b %e %T%.f", Scale::Yearless),
             (&with_year, "%Y %m%d %T%.f", Scale::Yearless),
             (&text, "%d-%b-%Y %T%.f", Scale::Local),
             (&text, "%d %b %Y %T%.f", Scale::Local),
+            (&text, "%F %I:%M:%S%.f %p", Scale::Local),
         ];
         layouts.into_iter().find_map(|(text, layout, scale)| {
             Some((ns(NaiveDateTime::parse_from_str(text, layout).ok()?)?, scale))

@@ -2,15 +2,15 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
-use regex::Regex;
+use regex::Captures;
 
 use crate::assumptions::Assumptions;
 use crate::error::Error;
+use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup};
-use crate::read::format::lines;
+use crate::read::lines::lines;
 use crate::read::source::Input;
 use crate::read::{CONTINUE, Flow, STOP, json};
 
@@ -29,19 +29,26 @@ pub(super) struct Frame {
     is_partial: bool,
 }
 
-pub(super) fn regex(pattern: &str) -> Regex {
-    Regex::new(pattern).unwrap_or_else(|error| unreachable!("a built-in pattern is valid: {error}"))
-}
-
 pub(super) const COMPOSE: &str = "Docker Compose";
 
-static COLOUR: LazyLock<Regex> = LazyLock::new(|| regex(r"\x1b\[[0-9;]*m"));
-static JOURNAL: LazyLock<Regex> = LazyLock::new(|| {
-    regex(concat!(
-        r"^(?:[A-Z][a-z]{2} )??([A-Z][a-z]{2} [ 0-9][0-9] [0-9:.]{8,}|[0-9-]{10}T[0-9:.]{8,}(?:Z|[+-][0-9:]+)",
-        r"|[0-9-]{10} [0-9:]{8} [A-Z]+|[0-9]{10}\.[0-9]{6}) ([^ ]+) [^ \[]+\[([0-9]+)\]: "
-    ))
-});
+fn without_colours(text: &str) -> Cow<'_, str> {
+    if text.contains('\x1b') {
+        pattern!(r"\x1b\[[0-9;]*m").replace_all(text, "")
+    } else {
+        Cow::Borrowed(text)
+    }
+}
+
+/// Finds the time, the host and the process ID in the `short` formats of `journalctl`.
+fn journal_header(text: &str) -> Option<Captures<'_>> {
+    text.contains("]: ").then(|| {
+        pattern!(
+            r"^(?:[A-Z][a-z]{2} )??([A-Z][a-z]{2} [ 0-9][0-9] [0-9:.]{8,}|[0-9-]{10}T[0-9:.]{8,}(?:Z|[+-][0-9:]+)",
+            r"|[0-9-]{10} [0-9:]{8} [A-Z]+|[0-9]{10}\.[0-9]{6}) ([^ ]+) [^ \[]+\[([0-9]+)\]: "
+        )
+        .captures(text)
+    })?
+}
 
 pub(super) fn is_framed(line: &str) -> bool {
     Frame::of(line).kind.is_some()
@@ -82,7 +89,7 @@ pub(super) fn unwrap(
 
 impl Frame {
     fn of(line: &str) -> Frame {
-        let line = if line.contains('\x1b') { COLOUR.replace_all(line, "") } else { Cow::Borrowed(line) };
+        let line = without_colours(line);
         let (mut frame, mut text) = (Frame::default(), &*line);
         if let Some(frame) = text.starts_with('{').then(|| Frame::of_json(text)).flatten() {
             return frame;
@@ -90,7 +97,7 @@ impl Frame {
         if let Some((kind, writer, rest)) = prefix(text) {
             (frame.kind, frame.writer, text) = (Some(kind), Some(writer.to_owned()), rest);
         }
-        if let Some(parts) = text.contains("]: ").then(|| JOURNAL.captures(text)).flatten() {
+        if let Some(parts) = journal_header(text) {
             frame.kind = Some("journald");
             (frame.time, frame.writer) =
                 (Some(parts[1].to_owned()), Some(format!("{}/{}", &parts[2], &parts[3])));
@@ -148,8 +155,7 @@ impl Frame {
             }
         };
         let text = if frame.is_partial { &text } else { text.trim_end() };
-        frame.text =
-            if text.contains('\x1b') { COLOUR.replace_all(text, "").into_owned() } else { text.to_owned() };
+        frame.text = without_colours(text).into_owned();
         Some(frame)
     }
 }

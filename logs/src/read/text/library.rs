@@ -6,6 +6,7 @@ use std::fmt;
 use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
 use crate::read::datum::{Datum, lookup};
+use crate::read::phrase::suggests_operation;
 
 /// Software whose own log shows when its clients hold a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,12 +117,13 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn read<'l>(&mut self, line: &'l Line<'_>) -> Reading<'l> {
+    pub(super) fn read<'l>(&mut self, library: Library, line: &'l Line<'_>) -> Reading<'l> {
         // The field `error` of a JSON line may hold the reason for the exit.
         let in_error =
             || Message::find(lookup(&line.json, "error")?.text()?).filter(|it| it.step == Step::Stop);
         let Some(message) = Message::find(&line.message).or_else(in_error) else {
-            return if is_garbled(&line.message) { Reading::Unread } else { Reading::Ignored(UNRELATED) };
+            let is_unread = is_garbled(&line.message) || is_other_lock(library, line);
+            return if is_unread { Reading::Unread } else { Reading::Ignored(UNRELATED) };
         };
         let mut fields = line.writer(message.header);
         if message.library == Library::ClientGo {
@@ -174,4 +176,17 @@ impl Messages {
 /// Returns `true` for a line of ShedLock's executor in a wording that is not known, such as that before version 2.5.
 fn is_garbled(text: &str) -> bool {
     text.contains("lock will be held") || (text.contains("LockingTaskExecutor") && text.contains("ocked "))
+}
+
+/// Returns `true` if a line may report an operation on a lock that the library does not manage.
+fn is_other_lock(library: Library, line: &Line<'_>) -> bool {
+    let own: &[&str] = match library {
+        // A program that becomes the leader says so in its own words too.
+        Library::ClientGo => &["leader", "leading", "feature gate"],
+        _ => &["shedlock", "n.j.s."],
+    };
+    let text = line.frame.text.to_ascii_lowercase();
+    ["lock", "lease", "mutex", "leader"].iter().any(|it| text.contains(it))
+        && !own.iter().any(|it| text.contains(it))
+        && suggests_operation(&line.message, || false)
 }

@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
-use regex::Regex;
+use regex::Captures;
 
-use super::frame::{Frame, regex};
+use super::frame::Frame;
 use super::{Fields, Reading, UNRELATED};
 use crate::options::Field;
+use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup};
 use crate::read::json;
 use crate::read::meaning::{Meaning, Part};
@@ -18,22 +18,17 @@ use crate::read::time::{Scale, stamp};
 /// The names under which JSON loggers write the message.
 pub(in crate::read) const MESSAGE_KEYS: [&str; 5] = ["msg", "message", "log", "MESSAGE", "textPayload"];
 
-static TIME: LazyLock<Regex> = LazyLock::new(|| {
-    regex(concat!(
+fn find_time(text: &str) -> Option<Captures<'_>> {
+    pattern!(
         r"(?:[0-9]+[-/.][0-9A-Za-z]+[-/.][0-9]+[T :]|[0-9]{2} [A-Z][a-z]{2} [0-9]{4} |[A-Z][a-z]{2} [ 0-9]?[0-9] |(?<klog>[IWEF])[0-9]{4} )?",
         r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.,][0-9]+|:[0-9]{3})?(?: [AP]M)?",
         r"(?:Z| ?[+-][0-9]{2}(?::?[0-9]{2})?| ?(?:UTC|GMT)(?:[+-][0-9:]+)?",
         r"| (?:(?:[A-Z]|[ACEMW]E|A[CKW]|NZ|SA)[SD]T|[CEMW]ET|MSK|HKT|SGT|BRT|ICT|PHT|PKT|WIB)(?-u:\b))?",
         r"|^[0-9]{10,19}(?:\.[0-9]+)?|^(?<float>1\.[0-9]+e\+0?9)"
-    ))
-});
-/// The key of the time in logfmt, where other times may come first.
-static TIME_KEY: LazyLock<Regex> = LazyLock::new(|| regex(r#"(?:^| )(?:time|ts|timestamp)="?"#));
-/// The headers of klog and of Spring Boot.
-static PID: LazyLock<Regex> = LazyLock::new(|| {
-    regex(r"[IWEF][0-9]{4} [0-9:.]+ +([0-9]+) | ([0-9]+) --- (?:\[[^\]]*\] )?\[ *([^\]]+)\]")
-});
-static BRACKETS: LazyLock<Regex> = LazyLock::new(|| regex(r"\[ *([A-Za-z][^\]]*?) *\]"));
+    )
+    .captures(text)
+}
+
 const LEVELS: [&str; 7] = ["TRACE", "DEBUG", "INFO", "WARN", "WARNING", "ERROR", "FATAL"];
 
 /// One line of a log, as text or as a JSON object.
@@ -62,9 +57,10 @@ impl<'t> Line<'t> {
             |name: &Datum<'_>| name.text().and_then(Meaning::of).is_some_and(|it| it.field == Field::Time);
         let own = self.json.iter().find(|it| is_time(&it.0)).map(|it| it.1.clone()).or_else(|| {
             let text = &self.frame.text[self.frame.stamp_bytes..];
-            let first = TIME.captures(text).filter(|it| it.get_match().start() <= 1);
-            let found =
-                first.or_else(|| TIME.captures(&text[TIME_KEY.find(text).map_or(0, |it| it.end())..]))?;
+            let first = find_time(text).filter(|it| it.get_match().start() <= 1);
+            // In logfmt, other times may come before the one under its key.
+            let key = || pattern!(r#"(?:^| )(?:time|ts|timestamp)="?"#).find(text);
+            let found = first.or_else(|| find_time(&text[key().map_or(0, |it| it.end())..]))?;
             // zap's console encoder writes seconds with an exponent.
             if let Some(seconds) = found.name("float").and_then(|it| it.as_str().parse::<f64>().ok()) {
                 return Some(Datum::Text(format!("{seconds:.6}").into()));
@@ -90,11 +86,14 @@ impl<'t> Line<'t> {
             self.frame.writer.iter().map(|it| ("container".into(), it.as_str().into())).collect();
         let is_part = |name: &str| Part::of(name).is_some() || ["kubernetes", "k8s"].contains(&name);
         fields.extend(self.json.iter().filter(|it| it.0.text().is_some_and(is_part)).cloned());
-        let (pid, thread) = match PID.captures(header) {
+        // The headers of klog and of Spring Boot.
+        let known =
+            pattern!(r"[IWEF][0-9]{4} [0-9:.]+ +([0-9]+) | ([0-9]+) --- (?:\[[^\]]*\] )?\[ *([^\]]+)\]");
+        let (pid, thread) = match known.captures(header) {
             Some(found) => (found.get(1).or(found.get(2)), found.get(3)),
             None => (
                 None,
-                BRACKETS
+                pattern!(r"\[ *([A-Za-z][^\]]*?) *\]")
                     .captures_iter(header)
                     .filter_map(|it| it.get(1))
                     .find(|it| !LEVELS.contains(&it.as_str())),

@@ -4,6 +4,7 @@ use super::frame::unwrap;
 use super::line::Line;
 use crate::assumptions::{Assumptions, quoted};
 use crate::error::Error;
+use crate::pattern::pattern;
 use crate::read::phrase::suggests_operation;
 use crate::read::source::Source;
 use crate::read::{CONTINUE, STOP};
@@ -34,6 +35,13 @@ pub(super) fn error(problem: &str, source: &Source<'_>) -> Error {
     let shown =
         examples.iter().flatten().map(|it| (it.0, &it.1)).next().or(first.as_ref().map(|it| (it.0, &it.1)));
     let (number, text) = shown.map_or((1, String::new()), |(number, text)| (number, quoted(text)));
+    if first.as_ref().is_some_and(|it| pattern!(r#"^[0-9:.]+ \[[0-9]+ [^ ]+\] "\w+""#).is_match(&it.1)) {
+        return Error::new(format!(
+            "this looks like Redis MONITOR output, but its times are not in seconds\n\
+             since 1970. Line {number} is:\n  {text}\n\
+             Record it with redis-cli monitor."
+        ));
+    }
     let defaults = [r"(?<acquire>acquired) lock (?<lock>\S+)", r"(?<release>released) lock (?<lock>\S+)"];
     let patterns =
         examples.iter().zip(defaults).map(|(found, default)| found.as_ref().map_or(default, |it| &it.2));

@@ -287,3 +287,14 @@ fn unreadable_layouts_are_refused_with_their_cause() {
         assert!(error.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn json_records_may_follow_a_banner() {
+    let records = [(1, "a", "acquired"), (2, "b", "acquired"), (3, "a", "released"), (4, "b", "released")]
+        .map(|(time, host, event)| format!(r#"{{"time_s":{time},"host":"{host}","event":"{event}"}}"#))
+        .join("\n");
+    let whole = report(format!("Starting billing 1.4\n{records}"));
+    assert_eq!((overlaps(&whole), whole.records.total()), (vec!["a b 1000".to_owned()], 5));
+    // The rest of a record is no banner.
+    assert!(!report(format!("\"event\":\"acquired\",\"lock\":\"x\"}}\n{records}")).blind_spots.is_empty());
+}

@@ -71,9 +71,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         verdicts.push(checked.document);
         parts.extend(checked.part);
     }
-    if !arguments.no_merge
-        && verdicts.iter().filter(|it| it.get("grants").is_some()).count() > 1
-    {
+    if !arguments.no_merge && verdicts.iter().filter(|it| it.get("grants").is_some()).count() > 1 {
         screen.note("note: each file was checked alone; --merge finds double holders across files");
     }
     let document = json!({ "schema": "fencepost.check/1", "histories": verdicts, "exit_code": exit.code() });

@@ -48,7 +48,7 @@ pub(super) struct Text {
 enum Dialect {
     Patterns(Patterns),
     Library(Library),
-    /// JSON records inside a framing.
+    /// JSON records inside a framing, or after lines of text.
     Records,
     Unknown,
 }
@@ -66,7 +66,7 @@ impl Text {
     /// Reads up to the first line that shows the format.
     pub(super) fn detect(source: &Source<'_>, options: &Options) -> Result<Text> {
         let mut text = Text { dialect: Dialect::Unknown, framings: BTreeSet::new(), names_writers: false };
-        let has_patterns = !options.patterns.is_empty();
+        let (has_patterns, mut has_banner) = (!options.patterns.is_empty(), None);
         let _ = frame::unwrap(source.open()?, &mut Assumptions::default(), &mut |_, frame| {
             text.framings.extend(frame.kind);
             text.names_writers |= frame.writer.is_some();
@@ -75,7 +75,8 @@ impl Text {
                 text.dialect = Dialect::Library(library);
                 return STOP;
             }
-            if frame.kind.is_some() && !line.json.is_empty() {
+            let has_banner = *has_banner.get_or_insert(!frame.text.trim_start().starts_with(['{', '[']));
+            if (frame.kind.is_some() || has_banner) && !line.json.is_empty() {
                 text.dialect = Dialect::Records;
             }
             if has_patterns && frame.kind.is_some() { STOP } else { CONTINUE }

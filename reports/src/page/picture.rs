@@ -24,6 +24,8 @@ const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
 
 const TOP: u64 = 26;
 const RIGHT: u64 = 8;
+/// The room for one letter of a lane's name.
+const LETTER: u64 = 7;
 
 struct Drawing<'s> {
     scene: &'s Scene,
@@ -33,7 +35,9 @@ struct Drawing<'s> {
 
 /// Draws the timeline. `id` prefixes its element IDs, which must be unique on the page.
 pub(super) fn draw(scene: &Scene, frame: Frame, id: &str) -> String {
-    Drawing { scene, frame, svg: String::new() }.render(id)
+    let longest = scene.lanes.iter().map(|it| it.name.chars().count() as u64).max().unwrap_or(0);
+    let left = if frame.is_narrow { frame.left } else { frame.left.max(LETTER * (longest + 1)) };
+    Drawing { scene, frame: Frame { left, ..frame }, svg: String::new() }.render(id)
 }
 
 /// Draws the timeline for wide and for narrow screens. The style sheet shows one of the two.

@@ -37,7 +37,6 @@ impl Scene {
                 None => {}
             }
         }
-        let name = |client: &Name| format!("{:.NAME_MAX$}", client.to_string());
         let lane = |(client, believed)| Lane { kind: Kind::Client, believed, ..Lane::new(&name(client)) };
         let mut lanes: Vec<Lane> = clients.into_iter().map(lane).collect();
         let of_lock = |index: usize| Some(&holders.holds[index]).filter(|it: &&Hold| it.lock == older.lock);
@@ -59,4 +58,13 @@ impl Scene {
             format!("Timeline of the first double holder{since}"),
         ))
     }
+}
+
+/// Shortens a name in the middle: pods differ at the end, and processes at the start.
+fn name(client: &Name) -> String {
+    let mut letters: Vec<char> = client.to_string().chars().collect();
+    if letters.len() > NAME_MAX {
+        letters.splice(NAME_MAX / 2 - 1..letters.len() - NAME_MAX / 2, ['…']);
+    }
+    String::from_iter(letters)
 }

@@ -7,12 +7,13 @@ mod course;
 mod quiz;
 
 use fencepost_checker::Analysis;
-use fencepost_models::harness::run::{self, RunOutput};
+use fencepost_models::harness::run::RunOutput;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
 
 pub use course::COURSE;
 
+use crate::cluster::{self, Cluster};
 use crate::scene::Scene;
 use crate::story::{Emphasis, Step, Story};
 
@@ -109,11 +110,32 @@ pub struct Take {
     pub finding: Option<usize>,
     output: RunOutput,
     story: Story,
+    cluster: Cluster,
     from_ns: u64,
     to_ns: u64,
 }
 
 impl Take {
+    /// Returns the run.
+    pub fn output(&self) -> &RunOutput {
+        &self.output
+    }
+
+    /// Returns the narrative.
+    pub fn story(&self) -> &Story {
+        &self.story
+    }
+
+    /// Returns the states of the nodes and their messages.
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// Returns the start and end of the timeline, in nanoseconds.
+    pub fn window(&self) -> (u64, u64) {
+        (self.from_ns, self.to_ns)
+    }
+
     /// Returns the steps that lie on the timeline.
     pub(crate) fn steps(&self) -> impl Iterator<Item = &Step> {
         self.story.steps().iter().filter(|step| (self.from_ns..=self.to_ns).contains(&step.time_ns))
@@ -185,7 +207,7 @@ impl Lesson {
         };
         let (row, _) = Selection::of(&scenario, &wanted)?.rows[0];
         let config = scenario.run_config(row, self.seed);
-        let output = run::run(&config);
+        let (output, cluster) = cluster::record(&config);
         let analysis = runner::judge(&config, &output)?.analysis;
         let (story, finding_number) = self.story(&output, &analysis);
         let finding = story.finding(&analysis);
@@ -196,7 +218,18 @@ impl Lesson {
             (scene.from_ns, scene.to_ns)
         });
         let moments = self.moments(&story);
-        Ok(Take { scenario, row, analysis, moments, finding: finding_number, output, story, from_ns, to_ns })
+        Ok(Take {
+            scenario,
+            row,
+            analysis,
+            moments,
+            finding: finding_number,
+            output,
+            story,
+            cluster,
+            from_ns,
+            to_ns,
+        })
     }
 
     /// Returns a story that contains the key event, preferring the most severe finding. If it picks another

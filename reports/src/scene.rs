@@ -1,5 +1,6 @@
 //! Timeline data: each node's ownership, belief, faults and writes within a time window.
 
+mod details;
 mod recorded;
 
 use fencepost_checker::chronicle::Chronicle;
@@ -41,6 +42,8 @@ pub(crate) struct Lane {
     pub(crate) steps: Vec<(u64, i64)>,
     /// The writes that it received, if it is a resource.
     pub(crate) writes: Vec<Write>,
+    /// The time and client of each read that it served, after [`Scene::add_reads`].
+    pub(crate) reads: Vec<(u64, String)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,6 +152,7 @@ impl Lane {
             troubles: Vec::new(),
             steps: Vec::new(),
             writes: Vec::new(),
+            reads: Vec::new(),
         }
     }
 }

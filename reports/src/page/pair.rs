@@ -10,7 +10,8 @@ use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdic
 
 use super::exhibit::{Exhibit, Run};
 use super::shrink::Case;
-use super::{decided, legend, messages};
+use super::{decided, messages};
+use crate::cluster::{self, Cluster};
 use crate::scene::Span;
 use crate::signal::Signal;
 use crate::story::{Emphasis, Story};
@@ -44,10 +45,6 @@ impl Pair {
     fn exhibits(&self) -> impl Iterator<Item = &Exhibit> {
         std::iter::once(&self.first).chain(&self.second)
     }
-
-    fn legend(&self) -> String {
-        legend::legend(self.exhibits().map(|it| &it.scene))
-    }
 }
 
 /// A case that has been run and narrated.
@@ -76,15 +73,27 @@ impl<'a> Simulation<'a> {
         Run::new(self.case.row, self.config.seed, &self.output, &self.result.analysis)
     }
 
-    /// Draws the run within `window`, or else around its finding.
-    pub(super) fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
+    /// Draws the run and its cluster within `window`, or else around its finding.
+    fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
+        self.draw(Some(&cluster::record(&self.config).1), window, id, program)
+    }
+
+    /// Draws only the timeline, for a page with so many runs that their steps would double its size.
+    pub(super) fn still(&self, id: &str, program: &Program) -> Exhibit {
+        let mut exhibit = self.draw(None, None, id, program);
+        exhibit.steps.clear();
+        exhibit.stage.steps.clear();
+        exhibit
+    }
+
+    fn draw(&self, cluster: Option<&Cluster>, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
         let Case { scenario, row, example } = self.case;
         let finding = example.finding.and(self.story.subject()).map(|it| it.number);
         let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
-        let mut exhibit = Exhibit::new(self.run(), &self.story, window, id, command);
+        let mut exhibit = Exhibit::new(self.run(), &self.story, cluster, window, id, command);
         if let Some(trouble) = self.lack_of_progress() {
-            exhibit.outcome.signal = exhibit.outcome.signal.min(Signal::Warn);
-            exhibit.outcome.text += trouble;
+            exhibit.stage.outcome.signal = exhibit.stage.outcome.signal.min(Signal::Warn);
+            exhibit.stage.outcome.text += trouble;
         }
         exhibit
     }
@@ -118,12 +127,13 @@ impl<'a> Simulation<'a> {
             return pair;
         };
         // A stall can last hours, and would squeeze the fixed run into a line.
-        let window = (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().window(&self.story)));
+        let window =
+            (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().history().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
         second.title = format!("Same run with {fix}");
         if fixed.lack_of_progress().is_none() {
-            second.outcome.signal = Signal::Pass;
+            second.stage.outcome.signal = Signal::Pass;
         }
         Pair { second: Some(second), fix: Some(fix.clone()), ..pair }
     }

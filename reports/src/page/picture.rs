@@ -20,7 +20,9 @@ pub(super) struct Frame {
 }
 
 pub(super) const WIDE: Frame = Frame { width: 1_000, left: 96, is_narrow: false };
-const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
+/// The frame beside a cluster view.
+pub(super) const BESIDE: Frame = Frame { width: 540, left: 84, is_narrow: false };
+pub(super) const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
 
 const TOP: u64 = 26;
 const RIGHT: u64 = 8;
@@ -75,7 +77,7 @@ impl Drawing<'_> {
 
     fn heights(&self, lane: &Lane) -> (u64, u64) {
         let name = if self.frame.is_narrow { 16 } else { 0 };
-        let own = if lane.kind == Kind::Client { 42 } else { 28 };
+        let own = if lane.kind == Kind::Client || !lane.reads.is_empty() { 42 } else { 28 };
         (name, own)
     }
 
@@ -237,6 +239,14 @@ impl Drawing<'_> {
                 "<line class=\"clock\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{y}\" y2=\"{y}\"/>"
             );
         }
+        for (at_ns, by) in &lane.reads {
+            let label = escaped(&format!("{by} reads from {name} at {}", seconds(*at_ns)));
+            let (a, x, y) = (at_ns / 1_000, self.x(*at_ns), top + 36);
+            let _ = writeln!(
+                self.svg,
+                "<text class=\"read\" data-a=\"{a}\" x=\"{x:.1}\" y=\"{y}\">R<title>{label}</title></text>"
+            );
+        }
         self.writes(lane, top);
     }
 
@@ -264,21 +274,24 @@ impl Drawing<'_> {
         }
     }
 
-    /// Draws a line for each write, from its client to the resource.
+    /// Draws a line for each write and read, from its client to the resource.
     fn messages(&mut self, tops: &[(u64, u64)]) {
         let scene = self.scene;
-        for (lane, (_, to_y)) in scene.lanes.iter().zip(tops).filter(|(lane, _)| !lane.writes.is_empty()) {
-            for write in &lane.writes {
-                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == write.by);
+        for (lane, (_, to_y)) in scene.lanes.iter().zip(tops) {
+            let reads = lane.reads.iter().map(|(at_ns, by)| ("message reading", by, *at_ns, *at_ns, 25));
+            let writes = lane.writes.iter().map(|it| {
+                (if it.does_harm { "message harm" } else { "message" }, &it.by, it.sent_ns, it.at_ns, 8)
+            });
+            for (class, by, sent_ns, at_ns, depth) in reads.chain(writes) {
+                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == *by);
                 let Some((_, (_, from_y))) = from else { continue };
-                let (a, b) = (write.sent_ns / 1_000, write.at_ns / 1_000);
-                let (x1, x2) = (self.x(write.sent_ns), self.x(write.at_ns));
-                let class = if write.does_harm { "message harm" } else { "message" };
+                let (a, b) = (sent_ns / 1_000, at_ns / 1_000);
+                let (x1, x2) = (self.x(sent_ns), self.x(at_ns));
                 let _ = writeln!(
                     self.svg,
                     "<line class=\"{class}\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{}\" y2=\"{}\"/>",
                     from_y + 20,
-                    to_y + 8
+                    to_y + depth
                 );
             }
         }

@@ -44,9 +44,12 @@ pub(crate) struct Lane {
     pub(crate) writes: Vec<Write>,
     /// The time and client of each read that it served, after [`Scene::add_reads`].
     pub(crate) reads: Vec<(u64, String)>,
+    /// The intervals in which it led, with its role, after [`Scene::add_leaders`].
+    pub(crate) led: Vec<(Span, &'static str)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The kinds of lane, from top to bottom.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     Client,
     Server,
@@ -132,11 +135,7 @@ impl Scene {
         let has_no_own_fault =
             |lane: &Lane| lane.troubles.iter().all(|(_, trouble)| *trouble == Trouble::CutOff);
         lanes.retain(|lane| lane.kind != Kind::Server || !has_no_own_fault(lane) || !lane.steps.is_empty());
-        lanes.sort_by_key(|lane| match lane.kind {
-            Kind::Client => 0,
-            Kind::Server => 1,
-            Kind::Resource => 2,
-        });
+        lanes.sort_by_key(|lane| lane.kind);
         let overlaps = analysis.windows.iter().filter_map(|it| within(it.from_ns, Some(it.to_ns))).collect();
         Scene { from_ns, to_ns, lanes, overlaps, outage: None, has_owners: true }
     }
@@ -153,6 +152,7 @@ impl Lane {
             steps: Vec::new(),
             writes: Vec::new(),
             reads: Vec::new(),
+            led: Vec::new(),
         }
     }
 }

@@ -11,7 +11,8 @@
  *   balance?: number, debits?: number, highest_token?: number}} ClusterState
  * @typedef {{from: number, to: number, sent: number, arrived?: number, label: string, heartbeat?: boolean}} ClusterMessage
  * @typedef {{a: number, b: number, from: number, to?: number}} ClusterCut
- * @typedef {{nodes: ClusterNode[], states: ClusterState[], messages: ClusterMessage[], cuts: ClusterCut[], omitted?: number}} ClusterData
+ * @typedef {{nodes: ClusterNode[], states: ClusterState[], messages: ClusterMessage[], cuts: ClusterCut[], omitted?: number,
+ *   truncated?: number}} ClusterData
  */
 /**
  * An instant to draw. `actor` and `emphasis` are those of the step that happens at it, if any.
@@ -20,8 +21,8 @@
 
 /** Draws each node as a card with what it knows. All text goes through `textContent`. */
 class ClusterView {
-  /** Top to bottom. A `store` is a server that only other servers and monitors use. */
-  static #TIERS = ['store', 'monitor', 'server', 'proxy', 'client', 'resource'];
+  /** The kinds of node, from top to bottom. */
+  static #TIERS = ['monitor', 'server', 'proxy', 'client', 'resource'];
   /** @type {Record<string, string | undefined>} */
   static #FAULTS = { paused: '‖ paused', busy: '‖ busy', down: '✕ down' };
   /** A tier with more nodes than this gets small cards. */
@@ -38,6 +39,8 @@ class ClusterView {
   #cards = [];
   /** @type {ClusterWires | undefined} */
   #wires;
+  /** The time from which the data has no states. */
+  #truncated = Infinity;
 
   /**
    * @param {Element} host
@@ -109,14 +112,11 @@ class ClusterView {
       if (this.#interactive) element.onclick = () => pick(element, { node: node.name });
       return { node, element, states: data.states.filter((state) => state.node === index), keys: new Set() };
     });
-    /** @param {string} name */
-    const stem = (name) => name.replace(/-.*/, '');
-    const served = data.messages.filter((it) => ['client', 'proxy'].includes(data.nodes[it.from].kind));
-    const stems = new Set(served.map((it) => data.nodes[it.to]).filter((it) => it.kind === 'server').map((it) => stem(it.name)));
-    /** @param {ClusterNode} node */
-    const tierOf = ({ kind, name }) => (kind === 'server' && stems.size > 0 && !stems.has(stem(name)) ? 'store' : kind);
+    // Every run has a downstream service, but few workloads use it.
+    const isUsed = (/** @type {number} */ node) =>
+      data.messages.some((it) => it.to === node) || this.#cards[node].states.some((it) => it.balance !== undefined);
     for (const name of ClusterView.#TIERS) {
-      const cards = this.#cards.filter((card) => tierOf(card.node) === name);
+      const cards = this.#cards.filter(({ node }, index) => node.kind === name && (name !== 'resource' || isUsed(index)));
       if (cards.length === 0) continue;
       // The cards of a tier keep a line for every key that any of them ever has, so that the layout never moves.
       const keys = new Set(cards.flatMap((card) => card.states.flatMap(Object.keys)));
@@ -127,6 +127,7 @@ class ClusterView {
       tier.classList.toggle('meshed', data.messages.some((it) => it.from !== it.to && isInside(it.from) && isInside(it.to)));
       this.#map.append(tier);
     }
+    this.#truncated = data.truncated ?? Infinity;
     const wires = new ClusterWires(this.#map, data, this.#length, this.#interactive ? pick : undefined);
     this.#host.querySelector('.trail')?.replaceChildren(`${wires.trail / 1000} ms`);
     this.#host.querySelector('.omitted')?.replaceChildren(data.omitted ? `${data.omitted} messages left out` : '');
@@ -135,6 +136,7 @@ class ClusterView {
 
   #drawCards() {
     const { time, hasOverlap, actor, emphasis } = this.#moment;
+    this.#map.classList.toggle('truncated', time >= this.#truncated);
     for (const card of this.#cards) {
       const { node, states, keys, element } = card;
       const state = states.filter((it) => it.at <= time).pop() ?? { at: 0, node: 0 };

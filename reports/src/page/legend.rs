@@ -10,9 +10,11 @@ pub(super) fn legend(scene: &Scene) -> String {
     let writes = || lanes().flat_map(|lane| &lane.writes);
     let owns = if owned().any(|(_, token)| token.is_some()) { "owns it (token)" } else { "owns it" };
     let harm = if scene.has_owners { "write corrupts data" } else { "stale write accepted" };
+    let role = lanes().flat_map(|lane| &lane.led).map(|(_, role)| *role).next();
     let keys = [
         ("believed", "believes it holds the lock", lanes().any(|lane| !lane.believed.is_empty())),
         ("owned", owns, owned().next().is_some()),
+        ("led", role.unwrap_or_default(), role.is_some()),
         ("overlap", "two holders", !scene.overlaps.is_empty()),
         ("outage", "clients wait, none works", scene.outage.is_some()),
         ("trouble", "paused or down", troubles().any(|it| it != Trouble::CutOff)),

@@ -211,6 +211,14 @@ impl Drawing<'_> {
             );
             self.bar("believed", *span, (top + 6, 14), &label);
         }
+        for (span, role) in &lane.led {
+            let label =
+                format!("{name} is the {role} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
+            self.bar("led", *span, (top + 7, 14), &label);
+            if self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
+                self.text("role", span.from_ns, top + 18, &format!("★ {role}"));
+            }
+        }
         for (span, trouble) in &lane.troubles {
             let what = match trouble {
                 Trouble::Stopped => "paused",

@@ -91,6 +91,7 @@ impl Stage {
             scene.outage = history.outage(window);
         }
         scene.add_reads(header, entries);
+        scene.add_leaders(header, cluster.map_or(&[], |it| &it.samples));
         let frames = [if cluster.is_some() { BESIDE } else { WIDE }, NARROW];
         let steps = story.steps().iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns));
         let steps: Vec<Step> = steps.cloned().collect();

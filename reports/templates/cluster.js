@@ -100,8 +100,7 @@ class ClusterView {
   }
 
   #build() {
-    /** @type {ClusterData} */
-    const data = JSON.parse(this.#host.querySelector('script')?.textContent ?? '');
+    const data = ClusterView.#unpack(this.#host.querySelector('script')?.textContent ?? '');
     /** @type {(element: Element, detail: object) => void} */
     const pick = (element, detail) => {
       element.dispatchEvent(new CustomEvent('stagepick', { bubbles: true, detail: { ...detail, element } }));
@@ -129,7 +128,7 @@ class ClusterView {
     }
     this.#truncated = data.truncated ?? Infinity;
     const wires = new ClusterWires(this.#map, data, this.#length, this.#interactive ? pick : undefined);
-    this.#host.querySelector('.trail')?.replaceChildren(`${wires.trail / 1000} ms`);
+    this.#host.querySelector('.trail')?.replaceChildren(ClusterView.#seconds(wires.trail));
     this.#host.querySelector('.omitted')?.replaceChildren(data.omitted ? `${data.omitted} messages left out` : '');
     return wires;
   }
@@ -171,7 +170,7 @@ class ClusterView {
     const field = (name, value) =>
       value === undefined ? span('') : span(name.replace(' ', '-'), `${name} `, ClusterView.#element('b', '', String(value)));
     /** @param {'replicated' | 'synced'} name */
-    const mark = (name) => (state[name] === undefined ? '' : span(`${name} is-${state[name]}`, `${state[name] ? '✓' : '✗'} ${name}`));
+    const mark = (name) => (state[name] === undefined ? '' : span(`${name} is-${state[name]}`, `${state[name] ? '✓ ' : '✗ un'}${name}`));
     /** @param {ClusterEntry} entry */
     const cell = ({ index, term, label, committed }) => {
       const title = `entry ${index}, term ${term}, ${committed ? 'committed' : 'not committed'}: ${label}`;
@@ -188,12 +187,30 @@ class ClusterView {
       keys.has('owner') && span('line', owner ? field('owner', owner) : span('free', fault === '✕ down' ? '' : 'no owner')),
       (isClient || keys.has('expires') || keys.has('token')) &&
         span('line', field('token', token), state.expires === undefined ? '' : span('lease')),
-      (keys.has('replicated') || keys.has('synced')) && span('line marks', mark('replicated'), mark('synced')),
+      (keys.has('replicated') || keys.has('synced')) && span(keys.has('replicated') && keys.has('synced') ? 'line marks both' : 'line marks', mark('replicated'), mark('synced')),
       keys.has('term') && span('line', field('term', state.term), span('log', ...(state.log ?? []).map(cell))),
       keys.has('balance') && span('line books', field('balance', state.balance?.toLocaleString('en')), field('debits', debits)),
       keys.has('highest_token') && span('line books', field('highest token', state.highest_token ?? 'none')),
     ];
     return lines.flatMap((line) => (line ? [line] : []));
+  }
+
+  /**
+   * Reverses `pack` in page/stage/pack.rs.
+   * @param {string} json
+   * @returns {ClusterData}
+   */
+  static #unpack(json) {
+    const data = JSON.parse(json);
+    for (const shape of data.shapes) shape.log &&= shape.log.map((/** @type {number} */ entry) => data.shapes[entry]);
+    for (const [list, start, end] of [['states', 'at', 'expires'], ['messages', 'sent', 'arrived']]) {
+      let time = 0;
+      data[list] = data[list].map((/** @type {number[]} */ [shape, since, until]) => {
+        time += since;
+        return { ...data.shapes[shape], [start]: time, ...(until !== undefined && { [end]: time + until }) };
+      });
+    }
+    return data;
   }
 
   /** @param {number} time */

@@ -50,6 +50,7 @@ class ClusterWires {
       const handle = shape('g', { class: 'handle', 'data-link': link.join(' ') }, shape('circle', {}), shape('text', {}), shape('title', {}));
       const own = data.cuts.filter((cut) => ClusterWires.#key(cut.a, cut.b) === key);
       const element = shape('g', { class: own.length > 0 ? 'wire can-cut' : 'wire' }, shape('path', { class: 'reach' }), shape('path', {}), handle);
+      element.classList.toggle('watches', [a, b].some((node) => data.nodes[node].kind === 'monitor'));
       if (pick) {
         handle.setAttribute('role', 'button');
         handle.setAttribute('tabindex', '0');

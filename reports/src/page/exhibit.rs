@@ -22,6 +22,8 @@ use crate::story::{Story, blame};
 pub(super) struct Exhibit {
     pub(super) title: String,
     pub(super) stage: Stage,
+    /// Whether the page had no room for the cluster view.
+    pub(super) is_cluster_omitted: bool,
     /// The paragraphs that assign blame.
     pub(super) cause: Vec<String>,
     pub(super) advice: Option<String>,
@@ -77,6 +79,7 @@ impl Exhibit {
         Exhibit {
             title: format!("{lock}, fence {fence}, seed {seed}"),
             stage,
+            is_cluster_omitted: false,
             // Omit hints that apply only to the command line.
             cause: blame.filter(|it| !it.contains("--finding")).cloned().collect(),
             advice: story.advice().map(|it| it.text.clone()),

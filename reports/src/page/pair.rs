@@ -19,6 +19,9 @@ use crate::story::{Emphasis, Story};
 /// A run with more history entries than this takes too long to investigate.
 const INVESTIGATED_MAX: usize = 500;
 
+/// The size of a pair's cluster views, in bytes, on a page without a budget of its own.
+const CLUSTERS_MAX: usize = 200_000;
+
 #[derive(Template)]
 #[template(path = "pair.html")]
 pub(super) struct Pair {
@@ -34,12 +37,29 @@ impl Pair {
     /// Pairs a run with the first of `preferred`, or else of its own advice, that fixes it. Returns `None` if its
     /// history contradicts itself.
     pub(super) fn new(case: &Case, preferred: &[Change], id: &str, program: &Program) -> Option<Pair> {
-        Some(Simulation::of(case)?.pair(preferred, |_| true, id, program))
+        let mut pair = Simulation::of(case)?.pair(preferred, |_| true, id, program);
+        pair.fit_clusters(CLUSTERS_MAX);
+        Some(pair)
     }
 
     /// Shows one run, with advice that names no change.
     pub(super) fn single(first: Exhibit) -> Pair {
         Pair { remedy: first.advice.iter().cloned().collect(), first, second: None, fix: None }
+    }
+
+    /// Leaves out the cluster views that do not fit in `room` bytes, and returns the room that remains.
+    pub(super) fn fit_clusters(&mut self, mut room: usize) -> usize {
+        for exhibit in std::iter::once(&mut self.first).chain(&mut self.second) {
+            exhibit.is_cluster_omitted |= exhibit.stage.cluster.take_if(|json| json.len() > room).is_some();
+            room -= exhibit.stage.cluster.as_ref().map_or(0, String::len);
+        }
+        room
+    }
+
+    /// Returns the size of the HTML in bytes, apart from the cluster views.
+    pub(super) fn size(&self) -> usize {
+        let clusters = self.exhibits().filter_map(|it| it.stage.cluster.as_ref());
+        self.to_string().len() - clusters.map(String::len).sum::<usize>()
     }
 
     fn exhibits(&self) -> impl Iterator<Item = &Exhibit> {

@@ -21,7 +21,7 @@ pub(super) struct Frame {
 
 pub(super) const WIDE: Frame = Frame { width: 1_000, left: 96, is_narrow: false };
 /// The frame beside a cluster view.
-pub(super) const BESIDE: Frame = Frame { width: 540, left: 84, is_narrow: false };
+pub(super) const BESIDE: Frame = Frame { width: 490, left: 80, is_narrow: false };
 pub(super) const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
 
 const TOP: u64 = 26;

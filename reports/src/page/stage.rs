@@ -4,6 +4,8 @@
 //! `new Stage(figure, { interactive })` on each figure from [`html`]. Without the script, a figure shows the timeline
 //! and the outcome.
 
+mod pack;
+
 use askama::Template;
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Availability;
@@ -65,7 +67,7 @@ pub(super) struct Stage {
     pictures: String,
     legend: String,
     /// The JSON of the cluster view, which only a simulation can provide.
-    cluster: Option<String>,
+    pub(super) cluster: Option<String>,
     /// The steps within the window. Without any, there is nothing to play.
     pub(super) steps: Vec<Step>,
     /// The index of the step that is shown first, or `None` for the outcome.
@@ -100,8 +102,10 @@ impl Stage {
             window,
             pictures: frames.map(|frame| picture::draw(&scene, frame, id)).join("\n"),
             legend: legend(&scene),
-            cluster: cluster.map(|it| it.to_json(from_ns, to_ns)),
-            opening: [Emphasis::Harm, Emphasis::Averted, Emphasis::Turn].into_iter().find_map(last),
+            cluster: cluster.map(|it| pack::pack(&it.to_json(from_ns, to_ns))),
+            opening: [Emphasis::Harm, Emphasis::Averted, Emphasis::Turn, Emphasis::Fault]
+                .into_iter()
+                .find_map(last),
             steps,
             outcome: outcome(analysis),
             blame: blame::names(analysis),

@@ -19,6 +19,8 @@ use states::Change;
 const MESSAGES_MAX: usize = 1_500;
 const CHANGES_MAX: usize = 4_000;
 
+const SERVER: &str = "server";
+
 /// The observations of one run.
 #[derive(Clone, Debug)]
 pub struct Cluster {
@@ -85,7 +87,16 @@ pub fn record(config: &RunConfig) -> (RunOutput, Cluster) {
     (output, cluster)
 }
 
+/// Returns `true` if the lock service of a run has more than one server.
+pub(crate) fn has_several_servers(header: &Header) -> bool {
+    nodes(header).iter().filter(|node| node.kind == SERVER).count() > 1
+}
+
 impl Cluster {
+    pub(crate) fn is_server(&self, node: u32) -> bool {
+        self.nodes[node as usize].kind == SERVER
+    }
+
     /// Returns a window as JSON: the state of every node at `from_ns`, then the changes, messages and partitions up to
     /// `to_ns`. Its times are in microseconds. It is safe to embed in a `script` element.
     pub fn to_json(&self, from_ns: u64, to_ns: u64) -> String {
@@ -131,7 +142,7 @@ fn nodes(header: &Header) -> Vec<Node> {
         "ledger" | "downstream" => "resource",
         "sentinel" | "patroni" | "watchdog" | "store" => "monitor",
         "pgbouncer" => "proxy",
-        _ => "server",
+        _ => SERVER,
     };
     (0..).zip(&header.nodes).map(|(node, name)| Node { name: name.clone(), kind: kind(node, name) }).collect()
 }

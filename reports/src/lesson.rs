@@ -9,6 +9,7 @@ mod quiz;
 use fencepost_checker::Analysis;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::verdict::Case;
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
 
 pub use course::COURSE;
@@ -148,9 +149,9 @@ impl Take {
     }
 }
 
-/// Looks up a lesson and its index in [`COURSE`] by name.
+/// Looks up a lesson and its index in [`COURSE`] by name, or by its number, counting from 1.
 pub fn find(name: &str) -> Option<(usize, &'static Lesson)> {
-    COURSE.iter().enumerate().find(|(_, lesson)| lesson.name == name)
+    COURSE.iter().enumerate().find(|(index, lesson)| lesson.name == name || name.parse() == Ok(index + 1))
 }
 
 impl Lesson {
@@ -209,7 +210,7 @@ impl Lesson {
         let config = scenario.run_config(row, self.seed);
         let (output, cluster) = cluster::record(&config);
         let analysis = runner::judge(&config, &output)?.analysis;
-        let (story, finding_number) = self.story(&output, &analysis);
+        let (story, finding_number) = self.story(&output, &cluster, &analysis);
         let finding = story.finding(&analysis);
         let step_times =
             story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary).map(|it| it.time_ns);
@@ -234,14 +235,15 @@ impl Lesson {
 
     /// Returns a story that contains the key event, preferring the most severe finding. If it picks another
     /// finding, it also returns that finding's number.
-    fn story(&self, output: &RunOutput, analysis: &Analysis) -> (Story, Option<usize>) {
+    fn story(&self, output: &RunOutput, cluster: &Cluster, analysis: &Analysis) -> (Story, Option<usize>) {
         let RunOutput { workload, header, entries, .. } = output;
-        let worst = Story::new(workload, header, entries, analysis);
+        let story =
+            |number| Story::build(Case::recorded(workload, header, entries, analysis), Some(cluster), number);
+        let worst = story(None);
         if self.moment.is_empty() || self.has_key_event(&worst) {
             return (worst, None);
         }
-        let others = (1..=analysis.findings.len())
-            .map(|number| (Story::of_finding(workload, header, entries, analysis, number), Some(number)));
+        let others = (1..=analysis.findings.len()).map(|number| (story(Some(number)), Some(number)));
         others.into_iter().find(|(story, _)| self.has_key_event(story)).unwrap_or((worst, None))
     }
 
@@ -249,13 +251,17 @@ impl Lesson {
         story.steps().iter().any(|step| step.text.contains(self.moment))
     }
 
-    /// Returns the key event and the last step that causes or prevents an anomaly.
+    /// Returns the key event, the steps that the answer refers to, and the last step that causes or prevents an anomaly.
     fn moments(&self, story: &Story) -> Vec<Step> {
         let is_match = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
         let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted);
         let (first, last) = (story.steps().iter().find(is_match), story.steps().iter().rfind(is_end));
-        let mut moments: Vec<Step> = first.into_iter().chain(last).cloned().collect();
-        moments.sort_by_key(|step| step.index);
+        let cited = self.quiz().map_or(&[][..], |quiz| quiz.shown).iter().filter_map(|cue| {
+            story.steps().iter().find(|step| format!("{} {}", step.actor, step.text).contains(cue))
+        });
+        let mut moments: Vec<Step> = first.into_iter().chain(cited).chain(last).cloned().collect();
+        moments.sort_by_key(|step| (step.time_ns, step.index));
+        moments.dedup();
         moments
     }
 }

@@ -92,9 +92,9 @@ fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>
         doubt_units(&context, options, doubts);
     }
     doubt_fields(&report, &mut context, options, doubts);
-    if context.has_similar_names && options.lock_names.is_none() {
+    if let Some(names) = context.similar_names.as_ref().filter(|_| options.lock_names.is_none()) {
         doubts.push(Doubt::new(
-            "some lock names differ only in letter case or punctuation",
+            &format!("the lock names {names} differ only in letter case or punctuation"),
             ["--lock-names exact", "--lock-names loose"],
             Options { lock_names: Some(LockNames::Loose), ..options.clone() },
         ));

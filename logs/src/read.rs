@@ -62,8 +62,8 @@ pub(crate) struct Context {
     pub(crate) library: Option<Library>,
     /// Whether programs wrote their epoch times in different units.
     pub(crate) has_mixed_units: bool,
-    /// Whether two lock names look alike.
-    pub(crate) has_similar_names: bool,
+    /// Two lock names that look alike, quoted.
+    pub(crate) similar_names: Option<String>,
     pub(crate) is_hazelcast: bool,
     /// Whether the value of a lock operation is a scalar that may name the lock.
     pub(crate) has_bare_values: bool,
@@ -171,7 +171,10 @@ fn scan_file(
     let mut events = Vec::new();
     let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record| {
         let row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
-        match mapper.map(line, &row, context, &mut events).map_err(|cause| Error::at(line, cause))? {
+        match mapper
+            .map(line, (record, &row), context, &mut events)
+            .map_err(|cause| Error::at(line, cause))?
+        {
             Fate::Used => fates.records.used += 1,
             Fate::Ignored(reason) => fates.records.ignore(reason, 1),
             Fate::Unread => fates.leave_unread(line, &datum::summary(record)),

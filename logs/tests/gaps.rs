@@ -211,3 +211,24 @@ fn every_record_is_counted() {
     let records = report(text).records;
     assert_eq!((records.total(), records.used, records.ignored.len()), (8, 3, 5));
 }
+
+#[test]
+fn an_operation_in_other_fields_is_not_taken_for_an_unrelated_record() {
+    let known = [(1, "a", "acquired"), (3, "a", "released"), (4, "c", "acquired"), (5, "c", "released")].map(
+        |(time, host, f)| format!(r#"{{"time_s":{time},"host":"{host}","event":"{f}","lock":"orders"}}"#),
+    );
+    for (fields, is_operation) in [
+        (r#""msg":"acquired lock orders""#, true),
+        (r#""fields":{"event":"acquired","lock":"orders"}"#, true),
+        (r#""message":"{\"event\":\"acquired\",\"lock\":\"orders\"}""#, true),
+        (r#""eventName":"acquired","lockName":"orders""#, true),
+        (r#""records":[{"event":"acquired","lock":"orders"}]"#, true),
+        (r#""what":"acquired","target":"orders""#, true),
+        (r#""event":"acquired","lock":"orders","error":"lock is held""#, true),
+        (r#""event":"request","path":"/orders","status_text":"released""#, false),
+    ] {
+        let other = format!(r#"{{"time_s":2,"host":"b",{fields}}}"#);
+        let report = report([&known[..1], &[other], &known[1..]].concat().join("\n"));
+        assert_eq!((passes(&report), report.double_holders()), (!is_operation, 0), "{fields}");
+    }
+}

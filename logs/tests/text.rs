@@ -200,6 +200,10 @@ fn the_time_of_a_line_is_its_own_and_keeps_its_zone() {
     }
     for (times, words) in [
         (["2025-03-04 09:00:00 EST", "2025-03-04 06:00:03 PST"], "convert them to one zone"),
+        (
+            ["2025-03-04 09:00:00 Europe/London", "2025-03-04 10:00:03 Europe/Berlin"],
+            "convert them to one zone",
+        ),
         (["2025-11-02 01:50:00", "2025-11-02 01:01:00"], "daylight saving time"),
     ] {
         let error =
@@ -256,6 +260,11 @@ fn another_lock_in_the_log_of_a_library_is_a_gap() {
         (SHEDLOCK, "2025-03-04 09:00:06 [b] c.e.Billing - Acquired lock invoice-7", true),
         (SHEDLOCK, "2025-03-04 09:00:06 [b] n.j.s.support.KeepAliveLockProvider : Unlocking lock job", false),
         (client_go, "I0304 09:00:01.000000 1 sync.go:1] released mutex volume-7", true),
+        (
+            client_go,
+            r#"{"logger":"leaderelection","msg":"done","event":"lock_acquired","lock":"orders"}"#,
+            true,
+        ),
         (client_go, "I0304 09:00:01.000000 1 event.go:1] kind=Lease message=\"a became leader\"", false),
     ] {
         let report = report(format!("{log}{line}"));
@@ -281,7 +290,7 @@ fn unreadable_layouts_are_refused_with_their_cause() {
     for (text, cause) in [
         ("00:41:43.091 [1 172.19.0.5:56280] \"set\" \"lock\" \"x\" \"nx\"", "redis-cli monitor."),
         ("09:00:00 acquired lock x\r09:00:01 released lock x\r", "carriage return"),
-        ("{\"time\":1,\"host\":\"a\",\"event\":\"acquired\"}\n# rotated\n", "line 2: JSON has no comments"),
+        ("{\"time\":1,\"host\":\"a\",\"event\":\"acquired\"}\n# rotated\n", "line 2: this line is not JSON"),
     ] {
         let error = try_check(text, |_| {}).unwrap_err();
         assert!(error.contains(cause), "{error}");
@@ -297,4 +306,44 @@ fn json_records_may_follow_a_banner() {
     assert_eq!((overlaps(&whole), whole.records.total()), (vec!["a b 1000".to_owned()], 5));
     // The rest of a record is no banner.
     assert!(!report(format!("\"event\":\"acquired\",\"lock\":\"x\"}}\n{records}")).blind_spots.is_empty());
+}
+
+#[test]
+fn two_operations_on_one_line_are_a_gap() {
+    let patterns = [r"(?<acquire>Obtained) (?<lock>\w)", r"(?<release>Dropped) (?<lock>\w)"];
+    let log = "09:00:01 [a] Obtained x\n09:00:02 [b] Obtained x\n09:00:03 [a] Dropped x";
+    assert!(with_patterns(log, &patterns).unwrap().records.ignored.is_empty());
+    for (at, _) in log.match_indices('\n') {
+        let report = with_patterns(&[&log[..at], &log[at + 1..]].concat(), &patterns).unwrap();
+        assert_eq!(report.records.ignored, [("not understood", 1)]);
+    }
+}
+
+fn monitor(commands: &[(u32, &str, &str)]) -> Report {
+    let line = |(second, host, command): &(u32, &str, &str)| {
+        format!("{}.000000 [0 {host}:1] \"{}\"\n", 1_741_078_800 + second, command.replace(' ', "\" \""))
+    };
+    report(commands.iter().map(line).collect::<String>())
+}
+
+#[test]
+fn a_conditional_expire_applies_only_if_its_condition_holds() {
+    for (condition, grants) in [("GT", 1), ("NX", 1), ("LT", 2), ("XX", 2)] {
+        let expire = format!("PEXPIRE k 100 {condition}");
+        let report = monitor(&[
+            (0, "a", "SET k a NX EX 9"),
+            (1, "a", &expire),
+            (2, "b", "SET k b NX EX 9"),
+            (3, "a", "DEL k"),
+        ]);
+        assert_eq!(report.holders.unwrap().grants, grants, "{condition}");
+    }
+}
+
+#[test]
+fn a_lock_that_is_set_without_nx_is_a_gap() {
+    for (command, is_gap) in [("SETEX lock:p 9 b", true), ("SETEX blocklist:p 9 b", false)] {
+        let report = monitor(&[(0, "a", "SET k a NX EX 9"), (1, "b", command), (3, "a", "DEL k")]);
+        assert_eq!(!report.blind_spots.is_empty(), is_gap, "{command}");
+    }
 }

@@ -8,7 +8,7 @@ use fencepost_linear::models::Locks;
 use super::holders::{Hold, Holders, Origin};
 use super::reentry;
 use super::tracker::Tracks;
-use crate::assumptions::{Assumptions, BlindSpot, Reach, others};
+use crate::assumptions::{Assumptions, BlindSpot, Reach, others, quoted};
 use crate::names::skeleton;
 use crate::options::{Gap, Options};
 use crate::read::{Context, Library};
@@ -24,7 +24,7 @@ pub(super) fn conclude(
     options: &Options,
     context: &mut Context,
 ) -> Holders {
-    context.has_similar_names = report_names(&tracks.locks, &mut context.assumptions);
+    context.similar_names = report_names(&tracks.locks, &mut context.assumptions);
     if tracks.has_repeats && may_reenter(options, context) {
         let nested = reentry::fold(&mut tracks.holds, events);
         tracks.grants -= nested.len() as u64;
@@ -66,22 +66,22 @@ fn client(hold: &Hold) -> String {
     format!("Client {}", hold.client)
 }
 
-/// Lists the locks if there are several, because a misspelt name hides overlaps. Returns `true` if some look alike.
-fn report_names(locks: &[Name], assumptions: &mut Assumptions) -> bool {
+/// Lists the locks if there are several, because a misspelt name hides overlaps. Returns two that look alike.
+fn report_names(locks: &[Name], assumptions: &mut Assumptions) -> Option<String> {
     let mut similar: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for name in locks.iter().map(Name::to_string) {
         similar.entry(skeleton(&name)).or_default().push(name);
     }
     similar.values_mut().for_each(|names| names.sort());
     let (alike, other): (Vec<_>, Vec<_>) = similar.into_values().partition(|names| names.len() > 1);
-    let has_alike = !alike.is_empty();
+    let pair = alike.first().map(|names| format!("{} and {}", quoted(&names[0]), quoted(&names[1])));
     let mut names = alike.into_iter().chain(other).flatten().map(|name| format!("{name:?}"));
     let listed: Vec<String> = names.by_ref().take(NAMES_MAX).collect();
     if listed.len() > 1 {
         let more = if names.next().is_some() { ", …" } else { "" };
         assumptions.add("locks", format!("each spelling is a separate lock: {}{more}", listed.join(", ")));
     }
-    has_alike
+    pair
 }
 
 fn report_reentry(nested: &[Hold], context: &mut Context) {

@@ -132,8 +132,10 @@ impl<'o> Columns<'o> {
                     |it: &mut Column| (it.field, it.position) = (Some(*field), is_joined.then_some(position));
                 if self.survey.named(part).map(assign).count() == 0 {
                     let left = self.survey.choices(|it| it.field.is_none());
+                    let hint =
+                        if part.contains('+') { "; + joins only a process, an owner or a lock" } else { "" };
                     return Err(Error::new(format!(
-                        "--field {field}={part}: no such field is left among {left}"
+                        "--field {field}={part}: no such field is left among {left}{hint}"
                     )));
                 }
             }
@@ -192,6 +194,9 @@ impl<'o> Columns<'o> {
             Field::Type => ", or pass --field type= if each record is a whole operation that succeeded",
             Field::Start if self.has(Field::Held) => {
                 ", or with --field end=NAME if the time is that of the release"
+            }
+            Field::Time if !self.options.patterns.is_empty() => {
+                ", or capture it with (?<time>…); a date must start with the year"
             }
             Field::F => ", or read a message with --pattern",
             _ => "",

@@ -66,6 +66,12 @@ pub(super) fn summary(record: &Record<'_>) -> String {
     record.iter().filter(|it| !it.1.is_empty()).map(|it| it.1.plain()).collect::<Vec<_>>().join(" ")
 }
 
+/// Lists the names and values of a record at every depth.
+pub(super) fn flattened(record: &Record<'_>) -> String {
+    let entries = record.iter().filter(|it| !it.1.is_empty());
+    entries.map(|(name, value)| format!("{} {} ", name.plain(), value.plain())).collect()
+}
+
 /// Finds the value at a path such as `lock.name`. A name may itself contain dots.
 pub(super) fn lookup<'r>(record: &'r Record<'r>, path: &str) -> Option<&'r Datum<'r>> {
     record.iter().find_map(|(name, value)| match (path.strip_prefix(name.text()?)?, value) {

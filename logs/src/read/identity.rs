@@ -103,6 +103,11 @@ impl Identities {
         if self.is_loose { context.spellings.entry(skeleton(&name)).or_insert(name).clone() } else { name }
     }
 
+    /// Returns `true` if a recent record has this lock or owner.
+    pub(super) fn knows(&self, name: &str) -> bool {
+        self.names.contains_key(name)
+    }
+
     fn shared(&mut self, text: &str) -> Arc<str> {
         if let Some(name) = self.names.get(text) {
             return name.clone();

@@ -45,9 +45,10 @@ fn parse<'t>(text: &'t [u8], line: u64, record: &mut Entries<'t>) -> Result<()> 
             Ok(())
         }
         Ok(other) => Err(Error::at(line, format!("expected a JSON object, found {other}"))),
-        Err(_) if text.trim_start().starts_with(['#', '/']) => {
-            Err(Error::at(line, "JSON has no comments; remove this line, for example with grep -v"))
-        }
+        Err(_) if !text.trim_start().starts_with('{') => Err(Error::at(
+            line,
+            "this line is not JSON; remove it if it is no lock operation, or read the file with --pattern",
+        )),
         Err(error) => {
             let message = error.to_string();
             let problem = match message.rsplit_once(" at line ").map_or(&*message, |(cause, _)| cause) {

@@ -4,10 +4,10 @@ use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
 
 use super::Context;
 use super::columns::{Columns, Row, Shape};
-use super::datum::{Datum, Record};
+use super::datum::{Datum, Record, flattened};
 use super::identity::Identities;
 use super::meaning::Meaning;
-use super::phrase::{Phrase, outcome, suggests_operation};
+use super::phrase::{Phrase, mentions, outcome, suggests_operation};
 use super::text::UNRELATED;
 use super::time::{Clock, held};
 use crate::error::Result;
@@ -59,12 +59,12 @@ impl Mapper {
     pub(super) fn map(
         &mut self,
         line: u64,
-        row: &Row<'_>,
+        (record, row): (&Record<'_>, &Row<'_>),
         context: &mut Context,
         events: &mut Vec<Event>,
     ) -> Result<Fate, String> {
         let required = |field| row.get(field).ok_or_else(|| format!("this record has no `{field}`"));
-        let stated = match (self.shape == Shape::Instant).then(|| self.instant(row)).transpose()? {
+        let stated = match (self.shape == Shape::Instant).then(|| self.instant(record, row)).transpose()? {
             Some(Err(fate)) => return Ok(fate),
             Some(Ok(operation)) => Some(operation),
             None => None,
@@ -119,7 +119,7 @@ impl Mapper {
     }
 
     /// Returns the operation that one line of an application's log reports, or else why it reports none.
-    fn instant(&self, row: &Row<'_>) -> Result<Result<(F, Kind), Fate>, String> {
+    fn instant(&self, record: &Record<'_>, row: &Row<'_>) -> Result<Result<(F, Kind), Fate>, String> {
         let text = row.get(Field::F).and_then(Datum::text).unwrap_or_default();
         let (f, stated) = match F::from(text) {
             F::Other(_) => match Phrase::of(text) {
@@ -133,7 +133,7 @@ impl Mapper {
                 Some(Phrase::Operation(f, stated)) => (f, stated),
                 None => match Some(F::from(&*keyword(text))).filter(is_data) {
                     Some(f) => (f, None),
-                    None if row.get(Field::Lock).is_some() || suggests_operation(text, || false) => {
+                    None if row.get(Field::Lock).is_some() || self.may_be_operation(record) => {
                         return Ok(Err(Fate::Unread));
                     }
                     None => return Ok(Err(Fate::Ignored(UNRELATED))),
@@ -149,12 +149,22 @@ impl Mapper {
                 );
             }
             (None, None) if self.has_types => return Err("this record has no `type`".to_owned()),
+            // Some programs log `acquired` for every attempt, and add the error to those that fail.
+            (Some(Kind::Ok), None) if f == F::Acquire && row.get(Field::Error).is_some_and(is_error) => {
+                return Ok(Err(Fate::Unread));
+            }
             // Beside `acquired`, `info` is the level of the message.
             (Some(Kind::Ok), Some(Kind::Info)) => Kind::Ok,
             (None | Some(Kind::Ok), Some(kind)) => kind,
             (stated, _) => stated.unwrap_or(Kind::Ok),
         };
         Ok(Ok((f, kind)))
+    }
+
+    /// Returns `true` if any part of a record suggests a lock operation: another program may use other fields.
+    fn may_be_operation(&self, record: &Record<'_>) -> bool {
+        let text = flattened(record);
+        suggests_operation(&text, || mentions(&text, |name| self.identities.knows(name)))
     }
 
     /// Checks that a record is a whole hold, as the first ones are.
@@ -317,6 +327,10 @@ impl Mapper {
             Err(format!("`{field}` has two values; --field {field}= ignores the one beside `value`"))
         }
     }
+}
+
+fn is_error(value: &Datum<'_>) -> bool {
+    !["false", "0", "nil", "<nil>", "none", "null", "-"].contains(&&*value.plain().to_lowercase())
 }
 
 fn keyword(text: &str) -> String {

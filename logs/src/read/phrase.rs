@@ -124,6 +124,12 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
         && (has(NOUNS) || has(&["locks", "locked", "leader", "unlock", "unlocked"]) || names_lock())
 }
 
+/// Returns `true` if a sentence contains a known name.
+pub(super) fn mentions(text: &str, is_known: impl Fn(&str) -> bool) -> bool {
+    let mut words = text.split([' ', '"', '\'', '\\', '=', ',', '[', ']', '(', ')', '{', '}']);
+    words.any(|word| is_known(word.trim_end_matches(['.', ':', '!'])))
+}
+
 /// Splits `lock_acquired`, `Lock acquired!` or `LockAcquired` into words in lower case.
 fn words(text: &str) -> Vec<String> {
     let (mut words, mut previous) = (Vec::<String>::new(), ' ');

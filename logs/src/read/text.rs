@@ -31,6 +31,8 @@ type Fields<'t> = Vec<(Datum<'t>, Datum<'t>)>;
 enum Reading<'t> {
     /// The records of its operations. One line may end several holds.
     Records(Vec<Fields<'t>>),
+    /// One operation, beside another that cannot be read, as when two writes have shared a line.
+    Partial(Fields<'t>),
     Ignored(&'static str),
     /// It may be a lock operation, but is not understood.
     Unread,
@@ -141,7 +143,11 @@ impl Text {
             };
             match reading {
                 Reading::Ignored(reason) => own.records.ignore(reason, 1),
-                Reading::Unread => own.leave_unread(number, &line.message),
+                Reading::Unread => own.leave_unread(number, &line.content()),
+                Reading::Partial(record) => {
+                    own.leave_unread(number, &line.content());
+                    return sink(number, &record);
+                }
                 Reading::Records(records) => {
                     for record in records {
                         if sink(number, &record)?.is_break() {

@@ -353,14 +353,15 @@ pub(super) fn held(value: &Datum<'_>, unit: Option<Unit>) -> Result<i64, String>
     }
 }
 
-/// Returns the abbreviation that ends a timestamp, such as `CET`. It does not determine an offset.
+/// Returns the zone that ends a timestamp, such as `CET` or `Europe/Paris`. Its offset is not looked up.
 fn zone(text: &str) -> Option<&str> {
     let (_, word) = text.rsplit_once(' ')?;
-    (word.len() >= 3 && word.bytes().all(|it| it.is_ascii_uppercase()) && !["UTC", "GMT"].contains(&word))
-        .then_some(word)
+    let is_abbreviation = word.len() >= 3 && word.bytes().all(|it| it.is_ascii_uppercase());
+    let is_region = word.contains('/') && word.starts_with(|it: char| it.is_ascii_uppercase());
+    (is_region || (is_abbreviation && !["UTC", "GMT"].contains(&word))).then_some(word)
 }
 
-/// Removes a zone's abbreviation, and rewrites `GMT+1` and `09:00:00:450`.
+/// Removes the name of a zone, and rewrites `GMT+1` and `09:00:00:450`.
 fn regularized(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(zone(text).map_or(text, |zone| text[..text.len() - zone.len()].trim_end()));
     if let Some((time, offset)) = text.split_once("UTC").or_else(|| text.split_once("GMT")) {

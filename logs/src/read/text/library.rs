@@ -186,7 +186,9 @@ fn is_other_lock(library: Library, line: &Line<'_>) -> bool {
         _ => &["shedlock", "n.j.s."],
     };
     let text = line.frame.text.to_ascii_lowercase();
+    // The name of a lease includes its namespace.
+    let names_other = lookup(&line.json, "lock").is_some_and(|it| !it.plain().contains('/'));
     ["lock", "lease", "mutex", "leader"].iter().any(|it| text.contains(it))
-        && !own.iter().any(|it| text.contains(it))
-        && suggests_operation(&line.message, || false)
+        && (names_other || !own.iter().any(|it| text.contains(it)))
+        && suggests_operation(&line.content(), || false)
 }

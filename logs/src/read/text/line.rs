@@ -9,10 +9,10 @@ use super::frame::Frame;
 use super::{Fields, Reading, UNRELATED};
 use crate::options::Field;
 use crate::pattern::pattern;
-use crate::read::datum::{Datum, lookup};
+use crate::read::datum::{Datum, flattened, lookup};
 use crate::read::json;
 use crate::read::meaning::{Meaning, Part};
-use crate::read::phrase::suggests_operation;
+use crate::read::phrase::{mentions, suggests_operation};
 use crate::read::time::{Scale, stamp};
 
 /// The names under which JSON loggers write the message.
@@ -23,7 +23,8 @@ fn find_time(text: &str) -> Option<Captures<'_>> {
         r"(?:[0-9]+[-/.][0-9A-Za-z]+[-/.][0-9]+[T :]|[0-9]{2} [A-Z][a-z]{2} [0-9]{4} |[A-Z][a-z]{2} [ 0-9]?[0-9] |(?<klog>[IWEF])[0-9]{4} )?",
         r"[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.,][0-9]+|:[0-9]{3})?(?: [AP]M)?",
         r"(?:Z| ?[+-][0-9]{2}(?::?[0-9]{2})?| ?(?:UTC|GMT)(?:[+-][0-9:]+)?",
-        r"| (?:(?:[A-Z]|[ACEMW]E|A[CKW]|NZ|SA)[SD]T|[CEMW]ET|MSK|HKT|SGT|BRT|ICT|PHT|PKT|WIB)(?-u:\b))?",
+        r"| (?:(?:[A-Z]|[ACEMW]E|A[CKW]|NZ|SA)[SD]T|[CEMW]ET|MSK|HKT|SGT|BRT|ICT|PHT|PKT|WIB)(?-u:\b)",
+        r"| (?:Africa|America|Asia|Atlantic|Australia|Canada|Etc|Europe|Indian|Pacific|US)/[A-Za-z_/-]+)?",
         r"|^[0-9]{10,19}(?:\.[0-9]+)?|^(?<float>1\.[0-9]+e\+0?9)"
     )
     .captures(text)
@@ -115,11 +116,15 @@ impl<'t> Line<'t> {
         self.json.iter().cloned().chain(time).chain(writer).collect()
     }
 
+    /// Returns everything that the line says, which in JSON is more than its message.
+    pub(super) fn content(&self) -> Cow<'_, str> {
+        if self.json.is_empty() { Cow::Borrowed(&self.message) } else { flattened(&self.json).into() }
+    }
+
     /// Classifies a line that no reader has matched. `locks` are names of locks in other lines.
     pub(super) fn unmatched(&self, locks: &BTreeSet<String>) -> Reading<'_> {
-        let words = || self.message.split([' ', '"', '\'', '=', ',', '[', ']', '(', ')']);
-        let names_lock = || words().any(|word| locks.contains(word.trim_end_matches(['.', ':', '!'])));
-        if suggests_operation(&self.message, names_lock) {
+        let text = self.content();
+        if suggests_operation(&text, || mentions(&text, |name| locks.contains(name))) {
             Reading::Unread
         } else {
             Reading::Ignored(UNRELATED)

@@ -10,6 +10,7 @@ use crate::error::{Error, Result};
 use crate::options::{Field, Options};
 use crate::read::datum::Datum;
 use crate::read::meaning::{Meaning, Part, is_known};
+use crate::read::phrase::suggests_operation;
 
 /// Groups whose name, rather than their text, gives a field.
 const MARKERS: [(&str, &str, &str); 7] = [
@@ -95,6 +96,15 @@ impl Patterns {
         }
         let lock = fields.iter().find(|it| meaning(&it.0) == Some(Field::Lock));
         locks.extend(lock.filter(|_| locks.len() < LOCKS_MAX).map(|it| it.1.plain().into_owned()));
+        let (before, after) = (&text[..found.get_match().start()], &text[found.get_match().end()..]);
+        let is_operation = |rest| {
+            let mut matches = self.0.iter().filter_map(|it| it.captures(rest));
+            matches
+                .any(|it| it.name(IGNORE).is_none() && suggests_operation(it.get_match().as_str(), || true))
+        };
+        if is_operation(before) || is_operation(after) {
+            return Reading::Partial(fields);
+        }
         Reading::Records(vec![fields])
     }
 }

@@ -103,6 +103,10 @@ impl Keys {
                 }
             }
             "flushall" | "flushdb" => self.keys.values_mut().for_each(|key| key.holder = None),
+            // A client that checks first, and then sets the key in any case.
+            "set" | "setex" | "psetex" | "getset" if !is_tracked && is_named_like_a_lock(&name) => {
+                self.unread.push((origin.line, command.words.join(" ")))
+            }
             _ if !is_tracked => {}
             "expire" | "pexpire" | "expireat" | "pexpireat" | "persist" => {
                 self.key(name).expire(command, origin)
@@ -249,8 +253,16 @@ impl Key {
 
     /// Applies an `EXPIRE`, which renews the hold of its connection.
     fn expire(&mut self, command: &Command, origin: &Command) {
-        if self.is_live(origin.time_us) {
-            self.expiry_us = expiry_us(command);
+        let (old_us, new_us) = (self.expiry_us, expiry_us(command));
+        let is_met = |condition: &String| match &*condition.to_ascii_lowercase() {
+            "nx" => old_us.is_none(),
+            "xx" => old_us.is_some(),
+            "gt" => old_us.is_some() && new_us > old_us,
+            "lt" => old_us.is_none() || new_us < old_us,
+            _ => true,
+        };
+        if self.is_live(origin.time_us) && command.words.iter().skip(3).all(is_met) {
+            self.expiry_us = new_us;
         }
         let own = self.by_client.get(&origin.client).map(|it| &mut self.claims[*it]);
         if let Some(claim) = own.filter(|it| it.is_granted && !it.is_released) {
@@ -309,6 +321,11 @@ impl Key {
         self.is_known |= matched;
         self.holder.take_if(|_| matched && is_release);
     }
+}
+
+fn is_named_like_a_lock(key: &str) -> bool {
+    key.split(|it: char| !it.is_ascii_alphabetic())
+        .any(|word| ["lock", "locks", "mutex"].iter().any(|it| word.eq_ignore_ascii_case(it)))
 }
 
 /// Returns the time at which a command makes its key expire.

@@ -111,6 +111,10 @@ class ClusterView {
       if (this.#interactive) element.onclick = () => pick(element, { node: node.name });
       return { node, element, states: data.states.filter((state) => state.node === index), keys: new Set() };
     });
+    const isAccess = (/** @type {ClusterMessage} */ it) => it.label === 'read' && data.nodes[it.to].kind === 'server';
+    if (data.messages.some(isAccess)) {
+      for (const state of data.states) if (state.balance !== undefined) state.role ??= 'in the lock service';
+    }
     // Every run has a downstream service, but few workloads use it.
     const isUsed = (/** @type {number} */ node) =>
       data.messages.some((it) => it.to === node) || this.#cards[node].states.some((it) => it.balance !== undefined);
@@ -188,7 +192,7 @@ class ClusterView {
       (isClient || keys.has('expires') || keys.has('token')) &&
         span('line', field('token', token), state.expires === undefined ? '' : span('lease')),
       (keys.has('replicated') || keys.has('synced')) && span(keys.has('replicated') && keys.has('synced') ? 'line marks both' : 'line marks', mark('replicated'), mark('synced')),
-      keys.has('term') && span('line', field('term', state.term), span('log', ...(state.log ?? []).map(cell))),
+      keys.has('term') && span('line', field('term', state.term), span('log', ...(state.log ?? []).map(cell).reverse())),
       keys.has('balance') && span('line books', field('balance', state.balance?.toLocaleString('en')), field('debits', debits)),
       keys.has('highest_token') && span('line books', field('highest token', state.highest_token ?? 'none')),
     ];

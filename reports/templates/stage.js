@@ -192,7 +192,9 @@ class Stage {
     }
     const cursor = svg.querySelector('.cursor');
     for (const name of ['x1', 'x2']) cursor?.setAttribute(name, String(x >= left && x < right ? x : -9));
-    const veil = svg.querySelector('.veil') ?? svg.insertBefore(document.createElementNS(svg.namespaceURI, 'rect'), cursor);
+    const veil = svg.querySelector('.veil') ?? document.createElementNS(svg.namespaceURI, 'rect');
+    // The veil dims the rest of each bar, but no label or write at the cursor.
+    if (!veil.isConnected) cursor?.before(veil, ...svg.querySelectorAll('circle, text'));
     const attributes = { class: 'veil', x, width: Math.max(0, right - x), height: cursor?.getAttribute('y2') };
     for (const [name, value] of Object.entries(attributes)) veil.setAttribute(name, String(value));
   }

@@ -3,7 +3,7 @@
 
 /**
  * @typedef {{x: number, y: number}} WirePoint
- * @typedef {{a: number, b: number, cuts: ClusterCut[], element: Element, handle: Element, curve: WirePoint[], spot: WirePoint}} Wire
+ * @typedef {{a: number, b: number, element: Element, handle: Element, curve: WirePoint[], box: DOMRect}} Wire
  */
 
 /**
@@ -48,8 +48,7 @@ class ClusterWires {
       if (a === b || this.#wires.has(key)) continue;
       const link = [data.nodes[a].name, data.nodes[b].name];
       const handle = shape('g', { class: 'handle', 'data-link': link.join(' ') }, shape('circle', {}), shape('text', {}), shape('title', {}));
-      const own = data.cuts.filter((cut) => ClusterWires.#key(cut.a, cut.b) === key);
-      const element = shape('g', { class: own.length > 0 ? 'wire can-cut' : 'wire' }, shape('path', { class: 'reach' }), shape('path', {}), handle);
+      const element = shape('g', { class: 'wire' }, shape('path', { class: 'reach' }), shape('path', {}), handle);
       element.classList.toggle('watches', [a, b].some((node) => data.nodes[node].kind === 'monitor'));
       if (pick) {
         handle.setAttribute('role', 'button');
@@ -61,9 +60,11 @@ class ClusterWires {
           pick(handle, { link });
         });
       }
-      this.#wires.set(key, { a, b, cuts: own, element, handle, curve: [], spot: { x: 0, y: 0 } });
+      this.#wires.set(key, { a, b, element, handle, curve: [], box: new DOMRect() });
       this.#under.append(element);
     }
+    map.classList.toggle('can-cut', data.cuts.length > 0);
+    map.classList.toggle('can-lose', data.cuts.length > 0 || data.messages.some((it) => it.arrived === undefined));
     map.append(this.#under, this.#over);
   }
 
@@ -111,10 +112,12 @@ class ClusterWires {
       const [start, end] = [port(one, apart, isLevel || one.y > other.y), port(other, -apart, isLevel || other.y > one.y)];
       const rise = isLevel ? Math.min(7 * em, 2 * em + Math.abs(end.x - start.x) * 0.16) : 0;
       wire.curve = [start, { x: (start.x + end.x) / 2, y: (start.y + end.y) / 2 - rise }, end];
-      const spot = (wire.spot = this.#place(wire.curve, [1.4 * em, 1.4 * em], taken, false));
-      taken.push(spot.box);
+      // Links cross in the middle, so a handle lies nearer the upper end.
+      const upper = isLevel ? wire.curve : [start.y < end.y ? start : end, wire.curve[1]];
+      const spot = this.#place(upper, [1.4 * em, 1.4 * em], taken, false);
+      taken.push((wire.box = spot.box));
       for (const path of wire.element.querySelectorAll('path')) path.setAttribute('d', ClusterWires.#path(wire.curve));
-      wire.handle.setAttribute('transform', `translate(${wire.spot.x} ${wire.spot.y})`);
+      wire.handle.setAttribute('transform', `translate(${spot.x} ${spot.y})`);
     }
   }
 
@@ -123,55 +126,74 @@ class ClusterWires {
    * @param {boolean} showsHeartbeats
    */
   draw({ time, actor }, showsHeartbeats) {
-    const { nodes, messages } = this.#data;
-    const [shape, em, taken] = [ClusterWires.#shape, this.#em, [...this.#boxes]];
-    for (const { a, b, cuts, element, handle, spot } of this.#wires.values()) {
-      const current = cuts.filter((cut) => cut.from <= time && time < (cut.to ?? Infinity));
-      const isOneWay = new Set(current.map((cut) => cut.a)).size === 1;
-      const state = isOneWay ? `, cut from ${nodes[current[0].a].name} only` : current.length > 0 ? ', cut' : '';
-      element.classList.toggle('cut', current.length > 0);
-      handle.children[1].textContent = isOneWay ? '/' : state && '✕';
-      handle.children[2].textContent = `link between ${nodes[a].name} and ${nodes[b].name}${state}`;
-      if (state) taken.push(new DOMRect(spot.x - em / 2, spot.y - em / 2, em, em));
-    }
-
+    const [shape, em] = [ClusterWires.#shape, this.#em];
+    const cuts = this.#data.cuts.filter((cut) => cut.from <= time && time < (cut.to ?? Infinity));
+    const taken = [...this.#boxes, ...this.#drawCuts(cuts)];
     const chain = this.leadingTo(time, actor);
-    const recent = messages.filter(({ sent, arrived = sent, heartbeat }) =>
+    const recent = this.#data.messages.filter(({ sent, arrived = sent, heartbeat }) =>
       sent <= time && time - arrived < this.trail && (showsHeartbeats || !heartbeat));
     /** @type {Element[][]} */
     const [arrows, labels] = [[], []];
     // Each direction of a link shows one message, and a broadcast gets one label.
-    const [directions, labelled] = [new Set(), new Set()];
+    const [routes, labelled] = [new Set(), new Set()];
     for (const message of [...chain, ...recent.reverse()]) {
       const { from, to, sent, arrived, label } = message;
       const wire = this.#wires.get(ClusterWires.#key(from, to));
-      if (!wire || directions.has(`${from} ${to}`)) continue;
-      directions.add(`${from} ${to}`);
+      const route = `${this.#data.nodes[from].name} ${this.#data.nodes[to].name}`;
+      if (!wire || routes.has(route)) continue;
+      routes.add(route);
+      // TCP delivers a message after a partition has healed.
+      const underWay = cuts.some((cut) => cut.a === from && cut.b === to) ? 'blocked' : 'flying';
+      const fate = arrived === undefined ? 'lost' : time < arrived ? underWay : 'arrived';
+      const share = { lost: 0.4, blocked: 0.4, flying: (time - sent) / (Number(arrived) - sent), arrived: 1 }[fate];
+      const place = chain.indexOf(message) + 1;
+      const isAside = chain.length > 0 && !place && fate !== 'flying';
+      const fading = fate === 'flying' || place ? 0 : (0.7 * Math.max(0, time - (arrived ?? sent))) / this.trail;
+      const kind = `${fate}${place ? ' main' : ''}`;
       const curve = ClusterWires.#lane(from === wire.a ? wire.curve : [...wire.curve].reverse(), 0.25 * em);
-      const isFlying = arrived !== undefined && time < arrived;
-      const share = arrived === undefined ? 0.45 : isFlying ? (time - sent) / (arrived - sent) : 1;
-      const [tip, before] = [ClusterWires.#at(curve, share), ClusterWires.#at(curve, share - 0.01)];
-      const angle = (Math.atan2(tip.y - before.y, tip.x - before.x) * 180) / Math.PI;
-      const outline = isFlying ? 'M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0' : arrived === undefined ? 'M0-6V6' : 'M0 0l-9-4v8z';
-      const head = shape('path', { class: 'tip', d: outline, transform: `translate(${tip.x} ${tip.y}) rotate(${angle}) scale(${em / 12})` });
-      const isMain = chain.length > 0 ? chain.includes(message) || sent >= chain[0].sent && chain.some((it) => it.from === from && it.label === label) : true;
-      const opacity = isFlying || chain.includes(message) ? 1 : (isMain ? 1 : 0.45) * (1 - (0.7 * (time - (arrived ?? sent))) / this.trail);
-      const kind = `packet${isFlying ? ' flying' : ''}${arrived === undefined ? ' lost' : ''}${chain.includes(message) ? ' main' : ''}`;
-      const route = `${nodes[from].name} ${nodes[to].name}`;
-      arrows.unshift(shape('g', { class: kind, opacity, 'data-route': route }, shape('path', { d: ClusterWires.#path(curve, share) }), head));
+      const attributes = { class: `packet ${kind}`, opacity: (isAside ? 0.45 : 1) * (1 - fading), 'data-route': route };
+      arrows.unshift(shape('g', attributes, shape('path', { d: ClusterWires.#path(curve, share) }), this.#tip(curve, share, fate)));
 
-      if (labelled.has(`${from} ${label}`) || (!isMain && !isFlying) || labels.length >= 6) continue;
-      const number = chain.length > 1 && chain.includes(message) ? `${chain.indexOf(message) + 1}. ` : '';
-      const text = `${number}${label}${arrived === undefined ? ' (lost)' : ''}`;
+      if (labelled.has(`${from} ${label}`) || isAside || labels.length >= 6) continue;
+      const text = `${place && chain.length > 1 ? `${place}. ` : ''}${label}`;
       const [width, height] = [(text.length * 0.56 + 1) * em, 1.4 * em];
-      const spot = this.#place(curve, [width, height], taken, true);
-      if (spot.covered > 0 && !chain.includes(message)) continue;
+      const spot = this.#place(fate === 'lost' || fate === 'blocked' ? curve.slice(0, 2) : curve, [width, height], taken, true);
+      if (spot.covered > 0 && !place) continue;
       taken.push(spot.box);
       labelled.add(`${from} ${label}`);
       const plate = shape('rect', { x: -width / 2, y: -height / 2, width, height, rx: height / 2 });
       labels.push(shape('g', { class: `label ${kind}`, transform: `translate(${spot.x} ${spot.y})` }, plate, shape('text', {}, text)));
     }
     this.#over.replaceChildren(...arrows, ...labels);
+  }
+
+  /**
+   * Marks the links that are cut, and returns the boxes of the marks.
+   * @param {ClusterCut[]} cuts
+   */
+  #drawCuts(cuts) {
+    const { nodes } = this.#data;
+    return [...this.#wires].flatMap(([key, { a, b, element, handle, box }]) => {
+      const senders = new Set(cuts.filter((cut) => ClusterWires.#key(cut.a, cut.b) === key).map((cut) => nodes[cut.a].name));
+      const state = ['', `, cut from ${[...senders]} only`, ', cut'][senders.size];
+      element.classList.toggle('cut', senders.size > 0);
+      handle.children[1].textContent = ['', '/', '✕'][senders.size];
+      handle.children[2].textContent = `link between ${nodes[a].name} and ${nodes[b].name}${state}`;
+      return state ? [box] : [];
+    });
+  }
+
+  /**
+   * Draws the end of a message's line: a dot, an arrowhead or a bar.
+   * @param {WirePoint[]} curve
+   * @param {number} share
+   * @param {string} fate
+   */
+  #tip(curve, share, fate) {
+    const tip = ClusterWires.#at(curve, share);
+    const angle = (ClusterWires.#heading([ClusterWires.#at(curve, share - 0.01), tip]) * 180) / Math.PI;
+    const d = { flying: 'M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0', arrived: 'M0 0l-9-4v8z' }[fate] ?? 'M0-6V6';
+    return ClusterWires.#shape('path', { class: 'tip', d, transform: `translate(${tip.x} ${tip.y}) rotate(${angle}) scale(${this.#em / 12})` });
   }
 
   /**
@@ -182,7 +204,7 @@ class ClusterWires {
    * @param {boolean} aside
    */
   #place(curve, [width, height], taken, aside) {
-    const angle = Math.atan2(curve[2].y - curve[0].y, curve[2].x - curve[0].x);
+    const angle = ClusterWires.#heading(curve);
     const clearance = (Math.abs(Math.sin(angle)) * width + Math.abs(Math.cos(angle)) * height) / 2 + 2;
     const curves = aside ? [Math.min(clearance, width / 2), 0, -clearance].map((by) => ClusterWires.#lane(curve, by)) : [curve];
     const spots = curves.flatMap((it) => [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].map((share) => {
@@ -201,7 +223,7 @@ class ClusterWires {
    * @param {number} by
    */
   static #lane(curve, by) {
-    const angle = Math.atan2(curve[2].y - curve[0].y, curve[2].x - curve[0].x);
+    const angle = ClusterWires.#heading(curve);
     return curve.map(({ x, y }) => ({ x: x - Math.sin(angle) * by, y: y + Math.cos(angle) * by }));
   }
 
@@ -217,6 +239,9 @@ class ClusterWires {
     const [control, end] = [ClusterWires.#at(curve.slice(0, 2), share), ClusterWires.#at(curve, share)];
     return `M${curve[0].x} ${curve[0].y}Q${control.x} ${control.y} ${end.x} ${end.y}`;
   };
+
+  /** @type {(curve: WirePoint[]) => number} */
+  static #heading = (curve) => Math.atan2(curve[curve.length - 1].y - curve[0].y, curve[curve.length - 1].x - curve[0].x);
 
   /** @type {(a: number, b: number) => string} */
   static #key = (a, b) => `${Math.min(a, b)} ${Math.max(a, b)}`;

@@ -91,6 +91,12 @@ impl Exhibit {
             messages: String::new(),
         }
     }
+
+    /// Leaves out the cluster view unless it fits in `room` bytes, and returns the room that remains.
+    pub(super) fn fit_cluster(&mut self, room: usize) -> usize {
+        self.is_cluster_omitted |= self.stage.cluster.take_if(|json| json.len() > room).is_some();
+        room - self.stage.cluster.as_ref().map_or(0, String::len)
+    }
 }
 
 /// Sums up a run. It is never a pass, because one history does not show that the design was put to the test.

@@ -19,8 +19,8 @@ use crate::story::{Emphasis, Story};
 /// A run with more history entries than this takes too long to investigate.
 const INVESTIGATED_MAX: usize = 500;
 
-/// The size of a pair's cluster views, in bytes, on a page without a budget of its own.
-const CLUSTERS_MAX: usize = 200_000;
+/// The size of one cluster view's data, in bytes. A typical one takes 15,000.
+const CLUSTER_MAX: usize = 150_000;
 
 #[derive(Template)]
 #[template(path = "pair.html")]
@@ -37,9 +37,7 @@ impl Pair {
     /// Pairs a run with the first of `preferred`, or else of its own advice, that fixes it. Returns `None` if its
     /// history contradicts itself.
     pub(super) fn new(case: &Case, preferred: &[Change], id: &str, program: &Program) -> Option<Pair> {
-        let mut pair = Simulation::of(case)?.pair(preferred, |_| true, id, program);
-        pair.fit_clusters(CLUSTERS_MAX);
-        Some(pair)
+        Some(Simulation::of(case)?.pair(preferred, |_| true, id, program))
     }
 
     /// Shows one run, with advice that names no change.
@@ -48,12 +46,8 @@ impl Pair {
     }
 
     /// Leaves out the cluster views that do not fit in `room` bytes, and returns the room that remains.
-    pub(super) fn fit_clusters(&mut self, mut room: usize) -> usize {
-        for exhibit in std::iter::once(&mut self.first).chain(&mut self.second) {
-            exhibit.is_cluster_omitted |= exhibit.stage.cluster.take_if(|json| json.len() > room).is_some();
-            room -= exhibit.stage.cluster.as_ref().map_or(0, String::len);
-        }
-        room
+    pub(super) fn fit_clusters(&mut self, room: usize) -> usize {
+        std::iter::once(&mut self.first).chain(&mut self.second).fold(room, |room, it| it.fit_cluster(room))
     }
 
     /// Returns the size of the HTML in bytes, apart from the cluster views.
@@ -95,7 +89,9 @@ impl<'a> Simulation<'a> {
 
     /// Draws the run and its cluster within `window`, or else around its finding.
     fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
-        self.draw(Some(&cluster::record(&self.config).1), window, id, program)
+        let mut exhibit = self.draw(Some(&cluster::record(&self.config).1), window, id, program);
+        exhibit.fit_cluster(CLUSTER_MAX);
+        exhibit
     }
 
     /// Draws only the timeline, for a page with so many runs that their steps would double its size.

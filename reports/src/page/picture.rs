@@ -307,7 +307,7 @@ impl Drawing<'_> {
 
     fn axis(&mut self, bottom: u64) {
         let Scene { from_ns, to_ns, .. } = *self.scene;
-        let most = if self.frame.is_narrow { 3 } else { 8 };
+        let most = if self.frame.is_narrow { 3 } else { (self.frame.width / 90).min(8) };
         let steps = [
             1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000, 120_000,
             600_000, 3_600_000,

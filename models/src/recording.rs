@@ -5,6 +5,5 @@
 
 pub(crate) mod authority;
 pub mod availability;
-pub mod inspection;
 pub mod recorder;
 pub mod tenures;

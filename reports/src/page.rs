@@ -24,7 +24,6 @@ pub mod review;
 mod rows;
 mod scenario;
 mod shrink;
-pub mod stage;
 mod steps;
 pub mod sweep;
 

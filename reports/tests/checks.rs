@@ -5,7 +5,6 @@
 mod advice;
 mod answer;
 mod audit;
-mod cluster;
 mod lessons;
 mod picture;
 mod story;

@@ -102,7 +102,6 @@
 //!
 //! [`World::observe_faults`] reports faults as they begin and end. [`World::observe_steps`] lets you check
 //! invariants after every step. [`World::trace`] reports every packet, timer, fault and disk operation.
-//! [`World::inspect`] logs messages and lets a [`Probe`] read the state that processes [expose](Node::expose).
 //!
 //! # Architecture
 //!
@@ -121,7 +120,6 @@ mod event;
 pub mod fault;
 mod hosts;
 mod ids;
-mod inspection;
 mod nemesis;
 mod net;
 mod node;
@@ -137,7 +135,6 @@ pub use compat::ConnectError;
 pub use disk::DiskError;
 pub use engine::{EngineKind, RunEnd};
 pub use ids::{HostId, NodeId};
-pub use inspection::{Label, LoggedMessage};
 pub use nemesis::FaultEvent;
 pub use net::{ConnectError, Disconnected, Keepalive, Latency, Message};
 pub use node::{

@@ -108,7 +108,10 @@ fn id(evidence: &Evidence) -> String {
 
 fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
     let case = super::hunt::case(&evidence.counterexample, &evidence.file)?;
-    Some(Pair::single(Simulation::of(&case)?.still(&id(evidence), program)))
+    let mut exhibit = Simulation::of(&case)?.exhibit(None, &id(evidence), program);
+    // The event lists of a whole matrix would double the size of the page.
+    exhibit.steps.clear();
+    Some(Pair::single(exhibit))
 }
 
 fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {

@@ -10,17 +10,13 @@ use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdic
 
 use super::exhibit::{Exhibit, Run};
 use super::shrink::Case;
-use super::{decided, messages};
-use crate::cluster::{self, Cluster};
+use super::{decided, legend, messages};
 use crate::scene::Span;
 use crate::signal::Signal;
 use crate::story::{Emphasis, Story};
 
 /// A run with more history entries than this takes too long to investigate.
 const INVESTIGATED_MAX: usize = 500;
-
-/// The size of one cluster view's data, in bytes. A typical one takes 15,000.
-const CLUSTER_MAX: usize = 150_000;
 
 #[derive(Template)]
 #[template(path = "pair.html")]
@@ -45,19 +41,12 @@ impl Pair {
         Pair { remedy: first.advice.iter().cloned().collect(), first, second: None, fix: None }
     }
 
-    /// Leaves out the cluster views that do not fit in `room` bytes, and returns the room that remains.
-    pub(super) fn fit_clusters(&mut self, room: usize) -> usize {
-        std::iter::once(&mut self.first).chain(&mut self.second).fold(room, |room, it| it.fit_cluster(room))
-    }
-
-    /// Returns the size of the HTML in bytes, apart from the cluster views.
-    pub(super) fn size(&self) -> usize {
-        let clusters = self.exhibits().filter_map(|it| it.stage.cluster.as_ref());
-        self.to_string().len() - clusters.map(String::len).sum::<usize>()
-    }
-
     fn exhibits(&self) -> impl Iterator<Item = &Exhibit> {
         std::iter::once(&self.first).chain(&self.second)
+    }
+
+    fn legend(&self) -> String {
+        legend::legend(self.exhibits().map(|it| &it.scene))
     }
 }
 
@@ -87,29 +76,15 @@ impl<'a> Simulation<'a> {
         Run::new(self.case.row, self.config.seed, &self.output, &self.result.analysis)
     }
 
-    /// Draws the run and its cluster within `window`, or else around its finding.
-    fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
-        let mut exhibit = self.draw(Some(&cluster::record(&self.config).1), window, id, program);
-        exhibit.fit_cluster(CLUSTER_MAX);
-        exhibit
-    }
-
-    /// Draws only the timeline, for a page with so many runs that their steps would double its size.
-    pub(super) fn still(&self, id: &str, program: &Program) -> Exhibit {
-        let mut exhibit = self.draw(None, None, id, program);
-        exhibit.steps.clear();
-        exhibit.stage.steps.clear();
-        exhibit
-    }
-
-    fn draw(&self, cluster: Option<&Cluster>, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
+    /// Draws the run within `window`, or else around its finding.
+    pub(super) fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
         let Case { scenario, row, example } = self.case;
         let finding = example.finding.and(self.story.subject()).map(|it| it.number);
         let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
-        let mut exhibit = Exhibit::new(self.run(), &self.story, cluster, window, id, command);
+        let mut exhibit = Exhibit::new(self.run(), &self.story, window, id, command);
         if let Some(trouble) = self.lack_of_progress() {
-            exhibit.stage.outcome.signal = exhibit.stage.outcome.signal.min(Signal::Warn);
-            exhibit.stage.outcome.text += trouble;
+            exhibit.outcome.signal = exhibit.outcome.signal.min(Signal::Warn);
+            exhibit.outcome.text += trouble;
         }
         exhibit
     }
@@ -143,13 +118,12 @@ impl<'a> Simulation<'a> {
             return pair;
         };
         // A stall can last hours, and would squeeze the fixed run into a line.
-        let window =
-            (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().history().window(&self.story)));
+        let window = (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
         second.title = format!("Same run with {fix}");
         if fixed.lack_of_progress().is_none() {
-            second.stage.outcome.signal = Signal::Pass;
+            second.outcome.signal = Signal::Pass;
         }
         Pair { second: Some(second), fix: Some(fix.clone()), ..pair }
     }

@@ -11,9 +11,7 @@ use fencepost_models::workload::{Words, WorkloadInfo};
 use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::cast::Cast;
-use super::servers::Servers;
 use super::wording::debits;
-use crate::cluster::Cluster;
 
 /// A response within this time shares a line with its request.
 pub(super) const AT_ONCE_NS: u64 = 50_000_000;
@@ -28,8 +26,6 @@ pub(super) struct Plot<'a> {
     pub(super) case: Case<'a>,
     /// The outage that calls for an explanation.
     pub(super) stall: Option<Stall>,
-    /// The reports of the servers, if there are several and they were observed.
-    pub(super) servers: Option<Servers<'a>>,
     lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
 }
 
@@ -73,7 +69,7 @@ impl Lifecycle<'_> {
 }
 
 impl<'a> Plot<'a> {
-    pub(super) fn new(case: Case<'a>, cluster: Option<&'a Cluster>) -> Self {
+    pub(super) fn new(case: Case<'a>) -> Self {
         let Case { header, entries, workload, .. } = case;
         let mut lifecycles: BTreeMap<OpId, Lifecycle<'a>> = BTreeMap::new();
         for entry in entries {
@@ -112,17 +108,7 @@ impl<'a> Plot<'a> {
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
         let stall = Stall::of(&case, &chronicle);
-        Plot {
-            servers: cluster.and_then(Servers::of),
-            cast,
-            workload,
-            header,
-            chronicle,
-            entries,
-            case,
-            stall,
-            lifecycles,
-        }
+        Plot { cast, workload, header, chronicle, entries, case, stall, lifecycles }
     }
 
     /// Returns `true` if `op` is an acquire.

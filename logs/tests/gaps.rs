@@ -223,6 +223,7 @@ fn an_operation_in_other_fields_is_not_taken_for_an_unrelated_record() {
         (r#""message":"{\"event\":\"acquired\",\"lock\":\"orders\"}""#, true),
         (r#""eventName":"acquired","lockName":"orders""#, true),
         (r#""records":[{"event":"acquired","lock":"orders"}]"#, true),
+        (r#""event":"obtained lock for orders","attempt":1"#, true),
         (r#""what":"acquired","target":"orders""#, true),
         (r#""event":"acquired","lock":"orders","error":"lock is held""#, true),
         (r#""event":"request","path":"/orders","status_text":"released""#, false),

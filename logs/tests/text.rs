@@ -265,6 +265,7 @@ fn another_lock_in_the_log_of_a_library_is_a_gap() {
             r#"{"logger":"leaderelection","msg":"done","event":"lock_acquired","lock":"orders"}"#,
             true,
         ),
+        (client_go, r#"{"msg":"obtained lock orders","attempt":1}"#, true),
         (client_go, "I0304 09:00:01.000000 1 event.go:1] kind=Lease message=\"a became leader\"", false),
     ] {
         let report = report(format!("{log}{line}"));

@@ -4,10 +4,10 @@ use fencepost_linear::event::{Event, F, Kind, Lock, Name, Process, Value};
 
 use super::Context;
 use super::columns::{Columns, Row, Shape};
-use super::datum::{Datum, Record, flattened};
+use super::datum::{Datum, Record};
 use super::identity::Identities;
 use super::meaning::Meaning;
-use super::phrase::{Phrase, mentions, outcome, suggests_operation};
+use super::phrase::{Phrase, outcome, record_suggests_operation};
 use super::text::UNRELATED;
 use super::time::{Clock, held};
 use crate::error::Result;
@@ -133,7 +133,10 @@ impl Mapper {
                 Some(Phrase::Operation(f, stated)) => (f, stated),
                 None => match Some(F::from(&*keyword(text))).filter(is_data) {
                     Some(f) => (f, None),
-                    None if row.get(Field::Lock).is_some() || self.may_be_operation(record) => {
+                    // Another program may log its operations in other fields.
+                    None if row.get(Field::Lock).is_some()
+                        || record_suggests_operation(record, |name| self.identities.knows(name)) =>
+                    {
                         return Ok(Err(Fate::Unread));
                     }
                     None => return Ok(Err(Fate::Ignored(UNRELATED))),
@@ -159,12 +162,6 @@ impl Mapper {
             (stated, _) => stated.unwrap_or(Kind::Ok),
         };
         Ok(Ok((f, kind)))
-    }
-
-    /// Returns `true` if any part of a record suggests a lock operation: another program may use other fields.
-    fn may_be_operation(&self, record: &Record<'_>) -> bool {
-        let text = flattened(record);
-        suggests_operation(&text, || mentions(&text, |name| self.identities.knows(name)))
     }
 
     /// Checks that a record is a whole hold, as the first ones are.

@@ -2,6 +2,8 @@
 
 use fencepost_linear::event::{F, Kind};
 
+use super::datum::{Record, flattened};
+
 /// A longer text is a sentence, which only a pattern can read.
 const PHRASE_BYTES_MAX: usize = 64;
 
@@ -122,6 +124,13 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
     (has_stem(STEMS) || has(VERBS))
         && !is_harmless
         && (has(NOUNS) || has(&["locks", "locked", "leader", "unlock", "unlocked"]) || names_lock())
+}
+
+/// Returns `true` if a record may report that a lock changed hands, as a whole or in any one value. A field such as
+/// `attempt` would otherwise make the message beside it look like a refusal.
+pub(super) fn record_suggests_operation(record: &Record<'_>, is_known: impl Fn(&str) -> bool) -> bool {
+    let suggests = |text: &str| suggests_operation(text, || mentions(text, &is_known));
+    suggests(&flattened(record)) || record.iter().filter_map(|it| it.1.text()).any(suggests)
 }
 
 /// Returns `true` if a sentence contains a known name.

@@ -6,7 +6,6 @@ use std::fmt;
 use super::line::Line;
 use super::{Fields, Reading, UNRELATED, monitor};
 use crate::read::datum::{Datum, lookup};
-use crate::read::phrase::suggests_operation;
 
 /// Software whose own log shows when its clients hold a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -190,5 +189,5 @@ fn is_other_lock(library: Library, line: &Line<'_>) -> bool {
     let names_other = lookup(&line.json, "lock").is_some_and(|it| !it.plain().contains('/'));
     ["lock", "lease", "mutex", "leader"].iter().any(|it| text.contains(it))
         && (names_other || !own.iter().any(|it| text.contains(it)))
-        && suggests_operation(&line.content(), || false)
+        && line.suggests_operation(|_| false)
 }

@@ -12,7 +12,7 @@ use crate::pattern::pattern;
 use crate::read::datum::{Datum, flattened, lookup};
 use crate::read::json;
 use crate::read::meaning::{Meaning, Part};
-use crate::read::phrase::{mentions, suggests_operation};
+use crate::read::phrase::{mentions, record_suggests_operation, suggests_operation};
 use crate::read::time::{Scale, stamp};
 
 /// The names under which JSON loggers write the message.
@@ -121,10 +121,18 @@ impl<'t> Line<'t> {
         if self.json.is_empty() { Cow::Borrowed(&self.message) } else { flattened(&self.json).into() }
     }
 
+    /// Returns `true` if the line may report that a lock changed hands.
+    pub(super) fn suggests_operation(&self, is_known: impl Fn(&str) -> bool) -> bool {
+        if self.json.is_empty() {
+            suggests_operation(&self.message, || mentions(&self.message, &is_known))
+        } else {
+            record_suggests_operation(&self.json, is_known)
+        }
+    }
+
     /// Classifies a line that no reader has matched. `locks` are names of locks in other lines.
     pub(super) fn unmatched(&self, locks: &BTreeSet<String>) -> Reading<'_> {
-        let text = self.content();
-        if suggests_operation(&text, || mentions(&text, |name| locks.contains(name))) {
+        if self.suggests_operation(|name| locks.contains(name)) {
             Reading::Unread
         } else {
             Reading::Ignored(UNRELATED)

@@ -65,6 +65,10 @@ pub fn check(sources: &[Source<'_>], options: &Options) -> Result<Report> {
 pub fn events(sources: &[Source<'_>], options: &Options) -> Result<Vec<Event>> {
     let mut context = Context::default();
     let mut events = load(sources, options, &mut context)?;
+    if context.repeated_hour.is_some() {
+        // Sorting would erase the evidence that a later check needs to refuse these times.
+        check(sources, options)?;
+    }
     let prepared =
         order::arrange(&mut events, options, &mut context).and_then(|_| pair(&mut events, &mut context));
     prepared.map(|()| events).map_err(|error| error.map(|it| context.labels.resolve(it)))
@@ -87,7 +91,8 @@ impl Doubt {
 fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>) -> Result<Report> {
     let mut context = Context::default();
     let result = stream_or_load(sources, options, &mut context, doubts);
-    let report = result.map_err(|error| error.map(|it| context.labels.resolve(it)))?;
+    let report =
+        refuse_repeated_hour(result, &context).map_err(|error| error.map(|it| context.labels.resolve(it)))?;
     if report.lock.as_ref().is_some_and(|it| it.ttl_ns.is_some()) || options.clock_skew_ns.is_some() {
         doubt_units(&context, options, doubts);
     }
@@ -100,6 +105,23 @@ fn check_once(sources: &[Source<'_>], options: &Options, doubts: &mut Vec<Doubt>
         ));
     }
     Ok(qualify(report, context, options))
+}
+
+/// Refuses a history that may repeat an hour, unless it is clean with that hour read once.
+///
+/// Reading the hour once keeps each overlap within one pass of it, and separates a hold that spans the change from its
+/// release. A clean result is therefore right either way, but any other may be caused by the change.
+fn refuse_repeated_hour(result: Result<Report>, context: &Context) -> Result<Report> {
+    let Some((line, time)) = &context.repeated_hour else { return result };
+    let is_clean = |it: &Report| {
+        it.status_as_read() == Status::Ok
+            && it.holders.iter().all(|it| it.overlaps.is_empty())
+            && context.assumptions.blind_spots.is_empty()
+    };
+    result.ok().filter(is_clean).ok_or_else(|| {
+        let advice = "log the zone, cut the log there, or pass --order time if the clock did not change";
+        Error::at(*line, format!("the time goes back to {time}, as when daylight saving time ends; {advice}"))
+    })
 }
 
 /// Adds what the verdict rests on. A blind spot that the user has allowed becomes an assumption.

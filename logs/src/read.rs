@@ -77,6 +77,10 @@ pub(crate) struct Context {
     spellings: FxHashMap<String, Arc<str>>,
     /// Why the first file without operations has none. It is an error if no file has any.
     unknown: Option<Error>,
+    /// The line and the text of the first local time that goes back as when daylight saving time ends.
+    pub(crate) repeated_hour: Option<(u64, String)>,
+    /// Such a time in the current record.
+    step_back: Option<String>,
     first_ns: Option<i64>,
     /// The abbreviation of the time zone that the timestamps name.
     zone: Option<String>,
@@ -168,7 +172,7 @@ fn scan_file(
     }
     let mut columns = Columns::new(survey, options, context)?;
     let mut mapper = Mapper::new(&columns, options, context)?;
-    let mut events = Vec::new();
+    let (mut events, offset) = (Vec::new(), context.labels.files.len() as u64 * LINES_PER_FILE);
     let flow = format.records(source.open()?, options, &mut remarks, &mut |line, record| {
         let row = columns.row(record).map_err(|cause| Error::at(line, cause))?;
         match mapper
@@ -179,12 +183,14 @@ fn scan_file(
             Fate::Ignored(reason) => fates.records.ignore(reason, 1),
             Fate::Unread => fates.leave_unread(line, &datum::summary(record)),
         }
+        if let Some(time) = context.step_back.take() {
+            context.repeated_hour.get_or_insert((line + offset, time));
+        }
         let flow = sink(&mut events, context);
         events.clear();
         flow
     })?;
     columns.report_ignored(&mut remarks);
-    let offset = context.labels.files.len() as u64 * LINES_PER_FILE;
     [remarks, fates].into_iter().for_each(|it| context.assumptions.absorb(it, offset));
     Ok(flow)
 }

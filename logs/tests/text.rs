@@ -237,6 +237,13 @@ fn one_host_may_repeat_an_hour_on_any_day() {
         let error = merged([&file(&rows), &other], |_| {}).unwrap_err();
         assert!(error.contains("line 4") && error.contains("--order time"), "{error}");
         assert!(merged([&file(&rows), &other], |it| it.order = Some(Order::Time)).is_ok());
+        // The hold spans the change, so its release seems to come first.
+        rows = ["01:02:00,acquired", "01:40:00,released", "01:50:00,acquired", "01:05:00,released"];
+        assert!(merged([&file(&rows), &other], |_| {}).unwrap_err().contains("line 5 of a"));
+        // Grouped by process: clean whether or not the clock changed.
+        rows = ["01:10:00,acquired", "01:50:00,released", "01:01:00,acquired", "01:05:00,released"];
+        let report = merged([&file(&rows), &other], |_| {}).unwrap();
+        assert_eq!((report.count("double_holders"), report.blind_spots), (Some(0..=0), vec![]));
         // Newest first.
         rows = ["01:50:00,released", "01:40:00,acquired", "01:25:00,released", "01:20:00,acquired"];
         assert_eq!(merged([&file(&rows), &other], |_| {}).unwrap().count("double_holders"), Some(0..=0));
@@ -266,6 +273,7 @@ fn another_lock_in_the_log_of_a_library_is_a_gap() {
             true,
         ),
         (client_go, r#"{"msg":"obtained lock orders","attempt":1}"#, true),
+        (client_go, r#"{"data":{"note":"obtained lock orders","attempt":1}}"#, true),
         (client_go, "I0304 09:00:01.000000 1 event.go:1] kind=Lease message=\"a became leader\"", false),
     ] {
         let report = report(format!("{log}{line}"));

@@ -196,7 +196,7 @@ impl<'o> Columns<'o> {
                 ", or with --field end=NAME if the time is that of the release"
             }
             Field::Time if !self.options.patterns.is_empty() => {
-                ", or capture it with (?<time>…); a date must start with the year"
+                ", or capture it with (?<time>…), preferably as ISO 8601"
             }
             Field::F => ", or read a message with --pattern",
             _ => "",

@@ -38,6 +38,15 @@ impl Datum<'_> {
         self.text().map_or_else(|| self.to_value().to_string().into(), Cow::Borrowed)
     }
 
+    /// Returns `true` if a string at any depth satisfies `test`.
+    pub(super) fn has_text(&self, test: &impl Fn(&str) -> bool) -> bool {
+        match self {
+            Datum::List(items) => items.iter().any(|it| it.has_text(test)),
+            Datum::Map(pairs) => pairs.iter().any(|it| it.1.has_text(test)),
+            _ => self.text().is_some_and(test),
+        }
+    }
+
     #[inline]
     pub(super) fn is_empty(&self) -> bool {
         matches!(self, Datum::Null) || self.text().is_some_and(str::is_empty)

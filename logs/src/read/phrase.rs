@@ -130,7 +130,7 @@ pub(super) fn suggests_operation(text: &str, names_lock: impl Fn() -> bool) -> b
 /// `attempt` would otherwise make the message beside it look like a refusal.
 pub(super) fn record_suggests_operation(record: &Record<'_>, is_known: impl Fn(&str) -> bool) -> bool {
     let suggests = |text: &str| suggests_operation(text, || mentions(text, &is_known));
-    suggests(&flattened(record)) || record.iter().filter_map(|it| it.1.text()).any(suggests)
+    suggests(&flattened(record)) || record.iter().any(|it| it.1.has_text(&suggests))
 }
 
 /// Returns `true` if a sentence contains a known name.

@@ -263,9 +263,7 @@ impl Clock {
                 ));
             }
         } else if self.may_repeat_an_hour(ns, scale, context) {
-            return Err(format!(
-                "the time goes back to {value}, as when daylight saving time ends; log the zone, cut the log there, or pass --order time if the clock did not change"
-            ));
+            context.step_back = Some(value.to_string());
         }
         let previous_ns = self.previous_ns.or(context.first_ns);
         if scale == Scale::Yearless {

@@ -5,5 +5,6 @@
 
 pub(crate) mod authority;
 pub mod availability;
+pub mod inspection;
 pub mod recorder;
 pub mod tenures;

@@ -8,12 +8,14 @@ use std::cell::{Cell, RefCell};
 
 use crate::engine::{Activity, Engine, EngineKind, EventQueue, Sequence};
 use crate::event::Event;
+use crate::inspection::Inspection;
 use crate::trace::Trace;
 use crate::waiting::Waiter;
 
 pub(crate) struct Agenda {
     pub(crate) queue: EventQueue<Event>,
     pub(crate) engine: Engine,
+    pub(crate) inspection: Inspection,
     is_traced: Cell<bool>,
     /// Whether `traces` or `waiters` is non-empty.
     has_deferred: Cell<bool>,
@@ -28,6 +30,7 @@ impl Agenda {
         Agenda {
             queue: engine.queue(),
             engine: Engine::new(engine, seed),
+            inspection: Inspection::default(),
             is_traced: Cell::new(false),
             has_deferred: Cell::new(false),
             traces: RefCell::default(),

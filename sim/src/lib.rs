@@ -102,6 +102,7 @@
 //!
 //! [`World::observe_faults`] reports faults as they begin and end. [`World::observe_steps`] lets you check
 //! invariants after every step. [`World::trace`] reports every packet, timer, fault and disk operation.
+//! [`World::inspect`] logs messages and lets a [`Probe`] read the state that processes [expose](Node::expose).
 //!
 //! # Architecture
 //!
@@ -120,6 +121,7 @@ mod event;
 pub mod fault;
 mod hosts;
 mod ids;
+mod inspection;
 mod nemesis;
 mod net;
 mod node;
@@ -135,6 +137,7 @@ pub use compat::ConnectError;
 pub use disk::DiskError;
 pub use engine::{EngineKind, RunEnd};
 pub use ids::{HostId, NodeId};
+pub use inspection::{Label, LoggedMessage};
 pub use nemesis::FaultEvent;
 pub use net::{ConnectError, Disconnected, Keepalive, Latency, Message};
 pub use node::{

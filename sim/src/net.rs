@@ -32,6 +32,7 @@ use crate::agenda::Agenda;
 use crate::event::{Net as Event, Step};
 pub(crate) use crate::ids::Endpoint;
 use crate::ids::{HostId, NodeId};
+use crate::inspection::Label;
 use crate::rng::{RngStream, SeedSource};
 
 pub use connecting::ConnectError;
@@ -59,6 +60,12 @@ pub trait Message: Send + 'static {
     /// Returns the ID of the operation that this message carries, for traces and fault notices. The default,
     /// `None`, means that it belongs to no operation.
     fn operation(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns a description for pictures of the run. With the default, `None`, a message is described by its operation,
+    /// or as a reply.
+    fn label(&self) -> Option<Label> {
         None
     }
 

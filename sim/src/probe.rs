@@ -46,6 +46,12 @@ impl Probe {
         hosts.clocks(node).monotonic.get().time_of(signed(monotonic_ns))
     }
 
+    /// Converts a reading of a node's wall clock to true time, assuming the clock's current rate and no further step.
+    pub fn true_ns_of_wall(&self, node: NodeId, wall_ns: i64) -> u64 {
+        let hosts = self.core.hosts.borrow();
+        hosts.clocks(node).wall.get().time_of(wall_ns)
+    }
+
     /// Returns the ID of the named node, or `None` if there is no such node.
     pub fn node_id(&self, name: &str) -> Option<NodeId> {
         self.core.hosts.borrow().node_id(name)

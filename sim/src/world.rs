@@ -161,6 +161,14 @@ impl World {
         self.core.observe_trace(Rc::new(observer));
     }
 
+    /// Logs every message, and keeps the views that processes [expose](Node::expose). Call it before the run, and read
+    /// both through a [`Probe`].
+    pub fn inspect(&mut self) {
+        // Only the traced path of a message records its arrival.
+        self.core.agenda.enable_tracing();
+        self.core.agenda.inspection.is_on.set(true);
+    }
+
     /// Lets messages on connections trigger faults. `marker` returns the [event](crate::Node::mark) that a message
     /// marks as it is sent, if any.
     pub fn mark_messages(&mut self, marker: impl FnMut(&crate::Outgoing) -> Option<&'static str> + 'static) {

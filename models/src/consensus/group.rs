@@ -4,13 +4,13 @@ use std::cell::RefCell;
 use std::fmt::{self, Debug};
 use std::rc::Rc;
 
-use fencepost_sim::{Message, Node, NodeId, Probe, World};
+use fencepost_sim::{Label, Message, Node, NodeId, Probe, World};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::DiskWait;
 use super::invariants::{Breach, InvariantChecker};
-use super::raft::{self, Config, LogPosition};
+use super::raft::{self, Config, LogPosition, Rpc};
 use super::storage::Storage;
 
 /// A deterministic state machine: the next state depends only on the current state and the log entry.
@@ -57,7 +57,24 @@ impl<M: Machine> Debug for Group<M> {
     }
 }
 
-impl<C: Clone + Debug + Send + 'static> Message for raft::Message<C> {}
+impl<C: Clone + Debug + Send + 'static> Message for raft::Message<C> {
+    fn label(&self) -> Option<Label> {
+        Some(match &self.rpc {
+            Rpc::RequestVote { pre: true, .. } => Label::Named("pre-vote"),
+            Rpc::RequestVote { .. } => Label::Named("request vote"),
+            Rpc::Vote { granted: false, .. } => Label::Reply("no"),
+            Rpc::Vote { pre: true, .. } => Label::Reply("yes"),
+            Rpc::Vote { .. } => Label::Reply("vote"),
+            Rpc::AppendEntries { entries, .. } if entries.is_empty() => Label::Heartbeat("heartbeat"),
+            Rpc::AppendEntries { .. } => Label::Named("append"),
+            Rpc::InstallSnapshot { .. } => Label::Named("snapshot"),
+            Rpc::Appended { outcome: Ok(_), .. } => Label::Reply("ack"),
+            Rpc::Appended { .. } => Label::Reply("mismatch"),
+            Rpc::Propose { .. } => Label::Named("propose"),
+            Rpc::ReadIndex { .. } | Rpc::ReadAt { .. } => Label::Heartbeat("read index"),
+        })
+    }
+}
 
 impl<M: Machine> Group<M> {
     /// Creates a group of the named nodes.

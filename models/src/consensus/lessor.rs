@@ -15,6 +15,7 @@ use std::time::Duration;
 use fencepost_sim::Node;
 
 use super::{Machine, Member};
+use crate::recording::inspection::{Expiry, ServerState};
 
 /// Time that the leader waits for a revocation to be applied before proposing it again.
 const EXPIRE_TIMEOUT: Duration = Duration::from_secs(7);
@@ -71,7 +72,12 @@ impl<M: Leased> Lessor<M> {
     pub fn new(node: &Node, member: &Rc<Member<M>>, config: LessorConfig) -> Rc<Self> {
         let (node, member, leader_term) = (node.clone(), member.clone(), Cell::new(None));
         let (expiries, expiring) = Default::default();
-        Rc::new(Lessor { node, member, config, leader_term, expiries, expiring })
+        let lessor = Rc::new(Lessor { node, member, config, leader_term, expiries, expiring });
+        lessor.node.expose(&lessor, |lessor, state: &mut ServerState| {
+            let expiry_ns = state.lease.and_then(|id| lessor.expiries.borrow().get(&id).copied());
+            state.expiry = expiry_ns.map(Expiry::Monotonic);
+        });
+        lessor
     }
 
     /// Tracks and expires leases. Never returns.

@@ -17,19 +17,24 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use fencepost_checker::history::Hold;
 use fencepost_sim::{Datagrams, DiskError, Node, NodeId};
 use futures_channel::oneshot;
 use futures_util::future::select;
 
-use super::raft::{MemberId, Message, Proposal, Raft, Rpc, Snapshot};
+use super::raft::{Entry, MemberId, Message, Proposal, Raft, Rpc, Snapshot};
 use super::sessions::Sessions;
 use super::storage::Storage;
 use super::{DiskWait, ELECTED, Group, LEADER, Machine};
 use crate::base::signal::Signal;
+use crate::recording::inspection::{AtGrant, LogEntry, RaftState, ServerState};
 
 const PORT: &str = "raft";
 /// Timeout after which a ReadIndex request is retried.
 const READ_RETRY: Duration = Duration::from_millis(500);
+
+/// The number of log entries that an inspection shows.
+const SHOWN_ENTRIES: u64 = 6;
 
 /// A process's view of the leadership, which may be stale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -312,6 +317,29 @@ impl<M: Machine> Member<M> {
     pub fn is_on_time(&self) -> bool {
         let silence_ns = self.node.monotonic_ns() - self.ticked_ns.get();
         Duration::from_nanos(silence_ns) <= 3 * self.group.rules.tick
+    }
+
+    /// Adds the role, term and log to `state`, and whether the grant of its owner is durable.
+    pub(crate) fn describe(
+        &self,
+        state: &mut ServerState,
+        applied: &AtGrant,
+        label: fn(&M::Command) -> (&'static str, Option<Hold>),
+    ) {
+        let raft = self.raft.borrow();
+        let entry = |entry: &Entry<M::Command>| {
+            let (label, hold) = entry.command.as_ref().map_or(("new term", None), label);
+            let (index, term) = (entry.place.index, entry.place.term);
+            let (is_durable, is_committed) = (index <= raft.durable_index(), index <= raft.commit_index());
+            LogEntry { index, term, label, hold, is_durable, is_committed }
+        };
+        let hidden = raft.log().last().index.saturating_sub(SHOWN_ENTRIES).max(raft.log().start().index);
+        let log = raft.log().after(hidden).iter().map(entry).collect();
+        let voted_for = raft.hard_state().voted_for.map(|member| self.nodes[member.index()]);
+        (state.role, state.leads) = (Some(raft.role_name()), raft.is_leader());
+        state.synced =
+            state.owner.map(|hold| applied.first(hold, self.applied.get()) <= raft.durable_index());
+        state.raft = Some(RaftState { term: raft.term(), voted_for, log });
     }
 
     /// Waits for the next change of the applied state or the leader status.

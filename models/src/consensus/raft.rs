@@ -419,6 +419,19 @@ impl<C: Clone> Raft<C> {
         }
     }
 
+    pub(super) fn role_name(&self) -> &'static str {
+        match self.role {
+            Role::Follower => "follower",
+            Role::PreCandidate(_) | Role::Candidate(_) => "candidate",
+            Role::Leader(_) => "leader",
+        }
+    }
+
+    /// Returns the last index confirmed as durable.
+    pub(super) fn durable_index(&self) -> u64 {
+        self.cursor.durable
+    }
+
     /// Returns the highest index known to be committed.
     pub fn commit_index(&self) -> u64 {
         self.commit_index

@@ -19,6 +19,7 @@ use crate::harness::erased::DynService;
 use crate::harness::messages;
 use crate::harness::mistake::Mistake;
 use crate::harness::worker::{Backlog, Worker};
+use crate::recording::inspection::{Inspector, Observations};
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::{downstream, ledger};
 use crate::workload::WorkloadInfo;
@@ -72,6 +73,15 @@ pub fn run_compact_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
     run_as_compact(config, Some(watcher), Supervisor::new(|| ControlFlow::Continue(())))
 }
 
+/// Runs `config` like [`run_compact`], and also returns its messages and the states of its servers.
+pub fn run_compact_inspected(config: &RunConfig) -> (RunOutput, Observations) {
+    let observations = Rc::new(Cell::default());
+    let supervisor = Supervisor::new(|| ControlFlow::Continue(()));
+    let output =
+        run_as_compact(config, None, Supervisor { observations: Some(observations.clone()), ..supervisor });
+    (output, observations.take())
+}
+
 /// Runs `config` like [`run_compact`], and calls `supervisor` at a fixed interval of simulation steps. If it
 /// breaks, the run ends with [`RunEnd::Stopped`].
 pub fn run_compact_supervised(
@@ -100,11 +110,13 @@ fn run_as_compact(config: &RunConfig, watcher: Option<Watcher>, supervisor: Supe
 struct Supervisor {
     supervise: Box<dyn FnMut() -> ControlFlow<()>>,
     ends_after_writes: bool,
+    /// The place for the observations of an inspected run.
+    observations: Option<Rc<Cell<Observations>>>,
 }
 
 impl Supervisor {
     fn new(supervise: impl FnMut() -> ControlFlow<()> + 'static) -> Self {
-        Supervisor { supervise: Box::new(supervise), ends_after_writes: false }
+        Supervisor { supervise: Box::new(supervise), ends_after_writes: false, observations: None }
     }
 }
 
@@ -182,6 +194,8 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
             balance: config.balance,
         }],
     };
+    let observations = supervisor.as_mut().and_then(|it| it.observations.take());
+    let inspection = observations.map(|place| (place, Inspector::install(&mut world, &recorder)));
     let mut is_written = false;
     let end = simulate(&mut world, &config, &recorder, || {
         let Some(it) = &mut supervisor else { return true };
@@ -191,6 +205,9 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         !is_written && (it.supervise)().is_continue()
     });
     let end = if is_written { RunEnd::Quiescent } else { end };
+    if let Some((place, inspector)) = inspection {
+        place.set(inspector.finish());
+    }
     let mut entries = recorder.take();
     // A service may base its declaration on what happened in the run.
     (header.schema, header.locks) = (compact::schema_for(&entries).to_owned(), declarations());

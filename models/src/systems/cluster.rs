@@ -93,7 +93,10 @@ impl Cluster {
                 plan.aims.join(&node);
                 let (server_node, registry, new_handler) =
                     (node.clone(), registry.clone(), new_handler.clone());
-                let new_handler = move |member: &_| new_handler(&server_node, member, &registry);
+                let new_handler = move |member: &_| {
+                    registry::expose(&server_node, member);
+                    new_handler(&server_node, member, &registry)
+                };
                 server::run(node, group.clone(), plan.service, plan.restart, new_handler)
             })
         };

@@ -300,6 +300,7 @@ async fn serve(node: Node, setup: Rc<ServerSetup>) {
     if database.wal.flush().await.is_err() {
         return node.exit(Some(RESTART));
     }
+    records::expose(&node, &database, false);
     accept_clients(node, database, setup.settings).await;
 }
 

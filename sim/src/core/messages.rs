@@ -2,6 +2,7 @@
 
 use super::Core;
 use crate::ids::NodeId;
+use crate::inspection::{Label, LogId, LoggedMessage};
 use crate::nemesis::FaultEvent;
 use crate::net::{Message, MessageInfo, NEVER};
 
@@ -49,15 +50,39 @@ impl Core {
     pub(crate) fn message_info(
         &self,
         (from, to): (NodeId, NodeId),
+        connection: Option<u32>,
         message: &impl Message,
-        is_accepted: impl FnOnce() -> bool,
+        is_accepted: impl Fn() -> bool,
     ) -> MessageInfo {
-        let info =
+        let mut info =
             MessageInfo { size: message.size(), operation: message.operation(), ..MessageInfo::default() };
+        if self.agenda.inspection.is_on.get() && is_accepted() {
+            info.logged = self.log_message((from, to), connection, info.operation, message.label());
+        }
         if !self.nemesis.borrow().has_pending_hold() || !is_accepted() {
             return info;
         }
         self.hold((from, to), info)
+    }
+
+    #[cold]
+    fn log_message(
+        &self,
+        (from, to): (NodeId, NodeId),
+        connection: Option<u32>,
+        operation: Option<u64>,
+        label: Option<Label>,
+    ) -> LogId {
+        let (sent_ns, arrived_ns) = (self.agenda.now_ns(), None);
+        self.agenda.inspection.log(LoggedMessage {
+            from,
+            to,
+            connection,
+            operation,
+            label,
+            sent_ns,
+            arrived_ns,
+        })
     }
 
     #[cold]

@@ -14,6 +14,7 @@ use super::{Delivered, Event, MessageInfo, NEVER, NO_INDEX, Network};
 use crate::agenda::Agenda;
 use crate::engine::Activity;
 use crate::ids::NodeId;
+use crate::inspection::LogId;
 use crate::trace::{PacketStep, Trace};
 use crate::waiting::{Caller, Waiter};
 
@@ -61,6 +62,7 @@ struct Datagram {
     to: NodeId,
     port: &'static str,
     operation: Option<u64>,
+    logged: LogId,
     /// Schedule index of the fault that holds this datagram, if any.
     fault: Option<u32>,
     payload: DatagramPayload,
@@ -120,11 +122,12 @@ impl Network {
     ) {
         let [here, there] = [from, to].map(|node| self.processes[node.index()].host);
         let link = self.links.between(here, there);
-        let MessageInfo { operation, size, held, .. } = info;
+        let MessageInfo { operation, size, logged, held, .. } = info;
         agenda.trace(|| Trace::Packet { from, to, step: PacketStep::Sent, operation });
         let held_ns = held.map_or(0, |(_, held_ns)| held_ns);
         let payload = DatagramPayload { from, message, size };
-        let datagram = Datagram { link, to, port, operation, fault: held.map(|(fault, _)| fault), payload };
+        let datagram =
+            Datagram { link, to, port, operation, logged, fault: held.map(|(fault, _)| fault), payload };
         if self.links.duplicates(link) {
             let latency = self.links.draw_retry_latency(link);
             self.schedule_datagram(agenda, Datagram { fault: None, ..datagram.clone() }, latency);
@@ -146,7 +149,7 @@ impl Network {
     pub(super) fn on_datagram(&mut self, agenda: &Agenda, number: u32) -> Option<Delivered> {
         let datagram = self.datagrams.in_flight[number as usize].take().expect("a datagram arrives once");
         self.datagrams.free.push(number);
-        let Datagram { link, to, port, operation, fault, payload } = datagram;
+        let Datagram { link, to, port, operation, logged, fault, payload } = datagram;
         let (from, is_through) = (payload.from, self.links.lets_through(link));
         let sockets = self.processes[to.index()].sockets.iter_mut();
         let socket = sockets
@@ -157,6 +160,7 @@ impl Network {
                 socket.bytes += u64::from(payload.size);
                 socket.received.push_back(payload);
                 agenda.wake(socket.waiter.take());
+                agenda.inspection.record_arrival(logged, agenda.now_ns());
                 PacketStep::Arrived
             }
             Some(_) => PacketStep::Lost,

@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 
 use super::NEVER;
 use super::backoff::SENDING;
+use crate::inspection::LogId;
 
 /// A segment that is in flight, or delivered but unread.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +21,7 @@ pub(super) struct Segment {
     pub(super) size: u32,
     /// The message's operation ID, for traces.
     pub(super) operation: Option<u64>,
+    pub(super) logged: LogId,
     /// Send time. The segment arrives at `at` unless it is lost.
     pub(super) sent_at: u64,
     pub(super) at: u64,

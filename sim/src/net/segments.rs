@@ -7,6 +7,7 @@ use super::pipe::{Segment, SegmentKind};
 use super::{Delivered, Disconnected, Endpoint, Event, NEVER, NO_INDEX, Network, Step};
 use crate::agenda::Agenda;
 use crate::engine::Activity;
+use crate::inspection::LogId;
 use crate::trace::{PacketStep, Trace};
 
 /// Maximum time for which a kernel delays an ACK to piggyback it on a reply.
@@ -18,6 +19,7 @@ pub(crate) struct MessageInfo {
     pub(crate) size: u32,
     /// The message's operation ID, for traces.
     pub(crate) operation: Option<u64>,
+    pub(crate) logged: LogId,
     /// The index of the fault that holds the message, if any, and the delay in nanoseconds.
     pub(crate) held: Option<(u32, u64)>,
     /// Whether the process queues the message in its own memory when the send buffer is full.
@@ -78,10 +80,11 @@ impl Network {
         let (sender, receiver) = both(&mut self.ends, from);
         sender.has_replied |= sender.ack_pending_since < NEVER;
         sender.ack_pending_since = NEVER;
-        let MessageInfo { size, operation, held, .. } = info;
+        let MessageInfo { size, operation, logged, held, .. } = info;
         let held_ns = held.map_or(0, |(_, held_ns)| held_ns);
         let at = now.saturating_add(self.links.draw_latency(sender.link)).saturating_add(held_ns);
-        if let Some(due) = receiver.incoming.push(Segment { kind, size, operation, sent_at: now, at }) {
+        if let Some(due) = receiver.incoming.push(Segment { kind, size, operation, logged, sent_at: now, at })
+        {
             receiver.expect(agenda, peer(from), due);
         }
     }
@@ -177,6 +180,7 @@ impl Network {
         let step = if is_accepted { PacketStep::Arrived } else { PacketStep::Refused };
         self.trace_packet(agenda, to, step, segment.operation);
         if is_message && is_accepted {
+            agenda.inspection.record_arrival(segment.logged, agenda.now_ns());
             self.end_mut(to).incoming.arrive();
             self.end_mut(to).ack_pending_since = agenda.now_ns();
             self.notify_readable(agenda, to);

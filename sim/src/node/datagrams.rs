@@ -45,7 +45,7 @@ impl<T: Message + Clone> Datagrams<T> {
     pub fn send(&self, to: NodeId, message: T) {
         let (core, from) = (&self.node.core, self.node.id);
         if self.node.is_alive() {
-            let info = core.message_info((from, to), &message, || true);
+            let info = core.message_info((from, to), None, &message, || true);
             let message = Rc::new(message);
             core.net(|net, agenda| net.send_datagram(agenda, (from, to), self.port, message, info));
         }

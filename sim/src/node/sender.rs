@@ -76,7 +76,10 @@ impl<Out: Message> Sender<Out> {
         let outgoing =
             || Outgoing { from: *id, to: *peer, connection: end.serial, operation: message.operation() };
         core.mark_message(outgoing, is_accepted);
-        let info = MessageInfo { may_buffer, ..core.message_info((*id, *peer), message, is_accepted) };
+        let info = MessageInfo {
+            may_buffer,
+            ..core.message_info((*id, *peer), Some(end.serial), message, is_accepted)
+        };
         core.net(|net, agenda| net.send(agenda, *end, info))
     }
 }

@@ -166,6 +166,15 @@ impl LockState for Cell {
         Some(Ownership { token: Some(file.generation), lease: holder.session, by: holder.by })
     }
 
+    fn label(command: &Command) -> (&'static str, Option<Hold>) {
+        match command {
+            Command::OpenSession(..) => ("session", None),
+            Command::EndSession(_) => ("end session", None),
+            Command::Acquire(.., by) => ("acquire", by.hold),
+            Command::Release(.., by) => ("release", by.hold),
+        }
+    }
+
     fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::OpenSession(id, lease) => Some((*id, *lease)),

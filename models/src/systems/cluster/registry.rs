@@ -6,11 +6,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{By, EndCause, Event, Hold, LockId};
-use fencepost_sim::{FaultEvent, NodeId};
+use fencepost_sim::{FaultEvent, Node, NodeId};
 
 use super::tenures::{Owner, TenureRecorder};
 use crate::base::rpc::Traced;
-use crate::consensus::{Applied, Group, Machine};
+use crate::consensus::{Applied, Group, Machine, Member};
+use crate::recording::inspection::{AtGrant, ServerState};
 use crate::recording::recorder::Recorder;
 use crate::resources::ledger::LedgerRecorder;
 
@@ -21,6 +22,9 @@ pub(crate) trait LockState: Machine {
 
     /// Returns the ownership of `lock`, or `None` if it is free.
     fn ownership(&self, lock: LockId) -> Option<Ownership>;
+
+    /// Returns a word for `command`, and the grant on whose behalf it was proposed.
+    fn label(command: &Self::Command) -> (&'static str, Option<Hold>);
 
     /// Returns the ID and TTL of the lease that `command` creates or renews, if any.
     fn started_lease(_command: &Self::Command) -> Option<(u64, Duration)> {
@@ -45,6 +49,17 @@ pub(crate) trait LockState: Machine {
     fn ledger_state(&self) -> Option<Event> {
         None
     }
+}
+
+/// Exposes a member's log, and the owner according to its own state machine.
+pub(super) fn expose<M: LockState>(node: &Node, member: &Rc<Member<M>>) {
+    let applied = AtGrant::default();
+    node.expose(member, move |member, state: &mut ServerState| {
+        if let Some(ownership) = member.state().ownership(state.lock) {
+            (state.owner, state.lease) = (ownership.by.hold, Some(ownership.lease));
+        }
+        member.describe(state, &applied, M::label);
+    });
 }
 
 /// The ownership of a lock according to the state machine.

@@ -208,6 +208,15 @@ impl LockState for Catalog {
         Some(Ownership { token, lease, by: pair.by })
     }
 
+    fn label(command: &Command) -> (&'static str, Option<Hold>) {
+        match command {
+            Command::CreateSession(..) => ("session", None),
+            Command::Invalidate(..) => ("end session", None),
+            Command::Acquire(_, _, by) => ("acquire", by.hold),
+            Command::Release(_, _, by) => ("release", by.hold),
+        }
+    }
+
     fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::CreateSession(id, session) => Some((*id, session.ttl)),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Datagrams, Message, Node, NodeId};
+use fencepost_sim::{Datagrams, Label, Message, Node, NodeId};
 
 use super::catalog::{Catalog, Command, Reason, SessionId};
 use crate::consensus::Member;
@@ -21,7 +21,11 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 struct AreYouWell;
 
-impl Message for AreYouWell {}
+impl Message for AreYouWell {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Heartbeat("health check"))
+    }
+}
 
 /// Responds to probes on a client node.
 pub(super) async fn respond(node: Node) {

@@ -257,6 +257,21 @@ impl LockState for Store {
         Some(Ownership { token: Some(key.create_revision), lease: key.lease, by: key.by })
     }
 
+    fn label(command: &Command) -> (&'static str, Option<Hold>) {
+        match command {
+            Command::LeaseGrant { .. } => ("lease", None),
+            Command::LeaseRevoke { by, .. } => ("revoke", by.hold),
+            Command::Txn(txn) if txn.then.iter().any(|op| matches!(op, Op::Put { .. })) => {
+                ("acquire", txn.by.hold)
+            }
+            Command::Txn(txn) if txn.then.iter().any(|op| matches!(op, Op::Delete(_))) => {
+                ("release", txn.by.hold)
+            }
+            Command::Txn(txn) => ("check", txn.by.hold),
+            Command::IfOwner(guarded) => ("ledger", guarded.request.hold),
+        }
+    }
+
     fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::LeaseGrant { id, ttl_s } => Some((*id, Duration::from_secs(*ttl_s))),

@@ -103,6 +103,10 @@ impl LockState for Objects {
         Some(Ownership { token: Some(lease.since_version), lease: lock.0.into(), by: lease.spec.by })
     }
 
+    fn label(update: &Update) -> (&'static str, Option<Hold>) {
+        (if update.spec.holder.is_some() { "hold" } else { "release" }, update.spec.by.hold)
+    }
+
     fn started_lease(update: &Update) -> Option<(u64, Duration)> {
         lock_of(&update.name).map(|lock| (lock.0.into(), update.spec.duration))
     }

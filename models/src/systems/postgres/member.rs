@@ -5,11 +5,11 @@ use std::fmt;
 use std::future::pending;
 use std::rc::Rc;
 
-use fencepost_sim::{Incoming, Message, Node, NodeId, Task};
+use fencepost_sim::{Incoming, Label, Message, Node, NodeId, Task};
 
 use super::database::Database;
 use super::replicated::AIMS;
-use super::{RESTART, ServerSetup, accept_clients, replication};
+use super::{RESTART, ServerSetup, accept_clients, records, replication};
 use crate::base::aims::PRIMARY;
 use crate::recording::authority::Authority;
 
@@ -42,7 +42,16 @@ pub(super) struct ServerStatus {
     pub(super) is_in_sync: bool,
 }
 
-impl Message for ControlRequest {}
+impl Message for ControlRequest {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Heartbeat(match self {
+            ControlRequest::Status => "status",
+            ControlRequest::Lead { .. } => "lead",
+            ControlRequest::Follow(_) => "follow",
+        }))
+    }
+}
+
 impl Message for ServerStatus {}
 
 pub(super) struct Member {
@@ -125,6 +134,7 @@ impl Member {
     async fn start(&self, is_standby: bool) -> Rc<Database> {
         let database = Database::start(&self.node, &self.setup, is_standby);
         self.exit_on_error(database.wal.flush().await).await;
+        records::expose(&self.node, &database, true);
         self.database.replace(Some(database.clone()));
         self.node.spawn(accept_clients(self.node.clone(), database.clone(), self.setup.settings));
         self.node.spawn(replication::serve(self.node.clone(), database.clone()));

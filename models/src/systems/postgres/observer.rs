@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_checker::history::EndCause;
+use fencepost_checker::history::{EndCause, Hold, LockId};
 use fencepost_sim::Node;
 
 use super::locks::{Lockable, RowId};
@@ -58,6 +58,11 @@ pub(super) trait Observer {
 
     /// Called when a row change commits. `new` is `None` for a deletion.
     fn written(&self, at: RowId, new: Option<&Row>, commit: Commit<'_>);
+
+    /// Returns the grant that holds `lock` at this server.
+    fn holder(&self, _: LockId) -> Option<Hold> {
+        None
+    }
 
     /// Called with all committed rows when the server starts accepting writes.
     fn found(&self, rows: &BTreeMap<RowId, Row>);

@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use fencepost_checker::history::{self, By, EndCause, Hold, LockId, Tenure, WorkerId};
-use fencepost_sim::{FaultEvent, NodeId};
+use fencepost_sim::{FaultEvent, Node, NodeId};
 
+use super::database::Database;
 use super::locks::{Lockable, RowId};
 use super::observer::{Commit, Observer};
-use super::table::Row;
+use super::table::{Row, TransactionId};
 use super::value::Value;
 use crate::base::rpc::Traced;
 use crate::client::owner::OwnerId;
 use crate::recording::authority::Grants;
+use crate::recording::inspection::{AtGrant, Expiry, ServerState};
 use crate::recording::tenures::Tenures;
 
 /// The schema index of the `account` table, which is used for row locks.
@@ -172,6 +174,39 @@ impl Records {
     }
 }
 
+/// Exposes a server's role and its lease row, or else the row lock or advisory lock in its memory.
+pub(super) fn expose(node: &Node, database: &Rc<Database>, is_replicated: bool) {
+    let (clock, lsn) = (node.clone(), AtGrant::default());
+    node.expose(database, move |database, state: &mut ServerState| {
+        state.leads = is_replicated && !database.is_standby.get();
+        state.role = Some(if state.leads {
+            "primary"
+        } else if is_replicated {
+            "standby"
+        } else {
+            "server"
+        });
+        let row = database
+            .tables
+            .borrow()
+            .get(LEASE)
+            .and_then(|it| it.newest(u64::from(state.lock.0) + 1, TransactionId(0)).1);
+        let lease = row.as_ref().and_then(Lease::of);
+        match lease.filter(|it| it.until_ms().is_none_or(|until_ms| clock.wall_ms() <= until_ms)) {
+            Some(Lease { owner, until_ns, .. }) => {
+                let is_synced =
+                    lsn.first(owner, database.wal.length() as u64) <= database.wal.flushed() as u64;
+                (state.owner, state.expiry) = (Some(owner), until_ns.map(Expiry::Wall));
+                state.synced = Some(is_synced);
+            }
+            None => {
+                state.owner = database.observer.holder(state.lock);
+                state.synced = state.owner.map(|_| false);
+            }
+        }
+    });
+}
+
 /// Maps an advisory key or an `account` row to its lock.
 fn lock_of(what: Lockable) -> Option<LockId> {
     match what {
@@ -254,6 +289,10 @@ impl Observer for Records {
         if let (LEASE, Ok(lock)) = (at.table, u32::try_from(at.row - 1)) {
             self.lease_changes(LockId(lock), new.and_then(Lease::of), commit);
         }
+    }
+
+    fn holder(&self, lock: LockId) -> Option<Hold> {
+        self.tenures.owner(self.server(), lock)
     }
 
     fn found(&self, rows: &BTreeMap<RowId, Row>) {

@@ -11,7 +11,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Connection, Message, Node, NodeId};
+use fencepost_sim::{Connection, Label, Message, Node, NodeId};
 use futures_util::future::{Either, select};
 
 use super::RESTART;
@@ -60,8 +60,23 @@ enum ToStandby {
     Log(Vec<u8>),
 }
 
-impl Message for ToPrimary {}
-impl Message for ToStandby {}
+impl Message for ToPrimary {
+    fn label(&self) -> Option<Label> {
+        Some(match self {
+            ToPrimary::Start { .. } => Label::Named("sync"),
+            ToPrimary::Status(_) => Label::Reply("ack"),
+        })
+    }
+}
+
+impl Message for ToStandby {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Named(match self {
+            ToStandby::Fork(_) => "rewind",
+            ToStandby::Log(_) => "replicate",
+        }))
+    }
+}
 
 /// The standbys of a primary.
 #[derive(Debug, Default)]

@@ -66,6 +66,10 @@ impl Wal {
         self.disk.length(FILE).unwrap_or(0)
     }
 
+    pub(super) fn flushed(&self) -> usize {
+        self.flushed.get()
+    }
+
     /// Returns the current timeline.
     pub(super) fn timeline(&self) -> u32 {
         self.timelines().last().map_or(1, |(timeline, _)| *timeline)

@@ -120,7 +120,7 @@ impl Records {
     }
 
     /// Returns the grant that `value` identifies, falling back to the recorded owner.
-    fn owner_of(&self, lock: LockId, value: &str) -> Option<Hold> {
+    pub(super) fn owner_of(&self, lock: LockId, value: &str) -> Option<Hold> {
         hold_of(value).or_else(|| self.tenures.owner(self.server_id(), lock))
     }
 

@@ -39,6 +39,7 @@ use fencepost_sim::{Incoming, Node, NodeId, World};
 
 pub(super) use messages::{Info, Link, Request, Response};
 
+use crate::recording::inspection::ServerState;
 use conf::Conf;
 use contact::{Contact, ReplyHandler};
 use failover::Failover;
@@ -101,6 +102,14 @@ pub(super) fn configure(world: &mut World, sentinel: NodeId, primary: NodeId) {
 pub(super) async fn serve(node: Node, config: Config, deployment: Deployment) {
     let inbox = node.bind::<Request, Response>(SENTINEL).ignoring_endings();
     let sentinel = Sentinel::start(&node, config, &deployment);
+    node.expose(&sentinel, |sentinel, state: &mut ServerState| {
+        let sentinel = sentinel.borrow();
+        state.role = Some(match sentinel.failover {
+            Some(_) => "failing over",
+            None if sentinel.primary().is_down() => "primary is down",
+            None => "monitoring",
+        });
+    });
     node.spawn(watch(node.clone(), sentinel.clone()));
     loop {
         let (peer, incoming) = inbox.recv().await;

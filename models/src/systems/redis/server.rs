@@ -30,12 +30,14 @@ use super::copies::Waiters;
 use super::cron::Cron;
 use super::keyspace::{Change, Keyspace};
 use super::memory::Memory;
+use super::names::lock_key;
 use super::persistence::{LOADING, Persistence};
 use super::records::Records;
 use super::{AIMS, SERVICE};
 use crate::base::aims::PRIMARY;
 use crate::base::rpc::Traced;
 use crate::base::setting::Settings;
+use crate::recording::inspection::{AtGrant, Expiry, ServerState};
 use crate::recording::tenures::Tenures;
 
 /// The delay before the supervisor restarts a server that exited (systemd's `RestartSec`).
@@ -118,7 +120,7 @@ impl Server {
         let is_loading = Cell::new(!keys.is_empty());
         let keys = Rc::new(RefCell::new(keys));
         records.process_started(&keys, &persistence);
-        Rc::new(Server {
+        let server = Rc::new(Server {
             node: node.clone(),
             clients: node.bind(SERVICE).ignoring_endings(),
             keys,
@@ -134,7 +136,35 @@ impl Server {
             replication: RefCell::default(),
             is_read_only: Cell::new(false),
             lacks_replicas: Cell::new(false),
-        })
+        });
+        let fed = AtGrant::default();
+        node.expose(&server, move |server, state| server.describe(state, &fed));
+        server
+    }
+
+    /// Copies the role and the lock's key to `state`. `fed` remembers the AOF position of the grant.
+    fn describe(&self, state: &mut ServerState, fed: &AtGrant) {
+        let is_replicated = self.replication().is_some();
+        state.leads = is_replicated && !self.is_read_only.get();
+        state.role = Some(if state.leads {
+            "primary"
+        } else if is_replicated {
+            "replica"
+        } else {
+            "server"
+        });
+        let (keys, key, now_ms) = (self.keys.borrow(), lock_key(state.lock), self.node.wall_ms());
+        let Some(value) = keys.read_only(now_ms, &key) else { return };
+        let Some(hold) = self.records.owner_of(state.lock, value) else { return };
+        let deadline_ms = keys.peek(&key).and_then(|(_, deadline_ms)| deadline_ms);
+        state.owner = Some(hold);
+        state.expiry = deadline_ms.map(|ms| Expiry::Wall(ms.saturating_add(1).saturating_mul(1_000_000)));
+        state.synced = match self.persistence.fed().map(|now| fed.first(hold, now)) {
+            // A grant that the process loaded may be only in the page cache.
+            Some(0) => None,
+            Some(fed) => Some(self.persistence.synced() >= Some(fed)),
+            None => Some(self.persistence.load(now_ms).read_only(now_ms, &key) == Some(value)),
+        };
     }
 
     /// Runs the event loop until the process exits.

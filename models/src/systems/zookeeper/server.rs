@@ -12,7 +12,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Connection, Incoming, Message, Node, NodeId};
+use fencepost_sim::{Connection, Incoming, Label, Message, Node, NodeId};
 use futures_util::future::{Either, select};
 
 use super::api::{Call, Packet, Reply, Request, Response};
@@ -35,7 +35,11 @@ const PORT: &str = "sessions";
 #[derive(Clone, Debug)]
 struct Touched(Vec<SessionId>);
 
-impl Message for Touched {}
+impl Message for Touched {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Heartbeat("sessions"))
+    }
+}
 
 /// Returns the negotiated session timeout.
 pub(super) fn negotiated(timeout: Duration) -> Duration {

@@ -257,6 +257,17 @@ impl LockState for Tree {
         Some(Ownership { token: Some(first.fencing_token()), lease: first.session, by: first.by })
     }
 
+    fn label(command: &Command) -> (&'static str, Option<Hold>) {
+        match command {
+            Command::CreateSession { .. } => ("session", None),
+            Command::MoveSession(_) => ("move session", None),
+            Command::CloseSession { .. } => ("end session", None),
+            Command::Create { by, .. } => ("acquire", by.hold),
+            Command::Delete { by, .. } => ("release", by.hold),
+            Command::DeleteContainer { .. } => ("clean up", None),
+        }
+    }
+
     fn started_lease(command: &Command) -> Option<(u64, Duration)> {
         match command {
             Command::CreateSession { id, timeout, .. } => Some((*id, *timeout)),

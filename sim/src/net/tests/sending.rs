@@ -123,8 +123,12 @@ fn packet_loss_appears_as_delay() {
 fn a_held_message_takes_with_it_what_follows_and_is_reported() {
     let mut rig = Rig::new(2);
     let [client, server] = rig.pair();
-    let held =
-        MessageInfo { size: 1, operation: Some(7), held: Some((3, nanos(secs(60)))), may_buffer: false };
+    let held = MessageInfo {
+        size: 1,
+        operation: Some(7),
+        held: Some((3, nanos(secs(60)))),
+        ..MessageInfo::default()
+    };
     rig.with_net(|net, agenda| net.send(agenda, client, held)).unwrap();
     rig.send(client).unwrap();
     assert_eq!(arrivals(&mut rig, server, 2), [ms(60_011), ms(60_011)]);

@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::{Connection, Message, Node, NodeId};
+use fencepost_sim::{Connection, Label, Message, Node, NodeId};
 
 use crate::base::aims::EVERYBODY;
 use crate::base::signal::Signal;
@@ -42,7 +42,15 @@ pub(in crate::systems::postgres) struct State {
     pub(super) version: u64,
 }
 
-impl Message for Request {}
+impl Message for Request {
+    fn label(&self) -> Option<Label> {
+        Some(match self {
+            Request::Resign(_) => Label::Named("resign"),
+            _ => Label::Heartbeat("leader key"),
+        })
+    }
+}
+
 impl Message for State {}
 
 /// The store's state and the expiry time of the leader key.

@@ -5,7 +5,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use fencepost_sim::{Incoming, Message, Node};
+use fencepost_sim::{Incoming, Label, Message, Node};
 use futures_util::future::{Either, select};
 
 use crate::base::aims::EVERYBODY;
@@ -26,7 +26,12 @@ pub(super) enum Keepalive {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ack;
 
-impl Message for Keepalive {}
+impl Message for Keepalive {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Heartbeat("keepalive"))
+    }
+}
+
 impl Message for Ack {}
 
 /// Runs the watchdog, which stands in for a kernel timer.

@@ -1,6 +1,6 @@
 //! Replication protocol messages.
 
-use fencepost_sim::Message;
+use fencepost_sim::{Label, Message};
 
 use super::super::keyspace::{Change, Keyspace};
 
@@ -24,5 +24,22 @@ pub(super) enum ToReplica {
     GetAck,
 }
 
-impl Message for ToPrimary {}
-impl Message for ToReplica {}
+impl Message for ToPrimary {
+    fn label(&self) -> Option<Label> {
+        Some(match self {
+            ToPrimary::Psync { .. } => Label::Named("sync"),
+            ToPrimary::Ack { .. } => Label::Heartbeat("ack"),
+        })
+    }
+}
+
+impl Message for ToReplica {
+    fn label(&self) -> Option<Label> {
+        Some(Label::Named(match self {
+            ToReplica::Continue { .. } => "continue",
+            ToReplica::Copy { .. } => "snapshot",
+            ToReplica::Changes(_) => "replicate",
+            ToReplica::GetAck => "request ack",
+        }))
+    }
+}

@@ -1,6 +1,6 @@
 //! Messages between Sentinels, servers and clients.
 
-use fencepost_sim::{Message, NodeId};
+use fencepost_sim::{Label, Message, NodeId};
 
 /// A request to a Sentinel or from one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +41,21 @@ pub(in crate::systems::redis) enum Response {
     PrimaryAddress(NodeId),
 }
 
-impl Message for Request {}
+impl Message for Request {
+    fn label(&self) -> Option<Label> {
+        Some(match self {
+            Request::Ping => Label::Heartbeat("ping"),
+            Request::Info => Label::Heartbeat("info"),
+            Request::Hello(_) => Label::Heartbeat("hello"),
+            Request::PrimaryAddress => Label::Heartbeat("find primary"),
+            Request::IsPrimaryDown { candidate: None, .. } => Label::Named("primary down?"),
+            Request::IsPrimaryDown { .. } => Label::Named("request vote"),
+            Request::ReplicaOf(None) => Label::Named("promote"),
+            Request::ReplicaOf(Some(_)) => Label::Named("follow"),
+        })
+    }
+}
+
 impl Message for Response {}
 
 /// A server's response to `INFO`.

@@ -11,13 +11,13 @@ use serde_json::{Value, json};
 use crate::support::browser::{Browser, browser};
 use crate::support::{fencepost, scratch};
 
-const ENTER: &str = "\u{e007}";
-const HOME: &str = "\u{e011}";
+pub const ENTER: &str = "\u{e007}";
+pub const HOME: &str = "\u{e011}";
 const LEFT: &str = "\u{e012}";
-const RIGHT: &str = "\u{e014}";
+pub const RIGHT: &str = "\u{e014}";
 
 /// Writes the page of a command and returns its path.
-fn written(arguments: &[&str], name: &str) -> PathBuf {
+pub fn written(arguments: &[&str], name: &str) -> PathBuf {
     let page = scratch(&format!("page-{name}")).join(name);
     let ran = fencepost(&[arguments, &["--quiet", "--report", page.to_str().unwrap()]].concat());
     assert!(page.exists(), "{}", ran.stderr);
@@ -154,21 +154,21 @@ fn lessons_are_answered_and_played_one_per_screen() {
     browser.click("#pause .choice summary");
     assert_eq!(browser.visible(".choice p"), ["✗ No. The write goes to the ledger, not to Redis."]);
 
-    let caption = || browser.visible("figcaption p").concat();
+    let caption = || browser.visible(".captions p").concat();
     assert!(caption().contains("RESUMES") && browser.visible("circle.harm").is_empty());
-    browser.click("#pause [name=step]");
+    browser.click("#pause .take:not([hidden]) [name=step]");
     browser.press("j");
     assert!(caption().contains("ACCEPTS") && browser.visible("circle.harm").len() == 1);
     browser.press("kk");
     assert!(caption().contains("RESUMES"));
-    browser.click("#pause [name=play]");
-    browser.wait_for("document.querySelector('#pause .asked').hidden");
+    browser.click("#pause .take:not([hidden]) [name=play]");
+    browser.wait_for("document.querySelector('#pause .opening').hidden");
     browser.press("p");
     let paused = caption();
     browser.wait_for("performance.now() > (window.until ??= performance.now() + 1000)");
     assert_eq!((caption(), browser.visible("[name=play]").concat()), (paused, "Play".to_owned()));
 
-    browser.run("document.querySelector('#pause input').focus()");
+    browser.run("document.querySelector('#pause .knob input').focus()");
     browser.press(&[HOME, RIGHT].concat());
     assert_eq!(browser.visible("output"), ["3s"], "the slider keeps the arrow keys while it has the focus");
     assert!(browser.visible("rect.overlap").is_empty() && caption().contains("data correct"));

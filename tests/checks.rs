@@ -8,6 +8,7 @@ mod browser;
 mod canary;
 mod check_command;
 mod cli;
+mod cluster_view;
 mod conflicts;
 mod cost;
 mod defects;

@@ -13,9 +13,14 @@ fn a_lesson_asks_shows_and_changes_one_thing() {
 fn all_lessons_are_listed() {
     let ran = fencepost(&["teach"]);
     assert_eq!(ran.code, 0, "{}", ran.stderr);
-    for name in ["calm", "pause", "fence", "late-write", "plain-del", "clock-jump", "failover", "token-reuse"]
-    {
-        assert!(ran.stdout.contains(&format!("\n  {name}  ")), "{name}:\n{}", ran.stdout);
+    insta::assert_snapshot!(ran.stdout);
+}
+
+#[test]
+fn a_number_selects_a_lesson() {
+    assert_eq!(fencepost(&["teach", "3"]).stdout, fencepost(&["teach", "fence"]).stdout);
+    for number in ["0", "14", "-1", "99999999999999999999"] {
+        refused(&["teach", number], &[&format!("there is no lesson `{number}`"), "from 1 to 13"]);
     }
 }
 

@@ -7,12 +7,14 @@ mod course;
 mod quiz;
 
 use fencepost_checker::Analysis;
-use fencepost_models::harness::run::{self, RunOutput};
+use fencepost_models::harness::run::RunOutput;
 use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::verdict::Case;
 use fencepost_scenarios::{Row, Scenario, builtin, runner};
 
 pub use course::COURSE;
 
+use crate::cluster::{self, Cluster};
 use crate::scene::Scene;
 use crate::story::{Emphasis, Step, Story};
 
@@ -109,11 +111,32 @@ pub struct Take {
     pub finding: Option<usize>,
     output: RunOutput,
     story: Story,
+    cluster: Cluster,
     from_ns: u64,
     to_ns: u64,
 }
 
 impl Take {
+    /// Returns the run.
+    pub fn output(&self) -> &RunOutput {
+        &self.output
+    }
+
+    /// Returns the narrative.
+    pub fn story(&self) -> &Story {
+        &self.story
+    }
+
+    /// Returns the states of the nodes and their messages.
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// Returns the start and end of the timeline, in nanoseconds.
+    pub fn window(&self) -> (u64, u64) {
+        (self.from_ns, self.to_ns)
+    }
+
     /// Returns the steps that lie on the timeline.
     pub(crate) fn steps(&self) -> impl Iterator<Item = &Step> {
         self.story.steps().iter().filter(|step| (self.from_ns..=self.to_ns).contains(&step.time_ns))
@@ -126,9 +149,9 @@ impl Take {
     }
 }
 
-/// Looks up a lesson and its index in [`COURSE`] by name.
+/// Looks up a lesson and its index in [`COURSE`] by name, or by its number, counting from 1.
 pub fn find(name: &str) -> Option<(usize, &'static Lesson)> {
-    COURSE.iter().enumerate().find(|(_, lesson)| lesson.name == name)
+    COURSE.iter().enumerate().find(|(index, lesson)| lesson.name == name || name.parse() == Ok(index + 1))
 }
 
 impl Lesson {
@@ -185,9 +208,9 @@ impl Lesson {
         };
         let (row, _) = Selection::of(&scenario, &wanted)?.rows[0];
         let config = scenario.run_config(row, self.seed);
-        let output = run::run(&config);
+        let (output, cluster) = cluster::record(&config);
         let analysis = runner::judge(&config, &output)?.analysis;
-        let (story, finding_number) = self.story(&output, &analysis);
+        let (story, finding_number) = self.story(&output, &cluster, &analysis);
         let finding = story.finding(&analysis);
         let step_times =
             story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary).map(|it| it.time_ns);
@@ -196,19 +219,31 @@ impl Lesson {
             (scene.from_ns, scene.to_ns)
         });
         let moments = self.moments(&story);
-        Ok(Take { scenario, row, analysis, moments, finding: finding_number, output, story, from_ns, to_ns })
+        Ok(Take {
+            scenario,
+            row,
+            analysis,
+            moments,
+            finding: finding_number,
+            output,
+            story,
+            cluster,
+            from_ns,
+            to_ns,
+        })
     }
 
     /// Returns a story that contains the key event, preferring the most severe finding. If it picks another
     /// finding, it also returns that finding's number.
-    fn story(&self, output: &RunOutput, analysis: &Analysis) -> (Story, Option<usize>) {
+    fn story(&self, output: &RunOutput, cluster: &Cluster, analysis: &Analysis) -> (Story, Option<usize>) {
         let RunOutput { workload, header, entries, .. } = output;
-        let worst = Story::new(workload, header, entries, analysis);
+        let story =
+            |number| Story::build(Case::recorded(workload, header, entries, analysis), Some(cluster), number);
+        let worst = story(None);
         if self.moment.is_empty() || self.has_key_event(&worst) {
             return (worst, None);
         }
-        let others = (1..=analysis.findings.len())
-            .map(|number| (Story::of_finding(workload, header, entries, analysis, number), Some(number)));
+        let others = (1..=analysis.findings.len()).map(|number| (story(Some(number)), Some(number)));
         others.into_iter().find(|(story, _)| self.has_key_event(story)).unwrap_or((worst, None))
     }
 
@@ -216,13 +251,17 @@ impl Lesson {
         story.steps().iter().any(|step| step.text.contains(self.moment))
     }
 
-    /// Returns the key event and the last step that causes or prevents an anomaly.
+    /// Returns the key event, the steps that the answer refers to, and the last step that causes or prevents an anomaly.
     fn moments(&self, story: &Story) -> Vec<Step> {
         let is_match = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
         let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted);
         let (first, last) = (story.steps().iter().find(is_match), story.steps().iter().rfind(is_end));
-        let mut moments: Vec<Step> = first.into_iter().chain(last).cloned().collect();
-        moments.sort_by_key(|step| step.index);
+        let cited = self.quiz().map_or(&[][..], |quiz| quiz.shown).iter().filter_map(|cue| {
+            story.steps().iter().find(|step| format!("{} {}", step.actor, step.text).contains(cue))
+        });
+        let mut moments: Vec<Step> = first.into_iter().chain(cited).chain(last).cloned().collect();
+        moments.sort_by_key(|step| (step.time_ns, step.index));
+        moments.dedup();
         moments
     }
 }

@@ -1,6 +1,7 @@
 //! Renders scenario results, with one module per output format.
 //!
 //! - [`story`]: the narrative of one run, independent of the format;
+//! - [`cluster`]: the state of every node in one run, and their messages;
 //! - [`lesson`]: a run paired with the same seed under one change;
 //! - [`audit`]: the report card of a real lock library;
 //! - [`page`](mod@page): one HTML file for a design review;
@@ -10,6 +11,7 @@
 
 pub mod audit;
 mod claim;
+pub mod cluster;
 mod compat;
 mod conclusion;
 mod fitness;

@@ -24,6 +24,7 @@ pub mod review;
 mod rows;
 mod scenario;
 mod shrink;
+pub mod stage;
 mod steps;
 pub mod sweep;
 

@@ -1,5 +1,6 @@
 //! Timeline data: each node's ownership, belief, faults and writes within a time window.
 
+mod details;
 mod recorded;
 
 use fencepost_checker::chronicle::Chronicle;
@@ -41,9 +42,14 @@ pub(crate) struct Lane {
     pub(crate) steps: Vec<(u64, i64)>,
     /// The writes that it received, if it is a resource.
     pub(crate) writes: Vec<Write>,
+    /// The time and client of each read that it served, after [`Scene::add_reads`].
+    pub(crate) reads: Vec<(u64, String)>,
+    /// The intervals in which it led, with its role, after [`Scene::add_leaders`].
+    pub(crate) led: Vec<(Span, &'static str)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The kinds of lane, from top to bottom.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     Client,
     Server,
@@ -129,11 +135,7 @@ impl Scene {
         let has_no_own_fault =
             |lane: &Lane| lane.troubles.iter().all(|(_, trouble)| *trouble == Trouble::CutOff);
         lanes.retain(|lane| lane.kind != Kind::Server || !has_no_own_fault(lane) || !lane.steps.is_empty());
-        lanes.sort_by_key(|lane| match lane.kind {
-            Kind::Client => 0,
-            Kind::Server => 1,
-            Kind::Resource => 2,
-        });
+        lanes.sort_by_key(|lane| lane.kind);
         let overlaps = analysis.windows.iter().filter_map(|it| within(it.from_ns, Some(it.to_ns))).collect();
         Scene { from_ns, to_ns, lanes, overlaps, outage: None, has_owners: true }
     }
@@ -149,6 +151,8 @@ impl Lane {
             troubles: Vec::new(),
             steps: Vec::new(),
             writes: Vec::new(),
+            reads: Vec::new(),
+            led: Vec::new(),
         }
     }
 }

@@ -5,6 +5,7 @@
 //!
 //! - `plot` indexes the whole run, so that later stages can look ahead;
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
+//! - `servers` adds the elections, promotions and majorities of a run whose servers were observed;
 //! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
 //! - `setting`, `outcome`, `blame`, `stall` and `remedy` write the opening and closing sections, and `advice` adds
 //!   the tested changes.
@@ -23,6 +24,7 @@ mod outcome;
 mod plot;
 mod remedy;
 mod sentences;
+mod servers;
 mod setting;
 pub(crate) mod stall;
 mod state;
@@ -42,6 +44,8 @@ pub use advice::{Advice, Flag};
 use focus::Focus;
 use narrator::Narrator;
 use plot::Plot;
+
+use crate::cluster::{self, Cluster};
 
 /// The narrative of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,7 +136,7 @@ pub fn listed(analysis: &Analysis) -> Vec<String> {
 impl Story {
     /// Narrates a run, focusing on its most severe finding.
     pub fn new(workload: &WorkloadInfo, header: &Header, entries: &[Entry], analysis: &Analysis) -> Story {
-        Story::build(Case::recorded(workload, header, entries, analysis), None)
+        Story::build(Case::recorded(workload, header, entries, analysis), None, None)
     }
 
     /// Narrates the finding at 1-based position `number` in [`Analysis::findings`], or the most severe one if
@@ -144,17 +148,29 @@ impl Story {
         analysis: &Analysis,
         number: usize,
     ) -> Story {
-        Story::build(Case::recorded(workload, header, entries, analysis), Some(number))
+        Story::build(Case::recorded(workload, header, entries, analysis), None, Some(number))
     }
 
     /// Narrates a simulated run, and tests the advice by running its seed again with each candidate change.
     /// `number` selects a finding as in [`Story::of_finding`].
     pub fn tested(run: Baseline<'_>, output: &RunOutput, number: Option<usize>) -> Story {
-        Story::build(Case::simulated(run, output), number)
+        let cluster =
+            cluster::has_several_servers(&output.header).then(|| cluster::observe(run.config, output));
+        Story::build(Case::simulated(run, output), cluster.flatten().as_ref(), number)
     }
 
-    fn build(case: Case<'_>, number: Option<usize>) -> Story {
-        let (plot, analysis) = (&Plot::new(case), case.analysis);
+    /// Narrates like [`Story::tested`], but saves a simulation: `output` and `cluster` come from [`cluster::record`].
+    pub fn observed(
+        run: Baseline<'_>,
+        output: &RunOutput,
+        cluster: &Cluster,
+        number: Option<usize>,
+    ) -> Story {
+        Story::build(Case::simulated(run, output), Some(cluster), number)
+    }
+
+    pub(crate) fn build(case: Case<'_>, cluster: Option<&Cluster>, number: Option<usize>) -> Story {
+        let (plot, analysis) = (&Plot::new(case, cluster), case.analysis);
         let narrator = Narrator::of(plot);
         let focus = Focus::of(plot, &narrator, number);
         // Waiting for a lease or a server is the price of a lock. It needs no advice unless a change was tried.

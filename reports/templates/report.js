@@ -3,7 +3,7 @@
   const all = (what, where = document) => [...where.querySelectorAll(what)];
   const steps = all('.steps li');
   const pictures = all('svg.picture').map((svg) => ({
-    svg, marks: all('[data-a]', svg), cursor: svg.querySelector('.cursor'),
+    svg, marks: all('[data-a]', svg),
     from: +svg.dataset.from, to: +svg.dataset.to, left: +svg.dataset.left, right: +svg.dataset.right,
   }));
   // When folded, each idle interval is capped at a twentieth of the timeline's duration.
@@ -21,6 +21,7 @@
       return folded[at - 1] + share * (folded[at] - folded[at - 1]);
     };
   }
+  const stages = new Map(all('.stage:has(.controls)').map((figure) => [figure, new Stage(figure)]));
   let isFolded = false;
   let view = null;
   let here = -1;
@@ -31,6 +32,8 @@
     return picture.left + ((at - from) / (to - from)) * (picture.right - picture.left);
   };
   const clamp = (picture, x) => Math.min(picture.right, Math.max(picture.left, x));
+
+  for (const stage of stages.values()) stage.xOf = (svg, at) => xOf(pictures.find((it) => it.svg === svg), at);
 
   const draw = () => {
     for (const picture of pictures) {
@@ -52,11 +55,8 @@
           mark.setAttribute('x', a);
         }
       }
-      const at = here < 0 ? -1 : xOf(picture, +steps[here].dataset.at);
-      const x = at < picture.left || at > picture.right ? -9 : at;
-      picture.cursor.setAttribute('x1', x);
-      picture.cursor.setAttribute('x2', x);
     }
+    stages.forEach((stage) => stage.draw());
   };
 
   const remember = () => {
@@ -74,6 +74,7 @@
     steps[here].classList.add('here');
     steps[here].closest('details').open = true;
     if (focus) steps[here].focus({ preventScroll: false });
+    for (const figure of all('.stage', steps[here].closest('.pair'))) stages.get(figure)?.seek(+steps[here].dataset.at);
     draw();
     remember();
   };
@@ -123,6 +124,7 @@
   document.addEventListener('panelchange', () => {
     steps[here]?.classList.remove('here');
     [here, view] = [-1, null];
+    stages.forEach((stage) => stage.pause());
     draw();
   });
 

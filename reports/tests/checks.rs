@@ -5,6 +5,7 @@
 mod advice;
 mod answer;
 mod audit;
+mod cluster;
 mod lessons;
 mod picture;
 mod story;

@@ -16,8 +16,8 @@ use super::steps;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
-    /// Lesson to run [default: list the lessons]
-    #[arg(value_name = "LESSON")]
+    /// Lesson to run, by name or number [default: list the lessons]
+    #[arg(value_name = "LESSON", allow_negative_numbers = true)]
     lesson: Option<String>,
     /// Override a parameter, such as lease=30s; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", requires = "lesson")]
@@ -56,10 +56,14 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     Ok(0)
 }
 
-/// Returns the named lesson and its index in the course.
+/// Returns the lesson with this name or number, and its index in the course.
 fn find_lesson(name: &str) -> anyhow::Result<(usize, &'static Lesson)> {
     lesson::find(name).ok_or_else(|| {
         let all: Vec<&str> = COURSE.iter().map(|lesson| lesson.name).collect();
-        anyhow!("there is no lesson `{name}`\navailable: {}", all.join(", "))
+        anyhow!(
+            "there is no lesson `{name}`\nuse a number from 1 to {}, or a name: {}",
+            all.len(),
+            all.join(", ")
+        )
     })
 }

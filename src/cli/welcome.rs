@@ -18,7 +18,7 @@ const COMMANDS: [(&str, &str); 8] = [
     ("review --lock redis", "find what breaks a design, and a fix"),
     ("hunt --lock redis", "search for unscripted failures"),
     ("audit --library redis-py", "find defects in a real lock library"),
-    ("teach", "learn how locks fail, in eight lessons"),
+    ("teach", "learn how locks fail, in short lessons"),
     ("matrix", "compare locks under each fault class"),
     ("list", "list scenarios, locks and faults"),
 ];

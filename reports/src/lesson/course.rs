@@ -154,6 +154,71 @@ pub const COURSE: &[Lesson] = &[
             client's bug, and are gone.",
     },
     Lesson {
+        name: "lost-fsync",
+        title: "A grant that is not on disk is lost with the power",
+        intro: "Redis appends each change to a file and responds at once. Once a second it calls fsync, \
+            which forces the file from memory to disk. It grants the lock with token 3, loses power 39 ms \
+            later, and restarts within half a second.",
+        scenario: "lost-fsync",
+        lock: "redis",
+        fence: "off",
+        seed: 3,
+        set: &[],
+        moment: "LOSES POWER",
+        question: "The holder is still working. What does the next client get?",
+        choices: [
+            "nothing until the holder releases the lock",
+            "the lock, with token 4",
+            "the lock, with token 3 again",
+        ],
+        right: 2,
+        because: "Neither the grant nor the increment of the token counter had reached the disk.",
+        change: Change::Set("redis_persistence=always"),
+        changed: "Now Redis calls fsync before every response.",
+        knob: &[
+            Change::Set("redis_persistence=none"),
+            Change::Set("redis_persistence=everysec"),
+            Change::Set("redis_persistence=always"),
+        ],
+        begins: 1,
+        own: "after=1500ms",
+        takeaway: "A server must sync a grant before it responds. That costs an fsync per grant, and works \
+            only if the disk does not lie about it.",
+    },
+    Lesson {
+        name: "redlock",
+        title: "Redlock: two majorities always share a server",
+        intro: "Redlock uses five independent Redis servers. A client holds the lock once it has set its \
+            key on a majority: three of them. client-1 can reach only servers 1 to 3, and client-2 only 3 to 5. \
+            client-2 acquires the lock for 10 s. Then server 3 crashes and stays down for 10 s.",
+        scenario: "redlock-restart",
+        lock: "redlock",
+        fence: "off",
+        seed: 0,
+        set: &["jobs=1", "down=10s"],
+        moment: "IS KILLED",
+        question: "When can client-1 acquire the lock?",
+        choices: [
+            "at once: servers 1 and 2 do not have client-2's key",
+            "as soon as client-2 releases it",
+            "only when server 3 is back",
+        ],
+        right: 2,
+        because: "Two of five are no majority. Both clients need server 3, which accepts one key at a time.",
+        change: Change::Set("down=500ms"),
+        changed: "Now server 3 restarts after 500 ms, without its keys.",
+        knob: &[
+            Change::Set("down=100ms"),
+            Change::Set("down=500ms"),
+            Change::Set("down=5s"),
+            Change::Set("down=10s"),
+        ],
+        begins: 3,
+        own: "redis_persistence=always",
+        takeaway: "A majority excludes another only if the shared server remembers its vote. Sync every \
+            key, or keep a crashed server down for a whole lease.",
+    },
+    Lesson {
         name: "clock-jump",
         title: "Redlock and a clock jump on one server",
         intro: "A client holds a Redlock once it has set its key on a majority: three of five Redis \
@@ -253,5 +318,92 @@ pub const COURSE: &[Lesson] = &[
         own: "away=2s",
         takeaway: "Fencing needs tokens that increase with every grant, even across failures. Without \
             them, use compare-and-set.",
+    },
+    Lesson {
+        name: "raft",
+        title: "Raft keeps the grant that Redis loses in a failover",
+        intro: "etcd runs Raft on three servers. They elect a leader, which appends each change to a log \
+            and responds once a majority has it on disk. The leader grants a 30 s lease, and loses power \
+            just afterwards. The other two servers elect a new leader.",
+        scenario: "failover",
+        lock: "etcd",
+        fence: "off",
+        seed: 1,
+        set: &["work=8s..9s"],
+        moment: "LOSES POWER",
+        question: "The holder is still working. Does the new leader know of its grant?",
+        choices: [
+            "yes: a server without the grant cannot win the election",
+            "only if the old leader had time to replicate it after responding",
+            "no: every lock ends with its leader",
+        ],
+        right: 0,
+        because: "Any majority of voters includes a server that has the grant, and it refuses to vote for a \
+            candidate whose log is behind its own.",
+        change: Change::Lock("redis-sentinel"),
+        changed: "Now the lock is in Redis, whose primary responds before it replicates. It loses power \
+            between the two.",
+        knob: &[Change::Lock("etcd"), Change::Lock("redis-sentinel")],
+        begins: 0,
+        own: "work=20s",
+        takeaway: "Raft replicates first and responds second, so a grant survives the loss of a minority of \
+            the servers. Redis does the reverse.",
+    },
+    Lesson {
+        name: "raft-pause",
+        title: "Raft still needs a fence",
+        intro: "The lock is a 10 s lease in etcd, and all three servers are healthy. They agree on every \
+            grant, and never have two owners at once. A client checks its lease. Then, just before it writes, \
+            garbage collection pauses it for 15 s.",
+        scenario: "gc-pause",
+        lock: "etcd",
+        fence: "off",
+        seed: 1,
+        set: &["jobs=2", "pause=15s"],
+        moment: "IS PAUSED",
+        question: "Does consensus protect the ledger?",
+        choices: [
+            "yes: the servers keep the lock until the client resumes",
+            "yes: the leader rejects the stale write",
+            "no: the stale write overwrites later debits",
+        ],
+        right: 2,
+        because: "The servers agree that the lease has expired. Neither the paused client nor the ledger \
+            takes part in that agreement.",
+        change: Change::Fence("read-write"),
+        changed: "Now the ledger checks etcd's fencing token on every read and write.",
+        knob: &[Change::Fence("off"), Change::Fence("read-write"), Change::Fence("cas")],
+        begins: 0,
+        own: "pause=5s",
+        takeaway: "Consensus provides tokens that increase even across a failover. They protect the data \
+            only if the ledger checks them.",
+    },
+    Lesson {
+        name: "row-lock",
+        title: "A row lock and its write end together",
+        intro: "The ledger is a row in PostgreSQL. A client locks it with SELECT FOR UPDATE, and writes in \
+            the same transaction. There are no leases or tokens. The holder is paused for 15 s, just before it \
+            writes. After 5 s of silence, PostgreSQL ends its session, and another client gets the lock.",
+        scenario: "database-pause",
+        lock: "postgres-for-update",
+        fence: "off",
+        seed: 1,
+        set: &["jobs=1", "pause=15s"],
+        moment: "IS PAUSED",
+        question: "What happens to the first client's write when it resumes?",
+        choices: [
+            "it overwrites what other clients wrote during the pause",
+            "it fails, because its transaction has ended",
+            "it waits until the lock is free again",
+        ],
+        right: 1,
+        because: "The lock and the write belong to one transaction, so the write cannot outlive the lock.",
+        change: Change::Lock("postgres-advisory-elsewhere"),
+        changed: "Now the lock is still in PostgreSQL, but the ledger is on another server.",
+        knob: &[Change::Lock("postgres-for-update"), Change::Lock("postgres-advisory-elsewhere")],
+        begins: 0,
+        own: "postgres_idle_timeout=30s",
+        takeaway: "If the data is in one database, lock it there: the transaction is the fence. It protects \
+            nothing outside that database.",
     },
 ];

@@ -1,4 +1,4 @@
-//! The parts of the lessons that only their page uses.
+//! The cues and feedback of the built-in lessons.
 
 use super::Lesson;
 
@@ -7,6 +7,8 @@ pub(crate) struct Quiz {
     lesson: &'static str,
     /// A substring of the step at which the timeline waits for an answer.
     pub(crate) asked_at: &'static str,
+    /// Substrings of the steps, including their actor, that the answer shows besides the key event and its consequence.
+    pub(super) shown: &'static [&'static str],
     /// The feedback on each wrong choice, in order.
     rebuttals: [&'static str; 2],
 }
@@ -30,6 +32,7 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "calm",
         asked_at: "after waiting",
+        shown: &[],
         rebuttals: [
             "They do, but can a client read it while another is still working on it?",
             "Each write replaces the record, but includes every debit that its client read.",
@@ -38,6 +41,7 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "pause",
         asked_at: "RESUMES",
+        shown: &[],
         rebuttals: [
             "The write goes to the ledger, not to Redis.",
             "It checked before the pause. Its next instruction is the write.",
@@ -46,6 +50,7 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "fence",
         asked_at: "ACCEPTS",
+        shown: &[],
         rebuttals: [
             "The lease can expire between the response and the write.",
             "The ledger would be one more holder that can outlive its lease.",
@@ -54,6 +59,7 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "late-write",
         asked_at: "RESUMES",
+        shown: &["client-2 reads"],
         rebuttals: [
             "Redis granted it. The ledger knows only the tokens that writes have brought.",
             "The ledger only responds to requests, and does not know who holds the lock.",
@@ -62,14 +68,34 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "plain-del",
         asked_at: "ACCEPTS",
+        shown: &[],
         rebuttals: [
             "The second client believes so, but DEL does not check whose key it is.",
             "DEL removes a key. It grants nothing.",
         ],
     },
     Quiz {
+        lesson: "lost-fsync",
+        asked_at: "RESTARTS",
+        shown: &["client-2 acquires"],
+        rebuttals: [
+            "Redis can refuse only if it finds the grant on its disk.",
+            "The token counter is in the same file as the grant.",
+        ],
+    },
+    Quiz {
+        lesson: "redlock",
+        asked_at: "IS KILLED",
+        shown: &["client-2 concludes", "RESTARTS", "client-1 concludes"],
+        rebuttals: [
+            "They accept its key, but it needs three of the five.",
+            "A release frees servers 4 and 5, which client-1 cannot reach.",
+        ],
+    },
+    Quiz {
         lesson: "clock-jump",
         asked_at: "reads the ledger",
+        shown: &[],
         rebuttals: [
             "The holder's key is on only three servers, and server 3 is one of them.",
             "The key on server 3 expires at once, before any renewal.",
@@ -78,6 +104,7 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "failover",
         asked_at: "is replaced by",
+        shown: &["IS PROMOTED"],
         rebuttals: [
             "The token counter is replicated no sooner than the grant.",
             "The new primary has no record of that lease.",
@@ -86,9 +113,37 @@ const QUIZZES: &[Quiz] = &[
     Quiz {
         lesson: "token-reuse",
         asked_at: "checks its lease",
+        shown: &["IS PROMOTED"],
         rebuttals: [
             "That takes a single counter. Compare the tokens of the two holders.",
             "It cannot learn of the failover while it is partitioned.",
+        ],
+    },
+    Quiz {
+        lesson: "raft",
+        asked_at: "LOSES POWER",
+        shown: &["concludes", "IS ELECTED"],
+        rebuttals: [
+            "The old leader responded only after a majority had the grant.",
+            "The lock is in the replicated log, which outlives a leader.",
+        ],
+    },
+    Quiz {
+        lesson: "raft-pause",
+        asked_at: "RESUMES",
+        shown: &["lease expires"],
+        rebuttals: [
+            "They cannot distinguish a pause from a crash, so the lease expires.",
+            "The write goes to the ledger, not to etcd.",
+        ],
+    },
+    Quiz {
+        lesson: "row-lock",
+        asked_at: "RESUMES",
+        shown: &["ends client-2", "definitely failed"],
+        rebuttals: [
+            "It would have to go through a session that no longer exists.",
+            "That would take a new transaction, which begins with a new read.",
         ],
     },
 ];
@@ -102,6 +157,11 @@ mod tests {
         for lesson in COURSE {
             let take = lesson.take(&[], Some(lesson.knob[lesson.begins]), None).unwrap();
             let cue = lesson.quiz().unwrap().asked_at;
+            for shown in lesson.quiz().unwrap().shown {
+                let is_shown =
+                    take.moments.iter().any(|it| format!("{} {}", it.actor, it.text).contains(shown));
+                assert!(is_shown, "{}: {shown}", lesson.name);
+            }
             assert!(take.steps().any(|step| step.text.contains(cue)), "{}", lesson.name);
         }
     }

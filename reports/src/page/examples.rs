@@ -124,6 +124,7 @@ fn recorded(
             Run::new(row, seed, output, &analysis),
             &story,
             None,
+            None,
             &format!("run-{suffix}"),
             command,
         ))
@@ -134,7 +135,7 @@ fn recorded(
     pair.second = held.find_map(|it| {
         let mut fenced = exhibit((it.row, it.tally(Count::DoubleHolders).first?.seed), 'b')?;
         fenced.title = format!("Another run, with --fence {}", fence_name(it.row.fence));
-        fenced.outcome.signal = Signal::Pass;
+        fenced.stage.outcome.signal = Signal::Pass;
         Some(fenced)
     });
     Some(Illustration {

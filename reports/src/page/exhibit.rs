@@ -1,7 +1,6 @@
 //! The timeline and narrative of one run.
 
 use fencepost_checker::Analysis;
-use fencepost_checker::analysis::Availability;
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_models::harness::run::RunOutput;
@@ -10,23 +9,21 @@ use fencepost_scenarios::{Row, fence_name};
 
 use super::decided::Moment;
 use super::parts::Badge;
-use super::picture;
+use super::stage::{History, Stage};
 use super::steps::{Step, steps};
+use crate::cluster::Cluster;
 use crate::numbers::counted;
 use crate::phase;
-use crate::scene::{Scene, Span, with_margin};
+use crate::scene::Span;
 use crate::story::wording::harm;
-use crate::story::{Emphasis, Story, blame};
-
-/// A run without findings is drawn whole if it has at most this many grants.
-const GRANTS_MAX: u64 = 24;
+use crate::story::{Story, blame};
 
 /// The template data for one run.
 pub(super) struct Exhibit {
     pub(super) title: String,
-    pub(super) outcome: Badge,
-    pub(super) scene: Scene,
-    pub(super) pictures: String,
+    pub(super) stage: Stage,
+    /// Whether the page had no room for the cluster view.
+    pub(super) is_cluster_omitted: bool,
     /// The paragraphs that assign blame.
     pub(super) cause: Vec<String>,
     pub(super) advice: Option<String>,
@@ -59,29 +56,8 @@ impl<'a> Run<'a> {
         Run { lock: row.lock.name, fence: fence_name(row.fence), seed, header, entries, analysis }
     }
 
-    /// Returns the period that the story is about.
-    pub(super) fn window(&self, story: &Story) -> Span {
-        let finding = story.finding(self.analysis);
-        let told = || story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary);
-        let (from_ns, to_ns) = match (told().next(), told().next_back()) {
-            (Some(first), Some(last)) if finding.is_none() && self.analysis.counts.grants > GRANTS_MAX => {
-                with_margin(first.time_ns, last.time_ns)
-            }
-            _ => {
-                let times = told().filter(|it| it.emphasis != Emphasis::Plain).map(|it| it.time_ns);
-                let scene = Scene::of(self.header, self.entries, self.analysis, finding, times);
-                (scene.from_ns, scene.to_ns)
-            }
-        };
-        Span { from_ns, to_ns }
-    }
-
-    /// Returns the longest outage, if it fills a visible part of the window.
-    fn outage(&self, window: Span) -> Option<Span> {
-        let outage = Availability::of(self.header, self.entries, 0).longest?;
-        let visible_ns = outage.to_ns.min(window.to_ns).saturating_sub(outage.from_ns.max(window.from_ns));
-        (visible_ns > (window.to_ns - window.from_ns) / 10)
-            .then_some(Span { from_ns: outage.from_ns, to_ns: outage.to_ns })
+    pub(super) fn history(&self) -> History<'a> {
+        History { header: self.header, entries: self.entries, analysis: self.analysis }
     }
 }
 
@@ -90,23 +66,20 @@ impl Exhibit {
     pub(super) fn new(
         run: Run<'_>,
         story: &Story,
+        cluster: Option<&Cluster>,
         window: Option<Span>,
         id: &str,
         command: String,
     ) -> Exhibit {
-        let Run { lock, fence, seed, header, entries, analysis } = run;
-        let window = window.unwrap_or_else(|| run.window(story));
-        let mut scene = Scene::within(header, entries, analysis, window.from_ns, window.to_ns);
-        if scene.overlaps.is_empty() {
-            scene.outage = run.outage(window);
-        }
-        let shown = entries.iter().filter(|it| (window.from_ns..=window.to_ns).contains(&it.time_ns)).count();
+        let Run { lock, fence, seed, header, entries, .. } = run;
+        let stage = Stage::new(run.history(), story, cluster, window, id);
+        let Span { from_ns, to_ns } = stage.window;
+        let shown = entries.iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns)).count();
         let blame = story.ending().iter().filter(|it| it.title == blame::TITLE).flat_map(|it| &it.paragraphs);
         Exhibit {
             title: format!("{lock}, fence {fence}, seed {seed}"),
-            outcome: outcome(analysis),
-            pictures: picture::responsive(&scene, id),
-            scene,
+            stage,
+            is_cluster_omitted: false,
             // Omit hints that apply only to the command line.
             cause: blame.filter(|it| !it.contains("--finding")).cloned().collect(),
             advice: story.advice().map(|it| it.text.clone()),
@@ -117,6 +90,12 @@ impl Exhibit {
             moments: Vec::new(),
             messages: String::new(),
         }
+    }
+
+    /// Leaves out the cluster view unless it fits in `room` bytes, and returns the room that remains.
+    pub(super) fn fit_cluster(&mut self, room: usize) -> usize {
+        self.is_cluster_omitted |= self.stage.cluster.take_if(|json| json.len() > room).is_some();
+        room - self.stage.cluster.as_ref().map_or(0, String::len)
     }
 }
 

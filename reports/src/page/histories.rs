@@ -72,7 +72,7 @@ impl Part {
         };
         let story = Story::new(workload, header, entries, &analysis);
         let command = command_line::replay_saved(program, path);
-        let exhibit = Exhibit::new(run, &story, None, &format!("run-{number}"), command);
+        let exhibit = Exhibit::new(run, &story, None, None, &format!("run-{number}"), command);
         let note = if labels.is_of_another_version() {
             format!(
                 "This run was saved by version {} and rendered by version {}. The page shows the saved \
@@ -102,7 +102,7 @@ impl Part {
         Part {
             name: name.to_owned(),
             verdict,
-            pictures: vec![responsive(&scene, "own"), legend([&scene])],
+            pictures: vec![responsive(&scene, "own"), legend(&scene)],
             text: Native::new(analysis, Some((header, entries))).render(name, view),
             ..Part::default()
         }
@@ -140,7 +140,7 @@ impl Part {
             (status, _) => status_label(status),
         };
         let (note, mut pictures) = match Scene::recorded(report) {
-            Some((scene, caption)) => (caption, vec![responsive(&scene, "recorded"), legend([&scene])]),
+            Some((scene, caption)) => (caption, vec![responsive(&scene, "recorded"), legend(&scene)]),
             None => Default::default(),
         };
         pictures.extend(report.judgements().filter_map(|it| counterexample(it, &report.labels)));

@@ -2,23 +2,24 @@
 
 use crate::scene::{Scene, Trouble};
 
-/// Returns a list that explains the marks in these scenes, and no others.
-pub(super) fn legend<'a>(scenes: impl IntoIterator<Item = &'a Scene>) -> String {
-    let scenes: Vec<&Scene> = scenes.into_iter().collect();
-    let lanes = || scenes.iter().flat_map(|scene| &scene.lanes);
+/// Returns a list that explains the marks in a scene, and no others.
+pub(super) fn legend(scene: &Scene) -> String {
+    let lanes = || scene.lanes.iter();
     let owned = || lanes().flat_map(|lane| &lane.owned);
     let troubles = || lanes().flat_map(|lane| &lane.troubles).map(|(_, trouble)| *trouble);
     let writes = || lanes().flat_map(|lane| &lane.writes);
     let owns = if owned().any(|(_, token)| token.is_some()) { "owns it (token)" } else { "owns it" };
-    let harm =
-        if scenes.iter().all(|it| it.has_owners) { "write corrupts data" } else { "stale write accepted" };
+    let harm = if scene.has_owners { "write corrupts data" } else { "stale write accepted" };
+    let role = lanes().flat_map(|lane| &lane.led).map(|(_, role)| *role).next();
     let keys = [
         ("believed", "believes it holds the lock", lanes().any(|lane| !lane.believed.is_empty())),
         ("owned", owns, owned().next().is_some()),
-        ("overlap", "two holders", scenes.iter().any(|scene| !scene.overlaps.is_empty())),
-        ("outage", "clients wait, none works", scenes.iter().any(|scene| scene.outage.is_some())),
+        ("led", role.unwrap_or_default(), role.is_some()),
+        ("overlap", "two holders", !scene.overlaps.is_empty()),
+        ("outage", "clients wait, none works", scene.outage.is_some()),
         ("trouble", "paused or down", troubles().any(|it| it != Trouble::CutOff)),
         ("cut", "partitioned", troubles().any(|it| it == Trouble::CutOff)),
+        ("read", "read", lanes().any(|lane| !lane.reads.is_empty())),
         ("write", "write accepted", writes().any(|it| it.refused.is_none() && !it.does_harm)),
         ("write harm", harm, writes().any(|it| it.does_harm)),
         ("write refused", "request rejected", writes().any(|it| it.refused.is_some())),

@@ -4,21 +4,13 @@ use askama::Template;
 use fencepost_scenarios::verdict::Phase;
 
 use super::Frame;
-use super::exhibit::outcome;
-use super::legend::legend;
-use super::parts::Badge;
-use super::picture::responsive;
+use super::stage::{History, Stage};
 use crate::lesson::{Change, Lesson, Take};
+use crate::scene::Span;
 use crate::signal::Signal;
-use crate::story::wording::instant;
-use crate::story::{Step, blame};
 
-const SCRIPT: &str = concat!(
-    include_str!("../../templates/panels.js"),
-    include_str!("../../templates/lessons.js"),
-    include_str!("../../templates/player.js"),
-    include_str!("../../templates/slides.js")
-);
+const SCRIPT: &str =
+    concat!(include_str!("../../templates/panels.js"), include_str!("../../templates/slides.js"));
 
 #[derive(Template)]
 #[template(path = "lessons.html")]
@@ -34,19 +26,8 @@ struct Part {
     lesson: &'static Lesson,
     /// The name of the setting that the slider controls.
     knob: String,
-    stages: Vec<Stage>,
-}
-
-/// One slider position.
-struct Stage {
-    value: String,
-    pictures: String,
-    legend: String,
-    steps: Vec<Step>,
-    /// The index of the step at which the timeline waits for an answer.
-    asked_at: Option<usize>,
-    outcome: Badge,
-    blame: String,
+    /// The value and the run of each slider position.
+    stages: Vec<(String, Stage)>,
 }
 
 /// Renders the lessons, each given with its index in the course.
@@ -62,8 +43,9 @@ pub fn lessons(
         let stages = lesson.knob.iter().zip(&takes).enumerate().map(|(position, (change, take))| {
             let id = format!("{}-{position}", lesson.name);
             let quiz = lesson.quiz().filter(|_| position == lesson.begins);
-            let asked_at = quiz.and_then(|quiz| take.steps().position(|it| it.text.contains(quiz.asked_at)));
-            Stage { asked_at, ..Stage::of(*change, take, &id) }
+            let mut stage = stage(take, &id);
+            stage.opening = quiz.and_then(|quiz| take.steps().position(|it| it.text.contains(quiz.asked_at)));
+            (name_and_value(*change).1, stage)
         });
         parts.push(Part {
             number: index + 1,
@@ -80,23 +62,15 @@ pub fn lessons(
     Ok(page.render()?)
 }
 
-impl Stage {
-    fn of(change: Change, take: &Take, id: &str) -> Stage {
-        let scene = take.scene();
-        let mut outcome = outcome(&take.analysis);
-        if Phase::is_contained(&take.analysis) {
-            outcome.signal = Signal::Pass;
-        }
-        Stage {
-            value: name_and_value(change).1,
-            pictures: responsive(&scene, id),
-            legend: legend([&scene]),
-            steps: take.steps().cloned().collect(),
-            asked_at: None,
-            outcome,
-            blame: blame::names(&take.analysis),
-        }
+fn stage(take: &Take, id: &str) -> Stage {
+    let (output, (from_ns, to_ns)) = (take.output(), take.window());
+    let history = History { header: &output.header, entries: &output.entries, analysis: &take.analysis };
+    let mut stage =
+        Stage::new(history, take.story(), Some(take.cluster()), Some(Span { from_ns, to_ns }), id);
+    if Phase::is_contained(&take.analysis) {
+        stage.outcome.signal = Signal::Pass;
     }
+    stage
 }
 
 fn name_and_value(change: Change) -> (String, String) {

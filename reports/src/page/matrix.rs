@@ -108,10 +108,7 @@ fn id(evidence: &Evidence) -> String {
 
 fn example(evidence: &Evidence, program: &Program) -> Option<Pair> {
     let case = super::hunt::case(&evidence.counterexample, &evidence.file)?;
-    let mut exhibit = Simulation::of(&case)?.exhibit(None, &id(evidence), program);
-    // The event lists of a whole matrix would double the size of the page.
-    exhibit.steps.clear();
-    Some(Pair::single(exhibit))
+    Some(Pair::single(Simulation::of(&case)?.still(&id(evidence), program)))
 }
 
 fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {

@@ -1,16 +1,11 @@
 //! A Lamport space-time diagram of the messages around a finding. Time runs downwards, not to scale.
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write;
-use std::rc::Rc;
 
-use fencepost_checker::history::{Entry, Event, Header};
-use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::run::{self, RunOutput};
-use fencepost_sim::{PacketStep, Trace};
+use fencepost_checker::history::Header;
 
 use super::picture::{escaped, seconds};
+use crate::cluster::Message;
 
 /// Number of messages shown before and after the finding.
 const BEFORE: usize = 22;
@@ -22,29 +17,12 @@ const STEP: usize = 17;
 const COLUMN: usize = 170;
 const LEFT: usize = 150;
 
-/// A message between two nodes.
-#[derive(Clone, Debug)]
-pub(super) struct Message {
-    from: u32,
-    to: u32,
-    operation: Option<u64>,
-    sent_ns: u64,
-    /// `None` if the message never arrived.
-    arrived_ns: Option<u64>,
-}
-
 /// Draws the diagram. Returns an empty string if no client message is relevant.
 ///
 /// Messages far from all `step_times`, such as the polls of waiting clients, are omitted.
-pub(super) fn draw(
-    mut messages: Vec<Message>,
-    header: &Header,
-    entries: &[Entry],
-    found_ns: u64,
-    step_times: &[u64],
-) -> String {
+pub(super) fn draw(mut messages: Vec<Message>, header: &Header, found_ns: u64, step_times: &[u64]) -> String {
     let is_narrated = |message: &Message| {
-        let (from_ns, to_ns) = (message.sent_ns, message.arrived_ns.unwrap_or(message.sent_ns));
+        let (from_ns, to_ns) = (message.sent.0, message.arrived.unwrap_or(message.sent).0);
         step_times.iter().any(|at_ns| (from_ns.saturating_sub(NEAR_NS)..=to_ns + NEAR_NS).contains(at_ns))
     };
     let is_client = |node| header.workers.iter().any(|worker| worker.node.0 == node);
@@ -58,7 +36,7 @@ pub(super) fn draw(
     nodes.sort_unstable();
     nodes.dedup();
     let mut times: Vec<u64> =
-        messages.iter().flat_map(|it| [Some(it.sent_ns), it.arrived_ns]).flatten().collect();
+        messages.iter().flat_map(|it| [Some(it.sent), it.arrived]).flatten().map(|it| it.0).collect();
     times.push(found_ns);
     times.sort_unstable();
     times.dedup();
@@ -87,16 +65,17 @@ pub(super) fn draw(
     );
     let mut last_time = String::new();
     for message in &messages {
-        let (x1, y1, x2) = (x(message.from), y(message.sent_ns), x(message.to));
-        let (y2, class) = match message.arrived_ns {
-            Some(arrived_ns) => (y(arrived_ns), "message"),
+        let (x1, y1, x2) = (x(message.from), y(message.sent.0), x(message.to));
+        let (y2, class) = match message.arrived {
+            Some(arrived) => (y(arrived.0), "message"),
             None => (y1 + STEP, "message lost"),
         };
         let _ = writeln!(svg, "<line class=\"{class}\" x1=\"{x1}\" x2=\"{x2}\" y1=\"{y1}\" y2=\"{y2}\"/>");
         let inwards = if x2 > x1 { 5 } else { -5 };
         let tip = x2 as i64 - inwards;
         let _ = writeln!(svg, "<path class=\"tip\" d=\"M{x2} {y2}L{tip} {}L{tip} {}Z\"/>", y2 - 4, y2 + 3);
-        if let Some(what) = message.operation.and_then(|operation| operation_name(entries, operation)) {
+        let what = message.label;
+        if what != "reply" {
             let _ = writeln!(
                 svg,
                 "<text class=\"what\" x=\"{}\" y=\"{}\">{what}</text>",
@@ -104,8 +83,8 @@ pub(super) fn draw(
                 y1.midpoint(y2) - 3
             );
         }
-        let time = seconds(message.sent_ns);
-        if time != last_time && message.sent_ns != found_ns {
+        let time = seconds(message.sent.0);
+        if time != last_time && message.sent.0 != found_ns {
             let _ = writeln!(svg, "<text class=\"time\" x=\"4\" y=\"{}\">{time}</text>", y1 + 4);
             last_time = time;
         }
@@ -113,46 +92,8 @@ pub(super) fn draw(
     svg + "</svg>"
 }
 
-/// Returns the name of the function that an operation invoked.
-fn operation_name(entries: &[Entry], operation: u64) -> Option<String> {
-    entries.iter().find_map(|entry| match &entry.event {
-        Event::Invoke(op) if op.op.0 == operation => Some(format!("{:?}", op.f).to_lowercase()),
-        _ => None,
-    })
-}
-
-/// Simulates a run and returns its output with all messages in send order.
-pub(super) fn exchanged(config: &RunConfig) -> (RunOutput, Vec<Message>) {
-    let seen = Rc::new(RefCell::new((Vec::<Message>::new(), BTreeMap::<(u32, u32), VecDeque<usize>>::new())));
-    let notes = seen.clone();
-    let output = run::run_compact_watched(
-        config,
-        Rc::new(move |probe, step| {
-            let Trace::Packet { from, to, step, operation } = step else { return };
-            let link = (from.0, to.0);
-            let (messages, in_flight) = &mut *notes.borrow_mut();
-            match step {
-                PacketStep::Sent => {
-                    in_flight.entry(link).or_default().push_back(messages.len());
-                    let (operation, sent_ns) = (*operation, probe.now_ns());
-                    messages.push(Message { from: link.0, to: link.1, operation, sent_ns, arrived_ns: None });
-                }
-                PacketStep::Arrived => {
-                    let index = in_flight.entry(link).or_default().pop_front();
-                    if let Some(message) = index.and_then(|index| messages.get_mut(index)) {
-                        message.arrived_ns = Some(probe.now_ns());
-                    }
-                }
-                PacketStep::Lost | PacketStep::SentAgain | PacketStep::Refused => {}
-            }
-        }),
-    );
-    let (messages, _) = seen.take();
-    (output, messages)
-}
-
 fn around(messages: Vec<Message>, found_ns: u64) -> Vec<Message> {
-    let middle = messages.partition_point(|it| it.sent_ns <= found_ns);
+    let middle = messages.partition_point(|it| it.sent.0 <= found_ns);
     let (from, to) = (middle.saturating_sub(BEFORE), (middle + AFTER).min(messages.len()));
     messages[from..to].to_vec()
 }

@@ -10,13 +10,17 @@ use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdic
 
 use super::exhibit::{Exhibit, Run};
 use super::shrink::Case;
-use super::{decided, legend, messages};
+use super::{decided, messages};
+use crate::cluster::{self, Cluster};
 use crate::scene::Span;
 use crate::signal::Signal;
 use crate::story::{Emphasis, Story};
 
 /// A run with more history entries than this takes too long to investigate.
 const INVESTIGATED_MAX: usize = 500;
+
+/// The size of one cluster view's data, in bytes. A typical one takes 15,000.
+const CLUSTER_MAX: usize = 150_000;
 
 #[derive(Template)]
 #[template(path = "pair.html")]
@@ -41,12 +45,19 @@ impl Pair {
         Pair { remedy: first.advice.iter().cloned().collect(), first, second: None, fix: None }
     }
 
-    fn exhibits(&self) -> impl Iterator<Item = &Exhibit> {
-        std::iter::once(&self.first).chain(&self.second)
+    /// Leaves out the cluster views that do not fit in `room` bytes, and returns the room that remains.
+    pub(super) fn fit_clusters(&mut self, room: usize) -> usize {
+        std::iter::once(&mut self.first).chain(&mut self.second).fold(room, |room, it| it.fit_cluster(room))
     }
 
-    fn legend(&self) -> String {
-        legend::legend(self.exhibits().map(|it| &it.scene))
+    /// Returns the size of the HTML in bytes, apart from the cluster views.
+    pub(super) fn size(&self) -> usize {
+        let clusters = self.exhibits().filter_map(|it| it.stage.cluster.as_ref());
+        self.to_string().len() - clusters.map(String::len).sum::<usize>()
+    }
+
+    fn exhibits(&self) -> impl Iterator<Item = &Exhibit> {
+        std::iter::once(&self.first).chain(&self.second)
     }
 }
 
@@ -55,6 +66,8 @@ pub(super) struct Simulation<'a> {
     case: &'a Case,
     config: RunConfig,
     output: RunOutput,
+    /// `None` if the run is too long to observe.
+    cluster: Option<Cluster>,
     result: SeedResult,
     liveness: Liveness,
     story: Story,
@@ -66,25 +79,42 @@ impl<'a> Simulation<'a> {
         let config = case.config();
         let output = run::run_compact(&config);
         let result = runner::judge(&config, &output).ok()?;
+        let (cluster, baseline) =
+            (cluster::observe(&config, &output), Baseline::new(&case.scenario, &config, &result));
         let story =
-            Story::tested(Baseline::new(&case.scenario, &config, &result), &output, case.example.finding);
+            Story::build(verdict::Case::simulated(baseline, &output), cluster.as_ref(), case.example.finding);
         let liveness = Liveness::of(&config, &output, &result.analysis);
-        Some(Simulation { case, config, output, result, liveness, story })
+        Some(Simulation { case, config, output, cluster, result, liveness, story })
     }
 
     fn run(&self) -> Run<'_> {
         Run::new(self.case.row, self.config.seed, &self.output, &self.result.analysis)
     }
 
-    /// Draws the run within `window`, or else around its finding.
-    pub(super) fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
+    /// Draws the run and its cluster within `window`, or else around its finding.
+    fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
+        let mut exhibit = self.draw(self.cluster.as_ref(), window, id, program);
+        exhibit.is_cluster_omitted = self.cluster.is_none();
+        exhibit.fit_cluster(CLUSTER_MAX);
+        exhibit
+    }
+
+    /// Draws only the timeline, for a page with so many runs that their steps would double its size.
+    pub(super) fn still(&self, id: &str, program: &Program) -> Exhibit {
+        let mut exhibit = self.draw(None, None, id, program);
+        exhibit.steps.clear();
+        exhibit.stage.steps.clear();
+        exhibit
+    }
+
+    fn draw(&self, cluster: Option<&Cluster>, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
         let Case { scenario, row, example } = self.case;
         let finding = example.finding.and(self.story.subject()).map(|it| it.number);
         let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
-        let mut exhibit = Exhibit::new(self.run(), &self.story, window, id, command);
+        let mut exhibit = Exhibit::new(self.run(), &self.story, cluster, window, id, command);
         if let Some(trouble) = self.lack_of_progress() {
-            exhibit.outcome.signal = exhibit.outcome.signal.min(Signal::Warn);
-            exhibit.outcome.text += trouble;
+            exhibit.stage.outcome.signal = exhibit.stage.outcome.signal.min(Signal::Warn);
+            exhibit.stage.outcome.text += trouble;
         }
         exhibit
     }
@@ -118,12 +148,13 @@ impl<'a> Simulation<'a> {
             return pair;
         };
         // A stall can last hours, and would squeeze the fixed run into a line.
-        let window = (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().window(&self.story)));
+        let window =
+            (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().history().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
         second.title = format!("Same run with {fix}");
         if fixed.lack_of_progress().is_none() {
-            second.outcome.signal = Signal::Pass;
+            second.stage.outcome.signal = Signal::Pass;
         }
         Pair { second: Some(second), fix: Some(fix.clone()), ..pair }
     }
@@ -147,10 +178,10 @@ impl<'a> Simulation<'a> {
     pub(super) fn investigate(&self, exhibit: &mut Exhibit) {
         let is_short = self.output.entries.len() <= INVESTIGATED_MAX;
         let Some(finding) = self.story.finding(&self.result.analysis).filter(|_| is_short) else { return };
-        let (RunOutput { header, entries, .. }, messages) = messages::exchanged(&self.config);
+        let messages = self.cluster.as_ref().map_or_else(Vec::new, |it| it.messages.clone());
         let steps = self.story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
         let step_times: Vec<u64> = steps.map(|step| step.time_ns).collect();
-        exhibit.messages = messages::draw(messages, &header, &entries, finding.time_ns, &step_times);
+        exhibit.messages = messages::draw(messages, &self.output.header, finding.time_ns, &step_times);
         exhibit.moments = decided::moments(&self.config, &self.story, (finding.kind, finding.time_ns));
     }
 }

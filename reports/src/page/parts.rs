@@ -5,10 +5,10 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest, Sha256};
 
+use super::stage;
 use crate::signal::Signal;
 
 const STYLE: &str = concat!(
-    include_str!("../../templates/picture.css"),
     include_str!("../../templates/report.css"),
     include_str!("../../templates/exhibit.css"),
     include_str!("../../templates/lessons.css"),
@@ -17,21 +17,23 @@ const STYLE: &str = concat!(
 /// The data of `frame.html`.
 pub(super) struct Frame {
     pub(super) version: &'static str,
-    pub(super) style: &'static str,
-    pub(super) script: &'static str,
+    pub(super) style: String,
+    pub(super) script: String,
     /// A Content Security Policy that allows only this style and script, and no external resources.
     pub(super) policy: String,
 }
 
 impl Frame {
-    pub(super) fn new(script: &'static str) -> Frame {
+    /// Adds a page's own script to that of the stage.
+    pub(super) fn new(script: &str) -> Frame {
+        let (style, script) = ([stage::STYLE, STYLE].concat(), [stage::SCRIPT, script].concat());
         let hash = |text| BASE64_STANDARD.encode(Sha256::digest(text));
         let policy = format!(
             "default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; base-uri 'none'; form-action 'none'",
-            hash(STYLE),
-            hash(script)
+            hash(&style),
+            hash(&script)
         );
-        Frame { version: env!("CARGO_PKG_VERSION"), style: STYLE, script, policy }
+        Frame { version: env!("CARGO_PKG_VERSION"), style, script, policy }
     }
 }
 

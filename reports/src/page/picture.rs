@@ -20,7 +20,9 @@ pub(super) struct Frame {
 }
 
 pub(super) const WIDE: Frame = Frame { width: 1_000, left: 96, is_narrow: false };
-const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
+/// The frame beside a cluster view.
+pub(super) const BESIDE: Frame = Frame { width: 490, left: 80, is_narrow: false };
+pub(super) const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
 
 const TOP: u64 = 26;
 const RIGHT: u64 = 8;
@@ -75,7 +77,7 @@ impl Drawing<'_> {
 
     fn heights(&self, lane: &Lane) -> (u64, u64) {
         let name = if self.frame.is_narrow { 16 } else { 0 };
-        let own = if lane.kind == Kind::Client { 42 } else { 28 };
+        let own = if lane.kind == Kind::Client || !lane.reads.is_empty() { 42 } else { 28 };
         (name, own)
     }
 
@@ -209,6 +211,14 @@ impl Drawing<'_> {
             );
             self.bar("believed", *span, (top + 6, 14), &label);
         }
+        for (span, role) in &lane.led {
+            let label =
+                format!("{name} is the {role} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
+            self.bar("led", *span, (top + 7, 14), &label);
+            if self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
+                self.text("role", span.from_ns, top + 18, &format!("★ {role}"));
+            }
+        }
         for (span, trouble) in &lane.troubles {
             let what = match trouble {
                 Trouble::Stopped => "paused",
@@ -235,6 +245,14 @@ impl Drawing<'_> {
             let _ = writeln!(
                 self.svg,
                 "<line class=\"clock\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{y}\" y2=\"{y}\"/>"
+            );
+        }
+        for (at_ns, by) in &lane.reads {
+            let label = escaped(&format!("{by} reads from {name} at {}", seconds(*at_ns)));
+            let (a, x, y) = (at_ns / 1_000, self.x(*at_ns), top + 36);
+            let _ = writeln!(
+                self.svg,
+                "<text class=\"read\" data-a=\"{a}\" x=\"{x:.1}\" y=\"{y}\">R<title>{label}</title></text>"
             );
         }
         self.writes(lane, top);
@@ -264,21 +282,24 @@ impl Drawing<'_> {
         }
     }
 
-    /// Draws a line for each write, from its client to the resource.
+    /// Draws a line for each write and read, from its client to the resource.
     fn messages(&mut self, tops: &[(u64, u64)]) {
         let scene = self.scene;
-        for (lane, (_, to_y)) in scene.lanes.iter().zip(tops).filter(|(lane, _)| !lane.writes.is_empty()) {
-            for write in &lane.writes {
-                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == write.by);
+        for (lane, (_, to_y)) in scene.lanes.iter().zip(tops) {
+            let reads = lane.reads.iter().map(|(at_ns, by)| ("message reading", by, *at_ns, *at_ns, 25));
+            let writes = lane.writes.iter().map(|it| {
+                (if it.does_harm { "message harm" } else { "message" }, &it.by, it.sent_ns, it.at_ns, 8)
+            });
+            for (class, by, sent_ns, at_ns, depth) in reads.chain(writes) {
+                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == *by);
                 let Some((_, (_, from_y))) = from else { continue };
-                let (a, b) = (write.sent_ns / 1_000, write.at_ns / 1_000);
-                let (x1, x2) = (self.x(write.sent_ns), self.x(write.at_ns));
-                let class = if write.does_harm { "message harm" } else { "message" };
+                let (a, b) = (sent_ns / 1_000, at_ns / 1_000);
+                let (x1, x2) = (self.x(sent_ns), self.x(at_ns));
                 let _ = writeln!(
                     self.svg,
                     "<line class=\"{class}\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{}\" y2=\"{}\"/>",
                     from_y + 20,
-                    to_y + 8
+                    to_y + depth
                 );
             }
         }
@@ -286,7 +307,7 @@ impl Drawing<'_> {
 
     fn axis(&mut self, bottom: u64) {
         let Scene { from_ns, to_ns, .. } = *self.scene;
-        let most = if self.frame.is_narrow { 3 } else { 8 };
+        let most = if self.frame.is_narrow { 3 } else { (self.frame.width / 90).min(8) };
         let steps = [
             1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000, 120_000,
             600_000, 3_600_000,

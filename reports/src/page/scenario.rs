@@ -114,7 +114,7 @@ fn panels(
     let panel = |(index, lock): (usize, &LockVerdict<'_>)| {
         let illustration =
             illustrate(scenario, results, verdicts, lock, index == 0, program).and_then(|it| {
-                room = room.checked_sub(it.pair.to_string().len())?;
+                room = room.checked_sub(it.pair.size())?;
                 Some(it)
             });
         Panel {
@@ -123,7 +123,12 @@ fn panels(
             illustration,
         }
     };
-    locks.iter().enumerate().map(panel).collect()
+    let mut panels: Vec<Panel> = locks.iter().enumerate().map(panel).collect();
+    // A cluster view must not displace another lock's example.
+    for shown in panels.iter_mut().filter_map(|it| it.illustration.as_mut()) {
+        room = shown.pair.fit_clusters(room);
+    }
+    panels
 }
 
 fn workload(locks: &[LockVerdict<'_>]) -> &'static str {

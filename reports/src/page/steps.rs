@@ -33,14 +33,7 @@ pub(super) fn steps(story: &Story, header: &Header, entries: &[Entry], id: &str)
         actor: step.actor.clone(),
         text: plain(&step.text),
         note: plain(step.note.as_deref().unwrap_or_default()),
-        class: match step.emphasis {
-            Emphasis::Plain => "plain",
-            Emphasis::Summary => "between",
-            Emphasis::Fault => "fault",
-            Emphasis::Turn => "turn",
-            Emphasis::Harm => "harm",
-            Emphasis::Averted => "averted",
-        },
+        class: class(step.emphasis),
         state: state(header, entries, &chronicle, step.index),
     });
     // Show the state only when it changes.
@@ -51,6 +44,18 @@ pub(super) fn steps(story: &Story, header: &Header, entries: &[Entry], id: &str)
         Step { state: if has_changed { step.state } else { String::new() }, ..step }
     });
     steps.collect()
+}
+
+/// Returns the CSS class of a step.
+pub(super) fn class(emphasis: Emphasis) -> &'static str {
+    match emphasis {
+        Emphasis::Plain => "plain",
+        Emphasis::Summary => "between",
+        Emphasis::Fault => "fault",
+        Emphasis::Turn => "turn",
+        Emphasis::Harm => "harm",
+        Emphasis::Averted => "averted",
+    }
 }
 
 /// Describes the owners, believers, highest token seen and clock offsets after entry `index`.

@@ -56,7 +56,7 @@ impl<'a> Focus<'a> {
         let subjects = in_full.clone();
         let is_about = |line: &Line| {
             line.hold.is_some_and(|hold| subjects.contains(&hold))
-                || finding.is_some_and(|finding| finding.index == line.step.index)
+                || finding.is_some_and(|finding| finding.index == line.step.index && !line.is_takeover)
         };
         let begins = |line: &Line| {
             is_about(line) && matches!(line.action, Some(Action::Granted | Action::Acquired { .. }))
@@ -112,7 +112,8 @@ impl<'a> Focus<'a> {
     pub(super) fn steps(&self, plot: &Plot<'_>, narrator: &Narrator<'_>) -> Vec<Step> {
         let mut shown: Vec<Shown<'_>> = Vec::new();
         let mut left_out: Vec<&Line> = Vec::new();
-        let faults = self.shown_faults(narrator);
+        let mut faults = self.shown_like_faults(narrator, |line| line.step.emphasis == Emphasis::Fault);
+        faults.extend(self.shown_like_faults(narrator, |line| line.is_takeover));
         for (position, line) in narrator.lines.iter().enumerate() {
             if faults.contains(&position) || self.is_shown(position, line) {
                 let gap = self.gap(position);
@@ -128,12 +129,11 @@ impl<'a> Focus<'a> {
         without_cycles(&folded(shown), self.finding.map(|finding| finding.index))
     }
 
-    /// Returns the fault lines to show: all within the window, and a limited number outside it.
-    fn shown_faults(&self, narrator: &Narrator<'_>) -> BTreeSet<usize> {
+    /// Returns the lines of one kind to show: all within the window, and a limited number outside it.
+    fn shown_like_faults(&self, narrator: &Narrator<'_>, is_of_kind: fn(&Line) -> bool) -> BTreeSet<usize> {
         let is_within =
             |position: &usize| self.window.is_some_and(|(first, last)| (first..=last).contains(position));
-        let faults =
-            narrator.lines.iter().enumerate().filter(|(_, line)| line.step.emphasis == Emphasis::Fault);
+        let faults = narrator.lines.iter().enumerate().filter(|(_, line)| is_of_kind(line));
         let (within, outside): (Vec<usize>, Vec<usize>) =
             faults.map(|(position, _)| position).partition(is_within);
         let outside_shown =

@@ -50,6 +50,8 @@ pub(super) struct Line {
     pub(super) repeat: Option<Repeat>,
     /// Whether a double holder appears here.
     pub(super) is_overlap: bool,
+    /// Whether it reports an election or a promotion.
+    pub(super) is_takeover: bool,
     /// Whether another line makes this one redundant.
     pub(super) is_merged: bool,
 }
@@ -156,9 +158,16 @@ impl<'a> Narrator<'a> {
             unwatched: BTreeSet::new(),
             begun: BTreeMap::new(),
         };
+        let mut takeovers =
+            plot.servers.iter().flat_map(|all| all.takeovers.iter().map(move |it| (all, it))).peekable();
         for (position, entry) in plot.entries.iter().enumerate() {
             narrator.state.advance(entry.index);
+            let earlier = narrator.lines.len();
             narrator.on_ignored_deadlines(entry);
+            while let Some((servers, takeover)) = takeovers.next_if(|(_, it)| it.time_ns <= entry.time_ns) {
+                narrator.on_takeover(servers, takeover, entry);
+            }
+            narrator.lines[earlier..].sort_by_key(|line| line.step.time_ns);
             // Describe a fault's target in its state before the fault.
             let is_fault = matches!(entry.event, Event::Nemesis(_));
             narrator.state.advance(if is_fault { entry.index } else { entry.index.saturating_add(1) });
@@ -166,6 +175,9 @@ impl<'a> Narrator<'a> {
         }
         narrator.state.advance(u64::MAX);
         narrator.drop_merged();
+        if let Some(servers) = &plot.servers {
+            narrator.name_majorities(servers);
+        }
         narrator
     }
 
@@ -190,6 +202,7 @@ impl<'a> Narrator<'a> {
             action: None,
             repeat: None,
             is_overlap: false,
+            is_takeover: false,
             is_merged: false,
         });
         let last = self.lines.len() - 1;

@@ -11,7 +11,9 @@ use fencepost_models::workload::{Words, WorkloadInfo};
 use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::cast::Cast;
+use super::servers::Servers;
 use super::wording::debits;
+use crate::cluster::Cluster;
 
 /// A response within this time shares a line with its request.
 pub(super) const AT_ONCE_NS: u64 = 50_000_000;
@@ -26,6 +28,8 @@ pub(super) struct Plot<'a> {
     pub(super) case: Case<'a>,
     /// The outage that calls for an explanation.
     pub(super) stall: Option<Stall>,
+    /// The reports of the servers, if there are several and they were observed.
+    pub(super) servers: Option<Servers<'a>>,
     lifecycles: BTreeMap<OpId, Lifecycle<'a>>,
 }
 
@@ -69,7 +73,7 @@ impl Lifecycle<'_> {
 }
 
 impl<'a> Plot<'a> {
-    pub(super) fn new(case: Case<'a>) -> Self {
+    pub(super) fn new(case: Case<'a>, cluster: Option<&'a Cluster>) -> Self {
         let Case { header, entries, workload, .. } = case;
         let mut lifecycles: BTreeMap<OpId, Lifecycle<'a>> = BTreeMap::new();
         for entry in entries {
@@ -108,7 +112,17 @@ impl<'a> Plot<'a> {
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
         let stall = Stall::of(&case, &chronicle);
-        Plot { cast, workload, header, chronicle, entries, case, stall, lifecycles }
+        Plot {
+            servers: cluster.and_then(Servers::of),
+            cast,
+            workload,
+            header,
+            chronicle,
+            entries,
+            case,
+            stall,
+            lifecycles,
+        }
     }
 
     /// Returns `true` if `op` is an acquire.

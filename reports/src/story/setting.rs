@@ -50,7 +50,11 @@ fn lock(plot: &Plot<'_>, header: &Header) -> String {
         return "There is no lock, so nothing enforces mutual exclusion.".to_owned();
     };
     let (service, servers) = (plot.cast.service(None), plot.cast.servers(None));
-    let servers = if servers.len() > 1 { format!(" ({})", enumeration(&servers)) } else { String::new() };
+    let (service, source) = match &plot.servers {
+        Some(observed) => ("the lock service".to_owned(), observed.introduction(&plot.cast)),
+        None if servers.len() > 1 => (service.clone(), format!("{service} ({}).", enumeration(&servers))),
+        None => (service.clone(), format!("{service}.")),
+    };
     let lease = match lock.ttl_ns {
         0 => String::new(),
         ttl_ns if plot.cast.is_measured() => format!(
@@ -86,7 +90,7 @@ fn lock(plot: &Plot<'_>, header: &Header) -> String {
         }
         _ => " Each grant has a fencing token: a number that should increase with every grant.",
     };
-    format!("To prevent this, each first acquires a lock from {service}{servers}.{lease}{tokens}")
+    format!("To prevent this, each first acquires a lock from {source}{lease}{tokens}")
 }
 
 /// Returns `true` if any grant lacks a TTL.

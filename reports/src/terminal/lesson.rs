@@ -12,6 +12,9 @@ use crate::lesson::{COURSE, Lesson, Take};
 use crate::numbers::wrapped;
 use crate::story::blame;
 
+/// The height of a screen that can still be read when projected.
+const SCREEN_LINES: usize = 12;
+
 /// Display options for lessons.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
@@ -43,11 +46,11 @@ pub fn course(view: View<'_>) -> String {
     );
     text.push('\n');
     let column = COURSE.iter().map(|lesson| lesson.name.len()).max().unwrap_or_default();
-    for lesson in COURSE {
+    for (number, lesson) in (1..).zip(COURSE) {
         let gap = " ".repeat(column - lesson.name.len());
-        let _ = writeln!(text, "  {}{gap}  {}", paint.strong(lesson.name), lesson.title);
+        let _ = writeln!(text, "  {number:2}  {}{gap}  {}", paint.strong(lesson.name), lesson.title);
     }
-    let _ = writeln!(text, "\nBegin with `{} teach {}`.", view.program, COURSE[0].name);
+    let _ = writeln!(text, "\nBegin with `{} teach 1`, or choose a lesson by name.", view.program);
     text
 }
 
@@ -71,15 +74,15 @@ pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view:
 
     let mut end = outcome(&[("before", before), ("after", after)], paint) + "\n";
     end += &paint.strong(&view.paragraph(lesson.takeaway));
-    vec![
-        question,
-        timeline(before, view),
-        answer + &excerpt(&before.moments, view.width(), paint),
-        change,
-        timeline(after, view),
-        end,
-        next_steps(index, lesson, before, view),
-    ]
+    let mut screens = vec![question, timeline(before, view), answer];
+    let steps = excerpt(&before.moments, view.width(), paint);
+    if screens[2].lines().count() + steps.lines().count() <= SCREEN_LINES {
+        screens[2] += &steps;
+    } else {
+        screens.push(steps);
+    }
+    screens.extend([change, timeline(after, view), end, next_steps(index, lesson, before, view)]);
+    screens
 }
 
 /// Renders a lesson's runs with the user's overrides. Omits the question, whose answer may no longer hold.

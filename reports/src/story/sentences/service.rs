@@ -1,11 +1,12 @@
 //! Lines for the lock service's grants, renewals and expiries.
 
-use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Event, Hold, Tenure};
+use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Event, Hold, NodeId, Tenure};
 use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
 use crate::story::plot::{AT_ONCE_NS, Outcome, Plot};
+use crate::story::servers::Design;
 use crate::story::state::GrantState;
 use crate::story::wording::{instant, span, token};
 
@@ -227,7 +228,9 @@ impl Narrator<'_> {
     }
 
     pub(in crate::story) fn on_block(&mut self, entry: &Entry, block: &Block) {
-        let key = (block.server, block.lock);
+        // A new leader ends the outage that began under its predecessor.
+        let is_shared = self.plot.servers.as_ref().is_some_and(|it| it.design == Design::Consensus);
+        let key = (if is_shared { NodeId::default() } else { block.server }, block.lock);
         let begins_delay = self.plot.begins_delay_at(block.lock, entry.time_ns);
         let before =
             if block.blocked { self.blocked.insert(key, begins_delay) } else { self.blocked.remove(&key) };
@@ -292,7 +295,7 @@ impl Narrator<'_> {
         )
     }
 
-    fn owner_name(&self, status: &GrantState) -> String {
+    pub(in crate::story) fn owner_name(&self, status: &GrantState) -> String {
         status.worker.map_or_else(|| "an unknown client".to_owned(), |worker| self.plot.cast.worker(worker))
     }
 

@@ -1,0 +1,175 @@
+//! The state of every node and the messages between them, throughout one run.
+//!
+//! Servers report their own state. Clients, the ledger and faults are read from the history, so they agree with the
+//! checker. The servers of a custom lock, which report nothing, show the grants that the history records for them.
+
+mod messages;
+mod states;
+
+use fencepost_checker::history::{Entry, Event, Header, Nemesis};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{self, RunOutput};
+use fencepost_models::recording::inspection::Sample;
+use serde::{Serialize, Serializer};
+
+pub(crate) use messages::Message;
+use states::Change;
+
+/// The largest numbers of messages and changes of state in one window.
+const MESSAGES_MAX: usize = 1_500;
+const CHANGES_MAX: usize = 4_000;
+
+/// The length of the longest history that is simulated again to observe it.
+const OBSERVED_MAX: usize = 50_000;
+
+const SERVER: &str = "server";
+
+/// The observations of one run.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    nodes: Vec<Node>,
+    changes: Vec<Change>,
+    cuts: Vec<Cut>,
+    /// The messages in send order, and the number of later ones that were not logged.
+    pub(crate) messages: Vec<Message>,
+    unlogged: u64,
+    /// The reports of the servers, in chronological order.
+    pub(crate) samples: Vec<Sample>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct Node {
+    name: String,
+    kind: &'static str,
+}
+
+/// A period in which packets from `a` to `b` are dropped.
+#[derive(Clone, Debug, Serialize)]
+struct Cut {
+    a: u32,
+    b: u32,
+    from: Time,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to: Option<Time>,
+}
+
+/// True time in nanoseconds, serialized in microseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Time(pub(crate) u64);
+
+impl Serialize for Time {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u64(self.0 / 1_000)
+    }
+}
+
+#[derive(Serialize)]
+struct Window<'a> {
+    nodes: &'a [Node],
+    states: Vec<Change>,
+    messages: Vec<&'a Message>,
+    cuts: Vec<&'a Cut>,
+    omitted: u64,
+    /// The time from which states are missing, because the window has too many.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    truncated: Option<Time>,
+}
+
+/// Simulates a run and observes it. The history equals that of [`run::run_compact`].
+pub fn record(config: &RunConfig) -> (RunOutput, Cluster) {
+    let (output, observed) = run::run_compact_inspected(config);
+    let RunOutput { header, entries, .. } = &output;
+    let cluster = Cluster {
+        nodes: nodes(header),
+        changes: states::changes(header, entries, &observed.samples),
+        cuts: cuts(entries),
+        messages: messages::describe(entries, &observed),
+        unlogged: observed.unlogged,
+        samples: observed.samples,
+    };
+    (output, cluster)
+}
+
+/// Simulates a finished run again to observe it. Returns `None` if it is too long, or `config` does not repeat it.
+pub(crate) fn observe(config: &RunConfig, output: &RunOutput) -> Option<Cluster> {
+    let (again, cluster) = (output.entries.len() <= OBSERVED_MAX).then(|| record(config))?;
+    (again.engine_digest == output.engine_digest).then_some(cluster)
+}
+
+/// Returns `true` if the lock service of a run has more than one server.
+pub(crate) fn has_several_servers(header: &Header) -> bool {
+    nodes(header).iter().filter(|node| node.kind == SERVER).count() > 1
+}
+
+impl Cluster {
+    pub(crate) fn is_server(&self, node: u32) -> bool {
+        self.nodes[node as usize].kind == SERVER
+    }
+
+    /// Returns a window as JSON: the state of every node at `from_ns`, then the changes, messages and partitions up to
+    /// `to_ns`. Its times are in microseconds. It is safe to embed in a `script` element.
+    pub fn to_json(&self, from_ns: u64, to_ns: u64) -> String {
+        let (before, later) = self.changes.split_at(self.changes.partition_point(|it| it.at.0 <= from_ns));
+        let within = &later[..later.partition_point(|it| it.at.0 <= to_ns)];
+        let initial =
+            (0..self.nodes.len() as u32).filter_map(|node| before.iter().rfind(|it| it.node == node));
+        let initial = initial.map(|change| Change { at: Time(from_ns), ..change.clone() });
+        let (messages, omitted) = self.messages_within(from_ns, to_ns);
+        let is_cut = |cut: &&Cut| cut.from.0 <= to_ns && cut.to.is_none_or(|to| to.0 >= from_ns);
+        let window = Window {
+            nodes: &self.nodes,
+            states: initial.chain(within.iter().take(CHANGES_MAX).cloned()).collect(),
+            messages,
+            cuts: self.cuts.iter().filter(is_cut).collect(),
+            omitted,
+            truncated: within.get(CHANGES_MAX).map(|change| change.at),
+        };
+        serde_json::to_string(&window).expect("a window is plain data").replace('<', "\\u003c")
+    }
+
+    /// Returns the messages to show, and the number of others. Heartbeats are thinned out evenly before any other goes.
+    fn messages_within(&self, from_ns: u64, to_ns: u64) -> (Vec<&Message>, u64) {
+        let sent = self.messages.partition_point(|it| it.sent.0 <= to_ns);
+        let within = || self.messages[..sent].iter().filter(|it| it.arrived.unwrap_or(it.sent).0 >= from_ns);
+        let (total, heartbeats) = (within().count(), within().filter(|it| it.heartbeat).count());
+        let room = MESSAGES_MAX.saturating_sub(total - heartbeats);
+        let mut seen = 0;
+        let is_kept = |message: &&Message| {
+            seen += usize::from(message.heartbeat);
+            !message.heartbeat || seen * room / heartbeats > (seen - 1) * room / heartbeats
+        };
+        let kept: Vec<_> = within().filter(is_kept).take(MESSAGES_MAX).collect();
+        let unlogged = if sent == self.messages.len() { self.unlogged } else { 0 };
+        let omitted = (total - kept.len()) as u64 + unlogged;
+        (kept, omitted)
+    }
+}
+
+fn nodes(header: &Header) -> Vec<Node> {
+    let kind = |node: u32, name: &str| match name.split('-').next().unwrap_or(name) {
+        _ if header.workers.iter().any(|worker| worker.node.0 == node) => "client",
+        "ledger" | "downstream" => "resource",
+        "sentinel" | "patroni" | "watchdog" | "store" => "monitor",
+        "pgbouncer" => "proxy",
+        _ => SERVER,
+    };
+    (0..).zip(&header.nodes).map(|(node, name)| Node { name: name.clone(), kind: kind(node, name) }).collect()
+}
+
+fn cuts(entries: &[Entry]) -> Vec<Cut> {
+    let mut cuts = Vec::new();
+    for entry in entries {
+        match entry.event {
+            Event::Nemesis(Nemesis::Cut { from, to }) => {
+                cuts.push(Cut { a: from.0, b: to.0, from: Time(entry.time_ns), to: None });
+            }
+            Event::Nemesis(Nemesis::Heal { from, to }) => {
+                if let Some(cut) = cuts.iter_mut().rfind(|it| (it.a, it.b, it.to) == (from.0, to.0, None)) {
+                    cut.to = Some(Time(entry.time_ns));
+                }
+            }
+            _ => {}
+        }
+    }
+    cuts
+}

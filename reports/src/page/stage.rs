@@ -1,0 +1,149 @@
+//! One run to play: its timeline, its cluster view and the captions of its steps, all driven by one playhead.
+//!
+//! Lessons, reports and the playground share it. A page includes [`STYLE`] and [`SCRIPT`] once, and calls
+//! `new Stage(figure, { interactive })` on each figure from [`html`]. Without the script, a figure shows the timeline
+//! and the outcome.
+
+mod pack;
+
+use askama::Template;
+use fencepost_checker::Analysis;
+use fencepost_checker::analysis::Availability;
+use fencepost_checker::history::{Entry, Header};
+use fencepost_models::harness::run::RunOutput;
+
+use super::exhibit::outcome;
+use super::legend::legend;
+use super::parts::Badge;
+use super::picture::{self, BESIDE, NARROW, WIDE};
+use super::steps::class;
+use crate::cluster::Cluster;
+use crate::scene::{Scene, Span, with_margin};
+use crate::signal::Signal;
+use crate::story::wording::instant;
+use crate::story::{Emphasis, Step, Story, blame};
+
+/// The CSS of a stage, including the palette.
+pub const STYLE: &str = concat!(
+    include_str!("../../templates/picture.css"),
+    include_str!("../../templates/stage.css"),
+    include_str!("../../templates/cluster.css"),
+);
+
+/// A classic script that defines the global class `Stage`.
+///
+/// A stage has `time` (in microseconds), `seek(time)`, `play()`, `pause()` and `destroy()`. Its figure dispatches
+/// `stagetime` whenever the playhead moves. If it is interactive, it also dispatches `stagepick` when the user
+/// chooses a node or a link.
+pub const SCRIPT: &str = concat!(
+    include_str!("../../templates/wires.js"),
+    include_str!("../../templates/cluster.js"),
+    include_str!("../../templates/stage.js"),
+);
+
+/// A run without findings is drawn whole if it has at most this many grants.
+const GRANTS_MAX: u64 = 24;
+
+/// Renders a run as one `<figure class="stage">`.
+///
+/// `window` is in nanoseconds, and defaults to the period of the story. `id` must be unique on the page.
+pub fn html(
+    output: &RunOutput,
+    analysis: &Analysis,
+    story: &Story,
+    cluster: &Cluster,
+    window: Option<(u64, u64)>,
+    id: &str,
+) -> String {
+    let history = History { header: &output.header, entries: &output.entries, analysis };
+    let window = window.map(|(from_ns, to_ns)| Span { from_ns, to_ns: to_ns.max(from_ns + 1_000_000) });
+    Stage::new(history, story, Some(cluster), window, id).to_string()
+}
+
+#[derive(Template)]
+#[template(path = "stage.html")]
+pub(super) struct Stage {
+    pub(super) window: Span,
+    pictures: String,
+    legend: String,
+    /// The JSON of the cluster view, which only a simulation can provide.
+    pub(super) cluster: Option<String>,
+    /// The steps within the window. Without any, there is nothing to play.
+    pub(super) steps: Vec<Step>,
+    /// The index of the step that is shown first, or `None` for the outcome.
+    pub(super) opening: Option<usize>,
+    pub(super) outcome: Badge,
+    blame: String,
+}
+
+impl Stage {
+    /// Draws a run within `window`, or else around its finding.
+    pub(super) fn new(
+        history: History<'_>,
+        story: &Story,
+        cluster: Option<&Cluster>,
+        window: Option<Span>,
+        id: &str,
+    ) -> Stage {
+        let History { header, entries, analysis } = history;
+        let window = window.unwrap_or_else(|| history.window(story));
+        let Span { from_ns, to_ns } = window;
+        let mut scene = Scene::within(header, entries, analysis, from_ns, to_ns);
+        if scene.overlaps.is_empty() {
+            scene.outage = history.outage(window);
+        }
+        scene.add_reads(header, entries);
+        scene.add_leaders(header, cluster.map_or(&[], |it| &it.samples));
+        let frames = [if cluster.is_some() { BESIDE } else { WIDE }, NARROW];
+        let steps = story.steps().iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns));
+        let steps: Vec<Step> = steps.cloned().collect();
+        let last = |emphasis| steps.iter().rposition(|it| it.emphasis == emphasis);
+        Stage {
+            window,
+            pictures: frames.map(|frame| picture::draw(&scene, frame, id)).join("\n"),
+            legend: legend(&scene),
+            cluster: cluster.map(|it| pack::pack(&it.to_json(from_ns, to_ns))),
+            opening: [Emphasis::Harm, Emphasis::Averted, Emphasis::Turn, Emphasis::Fault]
+                .into_iter()
+                .find_map(last),
+            steps,
+            outcome: outcome(analysis),
+            blame: blame::names(analysis),
+        }
+    }
+}
+
+/// A checked history.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct History<'a> {
+    pub(super) header: &'a Header,
+    pub(super) entries: &'a [Entry],
+    pub(super) analysis: &'a Analysis,
+}
+
+impl History<'_> {
+    /// Returns the period that the story is about.
+    pub(super) fn window(&self, story: &Story) -> Span {
+        let finding = story.finding(self.analysis);
+        let told = || story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary);
+        let (from_ns, to_ns) = match (told().next(), told().next_back()) {
+            (Some(first), Some(last)) if finding.is_none() && self.analysis.counts.grants > GRANTS_MAX => {
+                with_margin(first.time_ns, last.time_ns)
+            }
+            _ => {
+                let times = told().filter(|it| it.emphasis != Emphasis::Plain).map(|it| it.time_ns);
+                let scene = Scene::of(self.header, self.entries, self.analysis, finding, times);
+                (scene.from_ns, scene.to_ns)
+            }
+        };
+        Span { from_ns, to_ns }
+    }
+
+    /// Returns the longest outage, if it fills a visible part of the window.
+    fn outage(&self, window: Span) -> Option<Span> {
+        let outage = Availability::of(self.header, self.entries, 0).longest?;
+        let visible_ns = outage.to_ns.min(window.to_ns).saturating_sub(outage.from_ns.max(window.from_ns));
+        (visible_ns > (window.to_ns - window.from_ns) / 10)
+            .then_some(Span { from_ns: outage.from_ns, to_ns: outage.to_ns })
+    }
+}

@@ -1,0 +1,56 @@
+//! The marks that only a playable timeline has room for.
+
+use std::collections::BTreeMap;
+
+use fencepost_checker::history::{Entry, Event, F, Header};
+use fencepost_models::recording::inspection::Sample;
+
+use super::{Lane, Scene, Span};
+
+impl Scene {
+    /// Marks the leaders or primaries, each in its own lane, if there are several within the window.
+    pub(crate) fn add_leaders(&mut self, header: &Header, samples: &[Sample]) {
+        let mut led: BTreeMap<usize, Vec<(Span, &'static str)>> = BTreeMap::new();
+        for sample in samples.iter().take_while(|it| it.time_ns < self.to_ns) {
+            let spans = led.entry(sample.node.0 as usize).or_default();
+            let at_ns = sample.time_ns.max(self.from_ns);
+            match (spans.last_mut().filter(|(span, _)| span.to_ns == self.to_ns), sample.state.leads) {
+                (Some((open, _)), false) => open.to_ns = at_ns,
+                (None, true) => {
+                    spans.push((
+                        Span { from_ns: at_ns, to_ns: self.to_ns },
+                        sample.state.role.unwrap_or("leader"),
+                    ));
+                }
+                _ => {}
+            }
+        }
+        led.retain(|_, spans| {
+            spans.retain(|(span, _)| span.from_ns < span.to_ns);
+            !spans.is_empty()
+        });
+        if led.len() < 2 {
+            return;
+        }
+        for (node, spans) in led {
+            match self.lanes.iter_mut().find(|lane| lane.name == header.nodes[node]) {
+                Some(lane) => lane.led = spans,
+                None => self.lanes.push(Lane { led: spans, ..Lane::new(&header.nodes[node]) }),
+            }
+        }
+        let position = |lane: &Lane| header.nodes.iter().position(|name| *name == lane.name);
+        self.lanes.sort_by_key(|lane| (lane.kind, position(lane)));
+    }
+
+    /// Adds the reads that each resource served.
+    pub(crate) fn add_reads(&mut self, header: &Header, entries: &[Entry]) {
+        for entry in entries.iter().filter(|it| (self.from_ns..self.to_ns).contains(&it.time_ns)) {
+            let Event::Apply(apply) = &entry.event else { continue };
+            let name = &header.resources[apply.resource.0 as usize].name;
+            if let Some(lane) = self.lanes.iter_mut().find(|lane| apply.f == F::Read && lane.name == *name) {
+                let client = header.workers[apply.worker.0 as usize].node;
+                lane.reads.push((entry.time_ns, header.nodes[client.0 as usize].clone()));
+            }
+        }
+    }
+}

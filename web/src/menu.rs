@@ -1,0 +1,80 @@
+//! The choices that the page offers: locks and fences from the catalogue, and the faults that suit a run.
+
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::{self, FENCES, Library};
+use fencepost_models::client::lock::LockInfo;
+use fencepost_scenarios::fault::fit::fits;
+use fencepost_scenarios::fault::scene::is_client;
+use fencepost_scenarios::verdict::sound_fences;
+use fencepost_scenarios::{Row, applies, fence_name};
+use fencepost_sim::fault::{self, FaultKind, Target, Trigger};
+use serde_json::{Value, json};
+
+use crate::challenge::CHALLENGES;
+use crate::play::Run;
+use crate::setup::{self, AT_MS, DURATION_MS, Fault, LEASE_MS, STEP_MS, Setup, WRITE};
+
+/// Returns the locks, followed by the libraries.
+pub(crate) fn locks() -> impl Iterator<Item = &'static LockInfo> {
+    catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock))
+}
+
+pub(crate) fn catalogue() -> Value {
+    let first = Setup::new("redis", "off");
+    let row = first.row().expect("it is built in");
+    let locks = locks().map(|lock| {
+        let group = if Library::of(lock).is_some() { "libraries" } else { lock.family.name };
+        json!({
+            "name": lock.name, "group": group, "family": lock.family.name, "summary": lock.summary,
+            "fences": fences(Row { lock, ..row }),
+        })
+    });
+    let challenges = CHALLENGES.iter().map(|it| json!({ "title": it.title, "setup": it.start() }));
+    let ranges =
+        [("lease", LEASE_MS), ("at", AT_MS), ("duration", DURATION_MS), ("by", STEP_MS), ("write", WRITE)];
+    json!({
+        "setup": first,
+        "locks": Value::from_iter(locks),
+        "fences": Value::from_iter(FENCES.iter().map(|it| (it.name, it.summary))),
+        "challenges": Value::from_iter(challenges),
+        "ranges": Value::from_iter(ranges.map(|(key, it)| (key, vec![*it.start(), *it.end()]))),
+    })
+}
+
+/// Returns the fences other than `off` that suit a lock, the sound ones first.
+fn fences(row: Row) -> Vec<&'static str> {
+    let suits = |it: &FenceMode| *it != FenceMode::Off && applies(row.lock, *it);
+    let mut all: Vec<FenceMode> = row.workload.fences().filter(suits).collect();
+    all.sort_by_key(|it| !sound_fences(row.workload).contains(it));
+    all.into_iter().map(fence_name).collect()
+}
+
+/// Returns the faults that the nodes and links of a run can suffer, each at time 0.
+pub(crate) fn offers(run: &Run) -> Vec<Fault> {
+    // Long enough for the lease to expire and for another client to finish a job.
+    let long = (run.config.lease.as_millis() as i64 + 6_000).min(*DURATION_MS.end());
+    let scene = setup::scene(run.row);
+    let nodes = Vec::from_iter(run.output.header.nodes.iter().filter(|it| scene.node(it).is_some()));
+    let mut offers = Vec::new();
+    for (index, &name) in nodes.iter().enumerate() {
+        let (node, target) = (|| name.clone(), Target::Node(name.clone()));
+        if is_client(&target) {
+            offers.push(Fault::PauseBeforeWrite { node: node(), write: 1, duration: long });
+        }
+        offers.extend([
+            Fault::Pause { node: node(), at: 0, duration: long },
+            Fault::PowerOff { node: node(), at: 0, duration: 1_000 },
+            Fault::ClockStep { node: node(), at: 0, by: long },
+            Fault::Isolate { node: node(), at: 0, duration: long },
+        ]);
+        for &to in &nodes[..index] {
+            let what = FaultKind::Cut { to: Target::Node(to.clone()), both_ways: true };
+            let cut =
+                fault::Fault { what, target: target.clone(), when: Trigger::Time { ns: 0 }, lasts_ns: None };
+            if fits(&cut, &scene).is_ok() {
+                offers.push(Fault::Cut { node: node(), to: to.clone(), at: 0, duration: long });
+            }
+        }
+    }
+    offers
+}

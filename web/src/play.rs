@@ -1,0 +1,140 @@
+//! Runs a setup, and gathers everything that the page shows of it.
+
+use fencepost_checker::history::{Entry, Event, F};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+use fencepost_reports::cluster::{self, Cluster};
+use fencepost_reports::page::stage;
+use fencepost_reports::story::{Section, Story};
+use fencepost_scenarios::runner::{self, RunError};
+use fencepost_scenarios::saved::SavedRun;
+use fencepost_scenarios::trial::{Baseline, Change};
+use fencepost_scenarios::{Row, Scenario, SeedResult, fence_name};
+use serde_json::{Value, json};
+
+use crate::challenge::Challenge;
+use crate::setup::{Fault, Setup};
+use crate::{menu, verdict};
+
+const MS: u64 = 1_000_000;
+
+/// A simulated and checked setup.
+pub(crate) struct Run {
+    pub setup: Setup,
+    pub scenario: Scenario,
+    pub row: Row,
+    pub config: RunConfig,
+    pub output: RunOutput,
+    pub result: SeedResult,
+    challenge: Option<&'static Challenge>,
+    cluster: Cluster,
+}
+
+impl Run {
+    pub fn of(mut setup: Setup) -> Result<Run, String> {
+        let challenge = setup.challenge.as_deref().map(Challenge::named).transpose()?;
+        let (scenario, row) = setup.scenario()?;
+        // The page lists no aliases.
+        row.lock.name.clone_into(&mut setup.lock);
+        let config = scenario.run_config(row, setup.seed.into());
+        let (output, cluster) = cluster::record(&config);
+        let result = runner::judge(&config, &output).map_err(|contradiction| {
+            RunError::Contradiction { row, seed: config.seed, contradiction }.to_string()
+        })?;
+        Ok(Run { setup, scenario, row, config, output, result, challenge, cluster })
+    }
+
+    /// Returns the time of the last response to a client, or of the last change to the ledger.
+    fn end_of_work_ns(&self) -> u64 {
+        let is_work = |it: &&Entry| {
+            matches!(
+                it.event,
+                Event::Ok(_) | Event::Fail(_) | Event::Info(_) | Event::Apply(_) | Event::Refuse(_)
+            )
+        };
+        self.output.entries.iter().rfind(is_work).map_or(0, |it| it.time_ns)
+    }
+
+    /// Returns whether each fault fired while there was work to disturb.
+    pub fn fired(&self) -> Vec<bool> {
+        // The runner excuses a late fault if a similar one was in time.
+        let is_timely = |fault: &Fault| fault.at().is_none_or(|at| at as u64 * MS <= self.end_of_work_ns());
+        self.setup.faults.iter().zip(&self.result.struck).map(|(it, &fired)| fired && is_timely(it)).collect()
+    }
+
+    /// Returns the number and time, in milliseconds, of each write of a node that no fault holds up yet.
+    pub fn writes(&self, node: &str) -> Vec<(i64, u64)> {
+        let header = &self.output.header;
+        let sent = self.output.entries.iter().filter(|entry| match &entry.event {
+            Event::Invoke(op) if op.f == F::Write => {
+                header.nodes[header.workers[op.worker.0 as usize].node.0 as usize] == node
+            }
+            _ => false,
+        });
+        let is_held = |number| {
+            let holds = |it: &Fault| matches!(it, Fault::PauseBeforeWrite { write, .. } if *write == number);
+            self.setup.faults.iter().any(|it| it.nodes().0 == node && holds(it))
+        };
+        (1..).zip(sent.map(|it| it.time_ns / MS)).filter(|(number, _)| !is_held(*number)).collect()
+    }
+
+    pub fn response(&self) -> Value {
+        let Run { setup, scenario, row, config, output, result, .. } = self;
+        let story = Story::observed(Baseline::new(scenario, config, result), output, &self.cluster, None);
+        let end_ns = (self.end_of_work_ns() / MS / 1_000 + 1) * 1_000 * MS;
+        let paragraphs = |it: &Section| json!({ "title": it.title, "paragraphs": without_flags(it) });
+        let steps = story.steps().iter().map(|it| {
+            let emphasis = format!("{:?}", it.emphasis).to_lowercase();
+            json!({ "at": it.time_ns / MS, "actor": it.actor, "text": it.text, "note": it.note, "emphasis": emphasis })
+        });
+        let fixes = story
+            .fixes()
+            .iter()
+            .filter_map(|it| Some(json!({ "label": label(it), "setup": self.with(it)? })));
+        let saved = SavedRun::new(scenario, *row, config, result.digest);
+        json!({
+            "setup": setup,
+            "lease": config.lease.as_millis() as u64,
+            "stage": stage::html(output, &result.analysis, &story, &self.cluster, Some((0, end_ns)), "run"),
+            "end": end_ns / MS,
+            "fired": self.fired(),
+            "offers": menu::offers(self),
+            "writes": Value::from_iter(output.header.nodes.iter().map(|it| (it, json!(self.writes(it))))),
+            "verdict": verdict::of(self, &story),
+            "setting": paragraphs(story.setting()),
+            "steps": Value::from_iter(steps),
+            "ending": Value::from_iter(story.ending().iter().map(paragraphs)),
+            "fixes": Value::from_iter(fixes),
+            "challenge": self.challenge.map(|it| it.progress(self)),
+            "digest": result.digest.short(),
+            "toml": scenario.source,
+            "saved": serde_json::to_string_pretty(&saved).expect("a run has only string keys"),
+        })
+    }
+
+    /// Returns the setup with a tested fix, or `None` if the playground has no control for it.
+    fn with(&self, fix: &Change) -> Option<Setup> {
+        let mut setup = self.setup.clone();
+        let (scenario, row) = fix.apply(&self.scenario, self.row)?;
+        for part in fix.parts() {
+            match part {
+                Change::Fence(fence) => fence_name(*fence).clone_into(&mut setup.fence),
+                Change::Lock(lock) => lock.name.clone_into(&mut setup.lock),
+                Change::Set("lease", _) => {
+                    setup.lease = Some(scenario.parameters_of(row.lock).lease().low / MS as i64)
+                }
+                _ => return None,
+            }
+        }
+        setup.scenario().is_ok().then_some(setup)
+    }
+}
+
+fn label(fix: &Change) -> String {
+    fix.to_string().replace("--set ", "").replace("--", "")
+}
+
+/// Omits the paragraphs that apply only to the command line.
+fn without_flags(section: &Section) -> Vec<&String> {
+    section.paragraphs.iter().filter(|it| !it.contains("--finding")).collect()
+}

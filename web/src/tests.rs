@@ -1,0 +1,242 @@
+use fencepost_checker::history::Entry;
+use fencepost_models::catalogue;
+use fencepost_models::harness::run::run_compact;
+use fencepost_scenarios::runner::run_seed;
+use fencepost_scenarios::saved::SavedRun;
+use proptest::prelude::*;
+use proptest::sample::Index;
+use proptest::test_runner::{Config, TestRunner};
+use serde_json::{Value, json};
+
+use crate::challenge::{CHALLENGES, Challenge};
+use crate::play::Run;
+use crate::setup::{FAULTS_MAX, Fault, Setup};
+use crate::{menu, respond};
+
+const MS: u64 = 1_000_000;
+
+fn response(request: &Value) -> Value {
+    serde_json::from_str(&respond(&request.to_string())).expect("a response is JSON")
+}
+
+fn play(lock: &str, fence: &str, faults: Value) -> Value {
+    response(&json!({ "lock": lock, "fence": fence, "faults": faults }))
+}
+
+fn late_write(duration: i64) -> Value {
+    late_write_of("client-1", duration)
+}
+
+fn late_write_of(node: &str, duration: i64) -> Value {
+    json!({ "kind": "pause-before-write", "node": node, "write": 1, "duration": duration })
+}
+
+fn fault(kind: &str, node: &str, at: i64, duration: i64) -> Value {
+    json!({ "kind": kind, "node": node, "at": at, "duration": duration })
+}
+
+fn clock_step(node: &str, at: i64) -> Value {
+    json!({ "kind": "clock-step", "node": node, "at": at, "by": 16_000 })
+}
+
+#[test]
+fn every_choice_is_accepted_and_each_family_fits_on_one_timeline() {
+    for lock in menu::catalogue()["locks"].as_array().unwrap() {
+        let name = lock["name"].as_str().unwrap();
+        for fence in lock["fences"].as_array().unwrap() {
+            let scenario = Setup::new(name, fence.as_str().unwrap()).scenario();
+            assert!(scenario.is_ok(), "{name}, {fence}: {:?}", scenario.err());
+        }
+    }
+    for family in catalogue::families() {
+        let response = play(family.name, "off", json!([]));
+        assert!(
+            response["end"].as_u64().is_some_and(|ms| ms <= 30_000),
+            "{}: {}",
+            family.name,
+            response["end"]
+        );
+    }
+}
+
+#[test]
+fn the_guided_first_minute_loses_a_debit_and_the_fence_saves_it() {
+    let first = response(&menu::catalogue()["setup"]);
+    assert!(first["offers"].as_array().unwrap().contains(&late_write(16_000)));
+    let broken = play("redis", "off", json!([late_write(16_000)]));
+    assert_eq!(broken["verdict"]["signal"], "fail");
+    assert!(
+        broken["verdict"]["blame"].as_str().unwrap().ends_with("(blame: the holder)."),
+        "{}",
+        broken["verdict"]
+    );
+    let fix = &broken["fixes"][0];
+    assert_eq!(fix["label"], "fence read-write");
+    let fixed = response(&fix["setup"]);
+    assert_eq!(fixed["verdict"]["signal"], "warn");
+    assert!(fixed["verdict"]["headline"].as_str().unwrap().contains("a write was rejected"));
+}
+
+#[test]
+fn a_run_without_an_anomaly_is_never_a_pass() {
+    let dead = |at| fault("power-off", "ledger", at, 180_000);
+    for (faults, headline, caveat) in [
+        (json!([]), "Not tested: there is no fault yet", ""),
+        (
+            json!([fault("pause", "client-1", 200_000, 5)]),
+            "Not tested: no fault fired",
+            "Fault 1 did not fire",
+        ),
+        (json!([fault("pause", "client-1", 1_000, 5)]), "No anomaly in this run", ""),
+        (
+            json!([fault("pause", "client-1", 1_000, 5), fault("pause", "client-1", 20_000, 5)]),
+            "No anomaly in this run",
+            "Fault 2 did not fire",
+        ),
+        (json!([dead(0), dead(179_000)]), "Not tested: nothing was written", "the data was not tested"),
+    ] {
+        let verdict = play("redis", "off", faults)["verdict"].take();
+        assert_eq!((&verdict["signal"], &verdict["headline"]), (&json!("unknown"), &json!(headline)));
+        let caveats = verdict["caveats"].to_string();
+        assert!(caveats.contains(caveat) && caveats.contains("cannot show that a lock is safe"), "{caveats}");
+    }
+}
+
+#[test]
+fn a_library_keeps_its_own_lease_and_names_the_limits_of_its_model() {
+    let response = play("redisson", "off", json!([]));
+    assert_eq!(response["lease"], 30_000);
+    assert!(response["verdict"]["notes"].to_string().contains("ot modelled"), "{}", response["verdict"]);
+}
+
+#[test]
+fn bad_requests_are_refused_with_a_cause() {
+    let with = |faults: Value| json!({ "lock": "redis", "fence": "off", "faults": faults });
+    let link = |to| json!([{ "kind": "cut", "node": "client-1", "to": to, "at": 0, "duration": 1 }]);
+    for (request, cause) in [
+        (json!([]), "not a playground setup"),
+        (json!({ "lock": "redis", "fence": "off", "jobs": 100_000 }), "unknown field `jobs`"),
+        (json!({ "lock": "x".repeat(5_000), "fence": "off" }), "longer than"),
+        (json!({ "lock": "rediss", "fence": "off" }), "did you mean `redis`"),
+        (json!({ "lock": "redis*", "fence": "off" }), "no lock"),
+        (json!({ "lock": "redis", "fence": "off\"]\n" }), "no fence"),
+        (json!({ "lock": "redlock", "fence": "write" }), "token"),
+        (json!({ "lock": "redis", "fence": "off", "lease": 1 }), "allows 1 s to 120 s"),
+        (json!({ "lock": "redis", "fence": "off", "seed": -1 }), "not a playground setup"),
+        (json!({ "lock": "redis", "fence": "off", "challenge": "x" }), "no challenge"),
+        (with(json!(vec![late_write(1); FAULTS_MAX + 1])), "allows 12 faults"),
+        (with(json!([late_write(i64::MAX)])), "`duration` is"),
+        (with(json!([fault("pause", "redis", -1, 1)])), "`at` is -0.001 s"),
+        (with(json!([fault("pause", "all clients", 0, 1)])), "no node"),
+        (with(json!([fault("pause", "client-3", 0, 1)])), "no node"),
+        (with(json!([fault("pause", "client-1\"\nx = \"", 0, 1)])), "no node"),
+        (with(link("ledger\"\n")), "no node"),
+        (with(link("client-2")), "clients send nothing to each other"),
+    ] {
+        let error = response(&request)["error"].take();
+        assert!(error.as_str().is_some_and(|it| it.contains(cause)), "{request}: {error}");
+    }
+}
+
+#[test]
+fn the_download_restores_the_same_run() {
+    let faults = json!([late_write(12_000), clock_step("redis", 1_000)]);
+    let response =
+        response(&json!({ "lock": "redis", "fence": "cas", "lease": 3_000, "seed": 7, "faults": faults }));
+    let saved: SavedRun = serde_json::from_str(response["saved"].as_str().unwrap()).unwrap();
+    let (_, _, config) = saved.restore("playground.json".as_ref()).unwrap();
+    let digest = run_seed(&config).unwrap().digest;
+    assert_eq!((Some(digest), json!(digest.short())), (saved.digest, response["digest"].clone()));
+    assert_eq!(response["toml"], saved.scenario.text);
+}
+
+/// Moves an offered fault to a playhead, as the page does. Returns `None` if it needs a write and none is left.
+fn placed(offer: &Fault, run: &Run, at: u64, duration: i64) -> Option<Fault> {
+    let mut fault = json!(offer);
+    if let Fault::PauseBeforeWrite { node, .. } = offer {
+        fault["write"] = json!(run.writes(node).iter().find(|(_, ms)| *ms >= at)?.0);
+    }
+    for (key, value) in [("at", at as i64), ("duration", duration)] {
+        fault.get_mut(key).into_iter().for_each(|it| *it = json!(value));
+    }
+    serde_json::from_value(fault).unwrap()
+}
+
+#[test]
+fn a_new_fault_changes_nothing_before_its_time() {
+    let clicks = prop::collection::vec((any::<Index>(), 0..12_000_u64, 1..15_000_i64), 4);
+    for family in catalogue::families() {
+        let mut runner = TestRunner::new(Config { cases: 6, failure_persistence: None, ..Config::default() });
+        let outcome = runner.run(&(any::<u32>(), clicks.clone()), |(seed, clicks)| {
+            let mut run = Run::of(Setup { seed, ..Setup::new(family.name, "off") }).unwrap();
+            prop_assert_eq!(
+                &run.output.entries,
+                &run_compact(&run.config).entries,
+                "observing changed the run"
+            );
+            for (choice, at, duration) in clicks {
+                let Some(fault) = placed(choice.get(&menu::offers(&run)), &run, at, duration) else {
+                    continue;
+                };
+                let mut setup = run.setup.clone();
+                setup.faults.push(fault);
+                let next = Run::of(setup).unwrap();
+                let past = |run: &Run| -> Vec<Entry> {
+                    run.output.entries.iter().take_while(|it| it.time_ns < at * MS).cloned().collect()
+                };
+                prop_assert_eq!(past(&run), past(&next), "{:?}", &next.setup);
+                run = next;
+            }
+            Ok(())
+        });
+        assert!(outcome.is_ok(), "{}: {}", family.name, outcome.unwrap_err());
+    }
+}
+
+fn solution(challenge: &Challenge) -> Value {
+    match challenge.name {
+        "two-holders" => json!([fault("pause", "client-1", 2_000, 16_000)]),
+        "redis-server" => json!([clock_step("redis", 3_500)]),
+        "etcd" => json!([late_write_of("client-2", 16_000)]),
+        "etcd-write-fence" | "etcd-read-write-fence" => json!([late_write_of("client-2", 11_500)]),
+        "redlock" => json!(["redis-1", "redis-2", "redis-3"].map(|it| clock_step(it, 2_000))),
+        name => panic!("{name} has no known solution"),
+    }
+}
+
+#[test]
+fn each_challenge_has_a_solution_and_rejects_cheats() {
+    for challenge in CHALLENGES {
+        let unmet = |change: &dyn Fn(&mut Value)| -> Vec<String> {
+            let mut setup = json!(challenge.start());
+            setup["faults"] = solution(challenge);
+            change(&mut setup);
+            let progress = challenge.progress(&Run::of(serde_json::from_value(setup).unwrap()).unwrap());
+            let unmet = Vec::from_iter(progress.conditions.into_iter().filter(|it| !it.1).map(|it| it.0));
+            assert_eq!(progress.solved.is_some(), unmet.is_empty());
+            unmet
+        };
+        let breaks = |rule: &str, change: &dyn Fn(&mut Value)| {
+            assert!(unmet(change).iter().any(|it| it.contains(rule)), "{}: {rule}", challenge.name);
+        };
+        assert_eq!(unmet(&|_| ()), [""; 0], "{}", challenge.name);
+        assert_eq!(unmet(&|it| it["faults"] = json!([])).len(), 1, "{}: only the goal", challenge.name);
+        let sibling = [("redis", "redis-naive"), ("etcd", "etcd-unchecked"), ("redlock", "redlock-rb")];
+        breaks("Lock ", &|it| {
+            it["lock"] = json!(sibling.iter().find(|(lock, _)| it["lock"] == *lock).unwrap().1)
+        });
+        breaks("Lock ", &|it| it["fence"] = json!(if it["fence"] == "off" { "cas" } else { "off" }));
+        breaks("Lock ", &|it| it["lease"] = json!(2_000));
+        breaks("At most", &|it| it["faults"].as_array_mut().unwrap().push(late_write(1)));
+        breaks("No fault", &|it| it["faults"] = json!([fault("power-off", "ledger", 4_000, 1_000)]));
+        if challenge.title.contains("touching only") {
+            breaks("No fault", &|it| it["faults"] = json!([late_write(16_000)]));
+        }
+    }
+    let repeated = json!({ "lock": "etcd", "fence": "write", "challenge": "etcd-write-fence", "faults": [late_write_of("client-2", 16_000)] });
+    assert_eq!(
+        response(&repeated)["challenge"]["solved"],
+        Value::Null,
+        "the write fence needs better timing"
+    );
+}

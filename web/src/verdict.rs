@@ -1,0 +1,72 @@
+//! Words the result of one run. It is never a pass: one history does not show that a design is safe.
+
+use fencepost_reports::numbers::counted;
+use fencepost_reports::story::{Story, listed};
+use fencepost_scenarios::verdict::Phase;
+use fencepost_scenarios::{Liveness, Verdict};
+use serde::Serialize;
+
+use crate::play::Run;
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Summary {
+    /// The class of the style sheet: `fail`, `warn` or `unknown`.
+    pub signal: &'static str,
+    pub headline: &'static str,
+    /// The worst finding with the party that the checker blames, or else the broken guarantees.
+    pub blame: String,
+    /// The limits of what the run shows.
+    pub caveats: Vec<String>,
+    /// The model's assumptions about this lock or library.
+    pub notes: Vec<String>,
+}
+
+pub(crate) fn of(run: &Run, story: &Story) -> Summary {
+    let analysis = &run.result.analysis;
+    let (phase, fired) = (Phase::of_run(analysis), run.fired());
+    let liveness = Liveness::of(&run.config, &run.output, analysis);
+    let has_data = analysis.data_known && analysis.counts.writes_applied > 0;
+    let (signal, headline) = match phase {
+        Phase::DataLoss if analysis.counts.lost_debits > 0 => ("fail", "A debit was lost"),
+        Phase::DataLoss if analysis.counts.destroyed_updates > 0 => ("fail", "A debit was overwritten"),
+        Phase::DataLoss => ("fail", "The ledger is wrong"),
+        Phase::LockFailed if analysis.counts.double_holders == 0 => ("warn", "A guarantee was broken"),
+        Phase::LockFailed if has_data && Phase::is_contained(analysis) => {
+            ("warn", "Two holders, but a write was rejected and the data is correct")
+        }
+        Phase::LockFailed if has_data => ("warn", "Two holders, but no debit was lost this time"),
+        Phase::LockFailed => ("warn", "Two holders"),
+        _ if liveness.verdict() == Verdict::Fail => ("warn", "The clients stalled"),
+        _ if !has_data => ("unknown", "Not tested: nothing was written"),
+        _ if fired.is_empty() => ("unknown", "Not tested: there is no fault yet"),
+        _ if !fired.contains(&true) => ("unknown", "Not tested: no fault fired"),
+        _ => ("unknown", "No anomaly in this run"),
+    };
+
+    let late = (1..).zip(&fired).filter(|(_, fired)| !**fired);
+    let mut caveats: Vec<String> = late
+        .map(|(number, _)| format!("Fault {number} did not fire while there was work to disturb."))
+        .collect();
+    if !has_data {
+        caveats.push("No write is known to have reached the ledger, so the data was not tested.".to_owned());
+    }
+    let undone = run.result.planned_jobs.saturating_sub(analysis.counts.jobs_finished);
+    if run.result.is_cut_off() {
+        caveats.push("The run hit its time limit, so its outcome is unknown.".to_owned());
+    } else if undone > 0 {
+        caveats.push(format!("The clients did not see {} through to the end.", counted(undone, "job")));
+    }
+    if phase != Phase::DataLoss {
+        caveats.push("One run cannot show that a lock is safe.".to_owned());
+    }
+
+    let blame = match story.subject() {
+        Some(worst) => {
+            let line = &listed(analysis)[worst.number - 1];
+            let finding = line.trim_start_matches(|it: char| it == ' ' || it.is_ascii_digit());
+            format!("Finding {} of {}, {finding}.", worst.number, worst.of)
+        }
+        None => Vec::from_iter(analysis.contract.broken().into_iter().map(|it| it.breach())).join("; "),
+    };
+    Summary { signal, headline, blame, caveats, notes: run.scenario.client_notes(&[run.row.lock]) }
+}

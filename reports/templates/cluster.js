@@ -133,7 +133,10 @@ class ClusterView {
     this.#truncated = data.truncated ?? Infinity;
     const wires = new ClusterWires(this.#map, data, this.#length, this.#interactive ? pick : undefined);
     this.#host.querySelector('.trail')?.replaceChildren(ClusterView.#seconds(wires.trail));
-    this.#host.querySelector('.omitted')?.replaceChildren(data.omitted ? `${data.omitted} messages left out` : '');
+    // Heartbeats are left out first, so if any remain, no other message is missing.
+    const [omitted, areHeartbeats] = [this.#host.querySelector('.omitted'), data.messages.some((it) => it.heartbeat)];
+    omitted?.replaceChildren(data.omitted ? `${data.omitted} ${areHeartbeats ? 'heartbeats' : 'messages'} left out` : '');
+    omitted?.classList.toggle('for-heartbeats', areHeartbeats);
     return wires;
   }
 

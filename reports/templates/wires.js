@@ -110,7 +110,8 @@ class ClusterWires {
         return { x: box.x + box.width / 2 + Math.max(-0.42 * box.width, Math.min(0.42 * box.width, shift)), y: isTop ? box.top : box.bottom };
       };
       const [start, end] = [port(one, apart, isLevel || one.y > other.y), port(other, -apart, isLevel || other.y > one.y)];
-      const rise = isLevel ? Math.min(7 * em, 2 * em + Math.abs(end.x - start.x) * 0.16) : 0;
+      // An arc peaks at half its rise, and must stay within the map.
+      const rise = isLevel ? Math.min(7 * em, 2 * em + Math.abs(end.x - start.x) * 0.16, 2 * start.y - em) : 0;
       wire.curve = [start, { x: (start.x + end.x) / 2, y: (start.y + end.y) / 2 - rise }, end];
       // Links cross in the middle, so a handle lies nearer the upper end.
       const upper = isLevel ? wire.curve : [start.y < end.y ? start : end, wire.curve[1]];
@@ -209,10 +210,10 @@ class ClusterWires {
     const curves = aside ? [Math.min(clearance, width / 2), 0, -clearance].map((by) => ClusterWires.#lane(curve, by)) : [curve];
     const spots = curves.flatMap((it) => [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].map((share) => {
       const { x, y } = ClusterWires.#at(it, share);
-      const box = new DOMRect(Math.max(0, Math.min(this.#width - width, x - width / 2)), y - height / 2, width, height);
+      const box = new DOMRect(Math.max(0, Math.min(this.#width - width, x - width / 2)), Math.max(0, y - height / 2), width, height);
       const areas = taken.map(({ left, right, top, bottom }) =>
         Math.max(0, Math.min(right, box.right) - Math.max(left, box.left)) * Math.max(0, Math.min(bottom, box.bottom) - Math.max(top, box.top)));
-      return { x: box.x + width / 2, y, box, covered: areas.reduce((sum, area) => sum + area, 0) };
+      return { x: box.x + width / 2, y: box.y + height / 2, box, covered: areas.reduce((sum, area) => sum + area, 0) };
     }));
     return spots.reduce((best, spot) => (spot.covered < best.covered ? spot : best));
   }

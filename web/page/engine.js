@@ -26,7 +26,7 @@
  * @property {{signal: string, headline: string, blame: string, caveats: string[], notes: string[]}} verdict
  * @property {StorySection} setting
  * @property {StorySection[]} ending
- * @property {{at: number, actor: string, text: string, note: ?string, emphasis: string}[]} steps
+ * @property {{micros: number, actor: string, text: string, note: ?string, emphasis: string}[]} steps
  * @property {{label: string, setup: Setup}[]} fixes
  * @property {?{hint: string, conditions: [string, boolean][], solved: ?string}} challenge
  * @property {string} digest

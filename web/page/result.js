@@ -116,12 +116,12 @@ class ResultView {
 
   /** @param {PlayedRun} run */
   #story({ steps, ending, setting, verdict }) {
-    const step = (/** @type {PlayedRun['steps'][0]} */ { at, actor, text, note, emphasis }) => {
+    const step = (/** @type {PlayedRun['steps'][0]} */ { micros, actor, text, note, emphasis }) => {
       const onclick = () => {
-        this.stage?.seek(at * 1000 + 999);
+        this.stage?.seek(micros);
         Dom.get('stage').scrollIntoView({ block: 'nearest' });
       };
-      const time = Dom.make('button', { type: 'button', onclick }, Dom.seconds(at));
+      const time = Dom.make('button', { type: 'button', onclick }, Dom.seconds(Math.round(micros / 1000)));
       const words = Dom.make('span', {}, Dom.make('b', {}, actor), ` ${text}`, Dom.make('em', {}, note ?? ''));
       return Dom.make('li', { className: emphasis }, time, words);
     };

@@ -85,7 +85,7 @@ impl Run {
         let paragraphs = |it: &Section| json!({ "title": it.title, "paragraphs": without_flags(it) });
         let steps = story.steps().iter().map(|it| {
             let emphasis = format!("{:?}", it.emphasis).to_lowercase();
-            json!({ "at": it.time_ns / MS, "actor": it.actor, "text": it.text, "note": it.note, "emphasis": emphasis })
+            json!({ "micros": it.time_ns / 1_000, "actor": it.actor, "text": it.text, "note": it.note, "emphasis": emphasis })
         });
         let fixes = story
             .fixes()

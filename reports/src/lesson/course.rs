@@ -215,8 +215,8 @@ pub const COURSE: &[Lesson] = &[
         ],
         begins: 3,
         own: "redis_persistence=always",
-        takeaway: "A majority excludes another only if the shared server remembers its vote. Sync every \
-            key, or keep a crashed server down for a whole lease.",
+        takeaway: "The shared server must remember its key. Sync every key, or keep a crashed server \
+            down for a whole lease.",
     },
     Lesson {
         name: "clock-jump",

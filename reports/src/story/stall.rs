@@ -159,7 +159,8 @@ fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
 
 fn ending(plot: &Plot<'_>, stall: &Stall) -> String {
     let end = stall.blocker.and_then(|blocker| {
-        let (ns, cause) = blocker.end?;
+        // A holder whose response was late ends the wait itself, and releases the lock afterwards.
+        let (ns, cause) = blocker.end.filter(|end| stall.successor.is_none_or(|next| end.0 <= next.0))?;
         let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
         let what = match cause {
             EndCause::Expired | EndCause::Evicted if blocker.keeper == Keeper::Session => {

@@ -81,7 +81,7 @@ pub fn record(config: &RunConfig) -> (RunOutput, Cluster) {
     let RunOutput { header, entries, .. } = &output;
     let cluster = Cluster {
         nodes: nodes(header),
-        changes: states::changes(header, entries, &observed.samples),
+        changes: states::changes(header, entries, &observed),
         cuts: cuts(entries),
         messages: messages::describe(entries, &observed),
         unlogged: observed.unlogged,

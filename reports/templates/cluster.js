@@ -157,7 +157,9 @@ class ClusterView {
       if (lease instanceof HTMLElement && state.expires !== undefined) {
         const left = Math.max(0, state.expires - time);
         const longest = states.reduce((most, it) => Math.max(most, (it.expires ?? 0) - it.at), 1);
-        const text = left > 0 ? `${ClusterView.#seconds(left)} left` : 'lease ended';
+        // A long token leaves no room for words.
+        const [rest, ended] = (state.token ?? 0) < 1e4 ? [' left', 'lease ended'] : ['', 'ended'];
+        const text = left > 0 ? ClusterView.#seconds(left) + rest : ended;
         if (lease.textContent !== text) lease.textContent = text;
         lease.style.setProperty('--left', `${(100 * left) / longest}%`);
       }
@@ -181,7 +183,7 @@ class ClusterView {
     /** @param {ClusterEntry} entry */
     const cell = ({ index, term, label, committed }) => {
       const title = `entry ${index}, term ${term}, ${committed ? 'committed' : 'not committed'}: ${label}`;
-      return Object.assign(span(committed ? 'entry committed' : 'entry', String(index)), { title });
+      return Object.assign(span(committed ? 'entry committed' : 'entry', String(index), ClusterView.#element('sub', '', String(term))), { title });
     };
     const { role, owner, token, clock, debits } = state;
     const isClient = node.kind === 'client';

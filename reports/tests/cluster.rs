@@ -8,15 +8,18 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run_compact};
 use fencepost_reports::cluster::record;
-use fencepost_scenarios::{Row, builtin};
+use fencepost_reports::story::Story;
+use fencepost_scenarios::trial::Baseline;
+use fencepost_scenarios::{Row, builtin, runner};
 use serde_json::Value;
 
 fn config(scenario: &str, lock: &str, set: &[&str]) -> RunConfig {
     let mut scenario = builtin::load(scenario).unwrap();
     set.iter().for_each(|flag| scenario.set(flag).unwrap());
     let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
-    let fence = if lock.tokens { FenceMode::ReadWrite } else { FenceMode::Off };
-    scenario.run_config(Row { lock, fence, workload }, 1)
+    let with = |fence| scenario.run_config(Row { lock, fence, workload }, 1);
+    let fenced = lock.tokens.then(|| with(FenceMode::ReadWrite)).filter(|it| it.conflict().is_none());
+    fenced.unwrap_or_else(|| with(FenceMode::Off))
 }
 
 /// A run and the JSON of its whole duration.
@@ -56,6 +59,10 @@ fn verify(seen: &Seen, context: &str) -> usize {
             Event::Grant(grant) => {
                 let Some(worker) = chronicle.grant(grant.hold).and_then(|it| it.worker) else { continue };
                 let state = state(grant.server.0, entry.time_ns);
+                // A fault may be triggered by the grant itself.
+                if state["status"] == "down" {
+                    continue;
+                }
                 assert_eq!(state["owner"], header.workers[worker.0 as usize].name, "{context}: {entry:?}");
                 assert!(grant.token.is_none_or(|token| state["token"] == token), "{context}: {entry:?}");
                 grants += 1;
@@ -117,8 +124,16 @@ fn a_grant_is_replicated_and_synced_only_when_it_is() {
     assert_eq!(flags("calm", "redis-sentinel", slow, "redis-1", 10), (yes, no));
     assert_eq!(flags("calm", "redis-sentinel", slow, "redis-3", 10), (yes, no));
     assert_eq!(flags("calm", "etcd", slow, "etcd-3", 200), (yes, yes));
-    assert_eq!(flags("calm", "postgres-for-update", slow, "postgres", 10), (None, no));
+    assert_eq!(flags("calm", "postgres-for-update", slow, "postgres", 10), (None, None));
     assert_eq!(flags("calm", "postgres-patroni-lease", slow, "postgres-2", 100), (yes, yes));
+}
+
+#[test]
+fn a_minority_shows_its_owner_and_a_session_shows_no_lease() {
+    let seen = Seen::of(&config("redlock-restart", "redlock", &["jobs=1", "down=10s"]));
+    assert!(seen.all("states").iter().all(|it| it["owner"] != "unknown"));
+    let seen = Seen::of(&config("database-pause", "postgres-for-update", &["jobs=1"]));
+    assert!(seen.all("states").iter().all(|it| it["expires"].is_null()));
 }
 
 #[test]
@@ -149,6 +164,26 @@ fn messages_to_a_dead_server_never_arrive_and_polls_are_flagged() {
     let seen = Seen::of(&config("calm", "redis", &["jobs=1", "work=2s"]));
     assert_eq!((count(&seen, "acquire", false), count(&seen, "granted", false)), (5, 3));
     assert!(count(&seen, "acquire", true) > 10);
+}
+
+#[test]
+fn narratives_agree_with_the_observed_leaders() {
+    let text = |scenario, lock, seed| {
+        let (scenario, workload) = (builtin::load(scenario).unwrap(), catalogue::workload("ledger").unwrap());
+        let row = scenario.rows().into_iter().find(|it| it.lock.name == lock);
+        let lock = catalogue::lock(lock).unwrap();
+        let config = scenario.run_config(row.unwrap_or(Row { lock, fence: FenceMode::Off, workload }), seed);
+        let (output, cluster) = record(&config);
+        let result = runner::judge(&config, &output).unwrap();
+        let story = Story::observed(Baseline::new(&scenario, &config, &result), &output, &cluster, None);
+        let steps = story.steps().iter().map(|it| format!("{} {}", it.actor, it.text));
+        steps.chain(story.ending().iter().flat_map(|it| it.paragraphs.clone())).collect::<Vec<_>>().join("\n")
+    };
+    let lost = text("lost-quorum", "etcd", 0);
+    assert!(lost.contains("now leads, and does not know") && !lost.contains("is replaced by"), "{lost}");
+    // The lock was granted between the power loss and the longest wait.
+    let slow = text("failover", "kubernetes", 0);
+    assert!(slow.contains("may be their retry interval") && !slow.contains("lock because"), "{slow}");
 }
 
 #[test]

@@ -6,7 +6,6 @@
 #[path = "../tests/support/mod.rs"]
 mod support;
 
-use fencepost_models::catalogue;
 use serde_json::json;
 use support::{Playground, fragment};
 
@@ -23,8 +22,8 @@ fn main() {
     println!("Click to result in ms; the target is 200. The first click follows a fresh load of the page.");
     println!("{:<18}{:>7}{:>7}{:>7}  result", "lock", "first", "median", "max");
     let page = Playground::open("");
-    for family in catalogue::families() {
-        let link = fragment(&json!({ "lock": family.name, "fence": "off" }));
+    for lock in support::one_of_each_family() {
+        let link = fragment(&json!({ "lock": lock.name, "fence": "off" }));
         page.visit(&link);
         let (mut times, mut headline) = (Vec::new(), String::new());
         for _ in 0..CLICKS {
@@ -38,6 +37,6 @@ fn main() {
         let first = times[0];
         times.sort_by(f64::total_cmp);
         let (median, max) = (times[CLICKS / 2], times[CLICKS - 1]);
-        println!("{:<18}{first:>7.0}{median:>7.0}{max:>7.0}  {headline}", family.name);
+        println!("{:<18}{first:>7.0}{median:>7.0}{max:>7.0}  {headline}", lock.name);
     }
 }

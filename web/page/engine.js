@@ -10,7 +10,7 @@
  *
  * @typedef {object} Catalogue
  * @property {Setup} setup
- * @property {{name: string, group: string, family: string, summary: string, fences: string[]}[]} locks
+ * @property {{name: string, group: string, family: string, summary: string, fences: string[], keeps_ledger: boolean}[]} locks
  * @property {Record<string, string>} fences
  * @property {{title: string, setup: Setup}[]} challenges
  * @property {Record<FaultKey | 'lease', [number, number]>} ranges
@@ -23,7 +23,7 @@
  * @property {boolean[]} fired
  * @property {Fault[]} offers
  * @property {Record<string, [number, number][]>} writes
- * @property {{signal: string, headline: string, blame: string, caveats: string[], notes: string[]}} verdict
+ * @property {{signal: string, headline: string, is_tested: boolean, blame: string, caveats: string[], notes: string[]}} verdict
  * @property {StorySection} setting
  * @property {StorySection[]} ending
  * @property {{micros: number, actor: string, text: string, note: ?string, emphasis: string}[]} steps

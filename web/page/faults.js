@@ -51,7 +51,8 @@ class FaultEditor {
         return Dom.make('button', { name: fault.kind, onclick }, FaultEditor.#NAMES[fault.kind](fault));
       });
     Dom.get('menu-title').textContent = `${names.join(' – ')} at ${Dom.seconds(at)}`;
-    Dom.get('offers').replaceChildren(...(buttons.length ? buttons : ['This link cannot be cut by itself. Partition one of its nodes.']));
+    const excuse = link ? 'This link cannot be cut by itself. Partition one of its nodes.' : 'This is part of the lock service. Choose one of its servers.';
+    Dom.get('offers').replaceChildren(...(buttons.length ? buttons : [excuse]));
     const menu = /** @type {HTMLDialogElement} */ (Dom.get('menu'));
     menu.showModal();
     const { right, top } = element.getBoundingClientRect();

@@ -89,9 +89,10 @@ class Playground {
    * @param {string} name
    */
   #changeLock(setup, name) {
-    const { family, fences } = this.#lock(name);
+    const { family, fences, keeps_ledger } = this.#lock(name);
     const isCommon = (/** @type {string | undefined} */ node) => !node || /^(client-|ledger$)/.test(node);
     if (family !== this.#lock(setup.lock).family) setup.faults = setup.faults.filter((it) => isCommon(it.node) && isCommon(it.to));
+    if (keeps_ledger) setup.faults = setup.faults.filter((it) => ![it.node, it.to].includes('ledger'));
     if (setup.fence !== 'off' && !fences.includes(setup.fence)) setup.fence = fences[0];
     setup.lock = name;
   }

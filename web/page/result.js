@@ -39,18 +39,21 @@ class ResultView {
    * Returns the next step for a newcomer.
    * @param {PlayedRun} run
    */
-  #guide({ setup, verdict }) {
+  #guide({ setup, verdict, fixes }) {
+    if (verdict.signal === 'fail') {
+      const cause = setup.fence !== 'off' ? 'This fence was not enough.' : setup.faults.length ? 'You broke it.' : 'This lock fails without any fault.';
+      const isFenceFix = setup.fence === 'off' && fixes.some((it) => it.setup.fence !== 'off');
+      const next = isFenceFix ? 'Then switch on the fence, which makes the ledger reject stale requests, and watch the same run again.'
+        : fixes.length ? 'Then try a tested fix.' : 'The text below says what would have helped.';
+      return `${cause} Press Play to see how. ${next}`;
+    }
     if (!setup.faults.length) {
       return 'Two clients take turns to debit one ledger under a lock. Try to lose a debit: click the holder of the lock in the cluster, and pause it just before it writes. Any node or link can fail at the playhead.';
     }
-    if (verdict.signal === 'fail') {
-      return setup.fence === 'off'
-        ? 'You broke it. Press Play to see how. Then switch on the fence, which makes the ledger reject stale requests, and watch the same run again.'
-        : 'This fence was not enough. Press Play to see why, then try a tested fix.';
-    }
+    if (!verdict.is_tested) return 'This run tested nothing. Move the fault to a moment when a client is at work, or make it shorter.';
     return setup.fence !== 'off' && verdict.signal === 'warn'
       ? 'A fence guards the data, not the lock. Switch it off and on to compare, or try another lock.'
-      : 'The ledger survived this run. Move the fault or make it last longer with the sliders below, or add another.';
+      : 'No debit was lost in this run. Move the fault or make it last longer with the sliders below, or add another.';
   }
 
   /** @param {PlayedRun} run */

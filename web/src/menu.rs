@@ -2,11 +2,11 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES, Library};
-use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::fault::fit::fits;
 use fencepost_scenarios::fault::scene::is_client;
 use fencepost_scenarios::verdict::sound_fences;
-use fencepost_scenarios::{Row, applies, fence_name};
+use fencepost_scenarios::{Row, Scenario, applies, fence_name};
 use fencepost_sim::fault::{self, FaultKind, Target, Trigger};
 use serde_json::{Value, json};
 
@@ -21,12 +21,12 @@ pub(crate) fn locks() -> impl Iterator<Item = &'static LockInfo> {
 
 pub(crate) fn catalogue() -> Value {
     let first = Setup::new("redis", "off");
-    let row = first.row().expect("it is built in");
+    let (scenario, row) = first.scenario().expect("it is built in");
     let locks = locks().map(|lock| {
         let group = if Library::of(lock).is_some() { "libraries" } else { lock.family.name };
         json!({
             "name": lock.name, "group": group, "family": lock.family.name, "summary": lock.summary,
-            "fences": fences(Row { lock, ..row }),
+            "fences": fences(&scenario, Row { lock, ..row }), "keeps_ledger": lock.data != DataPlacement::Elsewhere,
         })
     });
     let challenges = CHALLENGES.iter().map(|it| json!({ "title": it.title, "setup": it.start() }));
@@ -42,8 +42,9 @@ pub(crate) fn catalogue() -> Value {
 }
 
 /// Returns the fences other than `off` that suit a lock, the sound ones first.
-fn fences(row: Row) -> Vec<&'static str> {
-    let suits = |it: &FenceMode| *it != FenceMode::Off && applies(row.lock, *it);
+fn fences(scenario: &Scenario, row: Row) -> Vec<&'static str> {
+    let can_run = |fence| scenario.run_config(Row { fence, ..row }, 0).conflict().is_none();
+    let suits = |it: &FenceMode| *it != FenceMode::Off && applies(row.lock, *it) && can_run(*it);
     let mut all: Vec<FenceMode> = row.workload.fences().filter(suits).collect();
     all.sort_by_key(|it| !sound_fences(row.workload).contains(it));
     all.into_iter().map(fence_name).collect()
@@ -76,5 +77,6 @@ pub(crate) fn offers(run: &Run) -> Vec<Fault> {
             }
         }
     }
+    offers.retain(|it| !it.misses_ledger(run.row.lock));
     offers
 }

@@ -4,10 +4,11 @@ use std::fmt::Write;
 use std::ops::RangeInclusive;
 
 use fencepost_models::catalogue::{self, FENCES};
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::fault::scene::Scene;
 use fencepost_scenarios::nearest::did_you_mean;
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Row, Scenario, Span};
+use fencepost_scenarios::{Row, Scenario, Span, applies};
 use serde::{Deserialize, Serialize};
 
 pub(crate) const REQUEST_BYTES_MAX: usize = 4_000;
@@ -101,6 +102,12 @@ impl Fault {
             | Fault::Isolate { at, .. }
             | Fault::Cut { at, .. } => Some(*at),
         }
+    }
+
+    /// Returns `true` if the fault is of the ledger's node, and the lock keeps the ledger in its own servers instead.
+    pub fn misses_ledger(&self, lock: &LockInfo) -> bool {
+        let (node, to) = self.nodes();
+        lock.data != DataPlacement::Elsewhere && [Some(node), to].contains(&Some("ledger"))
     }
 
     /// Returns the fault's table in a scenario file. Only names that `scene` knows reach the text.
@@ -197,6 +204,16 @@ impl Setup {
         if self.faults.len() > FAULTS_MAX {
             return Err(format!(
                 "The playground allows {FAULTS_MAX} faults. Remove one, or use a scenario file."
+            ));
+        }
+        if self.faults.iter().any(|it| it.misses_ledger(row.lock)) {
+            return Err("This lock keeps the ledger in its own servers. Choose one of those for the fault."
+                .to_owned());
+        }
+        if !applies(row.lock, row.fence) {
+            return Err(format!(
+                "{} issues no tokens for the fence {}. Choose cas or off.",
+                self.lock, self.fence
             ));
         }
         let mut text = format!(

@@ -1,5 +1,6 @@
 use fencepost_checker::history::Entry;
 use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run::run_compact;
 use fencepost_scenarios::runner::run_seed;
 use fencepost_scenarios::saved::SavedRun;
@@ -14,6 +15,10 @@ use crate::setup::{FAULTS_MAX, Fault, Setup};
 use crate::{menu, respond};
 
 const MS: u64 = 1_000_000;
+
+fn one_of_each_family() -> impl Iterator<Item = &'static LockInfo> {
+    catalogue::families().flat_map(|family| menu::locks().find(|it| it.family == family))
+}
 
 fn response(request: &Value) -> Value {
     serde_json::from_str(&respond(&request.to_string())).expect("a response is JSON")
@@ -48,12 +53,12 @@ fn every_choice_is_accepted_and_each_family_fits_on_one_timeline() {
             assert!(scenario.is_ok(), "{name}, {fence}: {:?}", scenario.err());
         }
     }
-    for family in catalogue::families() {
-        let response = play(family.name, "off", json!([]));
+    for lock in one_of_each_family() {
+        let response = play(lock.name, "off", json!([]));
         assert!(
             response["end"].as_u64().is_some_and(|ms| ms <= 30_000),
             "{}: {}",
-            family.name,
+            lock.name,
             response["end"]
         );
     }
@@ -102,6 +107,85 @@ fn a_run_without_an_anomaly_is_never_a_pass() {
     }
 }
 
+/// Returns the verdict and the whole narrative of a run.
+fn words(lock: &str, fence: &str, faults: Value) -> String {
+    let response = play(lock, fence, faults);
+    ["verdict", "steps", "ending"].map(|key| response[key].to_string()).concat().replace('\u{a0}', " ")
+}
+
+#[test]
+fn hand_placed_faults_are_blamed_only_for_what_they_did() {
+    let cut = |node, to, at, duration| json!({ "kind": "cut", "node": node, "to": to, "at": at, "duration": duration });
+    for (lock, fence, faults, said, unsaid) in [
+        (
+            "zookeeper",
+            "off",
+            json!([cut("zookeeper-2", "client-2", 3_500, 16_000)]),
+            "the response was held up",
+            "watchdog",
+        ),
+        (
+            "redisson",
+            "off",
+            json!([cut("ledger", "client-2", 2_000, 5_000)]),
+            "stopped without releasing",
+            "cut off",
+        ),
+        (
+            "zookeeper-sequence",
+            "write",
+            json!([late_write(90_000), fault("isolate", "ledger", 3_500, 40_000)]),
+            "tokens are out of order",
+            "rejected the stale request",
+        ),
+        (
+            "redis-sentinel",
+            "off",
+            json!([fault("isolate", "redis-1", 1_000, 16_000)]),
+            "expires its copy",
+            "No anomaly",
+        ),
+        (
+            "redis-sentinel",
+            "off",
+            json!([fault("isolate", "redis-1", 1_000, 16_000)]),
+            "to or from redis-1",
+            "down_after=5s",
+        ),
+        (
+            "postgres-patroni-for-update",
+            "off",
+            json!([late_write(40_000), fault("pause", "patroni-1", 12_000, 90_000)]),
+            "one server's copy",
+            "in time",
+        ),
+        (
+            "node-redlock",
+            "off",
+            json!([fault("isolate", "client-1", 4_000, 16_000), fault("power-off", "redis-5", 7_800, 200)]),
+            "partitioned",
+            "stayed blocked",
+        ),
+        (
+            "redis",
+            "off",
+            json!([late_write(5_000), fault("power-off", "redis", 4_200, 200)]),
+            "is no higher",
+            "since been granted",
+        ),
+        (
+            "redis",
+            "read-write",
+            json!([cut("client-1", "ledger", 3_500, 16_000)]),
+            "rejected a stale request",
+            "cut off",
+        ),
+    ] {
+        let words = words(lock, fence, faults);
+        assert!(words.contains(said) && !words.contains(unsaid), "{lock}, {said}, {unsaid}: {words}");
+    }
+}
+
 #[test]
 fn a_library_keeps_its_own_lease_and_names_the_limits_of_its_model() {
     let response = play("redisson", "off", json!([]));
@@ -120,7 +204,11 @@ fn bad_requests_are_refused_with_a_cause() {
         (json!({ "lock": "rediss", "fence": "off" }), "did you mean `redis`"),
         (json!({ "lock": "redis*", "fence": "off" }), "no lock"),
         (json!({ "lock": "redis", "fence": "off\"]\n" }), "no fence"),
-        (json!({ "lock": "redlock", "fence": "write" }), "token"),
+        (json!({ "lock": "redlock", "fence": "write" }), "issues no tokens"),
+        (
+            json!({ "lock": "postgres-for-update", "fence": "off", "faults": [fault("power-off", "ledger", 0, 1)] }),
+            "keeps the ledger in its own servers",
+        ),
         (json!({ "lock": "redis", "fence": "off", "lease": 1 }), "allows 1 s to 120 s"),
         (json!({ "lock": "redis", "fence": "off", "seed": -1 }), "not a playground setup"),
         (json!({ "lock": "redis", "fence": "off", "challenge": "x" }), "no challenge"),
@@ -165,10 +253,10 @@ fn placed(offer: &Fault, run: &Run, at: u64, duration: i64) -> Option<Fault> {
 #[test]
 fn a_new_fault_changes_nothing_before_its_time() {
     let clicks = prop::collection::vec((any::<Index>(), 0..12_000_u64, 1..15_000_i64), 4);
-    for family in catalogue::families() {
+    for lock in one_of_each_family() {
         let mut runner = TestRunner::new(Config { cases: 6, failure_persistence: None, ..Config::default() });
         let outcome = runner.run(&(any::<u32>(), clicks.clone()), |(seed, clicks)| {
-            let mut run = Run::of(Setup { seed, ..Setup::new(family.name, "off") }).unwrap();
+            let mut run = Run::of(Setup { seed, ..Setup::new(lock.name, "off") }).unwrap();
             prop_assert_eq!(
                 &run.output.entries,
                 &run_compact(&run.config).entries,
@@ -189,7 +277,7 @@ fn a_new_fault_changes_nothing_before_its_time() {
             }
             Ok(())
         });
-        assert!(outcome.is_ok(), "{}: {}", family.name, outcome.unwrap_err());
+        assert!(outcome.is_ok(), "{}: {}", lock.name, outcome.unwrap_err());
     }
 }
 

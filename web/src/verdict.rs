@@ -13,6 +13,8 @@ pub(crate) struct Summary {
     /// The class of the style sheet: `fail`, `warn` or `unknown`.
     pub signal: &'static str,
     pub headline: &'static str,
+    /// Whether a fault fired, and a write reached the ledger.
+    pub is_tested: bool,
     /// The worst finding with the party that the checker blames, or else the broken guarantees.
     pub blame: String,
     /// The limits of what the run shows.
@@ -36,10 +38,14 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
         }
         Phase::LockFailed if has_data => ("warn", "Two holders, but no debit was lost this time"),
         Phase::LockFailed => ("warn", "Two holders"),
+        _ if analysis.counts.token_faults > 0 => ("warn", "The fencing tokens are out of order"),
         _ if liveness.verdict() == Verdict::Fail => ("warn", "The clients stalled"),
         _ if !has_data => ("unknown", "Not tested: nothing was written"),
         _ if fired.is_empty() => ("unknown", "Not tested: there is no fault yet"),
         _ if !fired.contains(&true) => ("unknown", "Not tested: no fault fired"),
+        _ if analysis.counts.stale_rejected > 0 => {
+            ("unknown", "No anomaly: the fence rejected a stale request")
+        }
         _ => ("unknown", "No anomaly in this run"),
     };
 
@@ -49,6 +55,9 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
         .collect();
     if !has_data {
         caveats.push("No write is known to have reached the ledger, so the data was not tested.".to_owned());
+    }
+    if analysis.counts.token_faults > 0 {
+        caveats.push("A token did not exceed an earlier one, so a fence cannot rely on them.".to_owned());
     }
     let undone = run.result.planned_jobs.saturating_sub(analysis.counts.jobs_finished);
     if run.result.is_cut_off() {
@@ -68,5 +77,12 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
         }
         None => Vec::from_iter(analysis.contract.broken().into_iter().map(|it| it.breach())).join("; "),
     };
-    Summary { signal, headline, blame, caveats, notes: run.scenario.client_notes(&[run.row.lock]) }
+    Summary {
+        signal,
+        headline,
+        is_tested: has_data && fired.contains(&true),
+        blame,
+        caveats,
+        notes: run.scenario.client_notes(&[run.row.lock]),
+    }
 }

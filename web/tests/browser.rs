@@ -149,8 +149,8 @@ fn the_command_line_replays_the_download_of_every_family() {
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    for family in catalogue::families() {
-        let mut setup = late_write(family.name);
+    for lock in support::one_of_each_family() {
+        let mut setup = late_write(lock.name);
         let offers = native(&setup)["offers"].take();
         let mut power_off = offers.as_array().unwrap().iter().filter(|it| it["kind"] == "power-off");
         let mut server = power_off.next_back().unwrap().clone();
@@ -158,7 +158,7 @@ fn the_command_line_replays_the_download_of_every_family() {
         setup["faults"].as_array_mut().unwrap().push(server);
         page.follow(&fragment(&setup));
         let replay = fencepost("#download", "playground.json", &["replay"]);
-        assert!(replay.contains(&format!("digest {} (", page.text("#digest"))), "{}: {replay}", family.name);
+        assert!(replay.contains(&format!("digest {} (", page.text("#digest"))), "{}: {replay}", lock.name);
     }
     page.follow(&fragment(&late_write("redis")));
     assert!(fencepost("#toml", "playground.toml", &["scenario", "--seeds=3"]).contains("Lost debits"));

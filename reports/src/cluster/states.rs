@@ -6,10 +6,12 @@ use fencepost_checker::Chronicle;
 use fencepost_checker::history::{
     Apply, DebitId, Entry, Event, F, Header, Hold, Nemesis, NodeId, Op, ResourceId, Value, WorkerId, compact,
 };
-use fencepost_models::recording::inspection::{LogEntry, Sample};
+use fencepost_models::recording::inspection::{LogEntry, Observations, Sample};
 use serde::Serialize;
 
 use super::Time;
+
+const UNKNOWN: &str = "unknown";
 
 /// A node's state from a moment on.
 #[derive(Clone, Debug, Serialize)]
@@ -85,8 +87,8 @@ struct Replay<'a> {
     lengths: BTreeMap<DebitId, usize>,
 }
 
-pub(super) fn changes(header: &Header, entries: &[Entry], samples: &[Sample]) -> Vec<Change> {
-    let mut replay = Replay::new(header, entries, samples);
+pub(super) fn changes(header: &Header, entries: &[Entry], observed: &Observations) -> Vec<Change> {
+    let mut replay = Replay::new(header, entries, observed);
     // The starts and ends of beliefs, by the index of their entry.
     let mut beliefs: BTreeMap<u64, Vec<(WorkerId, Hold, bool)>> = BTreeMap::new();
     for grant in &Chronicle::of(header, entries).grants {
@@ -97,7 +99,7 @@ pub(super) fn changes(header: &Header, entries: &[Entry], samples: &[Sample]) ->
             }
         }
     }
-    let mut samples = samples.iter().peekable();
+    let mut samples = observed.samples.iter().peekable();
     for entry in entries {
         while let Some(sample) = samples.next_if(|it| it.time_ns < entry.time_ns) {
             replay.report(sample);
@@ -120,7 +122,7 @@ fn client(header: &Header, worker: WorkerId) -> usize {
 }
 
 impl<'a> Replay<'a> {
-    fn new(header: &'a Header, entries: &[Entry], samples: &[Sample]) -> Self {
+    fn new(header: &'a Header, entries: &[Entry], observed: &Observations) -> Self {
         let mut replay = Replay { nodes: vec![Node::default(); header.nodes.len()], ..Replay::default() };
         for entry in entries {
             match &entry.event {
@@ -131,7 +133,19 @@ impl<'a> Replay<'a> {
                 _ => {}
             }
         }
-        samples.iter().for_each(|sample| replay.nodes[sample.node.0 as usize].reports = true);
+        for sample in &observed.samples {
+            replay.nodes[sample.node.0 as usize].reports = true;
+            // An attempt that reaches only a minority is not in the history, but its request has just arrived.
+            if let Some(hold) = sample.state.owner.filter(|it| !replay.clients.contains_key(it)) {
+                let sent = &observed.messages
+                    [..observed.messages.partition_point(|it| it.sent_ns <= sample.time_ns)];
+                let request =
+                    sent.iter().rfind(|it| (it.to, it.arrived_ns) == (sample.node, Some(sample.time_ns)));
+                let sender =
+                    request.and_then(|it| header.workers.iter().find(|worker| worker.node.0 == it.from.0));
+                replay.clients.insert(hold, sender.map_or(UNKNOWN, |it| &header.nodes[it.node.0 as usize]));
+            }
+        }
         for (id, resource) in (0..).zip(&header.resources) {
             if let Some(state) = replay.resource(header, ResourceId(id)) {
                 (state.balance, state.debits) = (Some(resource.balance), Some(0));
@@ -165,7 +179,9 @@ impl<'a> Replay<'a> {
                 }
                 if matches!((event, op.f), (Event::Ok(_), F::Acquire | F::Renew)) && node.hold == op.hold {
                     node.state.token = op.token.or(node.state.token);
-                    node.state.expires = op.deadline_ns.map(Time).filter(|_| op.ttl_ns != Some(0));
+                    // The idle timeout of a session is no lease.
+                    let is_lease = op.ttl_ns != Some(0) && header.locks.iter().all(|it| !it.by_session);
+                    node.state.expires = op.deadline_ns.map(Time).filter(|_| is_lease);
                 }
             }
             Event::Grant(it) | Event::Renew(it) | Event::Revive(it) => {
@@ -199,7 +215,7 @@ impl<'a> Replay<'a> {
     }
 
     fn owner(&self, hold: Option<Hold>) -> (Option<String>, Option<u64>) {
-        let name = |hold| self.clients.get(&hold).map_or("unknown", |name| name).to_owned();
+        let name = |hold| self.clients.get(&hold).map_or(UNKNOWN, |name| name).to_owned();
         (hold.map(name), hold.and_then(|hold| self.tokens.get(&hold).copied()))
     }
 

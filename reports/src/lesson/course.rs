@@ -190,7 +190,7 @@ pub const COURSE: &[Lesson] = &[
         title: "Redlock: two majorities always share a server",
         intro: "Redlock uses five independent Redis servers. A client holds the lock once it has set its \
             key on a majority: three of them. client-1 can reach only servers 1 to 3, and client-2 only 3 to 5. \
-            client-2 acquires the lock for 10 s. Then server 3 crashes and stays down for 10 s.",
+            client-2 acquires the lock for 10 s. Then server 3 crashes, and is down for 10 s.",
         scenario: "redlock-restart",
         lock: "redlock",
         fence: "off",
@@ -206,7 +206,7 @@ pub const COURSE: &[Lesson] = &[
         right: 2,
         because: "Two of five are no majority. Both clients need server 3, which accepts one key at a time.",
         change: Change::Set("down=500ms"),
-        changed: "Now server 3 restarts after 500 ms, without its keys.",
+        changed: "Now server 3 restarts after 500 ms.",
         knob: &[
             Change::Set("down=100ms"),
             Change::Set("down=500ms"),
@@ -287,8 +287,8 @@ pub const COURSE: &[Lesson] = &[
         ],
         begins: 0,
         own: "sentinel_down_after=10s",
-        takeaway: "A grant stored on one server is lost with it. Wait out the lease before failing over, \
-            or commit each grant to a majority.",
+        takeaway: "Waiting out the lease covers a crash, but not a partition, and tokens still repeat. \
+            Commit each grant to a majority.",
     },
     Lesson {
         name: "token-reuse",
@@ -328,7 +328,7 @@ pub const COURSE: &[Lesson] = &[
         scenario: "failover",
         lock: "etcd",
         fence: "off",
-        seed: 1,
+        seed: 0,
         set: &["work=8s..9s"],
         moment: "LOSES POWER",
         question: "The holder is still working. Does the new leader know of its grant?",
@@ -382,8 +382,8 @@ pub const COURSE: &[Lesson] = &[
         name: "row-lock",
         title: "A row lock and its write end together",
         intro: "The ledger is a row in PostgreSQL. A client locks it with SELECT FOR UPDATE, and writes in \
-            the same transaction. There are no leases or tokens. The holder is paused for 15 s, just before it \
-            writes. After 5 s of silence, PostgreSQL ends its session, and another client gets the lock.",
+            the same transaction. Just before that, it is paused for 15 s. After 5 s, \
+            idle_in_transaction_session_timeout (off by default) ends its session.",
         scenario: "database-pause",
         lock: "postgres-for-update",
         fence: "off",
@@ -398,9 +398,9 @@ pub const COURSE: &[Lesson] = &[
         ],
         right: 1,
         because: "The lock and the write belong to one transaction, so the write cannot outlive the lock.",
-        change: Change::Lock("postgres-advisory-elsewhere"),
-        changed: "Now the lock is still in PostgreSQL, but the ledger is on another server.",
-        knob: &[Change::Lock("postgres-for-update"), Change::Lock("postgres-advisory-elsewhere")],
+        change: Change::Lock("postgres-for-update-elsewhere"),
+        changed: "Now the ledger is on another server.",
+        knob: &[Change::Lock("postgres-for-update"), Change::Lock("postgres-for-update-elsewhere")],
         begins: 0,
         own: "postgres_idle_timeout=30s",
         takeaway: "If the data is in one database, lock it there: the transaction is the fence. It protects \

@@ -6,6 +6,7 @@ use fencepost_checker::{Analysis, Finding};
 use fencepost_scenarios::verdict::Cause;
 
 use super::Section;
+use super::cast::SERVICE;
 use super::focus::Focus;
 use super::narrator::Narrator;
 use super::plot::Plot;
@@ -19,6 +20,9 @@ pub(crate) const TITLE: &str = "Blame";
 const POOLED: &str = "The clients' use of a session lock through a connection pooler. The pooler passed the session that \
                       held the lock to another client, and a session can always take its own lock again.";
 
+const MISORDERED: &str = "The tokens are out of order: a grant's token did not exceed that of an earlier grant. A fence \
+                          would reject the current holder, or accept the earlier one.";
+
 pub(super) fn section(
     plot: &Plot<'_>,
     narrator: &Narrator<'_>,
@@ -29,12 +33,12 @@ pub(super) fn section(
     let mut paragraphs = Vec::new();
     match focus.finding {
         None => {
+            paragraphs.extend(breaches(analysis));
             match cause.and_then(stall::root_cause) {
                 Some(text) => paragraphs.push(text.to_owned()),
                 None => paragraphs.extend(plot.stall.iter().flat_map(|it| stall::paragraphs(plot, it))),
             }
             paragraphs.push(no_findings(plot, narrator, analysis));
-            paragraphs.extend(breaches(analysis));
             paragraphs.extend(misordered_token(analysis));
         }
         Some(finding) => {
@@ -43,6 +47,8 @@ pub(super) fn section(
                 _ => qualified_verdict(plot, finding),
             });
             paragraphs.extend(also(finding, plot.cast.is_measured()));
+            let has_other_fault = finding.blame == Blame::Holder && analysis.counts.token_faults > 0;
+            paragraphs.extend(has_other_fault.then(|| MISORDERED.to_owned()));
             let stall = plot.stall.as_ref().filter(|_| plot.case.fails_liveness());
             paragraphs.extend(
                 stall.map(|it| format!("The lock also stalled. {}", stall::paragraphs(plot, it).join(" "))),
@@ -93,9 +99,7 @@ fn breaches(analysis: &Analysis) -> Option<String> {
 }
 
 fn misordered_token(analysis: &Analysis) -> Option<String> {
-    let text = "The tokens are out of order: a grant's token did not exceed that of an earlier grant. A fence would reject \
-                the current holder, or accept the earlier one.";
-    analysis.has_misordered_tokens().then(|| text.to_owned())
+    analysis.has_misordered_tokens().then(|| MISORDERED.to_owned())
 }
 
 /// Returns the verdict, and says so if it rests on an estimate.
@@ -159,7 +163,7 @@ fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
         Blame::ClientBug { of, .. } => {
             format!("The code of {}: {}.", plot.cast.worker(of), clause(finding.blame))
         }
-        Blame::Service(_) if plot.cast.servers(finding.lock).len() == 1 => {
+        Blame::Service(_) if service != SERVICE => {
             format!("The lock service, {service}: {}.", clause(finding.blame))
         }
         Blame::Service(_) => format!("The lock service: {}.", clause(finding.blame)),

@@ -12,15 +12,20 @@ use super::wording::enumeration;
 /// Longer names are truncated to fit the actor column.
 const NAME_LENGTH_MAX: usize = 24;
 
+/// The name of a service that has several servers.
+pub(super) const SERVICE: &str = "the lock service";
+
 /// The participants of a run. IDs that are missing from the header get fallback names.
 pub(super) struct Cast<'a> {
     header: &'a Header,
     /// The servers of each lock that appear in the history.
     servers: BTreeMap<LockId, BTreeSet<NodeId>>,
+    /// Whether the service has several servers, even if the history names only one.
+    is_cluster: bool,
 }
 
 impl<'a> Cast<'a> {
-    pub(super) fn new(header: &'a Header, entries: &[Entry]) -> Self {
+    pub(super) fn new(header: &'a Header, entries: &[Entry], is_cluster: bool) -> Self {
         let mut servers = BTreeMap::<_, BTreeSet<_>>::new();
         for entry in entries {
             let (lock, server) = match &entry.event {
@@ -30,7 +35,7 @@ impl<'a> Cast<'a> {
             };
             servers.entry(lock).or_default().insert(server);
         }
-        Cast { header, servers }
+        Cast { header, servers, is_cluster }
     }
 
     pub(super) fn worker(&self, worker: WorkerId) -> String {
@@ -108,8 +113,8 @@ impl<'a> Cast<'a> {
     /// Returns the server's name if there is exactly one, otherwise `the lock service`.
     pub(super) fn service(&self, lock: Option<LockId>) -> String {
         match self.servers(lock).as_slice() {
-            [server] => server.clone(),
-            _ => "the lock service".to_owned(),
+            [server] if !self.is_cluster => server.clone(),
+            _ => SERVICE.to_owned(),
         }
     }
 

@@ -103,7 +103,8 @@ impl<'a> Plot<'a> {
                 }
             }
         }
-        let cast = Cast::new(header, entries);
+        let servers = cluster.and_then(Servers::of);
+        let cast = Cast::new(header, entries, servers.is_some());
         let mut chronicle = Chronicle::of(header, entries);
         // A grant that no client learnt of belongs to the client whose request caused it.
         for grant in chronicle.grants.iter_mut().filter(|grant| grant.worker.is_none()) {
@@ -112,17 +113,7 @@ impl<'a> Plot<'a> {
                 began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
         }
         let stall = Stall::of(&case, &chronicle);
-        Plot {
-            servers: cluster.and_then(Servers::of),
-            cast,
-            workload,
-            header,
-            chronicle,
-            entries,
-            case,
-            stall,
-            lifecycles,
-        }
+        Plot { servers, cast, workload, header, chronicle, entries, case, stall, lifecycles }
     }
 
     /// Returns `true` if `op` is an acquire.
@@ -198,12 +189,14 @@ impl<'a> Plot<'a> {
             _ => None,
         };
         let Some(first) = self.entries.get(position) else { return Vec::new() };
-        let before = position.checked_sub(1).and_then(|before| self.entries.get(before));
+        // The service may become unavailable between two cuts of one partition.
+        let is_fault = |it: &&Entry| !matches!(it.event, Event::Block(_));
+        let before = self.entries[..position].iter().rfind(is_fault);
         if before.is_some_and(|before| one_at(before, first.time_ns).is_some()) {
             return Vec::new();
         }
         let later = self.entries.get(position..).unwrap_or_default();
-        later.iter().map_while(|entry| one_at(entry, first.time_ns)).collect()
+        later.iter().filter(is_fault).map_while(|entry| one_at(entry, first.time_ns)).collect()
     }
 
     /// Finds the successor of `server`: the next other server to grant the lock, or else the last one that

@@ -118,6 +118,17 @@ impl<'a> Servers<'a> {
         self.reports.iter().filter(|(_, reports)| reports.iter().any(is_vote)).map(|(&id, _)| id).collect()
     }
 
+    /// Returns `true` if a server that has taken over by `time_ns` lacks `hold`.
+    pub(super) fn has_lost(&self, hold: Hold, time_ns: u64) -> bool {
+        let period = self.granted.get(&hold).map_or(0, |it| it.time_ns)..=time_ns;
+        self.takeovers.iter().any(|it| period.contains(&it.time_ns) && !self.honours(it, hold))
+    }
+
+    /// Returns `true` if the servers elect a leader, and have none at `time_ns`.
+    pub(super) fn lacks_leader(&self, time_ns: u64) -> bool {
+        self.design == Design::Consensus && self.matching(time_ns, |state| state.leads).is_empty()
+    }
+
     /// Returns `true` if a new leader or primary honours `hold`. A leader may have yet to apply it from its log.
     fn honours(&self, takeover: &Sample, hold: Hold) -> bool {
         let reports = &self.reports[&NodeId(takeover.node.0)];

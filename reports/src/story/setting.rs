@@ -50,10 +50,10 @@ fn lock(plot: &Plot<'_>, header: &Header) -> String {
         return "There is no lock, so nothing enforces mutual exclusion.".to_owned();
     };
     let (service, servers) = (plot.cast.service(None), plot.cast.servers(None));
-    let (service, source) = match &plot.servers {
-        Some(observed) => ("the lock service".to_owned(), observed.introduction(&plot.cast)),
-        None if servers.len() > 1 => (service.clone(), format!("{service} ({}).", enumeration(&servers))),
-        None => (service.clone(), format!("{service}.")),
+    let source = match &plot.servers {
+        Some(observed) => observed.introduction(&plot.cast),
+        None if servers.len() > 1 => format!("{service} ({}).", enumeration(&servers)),
+        None => format!("{service}."),
     };
     let lease = match lock.ttl_ns {
         0 => String::new(),

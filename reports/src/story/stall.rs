@@ -1,6 +1,6 @@
 //! Explains an outage: what held the lock, why it was not released, and what ended the wait.
 
-use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
+use fencepost_checker::history::{CeaseReason, EndCause, Event, Nemesis};
 use fencepost_scenarios::Recovery;
 use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
@@ -54,6 +54,10 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
             "The outage began when {disruption}. It went on after that had ended: no single grant held the lock, but no \
              request for it succeeded."
         ),
+        (None, Some(disruption)) if has_recovered(plot, stall) => format!(
+            "The lock was free, but no waiting client obtained it. The cause may be their retry interval, or that \
+             {disruption} earlier."
+        ),
         (None, Some(disruption)) => format!("Clients could not obtain the lock because {disruption}."),
         (None, None) if plot.chronicle.grants.iter().all(|it| it.owned.is_empty()) => {
             "The history records no grant of the service, so it does not show what held the lock.".to_owned()
@@ -63,6 +67,20 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
         }
     };
     vec![cause, ending(plot, stall)]
+}
+
+/// Returns `true` if the service granted the lock between the disruption and the outage, and stayed available.
+fn has_recovered(plot: &Plot<'_>, stall: &Stall) -> bool {
+    let mut has_granted = false;
+    for entry in plot.entries.iter().take_while(|it| it.time_ns < stall.outage.to_ns) {
+        match &entry.event {
+            Event::Nemesis(fault) if stall.disruption.as_ref() == Some(fault) => has_granted = false,
+            Event::Block(it) if it.blocked => has_granted = false,
+            Event::Grant(_) if entry.time_ns <= stall.outage.from_ns => has_granted = true,
+            _ => {}
+        }
+    }
+    has_granted
 }
 
 /// States whether the run is a liveness failure, or returns `None` if that is unknown or needs no mention.
@@ -152,14 +170,16 @@ fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
         }
         (Keeper::NoExpiry, _) => "The grant had no expiry, or one far beyond the lease.".to_owned(),
         _ => {
-            format!("The grant outlived its lease: {service} did not expire it, and no client took it over.")
+            format!(
+                "The grant outlived its lease: {service} did not expire it in time, and no client took it over."
+            )
         }
     }
 }
 
 fn ending(plot: &Plot<'_>, stall: &Stall) -> String {
     let end = stall.blocker.and_then(|blocker| {
-        // A holder whose response was late ends the wait itself, and releases the lock afterwards.
+        // A later end has no bearing on the wait.
         let (ns, cause) = blocker.end.filter(|end| stall.successor.is_none_or(|next| end.0 <= next.0))?;
         let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
         let what = match cause {

@@ -146,9 +146,16 @@ impl<'a> Case<'a> {
         &self.entries[..self.entries.partition_point(|entry| entry.time_ns <= time_ns)]
     }
 
-    /// Returns `true` if no client runs on a node.
+    /// Returns `true` if a node is part of the lock service.
     pub(super) fn is_server(&self, node: NodeId) -> bool {
-        self.header.workers.iter().all(|it| it.node != node)
+        self.header.workers.iter().all(|it| it.node != node) && !self.is_resource(node)
+    }
+
+    /// Returns `true` for the ledger and the downstream service, which take no part in obtaining the lock.
+    pub(super) fn is_resource(&self, node: NodeId) -> bool {
+        let is_named =
+            |name: &String| name == "downstream" || self.header.resources.iter().any(|it| it.name == *name);
+        self.header.nodes.get(node.0 as usize).is_some_and(is_named)
     }
 
     pub(super) fn has(&self, test: impl Fn(&Event) -> bool) -> bool {

@@ -123,7 +123,9 @@ impl Stall {
         });
         let is_blocker = |node| blocker.and_then(|it| node_of(case, it.worker?)) == Some(node);
         let is_disruption = |fault: &&Nemesis| match **fault {
-            Nemesis::Cut { from, to } => !is_blocker(from) && !is_blocker(to),
+            Nemesis::Cut { from, to } => {
+                [from, to].into_iter().all(|it| !is_blocker(it) && !case.is_resource(it))
+            }
             _ => subject(fault).is_some_and(|node| case.is_server(node)),
         };
         let until = |to_ns| active_faults(case, outage.from_ns, to_ns).into_iter().filter(is_disruption);
@@ -152,6 +154,15 @@ impl Blocker {
         let end = owned.and_then(|it| it.to).map(|(at, cause)| (at.time_ns, cause));
         let end = end.filter(|(ns, _)| *ns <= outage.to_ns || lapse != Lapse::Paused);
         let keeper = keeper(case, grant, since_ns, end.map_or(outage.to_ns, |(ns, _)| ns))?;
+        // A client that learns of its grant late, and then uses it, has neither abandoned it nor failed to release it.
+        let is_used_late = grant.believed.first().is_some_and(|it| it.from.time_ns > outage.from_ns);
+        let (lapse, keeper, end) = match (lapse, keeper) {
+            (Lapse::CutOff | Lapse::LateResponse, Keeper::Lease(_) | Keeper::Renewals) if is_used_late => {
+                let end = end.filter(|(ns, _)| *ns <= outage.to_ns);
+                (Lapse::LateResponse, Keeper::Lease(case.lock(Some(grant.lock))?.ttl_ns), end)
+            }
+            _ => (lapse, keeper, end),
+        };
         Some(Blocker { hold: grant.hold, lock: grant.lock, worker, since_ns, lapse, keeper, end })
     }
 }
@@ -168,7 +179,10 @@ fn lapse(case: &Case<'_>, grant: &GrantFate, node: Option<NodeId>, outage: Outag
     // The latest fault of the client that was active in a period.
     let mishap = |from_ns, to_ns| {
         active_faults(case, from_ns, to_ns).into_iter().rev().find_map(|fault| match *fault {
-            Nemesis::Cut { from, to } => [from, to].contains(&node?).then_some(Lapse::CutOff),
+            Nemesis::Cut { from, to } => {
+                let is_to_service = case.is_server(from) || case.is_server(to);
+                ([from, to].contains(&node?) && is_to_service).then_some(Lapse::CutOff)
+            }
             _ if subject(fault) != node => None,
             Nemesis::Kill { .. } => Some(Lapse::Killed),
             Nemesis::PowerOff { .. } => Some(Lapse::PoweredOff),

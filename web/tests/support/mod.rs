@@ -12,6 +12,8 @@ use std::time::Duration;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use browser::Browser;
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
 use serde_json::{Value, json};
 
 pub const POLL: Duration = Duration::from_millis(10);
@@ -21,6 +23,10 @@ pub fn built(file: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).with_file_name(file);
     assert!(path.exists(), "{} is missing: run web/build", path.display());
     path
+}
+
+pub fn one_of_each_family() -> impl Iterator<Item = &'static LockInfo> {
+    catalogue::families().flat_map(|family| catalogue::locks().into_iter().find(|it| it.family == family))
 }
 
 pub fn fragment(setup: &Value) -> String {

@@ -199,10 +199,7 @@ pub(super) fn expose(node: &Node, database: &Rc<Database>, is_replicated: bool) 
                 (state.owner, state.expiry) = (Some(owner), until_ns.map(Expiry::Wall));
                 state.synced = Some(is_synced);
             }
-            None => {
-                state.owner = database.observer.holder(state.lock);
-                state.synced = state.owner.map(|_| false);
-            }
+            None => state.owner = database.observer.holder(state.lock),
         }
     });
 }

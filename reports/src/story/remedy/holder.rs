@@ -2,7 +2,7 @@
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Assumption, FindingKind};
-use fencepost_checker::history::{CeaseReason, Compared, Event, FencePromise};
+use fencepost_checker::history::{CeaseReason, Compared, Event, FencePromise, Refuse};
 use fencepost_models::workload::Words;
 
 use crate::story::narrator::Narrator;
@@ -44,8 +44,13 @@ fn overlap(plot: &Plot<'_>, narrator: &Narrator<'_>, finding: &Finding) -> Strin
         .entries
         .iter()
         .any(|entry| matches!(&entry.event, Event::Cease(it) if is_late(it.reason) && is_older(it.worker)));
+    // A request under the client's later grant is not stale, whatever its token.
+    let is_stale = |it: &Refuse| {
+        is_older(it.worker)
+            && (it.hold.is_none() || it.hold == finding.older || plot.cast.fence(None).promise().keys)
+    };
     let was_refused =
-        plot.entries.iter().any(|entry| matches!(&entry.event, Event::Refuse(it) if is_older(it.worker)));
+        plot.entries.iter().any(|entry| matches!(&entry.event, Event::Refuse(it) if is_stale(it)));
     if was_refused && plot.cast.fence(None).promise().keys {
         format!(
             "Nothing more was needed: the {ledger} recognised the {job}'s idempotency key and rejected \
@@ -57,7 +62,9 @@ fn overlap(plot: &Plot<'_>, narrator: &Narrator<'_>, finding: &Finding) -> Strin
              because only the {ledger} sees the order in which requests arrive."
         )
     } else if plot.cast.promise() != FencePromise::NOTHING {
-        format!("Nothing more was needed this time: the {ledger}'s fence had no request of {name} to reject.")
+        format!(
+            "Nothing more was needed this time: the {ledger}'s fence had no stale request of {name} to reject."
+        )
     } else if gave_up {
         format!(
             "Nothing more was needed this time: {name} fell behind before its check, so the \

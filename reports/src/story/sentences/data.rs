@@ -1,12 +1,14 @@
 //! Lines for ordinary reads, writes and charges. See `fence` for stale and rejected ones.
 
 use fencepost_checker::history::{Apply, EndCause, Entry, F, Op, OpId, Record, Recover, ResourceId, Value};
+use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::Words;
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator};
 use crate::story::plot::Plot;
 use crate::story::plot::noun;
+use crate::story::servers::Design;
 use crate::story::state::{GrantState, HighestToken};
 use crate::story::wording::{debits, instant, money, span, token};
 
@@ -252,7 +254,11 @@ impl Narrator<'_> {
 
     pub(in crate::story) fn on_recover(&mut self, entry: &Entry, recover: &Recover) {
         let bar = recover.bar.map(|bar| format!(" with highest {}", token(bar))).unwrap_or_default();
-        let text = format!("recovers from a crash{bar}: {}", contents(&recover.record, self.plot));
+        // Each server of a replicated database has its own copy, and two may serve clients in turn.
+        let is_replicated = self.plot.servers.as_ref().is_some_and(|it| it.design == Design::Replicated)
+            && self.plot.case.run.is_some_and(|run| run.config.lock.data != DataPlacement::Elsewhere);
+        let how = if is_replicated { "continues from one server's copy" } else { "recovers from a crash" };
+        let text = format!("{how}{bar}: {}", contents(&recover.record, self.plot));
         let forgot = self
             .state
             .highest_tokens

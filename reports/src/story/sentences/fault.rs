@@ -135,6 +135,7 @@ impl Narrator<'_> {
             status.ended.is_none()
                 && status.ends_ns().is_some_and(|until_ns| until_ns > now_ns)
                 && self.plot.cast.has_service(status.lock)
+                && !self.plot.servers.as_ref().is_some_and(|it| it.has_lost(hold, now_ns))
         })
     }
 

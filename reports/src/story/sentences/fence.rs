@@ -73,6 +73,10 @@ impl Narrator<'_> {
             }
             _ if fence.versions => ", although it specifies no version".to_owned(),
             _ if fence.keys => format!(": it is the first {act} with this {job}'s idempotency key"),
+            (Some(shown), Some(newest), _) if apply.token >= Some(newest) => format!(
+                " with {shown}. Tokens are not checked (fence off), and the later grant has {}, which is no higher",
+                token(newest)
+            ),
             (Some(shown), Some(newest), _) => format!(
                 " with {shown}, although {} has since been granted. Tokens are not checked (fence off)",
                 token(newest)

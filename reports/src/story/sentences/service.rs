@@ -119,6 +119,9 @@ impl Narrator<'_> {
             _ => format!("; {queue} are waiting"),
         };
         let text = match end.cause {
+            EndCause::Expired if status.lock.is_some() && status.ended.is_none() => {
+                format!("expires its copy of {whose}'s grant, but another server still has it")
+            }
             EndCause::Expired if is_down => {
                 format!(
                     "is still down when {whose}'s {} runs out{waiting}",
@@ -175,6 +178,14 @@ impl Narrator<'_> {
                 if cast.is_session(Some(end.lock)) { "its session is gone" } else { "it was not on disk" };
             return format!("loses {whose}'s grant: {why}");
         }
+        // With consensus, the history ends a lost grant at the new leader.
+        let is_handover = |it: &Entry| matches!(&it.event, Event::Authority(it) if (it.server, it.hold, it.acknowledges) == (end.server, end.hold, true));
+        let earlier = &self.plot.entries[..self.plot.entries.partition_point(|it| it.index < entry.index)];
+        let has_taken_over =
+            earlier.iter().rev().take_while(|it| it.time_ns == entry.time_ns).any(is_handover);
+        if has_taken_over || self.design() == Some(Design::Consensus) {
+            return format!("now leads, and does not know that {whose} holds the lock");
+        }
         let successor = self.plot.replaces(end.server, end.lock, entry);
         let successor =
             successor.map_or_else(|| "another server".to_owned(), |successor| cast.machine(successor));
@@ -229,7 +240,7 @@ impl Narrator<'_> {
 
     pub(in crate::story) fn on_block(&mut self, entry: &Entry, block: &Block) {
         // A new leader ends the outage that began under its predecessor.
-        let is_shared = self.plot.servers.as_ref().is_some_and(|it| it.design == Design::Consensus);
+        let is_shared = self.design() == Some(Design::Consensus);
         let key = (if is_shared { NodeId::default() } else { block.server }, block.lock);
         let begins_delay = self.plot.begins_delay_at(block.lock, entry.time_ns);
         let before =
@@ -239,7 +250,7 @@ impl Narrator<'_> {
         }
         let has_delay = before.unwrap_or(begins_delay);
         let Plot { cast, .. } = self.plot;
-        let is_one_of_several = cast.has_several_servers(Some(block.lock));
+        let is_one_of_several = self.design().is_some() || cast.has_several_servers(Some(block.lock));
         let outage = self.remaining_outage(entry, block).filter(|_| !has_delay);
         let is_loading = !block.blocked && !has_delay && self.plot.case.starts_loading_at(entry.time_ns);
         let text = match (block.blocked, has_delay) {
@@ -248,6 +259,12 @@ impl Narrator<'_> {
             _ if is_loading => "can grant the lock once it has loaded its data",
             (true, true) => "starts the lock-delay: the lock has no holder, but cannot be acquired yet",
             (false, true) => "ends the lock-delay: the lock is available again",
+            (true, false) if self.design() == Some(Design::Independent) => {
+                "becomes unavailable: no client can reach a majority of its servers"
+            }
+            (false, false) if self.plot.servers.as_ref().is_some_and(|it| it.lacks_leader(entry.time_ns)) => {
+                "can be granted again once the servers have elected a leader"
+            }
             (true, false) if is_one_of_several => "becomes unavailable: no server can grant it",
             (false, false) if is_one_of_several => "is available again",
             (true, false) => "stops granting the lock",
@@ -280,6 +297,10 @@ impl Narrator<'_> {
         let is_late =
             next_ns.saturating_sub(entry.time_ns) / 2 > self.plot.cast.lock(Some(block.lock))?.ttl_ns;
         is_late.then(|| format!("but no client acquires the lock until {}", instant(next_ns)))
+    }
+
+    fn design(&self) -> Option<Design> {
+        self.plot.servers.as_ref().map(|it| it.design)
     }
 
     /// Returns the explanation of the run's long outage, if this grant caused it.

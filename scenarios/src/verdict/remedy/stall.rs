@@ -113,7 +113,8 @@ fn are_waiters_blocked(case: &Case<'_>, stall: &Stall) -> bool {
     let can_block = case.lock(None).is_some_and(|it| it.by_session)
         || case.run.is_some_and(|run| run.config.request_policy().timeout == Timeout::Never);
     let is_earlier = |asked: &u64| lost.is_some_and(|(_, index)| *asked < index);
-    can_block && is_back && !is_blocked && waiting.values().any(is_earlier)
+    let is_partitioned = matches!(stall.disruption, Some(Nemesis::Cut { .. }));
+    can_block && is_back && !is_blocked && !is_partitioned && waiting.values().any(is_earlier)
 }
 
 /// Returns `true` if tokens went back, and a fence that compares them rejected the last request of the run.
@@ -171,14 +172,19 @@ fn set(name: &'static str, value: &str) -> Change {
 /// Adds the changes for a failover, alone and with a shorter lease, because the two may run out together.
 fn with_failover(case: &Case<'_>, diagnosis: Diagnosis) -> Diagnosis {
     let lease = shorter_lease(case).filter(|_| diagnosis.cause == Cause::AwaitedExpiry);
-    let both = faster_failover()
-        .into_iter()
-        .filter_map(|it| Some(Change::All([lease.as_ref()?.parts(), &[it]].concat())));
-    diagnosis.with(faster_failover()).with(both)
+    let both =
+        faster_failover(case).filter_map(|it| Some(Change::All([lease.as_ref()?.parts(), &[it]].concat())));
+    diagnosis.with(faster_failover(case)).with(both)
 }
 
-fn faster_failover() -> [Change; 2] {
-    [set("sentinel_down_after", "5s"), set("patroni_ttl", "20s")]
+/// Proposes to shorten the timers of a failover, unless they are already that short.
+fn faster_failover(case: &Case<'_>) -> impl Iterator<Item = Change> {
+    let timers = [("sentinel_down_after", 5), ("patroni_ttl", 20)].into_iter();
+    timers
+        .filter(|(name, seconds)| {
+            case.run.is_none_or(|run| timer(run.config, Some(name)) > Duration::from_secs(*seconds))
+        })
+        .map(|(name, seconds)| set(name, &format!("{seconds}s")))
 }
 
 /// Diagnoses a free lock that no client obtained. A failover can start sooner, and timeouts end the requests and
@@ -187,7 +193,11 @@ fn unavailable(case: &Case<'_>) -> Diagnosis {
     let timeouts = [set("postgres_idle_timeout", "1min"), set("request_timeout", "30s")];
     let both = Change::All(timeouts.to_vec());
     let alone = timeouts.into_iter().filter(|_| case.parameter("postgres_idle_timeout").is_some());
-    Diagnosis::new(Cause::Unavailable).with(faster_failover()).with(alone).with([both]).with(corrected(case))
+    Diagnosis::new(Cause::Unavailable)
+        .with(faster_failover(case))
+        .with(alone)
+        .with([both])
+        .with(corrected(case))
 }
 
 /// Proposes a third of the lease at most, with renewal so that it need not outlast the work.

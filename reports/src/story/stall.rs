@@ -4,7 +4,7 @@ use fencepost_checker::history::{CeaseReason, EndCause, Event, Nemesis};
 use fencepost_scenarios::Recovery;
 use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
-use super::plot::Plot;
+use super::plot::{AT_ONCE_NS, Plot};
 use super::wording::{instant, span};
 use crate::numbers::long_time;
 use crate::review::exact;
@@ -69,7 +69,8 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
     vec![cause, ending(plot, stall)]
 }
 
-/// Returns `true` if the service granted the lock between the disruption and the outage, and stayed available.
+/// Returns `true` if the service granted the lock between the disruption and the outage, and it then stayed free
+/// and available.
 fn has_recovered(plot: &Plot<'_>, stall: &Stall) -> bool {
     let mut has_granted = false;
     for entry in plot.entries.iter().take_while(|it| it.time_ns < stall.outage.to_ns) {
@@ -77,6 +78,8 @@ fn has_recovered(plot: &Plot<'_>, stall: &Stall) -> bool {
             Event::Nemesis(fault) if stall.disruption.as_ref() == Some(fault) => has_granted = false,
             Event::Block(it) if it.blocked => has_granted = false,
             Event::Grant(_) if entry.time_ns <= stall.outage.from_ns => has_granted = true,
+            // The fault may have held up a release, so the lock was not free.
+            Event::End(_) if entry.time_ns > stall.outage.from_ns + AT_ONCE_NS => has_granted = false,
             _ => {}
         }
     }

@@ -57,8 +57,9 @@ impl Run {
 
     /// Returns whether each fault fired while there was work to disturb.
     pub fn fired(&self) -> Vec<bool> {
+        let end_ns = self.end_of_work_ns();
         // The runner excuses a late fault if a similar one was in time.
-        let is_timely = |fault: &Fault| fault.at().is_none_or(|at| at as u64 * MS <= self.end_of_work_ns());
+        let is_timely = |fault: &Fault| fault.at().is_none_or(|at| at as u64 * MS <= end_ns);
         self.setup.faults.iter().zip(&self.result.struck).map(|(it, &fired)| fired && is_timely(it)).collect()
     }
 

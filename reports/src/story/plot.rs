@@ -11,7 +11,7 @@ use fencepost_models::workload::{Words, WorkloadInfo};
 use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::cast::Cast;
-use super::servers::Servers;
+use super::servers::{Design, Servers};
 use super::wording::debits;
 use crate::cluster::Cluster;
 
@@ -114,6 +114,11 @@ impl<'a> Plot<'a> {
         }
         let stall = Stall::of(&case, &chronicle);
         Plot { servers, cast, workload, header, chronicle, entries, case, stall, lifecycles }
+    }
+
+    /// Returns how the servers share the lock, if there are several and they were observed.
+    pub(super) fn design(&self) -> Option<Design> {
+        self.servers.as_ref().map(|it| it.design)
     }
 
     /// Returns `true` if `op` is an acquire.

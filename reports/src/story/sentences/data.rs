@@ -255,7 +255,7 @@ impl Narrator<'_> {
     pub(in crate::story) fn on_recover(&mut self, entry: &Entry, recover: &Recover) {
         let bar = recover.bar.map(|bar| format!(" with highest {}", token(bar))).unwrap_or_default();
         // Each server of a replicated database has its own copy, and two may serve clients in turn.
-        let is_replicated = self.plot.servers.as_ref().is_some_and(|it| it.design == Design::Replicated)
+        let is_replicated = self.plot.design() == Some(Design::Replicated)
             && self.plot.case.run.is_some_and(|run| run.config.lock.data != DataPlacement::Elsewhere);
         let how = if is_replicated { "continues from one server's copy" } else { "recovers from a crash" };
         let text = format!("{how}{bar}: {}", contents(&recover.record, self.plot));

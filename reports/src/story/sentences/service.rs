@@ -183,7 +183,7 @@ impl Narrator<'_> {
         let earlier = &self.plot.entries[..self.plot.entries.partition_point(|it| it.index < entry.index)];
         let has_taken_over =
             earlier.iter().rev().take_while(|it| it.time_ns == entry.time_ns).any(is_handover);
-        if has_taken_over || self.design() == Some(Design::Consensus) {
+        if has_taken_over || self.plot.design() == Some(Design::Consensus) {
             return format!("now leads, and does not know that {whose} holds the lock");
         }
         let successor = self.plot.replaces(end.server, end.lock, entry);
@@ -240,7 +240,7 @@ impl Narrator<'_> {
 
     pub(in crate::story) fn on_block(&mut self, entry: &Entry, block: &Block) {
         // A new leader ends the outage that began under its predecessor.
-        let is_shared = self.design() == Some(Design::Consensus);
+        let is_shared = self.plot.design() == Some(Design::Consensus);
         let key = (if is_shared { NodeId::default() } else { block.server }, block.lock);
         let begins_delay = self.plot.begins_delay_at(block.lock, entry.time_ns);
         let before =
@@ -250,7 +250,7 @@ impl Narrator<'_> {
         }
         let has_delay = before.unwrap_or(begins_delay);
         let Plot { cast, .. } = self.plot;
-        let is_one_of_several = self.design().is_some() || cast.has_several_servers(Some(block.lock));
+        let is_one_of_several = self.plot.design().is_some() || cast.has_several_servers(Some(block.lock));
         let outage = self.remaining_outage(entry, block).filter(|_| !has_delay);
         let is_loading = !block.blocked && !has_delay && self.plot.case.starts_loading_at(entry.time_ns);
         let text = match (block.blocked, has_delay) {
@@ -259,7 +259,7 @@ impl Narrator<'_> {
             _ if is_loading => "can grant the lock once it has loaded its data",
             (true, true) => "starts the lock-delay: the lock has no holder, but cannot be acquired yet",
             (false, true) => "ends the lock-delay: the lock is available again",
-            (true, false) if self.design() == Some(Design::Independent) => {
+            (true, false) if self.plot.design() == Some(Design::Independent) => {
                 "becomes unavailable: no client can reach a majority of its servers"
             }
             (false, false) if self.plot.servers.as_ref().is_some_and(|it| it.lacks_leader(entry.time_ns)) => {
@@ -297,10 +297,6 @@ impl Narrator<'_> {
         let is_late =
             next_ns.saturating_sub(entry.time_ns) / 2 > self.plot.cast.lock(Some(block.lock))?.ttl_ns;
         is_late.then(|| format!("but no client acquires the lock until {}", instant(next_ns)))
-    }
-
-    fn design(&self) -> Option<Design> {
-        self.plot.servers.as_ref().map(|it| it.design)
     }
 
     /// Returns the explanation of the run's long outage, if this grant caused it.

@@ -132,8 +132,11 @@ fn a_grant_is_replicated_and_synced_only_when_it_is() {
 fn a_minority_shows_its_owner_and_a_session_shows_no_lease() {
     let seen = Seen::of(&config("redlock-restart", "redlock", &["jobs=1", "down=10s"]));
     assert!(seen.all("states").iter().all(|it| it["owner"] != "unknown"));
+    let is_minority = |it: &Value| it["owner"] == "client-1" && it["at"].as_u64() < Some(10_000_000);
+    assert!(seen.all("states").iter().any(is_minority), "client-1 has no majority before 10 s");
     let seen = Seen::of(&config("database-pause", "postgres-for-update", &["jobs=1"]));
     assert!(seen.all("states").iter().all(|it| it["expires"].is_null()));
+    assert!(seen.all("states").iter().any(|it| it["role"] == "holder"));
 }
 
 #[test]

@@ -206,7 +206,7 @@ pub const COURSE: &[Lesson] = &[
         right: 2,
         because: "Two of five are no majority. Both clients need server 3, which accepts one key at a time.",
         change: Change::Set("down=500ms"),
-        changed: "Now server 3 restarts after 500 ms.",
+        changed: "Now server 3, which by default saves no keys, restarts after 500 ms.",
         knob: &[
             Change::Set("down=100ms"),
             Change::Set("down=500ms"),
